@@ -310,7 +310,7 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 
 func hasNotSynced(a slog.Attr) bool {
 	err, _ := a.Value.Any().(error)
-	return isNotSynced(err) && !isKindMissing(err) // to return that too is a failure of the reconcile
+	return isNotSynced(err) && !isKindMissing(err) && !isFetchError(err) // beside one of these it is a failure
 }
 
 // isInterruption reports the outcome of a reconcile that has lost its Lease or its time to drain. That counts no try.
