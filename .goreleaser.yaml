@@ -39,6 +39,9 @@ archives:
     ids: [hark-apiserver]
     files: [LICENSE, *licenses]
 
+checksum:
+  name_template: checksums.txt # the release workflow attests the files in it
+
 kos:
   - build: hark
     main: ./cmd/hark

@@ -5,18 +5,34 @@ on:
 permissions:
   contents: write
   packages: write
+  id-token: write # for the provenance
+  attestations: write
 jobs:
   release:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - run: .ci/run test vuln
+      - run: .ci/run test api vuln
         env:
           VULN: required
       - run: make release
         env:
           GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
+      - name: Attest the archives
+        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        with:
+          subject-checksums: dist/checksums.txt
+      - id: image
+        run: |
+          name=$(jq -er 'first(.[] | select(.type == "Docker Manifest")).path' dist/artifacts.json)
+          echo "name=${name%%[:@]*}" >>"$GITHUB_OUTPUT"
+          echo "digest=$(jq -er 'first(.[] | select(.type == "Docker Manifest")).extra.Digest' dist/artifacts.json)" >>"$GITHUB_OUTPUT"
+      - name: Attest the image
+        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        with:
+          subject-name: ${{ steps.image.outputs.name }}
+          subject-digest: ${{ steps.image.outputs.digest }}
