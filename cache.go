@@ -22,7 +22,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// These errors say that the cache does not know an answer. None of them means that an object is absent.
+// These errors say that the cache does not know an answer. None of them proves that an object is absent.
 var (
 	// ErrNotWatched: the controller does not watch the type.
 	ErrNotWatched = errors.New("the controller does not watch this type")
@@ -253,9 +253,8 @@ func (k *cachedKind) newestObject(name Key) (newest *watch.Object, failure error
 		switch o, err := i.Get(name); {
 		case err == nil && isNewer(o, newest):
 			newest = o
-		case err == nil:
-		case failure == nil, errors.Is(failure, ErrOutsideSelection), apierrors.IsNotFound(err):
-			failure = err // the error that says most: absent, then unknown, then outside
+		case err != nil:
+			failure = moreTelling(failure, err)
 		}
 	}
 	if newest != nil {
@@ -264,14 +263,37 @@ func (k *cachedKind) newestObject(name Key) (newest *watch.Object, failure error
 	return nil, failure
 }
 
+// moreTelling returns the error of Get that says more about an object. a may be nil.
+func moreTelling(a, b error) error {
+	rank := func(err error) int {
+		isNotFound := apierrors.IsNotFound(err)
+		switch isOutside := errors.Is(err, ErrOutsideSelection); {
+		case err == nil:
+			return 0
+		case isOutside && !isNotFound: // the key is not watched
+			return 1
+		case isOutside: // it is absent, or a selector leaves it out
+			return 2
+		case !isNotFound: // the answer will be known later
+			return 3
+		}
+		return 4
+	}
+	if rank(b) > rank(a) {
+		return b
+	}
+	return a
+}
+
 func isNewer(o, than *watch.Object) bool {
 	return than == nil || (*wire.Object)(than).Version().Older((*wire.Object)(o).Version())
 }
 
 // Get returns one object. The caller may modify it, unless it is a kube.View or Options.ReadOnly is set.
 //
-// If the object does not exist, apierrors.IsNotFound reports true for the error. Under a selector the
-// cache cannot know that, and the error wraps ErrOutsideSelection. Other errors wrap ErrNotWatched,
+// If the cache has no such object, apierrors.IsNotFound reports true for the error. Under a selector the object may exist
+// all the same, so that error also wraps ErrOutsideSelection. For a namespace or name that is not watched, it wraps only
+// ErrOutsideSelection. Other errors wrap ErrNotWatched,
 // ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object cannot be decoded, or that a request of Watch.OnDemand has failed.
 //
 // Get blocks only on demand, and for a moment after a write whose response does not show the new state: see docs/reads.md.

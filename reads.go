@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/informer"
@@ -137,11 +135,10 @@ func (c *Cache) getOnDemand(k *cachedKind, record reads.Record, name Key) (*watc
 	if len(whole) > 0 {
 		return whole[0], nil
 	}
-	provesAbsence := func(i *factory.Informer) bool { return i.Source.Covers(name) && !i.Source.SelectsByContent() }
-	if !slices.ContainsFunc(k.informers, provesAbsence) {
-		return nil, fmt.Errorf("get %s %s: %w", k.kind, name, ErrOutsideSelection)
+	for _, i := range k.informers {
+		err = moreTelling(err, i.AbsenceError(name))
 	}
-	return nil, apierrors.NewNotFound(k.kind.GVR.GroupResource(), name.Name)
+	return nil, err
 }
 
 // listOnDemand returns the content of the objects that a query has found, if that still matches.

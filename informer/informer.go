@@ -3,13 +3,11 @@ package informer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"reflect"
 	"slices"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -153,9 +151,6 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 		return nil, err
 	}
 	raw, err := i.shared.Get(k)
-	if errors.Is(err, ErrOutsideSelection) && source.Covers(k) && !factory.IsOutsideScope(err) {
-		return nil, fmt.Errorf("%w, or %w", apierrors.NewNotFound(source.Kind().GVR.GroupResource(), k.Name), ErrOutsideSelection)
-	}
 	if err != nil {
 		return nil, err
 	}

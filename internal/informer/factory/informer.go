@@ -289,7 +289,8 @@ func (i *Informer) unavailableError(reason *watch.Error, namespace string) error
 }
 
 // Get returns an object. If the object does not exist, apierrors.IsNotFound reports true for the error.
-// If the selection may leave it out, the error wraps ErrOutsideSelection. See also CheckReadable and AwaitKnown.
+// If a selector may leave it out, the error wraps ErrOutsideSelection too. For a key that is not watched, it wraps only that.
+// See also CheckReadable and AwaitKnown.
 func (i *Informer) Get(k watch.Key) (*watch.Object, error) {
 	kind := i.Source.Kind()
 	if !kind.Namespaced {
@@ -308,10 +309,20 @@ func (i *Informer) Get(k watch.Key) (*watch.Object, error) {
 	if object != nil {
 		return object, nil
 	}
-	if !i.Source.Covers(k) || i.Source.SelectsByContent() {
-		return nil, fmt.Errorf("get %s %s: %w", kind, k, ErrOutsideSelection)
+	return nil, i.AbsenceError(k)
+}
+
+// AbsenceError returns the error of Get for an object that the store lacks.
+func (i *Informer) AbsenceError(k watch.Key) error {
+	kind := i.Source.Kind()
+	if !i.Source.Covers(k) {
+		return fmt.Errorf("get %s %s: %w", kind, k, ErrOutsideSelection)
 	}
-	return nil, apierrors.NewNotFound(kind.GVR.GroupResource(), k.Name)
+	notFound := apierrors.NewNotFound(kind.GVR.GroupResource(), k.Name)
+	if i.Source.SelectsByContent() {
+		return fmt.Errorf("%w, or %w", notFound, ErrOutsideSelection)
+	}
+	return notFound
 }
 
 // slowFirstList is the time after which the log mentions a first list that has not ended.
