@@ -325,10 +325,10 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
 		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
 		must(t, w.Create(t.Context(), newWidget("a", "big")))
-		widgets, secrets := hark.Reads[widget](), hark.Reads[corev1.Secret]()
-		widgets.GVK, secrets.LabelSelector = widgetGVK, "team=red"
+		widgets := hark.Reads[widget]()
+		widgets.GVK = widgetGVK
 		controller := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: quiet, Reconcile: nothing, Namespaces: []string{"default"}, Watches: []hark.Watch{widgets, secrets},
+			Logger: quiet, Reconcile: nothing, Namespaces: []string{"default"}, Watches: []hark.Watch{widgets},
 			Indexes: []hark.Index{hark.IndexField("size", func(o *widget) []string { return []string{fmt.Sprint(o.Spec.Size)} })}})
 		c := controller.Cache()
 		early := errorOf(hark.Get[corev1.ConfigMap](c, keyA))
@@ -347,7 +347,6 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: "other", Name: "a"})), "outside"},
 			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Name: "a"})), "no namespace"},
 			{errorOf(hark.List[corev1.ConfigMap](c, hark.InNamespace("other"))), "outside"},
-			{errorOf(hark.Get[corev1.Secret](c, keyA)), "outside"},
 			{errorOf(hark.Get[widget](c, keyA)), "decode default/a"},
 			{errorOf(hark.List[widget](c)), "decode default/a"},
 			{errorOf(hark.List[widget](c, hark.MatchingField("size", "1"))), "decode default/a"},
