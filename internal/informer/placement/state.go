@@ -1,0 +1,151 @@
+package placement
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// State is the state of a part. The package comment describes each.
+type State uint8
+
+// The states of a part.
+const (
+	Absent State = iota
+	Waiting
+	Initial
+	Listing
+	Joining
+	Ready
+	Leaving
+	numStates
+)
+
+// IsStored reports whether the watch puts the part's objects into its store.
+func (s State) IsStored() bool { return s == Listing || s.IsVisible() }
+
+// IsVisible reports whether the handlers get the part's objects.
+func (s State) IsVisible() bool { return s == Initial || s.IsReadable() }
+
+// IsReadable reports whether the store has all objects of the part.
+func (s State) IsReadable() bool { return s == Ready || s == Leaving }
+
+// Sharing says which parts are on the shared watch.
+type Sharing uint8
+
+const (
+	// Never gives each namespace its own watch.
+	Never Sharing = iota
+	// WhenMany gives the first MaxOwnWatches namespaces their own, and tries the shared watch for further ones.
+	WhenMany
+	// Always is for parts that no request can select. The shared watch then also runs without a part.
+	Always
+)
+
+// Shared is the name of the shared watch. Any other watch has the name of its namespace.
+const Shared = ""
+
+const (
+	// MaxOwnWatches is small, but not 1, because the shared watch also receives the objects of all other namespaces.
+	MaxOwnWatches = 16
+	// maxJoins is the number of namespaces that are Joining at once. If more wait, and they are not few beside those
+	// that are Ready, one list of all is cheaper.
+	maxJoins = 16
+	// sharedRetry is the time after which a shared watch that was forbidden is tried again, for new namespaces.
+	sharedRetry = 5 * time.Minute
+)
+
+// Failure says why the informer goes on without the lists of a watch.
+type Failure uint8
+
+const (
+	// NoFailure is the value from the start of a watch, and after each complete list.
+	NoFailure Failure = iota
+	// Failing is any failure of a first list that has repeated. It counts only while other parts are readable, because
+	// otherwise the whole server may be down.
+	Failing
+	// Forbidden is a list that the server has refused.
+	Forbidden
+)
+
+// Part describes a part.
+type Part struct {
+	State State
+	// Watch is the name of the part's watch, unless it is Absent.
+	Watch string
+	// Serial is higher than ever before each time that the part becomes Ready.
+	Serial uint64
+	// mustMove is set while the part is Leaving the forbidden shared watch, and is still in the scope.
+	mustMove bool
+}
+
+// phase is what a watch is doing.
+type phase uint8
+
+const (
+	inList    phase = iota // from its start or ListBegan on, also while it waits for a retry
+	watching               // after ListEnded
+	suspended              // after KindUnavailable
+)
+
+// watch is the state of one watch. It has at least one part, unless Sharing is Always.
+type watch struct {
+	name      string
+	phase     phase
+	failure   Failure
+	hasListed bool // its phase has been watching or suspended
+	// parts has the name of each part of the watch under its state.
+	parts [numStates]map[string]bool
+}
+
+func (w *watch) count(states ...State) (n int) {
+	for _, s := range states {
+		n += len(w.parts[s])
+	}
+	return n
+}
+
+func (w *watch) names(states ...State) (names []string) {
+	for _, s := range states {
+		names = slices.AppendSeq(names, maps.Keys(w.parts[s]))
+	}
+	slices.Sort(names)
+	return names
+}
+
+var (
+	unreadable = []State{Waiting, Initial, Listing, Joining}
+	readable   = []State{Ready, Leaving}
+)
+
+// EffectKind is the type of an Effect.
+type EffectKind uint8
+
+const (
+	// Start starts a watch, which begins with a list.
+	Start EffectKind = iota + 1
+	// Stop stops a watch. Its further inputs must not reach the machine.
+	Stop
+	// Relist asks a watch for a consistent list, unless WantsList is false by then.
+	Relist
+	// Join lists the namespace of each part at the version that the watch has reached. JoinEnded must follow for a part
+	// that is still Joining then.
+	Join
+	// Show passes the stored objects of the parts to the handlers. Open follows.
+	Show
+	// Open announces that the parts are Ready.
+	Open
+	// Close announces that the parts are Leaving. Release must follow for each, unless it returns before.
+	Close
+	// Hide tells the handlers that the stored objects of the parts are gone. Drop follows.
+	Hide
+	// Drop removes the objects of the parts from the store of the watch.
+	Drop
+)
+
+// Effect is something that the informer must do. It does them in their order.
+type Effect struct {
+	Kind  EffectKind
+	Watch string
+	Parts []string // sorted
+}
