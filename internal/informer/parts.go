@@ -272,7 +272,7 @@ func (s *partSet) updateTables(e placement.Effect) *watcher {
 			delete(s.pins, name)
 		}
 	}
-	if e.Kind == placement.Open || e.Kind == placement.Drop { // now, so that whoever sees the state also finds the change
+	if e.Kind == placement.Open || e.Kind == placement.Drop { // under mu, so that a reader of the new state also finds the notice
 		s.listeners.each(func(c *Changes) { c.add(e.Parts...) })
 	}
 	return w
