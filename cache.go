@@ -8,16 +8,17 @@ import (
 	"slices"
 	"sync/atomic"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/decoded"
 	"github.com/gocampus/hark/internal/informer/factory"
-	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -38,22 +39,17 @@ var (
 	ErrOutsideSelection = factory.ErrOutsideSelection
 )
 
-// Cache has the objects of all kinds that a controller watches. Get and List read it
-// without a request, except for kinds on demand. It is safe for concurrent use.
+// Cache has the objects of all kinds that a controller watches. Get and List read it without a request, except for kinds
+// on demand. It is safe for concurrent use. Reconcile gets one, and NewCache makes one for a test.
 type Cache struct {
 	*stores
-	only schema.GroupVersionKind // set by OfKind
-	// isForHandlers is set for mappings and lanes. They take what the stores have, because they must not block the
-	// events, and each change that the stores lack will have an event of its own.
-	isForHandlers bool
+	only   schema.GroupVersionKind // set by OfKind
+	reader cached.Reader
 
 	// Set only in a reconcile.
 	secrets  *controller.Secrets
 	refusals *controller.Refusals
-	patience *informer.Patience
 	key      *Key
-	run      reads.Run
-	ctx      context.Context // for reads that block
 }
 
 // stores is the part that all Caches of a controller share.
@@ -63,10 +59,11 @@ type stores struct {
 	stopped   chan struct{}   // closed when the controller has stopped using them
 	undo      []func()        // releases the informers and indexes; only Run uses it
 	decodes   *decoded.Cache  // the decoded objects that readers share
-	running   context.Context // of Run, for requests outside of a reconcile; set before connected is closed
+	running   context.Context // of Run, for mappings and lanes; set before connected is closed
 	rule      factory.Rule    // for the namespaces of the Watches that name none
-	readOnly  bool
 	loggers   atomic.Pointer[loggers]
+	// given is set by NewCache, which sets no other field but decodes.
+	given *givenObjects
 }
 
 // cachedKind is one kind that a controller watches with one Go type.
@@ -75,33 +72,33 @@ type cachedKind struct {
 	gvk      schema.GroupVersionKind
 	watches  []Watch
 	onDemand bool // one of the watches is on demand
-	indexes  []cachedIndex
+	indexes  []*reads.Index
 
 	// Set before Cache.connected is closed.
 	kind      kube.Kind           // only its GVK is certain if the kind is optional
 	informers []*factory.Informer // their selections may overlap
-	reads     *reads.Kind         // nil unless the kind is tracked
+	objects   objectReader
 }
 
-func newCache[T any](o *Options[T]) *Cache {
-	own := newWatch[T]()
-	own.primary = true
-	own.LabelSelector = o.LabelSelector
-	own.FieldSelector = o.FieldSelector
-	own.GVK = o.GVK
+// objectReader reads the objects of one kind: see cached.Kind, which reads them from informers.
+type objectReader interface {
+	Namespaced() bool
+	Get(context.Context, cached.Reader, Key) (*watch.Object, error)
+	List(context.Context, cached.Reader, *reads.Query) ([]*watch.Object, error)
+}
+
+func newCache[T any](o *Options[T], shared CacheOptions) *Cache {
+	own := Watch{goType: reflect.TypeFor[T](), primary: true, labelSelector: o.LabelSelector, fieldSelector: o.FieldSelector, gvk: o.GVK}
 	if o.Filter != nil {
 		own.filter = combineFilters(o.Filter)
 	}
-	c := &Cache{stores: &stores{
-		connected: make(chan struct{}),
-		stopped:   make(chan struct{}),
-		decodes:   new(decoded.Cache),
-		rule:      ruleOf(o),
-		readOnly:  o.ReadOnly,
-	}}
+	c := &Cache{
+		stores: &stores{connected: make(chan struct{}), stopped: make(chan struct{}), decodes: new(decoded.Cache)},
+		reader: cached.Reader{Patience: &factory.ProgramPatience},
+	}
 	for _, w := range append([]Watch{own}, o.Watches...) {
-		w.dropManagedFields = o.DropManagedFields
-		w.allowStale = o.AllowStale
+		w.dropManagedFields = shared.DropManagedFields
+		w.allowStale = shared.AllowStale
 		c.addWatch(w)
 	}
 	for _, index := range o.Indexes {
@@ -109,6 +106,7 @@ func newCache[T any](o *Options[T]) *Cache {
 	}
 	for _, k := range c.kinds {
 		k.checkOnDemand()
+		k.checkAnyOwner()
 	}
 	return c
 }
@@ -122,14 +120,14 @@ func (c *Cache) addWatch(w Watch) {
 	for _, k := range c.kinds {
 		switch {
 		case k.goType != w.goType:
-		case k.gvk.Empty() != w.GVK.Empty():
+		case k.gvk.Empty() != w.gvk.Empty():
 			panic(fmt.Sprintf("hark: %s is watched with and without a GVK: set it everywhere or nowhere", w.goType))
-		case k.gvk == w.GVK:
+		case k.gvk == w.gvk:
 			kind = k
 		}
 	}
 	if kind == nil {
-		kind = &cachedKind{goType: w.goType, gvk: w.GVK}
+		kind = &cachedKind{goType: w.goType, gvk: w.gvk}
 		c.kinds = append(c.kinds, kind)
 	}
 	kind.watches = append(kind.watches, w)
@@ -143,20 +141,18 @@ func (c *Cache) addIndex(index Index) {
 	if _, err := c.findKind(index.goType); errors.Is(err, ErrNotWatched) {
 		panic(err)
 	}
-	id := fmt.Sprintf("%s of %s (%p)", index.name, index.goType, c.stores)
 	for _, k := range c.kinds {
 		if k.goType != index.goType {
 			continue
 		}
-		if slices.ContainsFunc(k.indexes, func(other cachedIndex) bool { return other.Name == index.name }) {
+		if k.indexNamed(index.name) != nil {
 			panic(fmt.Sprintf("hark: %s has two indexes named %q", index.goType, index.name))
 		}
-		values := func(raw *watch.Object) ([]string, error) { return index.values(c.decodes, &k.kind, raw) }
-		k.indexes = append(k.indexes, cachedIndex{&reads.Index{Name: index.name, Values: values}, id})
+		k.indexes = append(k.indexes, index.forKind(c.stores, k))
 	}
 }
 
-// OfKind returns the part of the cache with one kind. Get and List need it for a Go type that is
+// OfKind returns the part of the cache with one kind. The functions Get and List need it for a Go type that is
 // watched with several GVKs, such as unstructured.Unstructured. Without it they return an error.
 func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 	part := *c
@@ -164,28 +160,8 @@ func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 	return &part
 }
 
-func (c *Cache) forHandlers() *Cache { return &Cache{stores: c.stores, isForHandlers: true} }
-
-// awaitKnown returns an error if an informer of a kind cannot answer a read. It may block for a moment.
-func (c *Cache) awaitKnown(k *cachedKind, read informer.Read) error {
-	if c.isForHandlers {
-		return nil
-	}
-	ctx := c.running
-	patience := factory.ProgramPatience
-	if c.ctx != nil {
-		ctx = c.ctx
-		patience = *c.patience
-	} else {
-		read.Matches = nil // no event would repeat this read
-	}
-	for _, i := range k.informers {
-		if err := i.AwaitKnown(ctx, read, patience); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// forHandlers returns the cache for mappings and lanes, whose reads never wait.
+func (c *Cache) forHandlers() *Cache { return &Cache{stores: c.stores} }
 
 // findKind returns the kind with a Go type.
 func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
@@ -206,14 +182,19 @@ func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
 	case found != nil:
 		return found, nil
 	case !c.only.Empty():
-		return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]() with the GVK %q to Options.Watches", ErrNotWatched, t, c.only)
+		return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]().OfKind(…) for %q to Options.Watches", ErrNotWatched, t, c.only)
 	}
 	return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]() to Options.Watches", ErrNotWatched, t)
 }
 
 // findSyncedKind is like findKind, for a kind that can be read.
 func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
-	if chans.IsClosed(c.stopped) {
+	switch {
+	case c == nil, c.stores == nil:
+		return nil, errors.New("hark: the Cache is empty: use the one that Reconcile gets, or make one with hark.NewCache")
+	case c.given != nil:
+		return c.given.kindOf(c.stores, t, c.only)
+	case chans.IsClosed(c.stopped):
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrStopped)
 	}
 	k, err := c.findKind(t)
@@ -231,12 +212,9 @@ func (k *cachedKind) isOptional() bool {
 	return !slices.ContainsFunc(k.watches, func(w Watch) bool { return !w.optional })
 }
 
-// isNamespaced asks an informer, because the kind of an optional Watch is a guess.
-func (k *cachedKind) isNamespaced() bool { return k.informers[0].Source.Kind().Namespaced }
-
 // normalizeKey removes the namespace from a key of a cluster-scoped kind, as controller-runtime does.
 func (k *cachedKind) normalizeKey(name Key) Key {
-	if !k.isNamespaced() {
+	if !k.objects.Namespaced() {
 		name.Namespace = ""
 	}
 	return name
@@ -247,86 +225,99 @@ func (c *Cache) queueKey(k Key) controller.Key {
 	return controller.Key{Resource: c.kinds[0].kind.String(), Key: c.kinds[0].normalizeKey(k).Clone()}
 }
 
-// newestObject returns the newest version of an object in any store. The errors are those of Get.
-func (k *cachedKind) newestObject(name Key) (newest *watch.Object, failure error) {
-	for _, i := range k.informers {
-		switch o, err := i.Get(name); {
-		case err == nil && isNewer(o, newest):
-			newest = o
-		case err != nil:
-			failure = moreTelling(failure, err)
-		}
-	}
-	if newest != nil {
-		return newest, nil
-	}
-	return nil, failure
-}
-
-// moreTelling returns the error of Get that says more about an object. a may be nil.
-func moreTelling(a, b error) error {
-	rank := func(err error) int {
-		isNotFound := apierrors.IsNotFound(err)
-		switch isOutside := errors.Is(err, ErrOutsideSelection); {
-		case err == nil:
-			return 0
-		case isOutside && !isNotFound: // the key is not watched
-			return 1
-		case isOutside: // it is absent, or a selector leaves it out
-			return 2
-		case !isNotFound: // the answer will be known later
-			return 3
-		}
-		return 4
-	}
-	if rank(b) > rank(a) {
-		return b
-	}
-	return a
-}
-
-func isNewer(o, than *watch.Object) bool {
-	return than == nil || (*wire.Object)(than).Version().Older((*wire.Object)(o).Version())
-}
-
-// Get returns one object. The caller may modify it, unless it is a kube.View or Options.ReadOnly is set.
+// Get returns a copy of one object, which the caller may modify.
 //
 // If the cache has no such object, apierrors.IsNotFound reports true for the error. Under a selector the object may exist
 // all the same, so that error also wraps ErrOutsideSelection. For a namespace or name that is not watched, it wraps only
-// ErrOutsideSelection. Other errors wrap ErrNotWatched,
-// ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object cannot be decoded, or that a request of Watch.OnDemand has failed.
+// ErrOutsideSelection. Other errors wrap ErrNotWatched, ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object
+// cannot be decoded, or that a request of Watch.OnDemand has failed.
 //
 // Get blocks only on demand, and for a moment after a write whose response does not show the new state: see docs/reads.md.
-func Get[T any](c *Cache, k Key) (*T, error) {
-	object, err := getObject[T](c, k)
+// The end of ctx ends both.
+func Get[T any](ctx context.Context, c *Cache, k Key) (*T, error) {
+	return get(ctx, c, k, decoded.Take[T])
+}
+
+// GetReadOnly is like Get, but readers share the result, so do not modify it. A version is decoded once as long as one of
+// them holds it. For a kube.View, GetReadOnly decodes nothing.
+func GetReadOnly[T any](ctx context.Context, c *Cache, k Key) (*T, error) {
+	return get(ctx, c, k, decoded.Get[T])
+}
+
+// Get is like the function Get, for a kind that is known only at run time. It replaces the content of into, which points
+// to a watched type. An Unstructured or PartialObjectMetadata may name its kind by apiVersion and kind.
+func (c *Cache) Get(ctx context.Context, k Key, into runtime.Object) error {
+	target := reflect.ValueOf(into)
+	if target.Kind() != reflect.Pointer || target.IsNil() {
+		return fmt.Errorf("hark: get %s: a pointer to an object is needed, not %T", k, into)
+	}
+	kind, raw, err := c.ofNamedKind(kindNamedBy(into)).getEncoded(ctx, target.Type().Elem(), k)
+	if err != nil {
+		return err
+	}
+	object, err := c.decodeCopy(kind, raw)
+	if err != nil {
+		return err
+	}
+	target.Elem().Set(reflect.ValueOf(object).Elem())
+	return nil
+}
+
+// kindNamedBy returns the kind in an object or list whose Go type can have any kind. It is empty for other types.
+func kindNamedBy(object runtime.Object) schema.GroupVersionKind {
+	switch object.(type) {
+	case runtime.Unstructured, *metav1.PartialObjectMetadata, *metav1.PartialObjectMetadataList:
+		return object.GetObjectKind().GroupVersionKind()
+	}
+	return schema.GroupVersionKind{}
+}
+
+// ofNamedKind is like OfKind, but an empty kind changes nothing.
+func (c *Cache) ofNamedKind(gvk schema.GroupVersionKind) *Cache {
+	if c == nil || gvk.Empty() {
+		return c
+	}
+	return c.OfKind(gvk)
+}
+
+func get[T any](ctx context.Context, c *Cache, k Key, how decodeFunc[T]) (*T, error) {
+	kind, raw, err := c.getEncoded(ctx, reflect.TypeFor[T](), k)
+	if err != nil {
+		return nil, err
+	}
+	return decode(c, kind, raw, how)
+}
+
+func (c *Cache) getEncoded(ctx context.Context, t reflect.Type, k Key) (*cachedKind, *watch.Object, error) {
+	kind, err := c.findSyncedKind(t)
+	if err != nil {
+		return nil, nil, err
+	}
+	raw, err := kind.objects.Get(ctx, c.reader, kind.normalizeKey(k))
 	c.refusals.Add(err)
-	return object, err
+	return kind, raw, err
 }
 
-func getObject[T any](c *Cache, k Key) (*T, error) {
-	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
-	if err != nil {
-		return nil, err
-	}
-	k = kind.normalizeKey(k)
-	record := kind.reads.RecordGet(c.run, k)
-	if err := c.awaitKnown(kind, informer.Read{Key: k}); err != nil {
-		return nil, err
-	}
-	raw, err := kind.newestObject(k)
-	if err == nil && kind.onDemand {
-		raw, err = c.getOnDemand(kind, record, k)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return decode[T](c, kind, raw)
-}
+// decodeFunc is decoded.Take for a copy, or decoded.Get for a read-only result.
+type decodeFunc[T any] func(*decoded.Cache, kube.Kind, *watch.Object) (*T, error)
 
-func decode[T any](c *Cache, k *cachedKind, raw *watch.Object) (*T, error) {
+func decode[T any](c *Cache, k *cachedKind, raw *watch.Object, how decodeFunc[T]) (*T, error) {
 	c.secrets.Add(&k.kind, raw)
-	if c.readOnly {
-		return decoded.Get[T](c.decodes, k.kind, raw)
-	}
-	return decoded.Take[T](c.decodes, k.kind, raw)
+	return how(c.decodes, k.kind, raw)
+}
+
+// decodeCopy returns a pointer to a new value of the kind's Go type.
+func (c *Cache) decodeCopy(k *cachedKind, raw *watch.Object) (any, error) {
+	c.secrets.Add(&k.kind, raw)
+	return c.decodes.Copy(reflect.PointerTo(k.goType), k.kind, raw)
+}
+
+// borrow passes an object to a function of the user that neither modifies nor keeps it. It returns a panic as an error.
+func borrow[T any](decodes *decoded.Cache, kind *kube.Kind, raw *watch.Object, read func(*T)) error {
+	return controller.Protect(kind, raw.Key(), func() error {
+		return decoded.Borrow(decodes, *kind, raw, func(object *T) error {
+			read(object)
+			return nil
+		})
+	})
 }

@@ -3,8 +3,12 @@
 // A Controller watches the objects of one kind, and calls a function for each object that has
 // changed. It can watch and read further kinds:
 //
-//	controller := hark.New(client, hark.Options[appsv1.Deployment]{Reconcile: reconcile})
-//	err := hark.Run(ctx, controller)
+//	manager := hark.NewManager(client, hark.ManagerOptions{})
+//	hark.New(manager, hark.Options[appsv1.Deployment]{Reconcile: reconcile})
+//	err := manager.Run(ctx)
+//
+// The Manager has what the controllers of a process share: namespaces, leader election, observers and informers.
+// An operator on controller-runtime can keep its Reconcile instead: see package controllerruntime/harkctrl.
 //
 // Hark keeps objects as the bytes that the server sent, and decodes an object when it is read.
 // An event takes this path:

@@ -7,7 +7,91 @@ import (
 	"sync"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/finalizer"
+	"github.com/gocampus/hark/watch"
 )
+
+// Finalizer guarantees that each object gets a clean-up before it is deleted. The zero value means no finalizer. See
+// docs/finalizers.md.
+//
+// The controller adds the finalizer to an object before the first reconcile, so it needs the permission to patch. Reconcile
+// then gets only living objects, and never nil.
+type Finalizer[T any] struct {
+	// Name is one that no other controller uses, such as "example.com/dns".
+	Name string
+	// Cleanup is required with Name. It gets an object whose deletion has begun, also if that has left the selectors. It is
+	// retried like Reconcile, and may be repeated after a success. The controller removes the finalizer when Cleanup returns
+	// no error and no RequeueAfter.
+	Cleanup Reconcile[T]
+	// Needed reports whether an object gets the finalizer, for example because it has your loadBalancerClass. Nil means that
+	// all do. The others are reconciled without it, and get no Cleanup. An object that has the finalizer keeps it, whatever
+	// Needed says later. Needed must depend on the object alone, and must neither modify nor keep it.
+	Needed func(object *T) bool
+	// SelectedOnly is for selectors that no object ever leaves, such as those of a node's agent. The controller then never
+	// touches an object outside of them, so the agents of all nodes can use the same Name. Without it, a controller with
+	// selectors also watches the metadata of all objects, to clean up those that have left.
+	SelectedOnly bool
+	// FormerNames are names that earlier versions of the program have used. Objects with such a name get their Cleanup too.
+	// On living objects the controller replaces the name by Name.
+	FormerNames []string
+}
+
+// check panics if the fields do not fit together.
+func (f *Finalizer[T]) check() {
+	if (f.Name == "") != (f.Cleanup == nil) {
+		panic("hark: Finalizer.Name and Finalizer.Cleanup need each other")
+	}
+	hasOptions := f.Needed != nil || f.SelectedOnly || len(f.FormerNames) > 0
+	if f.Name == "" && hasOptions {
+		panic("hark: Options.Finalizer needs a Name")
+	}
+}
+
+// addFinalizer wraps the controller's functions. The core must exist.
+func (c *Controller[T]) addFinalizer(o *Options[T]) {
+	r := &c.runner
+	f := o.Finalizer
+	r.finalizerNames = append([]string{f.Name}, f.FormerNames...)
+	if f.SelectedOnly {
+		r.finalizerSelectors = o.LabelSelector + o.FieldSelector
+	}
+	options := finalizer.Options{
+		Name:         f.Name,
+		Former:       f.FormerNames,
+		SelectedOnly: f.SelectedOnly,
+		Reconcile:    c.callReconcile,
+		Cleanup: func(ctx context.Context, call *controller.Reconcile) (Result, error) {
+			return c.call(ctx, f.Cleanup, call, call.Last)
+		},
+		Validate:        checkDecodable[T],
+		OnLeftScope:     r.reportLeftFinalizers,
+		OnLeftSelection: r.reportLeftSelection,
+		OnLost:          r.reportLostCleanups,
+	}
+	if f.Needed != nil {
+		options.Needed = func(raw *watch.Object) (isNeeded bool, err error) {
+			err = borrow(r.cache.decodes, &r.cache.kinds[0].kind, raw, func(object *T) { isNeeded = f.Needed(object) })
+			if err != nil {
+				return false, Permanent(fmt.Errorf("hark: Finalizer.Needed: %w", err)) // a change of the object wakes the key
+			}
+			return isNeeded, nil
+		}
+	}
+	r.finalizer = finalizer.New(r.core, options)
+}
+
+// checkDecodable keeps the finalizer from an object that could not be cleaned up.
+func checkDecodable[T any](r *controller.Reconcile) error {
+	if err := r.Kind.Decode(r.Object, new(T)); err != nil {
+		return Permanent(err)
+	}
+	return nil
+}
+
+func (r *untypedController) reportLeftSelection(k controller.Key) {
+	r.log().Warn("object has left the selectors with the finalizer: its deletion waits for a controller that selects it, "+
+		"because Finalizer.SelectedOnly is set", "key", k.Key, "finalizer", r.finalizerNames[0])
+}
 
 // finalizerUsers has the running controllers with a finalizer, of all calls of Run. Two controllers with one
 // finalizer on one object would each remove it before the clean-up of the other.
@@ -20,7 +104,7 @@ var finalizerUsers struct {
 func (r *untypedController) reconcileWithFinalizer(ctx context.Context, call *controller.Reconcile) (Result, error) {
 	result, err := r.finalizer.Reconcile(ctx, call)
 	hasCleanedUp := call.Last != nil && !controller.IsWait(err)
-	err = r.waitForOutage(ctx, call, err)
+	err = r.core.WaitIfOutage(ctx, call, err)
 	if hasCleanedUp && controller.IsWait(err) { // the clean-up counts, and only the patch is repeated
 		return Result{}, nil
 	}
@@ -66,8 +150,11 @@ func (r *untypedController) releaseFinalizer() {
 	finalizerUsers.running = slices.DeleteFunc(finalizerUsers.running, func(other *untypedController) bool { return other == r })
 }
 
+// sharesFinalizer reports whether two controllers would remove each other's finalizer from an object that both watch.
 func (r *untypedController) sharesFinalizer(other *untypedController) bool {
-	if r.client != other.client {
+	bothKeepToSelectors := r.finalizerSelectors != "" && other.finalizerSelectors != ""
+	areSeparate := bothKeepToSelectors && r.finalizerSelectors != other.finalizerSelectors
+	if r.client != other.client || areSeparate {
 		return false
 	}
 	sameKind := r.cache.kinds[0].gvk.GroupKind() == other.cache.kinds[0].gvk.GroupKind()

@@ -2,26 +2,28 @@ package hark
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"iter"
 	"reflect"
 	"slices"
+	"strings"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/decoded"
 	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-// List returns the watched objects that match all options, in no particular order. The caller may
-// modify them, unless they are a kube.View or Options.ReadOnly is set.
+// List returns copies of the watched objects that match all options, sorted by namespace and name. The caller may
+// modify them.
 //
 // Namespaces, owners, and labels with = or in need no look at other objects: the cache indexes them at their first use.
 //
@@ -30,53 +32,74 @@ import (
 // replicas.Options.DivideCache. The error may name an unknown index. If an object that may match cannot be decoded or indexed,
 // List returns the others and an error. If a request of Watch.OnDemand fails, it returns only the error.
 // List blocks as Get does.
-func List[T any](c *Cache, options ...ListOption) ([]*T, error) {
-	objects, err := listObjects[T](c, options)
-	c.refusals.Add(err)
-	return objects, err
+func List[T any](ctx context.Context, c *Cache, options ...ListOption) ([]*T, error) {
+	return list(ctx, c, options, decoded.Take[T])
 }
 
-func listObjects[T any](c *Cache, options []ListOption) ([]*T, error) {
-	kind, err := c.findSyncedKind(reflect.TypeFor[T]())
+// ListReadOnly is like List, but readers share the objects, so do not modify them: see GetReadOnly.
+func ListReadOnly[T any](ctx context.Context, c *Cache, options ...ListOption) ([]*T, error) {
+	return list(ctx, c, options, decoded.Get[T])
+}
+
+// List is like the function List, for a kind that is known only at run time. It replaces the items of into, which is a
+// list of a watched type, such as a *corev1.PodList. An UnstructuredList or PartialObjectMetadataList may name its kind by
+// apiVersion and kind, such as "PodList". After an error into is unchanged.
+func (c *Cache) List(ctx context.Context, into runtime.Object, options ...ListOption) error {
+	items, err := meta.GetItemsPtr(into)
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("hark: list: %w", err)
+	}
+	gvk := kindNamedBy(into)
+	gvk.Kind = strings.TrimSuffix(gvk.Kind, "List")
+	kind, found, err := c.ofNamedKind(gvk).listEncoded(ctx, reflect.TypeOf(items).Elem().Elem(), options)
+	if err != nil {
+		return err
+	}
+	objects := reflect.MakeSlice(reflect.TypeOf(items).Elem(), len(found), len(found))
+	for i, raw := range found {
+		object, err := c.decodeCopy(kind, raw)
+		if err != nil {
+			return err
+		}
+		objects.Index(i).Set(reflect.ValueOf(object).Elem())
+	}
+	reflect.ValueOf(items).Elem().Set(objects)
+	return nil
+}
+
+func list[T any](ctx context.Context, c *Cache, options []ListOption, how decodeFunc[T]) ([]*T, error) {
+	kind, found, failure := c.listEncoded(ctx, reflect.TypeFor[T](), options)
+	objects := slices.Grow([]*T(nil), len(found))
+	for _, raw := range found {
+		object, err := decode(c, kind, raw, how)
+		if err != nil {
+			failure = cmp.Or(failure, err)
+			continue
+		}
+		objects = append(objects, object)
+	}
+	return objects, failure
+}
+
+// listEncoded may return objects with the error of an index.
+func (c *Cache) listEncoded(ctx context.Context, t reflect.Type, options []ListOption) (*cachedKind, []*watch.Object, error) {
+	kind, err := c.findSyncedKind(t)
+	if err != nil {
+		return nil, nil, err
 	}
 	q := listQuery{kind: kind}
 	for _, option := range options {
 		option(&q)
 	}
 	if q.err != nil {
-		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, q.err)
+		return nil, nil, fmt.Errorf("hark: list %s: %w", kind.kind, q.err)
 	}
-	record := kind.reads.RecordList(c.run, &q.Query)
-	end, err := c.beginRead(kind, q.Namespace)
-	if err != nil {
-		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, err)
-	}
-	defer end()
-	if err := c.awaitKnown(kind, informer.Read{Key: Key{Namespace: q.Namespace}, Matches: q.MatchesMetadata}); err != nil {
-		return nil, err
-	}
-	found := q.run()
+	found, err := kind.objects.List(ctx, c.reader, &q.Query)
+	c.refusals.Add(err)
 	if chans.IsClosed(c.stopped) { // the end of Run may have removed an index meanwhile
-		return nil, fmt.Errorf("hark: list %s: %w", kind.kind, ErrStopped)
+		return nil, nil, fmt.Errorf("hark: list %s: %w", kind.kind, ErrStopped)
 	}
-	if kind.onDemand {
-		found, err = c.listOnDemand(&q, record, found)
-		if err != nil {
-			return nil, err
-		}
-	}
-	objects := slices.Grow([]*T(nil), len(found))
-	for _, raw := range found {
-		object, err := decode[T](c, kind, raw)
-		if err != nil {
-			q.err = cmp.Or(q.err, err)
-			continue
-		}
-		objects = append(objects, object)
-	}
-	return objects, q.err
+	return kind, found, err
 }
 
 // ListOption selects objects for List.
@@ -85,9 +108,8 @@ type ListOption func(*listQuery)
 // listQuery is one call of List.
 type listQuery struct {
 	reads.Query
-	kind       *cachedKind
-	firstIndex string // the name that the informers have for the index of Fields[0]
-	err        error
+	kind *cachedKind
+	err  error
 }
 
 // require sets a term that has one value. No object has two values.
@@ -102,13 +124,9 @@ func (q *listQuery) require(term *string, value string) {
 // namespace is ignored.
 func InNamespace(namespace string) ListOption {
 	return func(q *listQuery) {
-		if namespace == "" || !q.kind.isNamespaced() {
-			return
+		if namespace != "" && q.kind.objects.Namespaced() {
+			q.require(&q.Namespace, namespace)
 		}
-		if !slices.ContainsFunc(q.kind.informers, func(i *factory.Informer) bool { return i.Source.CoversNamespace(namespace) }) {
-			q.err = fmt.Errorf("namespace %q: %w", namespace, ErrOutsideSelection)
-		}
-		q.require(&q.Namespace, namespace)
 	}
 }
 
@@ -140,66 +158,13 @@ func ControlledBy(owner metav1.Object) ListOption {
 // MatchingField selects the objects that have a value in an index of Options.Indexes.
 func MatchingField(index, value string) ListOption {
 	return func(q *listQuery) {
-		i := slices.IndexFunc(q.kind.indexes, func(i cachedIndex) bool { return i.Name == index })
-		if i < 0 {
+		found := q.kind.indexNamed(index)
+		if found == nil {
 			q.err = fmt.Errorf("there is no index %q: add hark.IndexField to Options.Indexes", index)
 			return
 		}
-		if len(q.Fields) == 0 {
-			q.firstIndex = q.kind.indexes[i].id
-		}
-		q.Fields = append(q.Fields, reads.Field{Index: q.kind.indexes[i].Index, Value: value})
+		q.Fields = append(q.Fields, reads.Field{Index: found, Value: value})
 	}
-}
-
-// run returns the objects that match, each once.
-func (q *listQuery) run() (found []*watch.Object) {
-	places := map[Key]int{} // in found
-	rest := q.Query         // without the field that the candidates have
-	rest.Fields = q.Fields[min(1, len(q.Fields)):]
-	for _, i := range q.kind.informers {
-		for raw := range q.candidates(i) {
-			switch at, known := places[raw.Key()]; {
-			case !q.matches(&rest, raw):
-			case !known:
-				if len(q.kind.informers) > 1 {
-					places[raw.Key()] = len(found)
-				}
-				found = append(found, raw)
-			case isNewer(raw, found[at]):
-				found[at] = raw
-			}
-		}
-		if len(q.Fields) > 0 {
-			for raw := range i.Store().Unindexed(q.firstIndex) {
-				if q.matches(&q.Query, raw) { // it sets the error if the function fails again
-					found = append(found, raw)
-				}
-			}
-		}
-	}
-	return found
-}
-
-// candidates returns the objects that the best index finds. They have the value of the first field.
-func (q *listQuery) candidates(i *factory.Informer) iter.Seq[*watch.Object] {
-	if len(q.Fields) > 0 {
-		return i.Store().Indexed(q.firstIndex, q.Fields[0].Value)
-	}
-	return i.Candidates(q.Namespace, q.Owner, q.Selectors...)
-}
-
-// matches checks a query, and keeps the first error of an index.
-func (q *listQuery) matches(terms *reads.Query, raw *watch.Object) bool {
-	matches, err := terms.Matches(raw)
-	q.err = cmp.Or(q.err, err)
-	return matches
-}
-
-// cachedIndex is an Index of one kind.
-type cachedIndex struct {
-	*reads.Index
-	id string // its name in an informer, which controllers may share
 }
 
 // Index finds the objects of one kind by a value: see IndexField and MatchingField.
@@ -214,11 +179,8 @@ type Index struct {
 // modify nor keep the object. If it panics, a List that uses the index returns an error.
 func IndexField[T any](name string, values func(object *T) []string) Index {
 	return Index{name: name, goType: reflect.TypeFor[T](), values: func(decodes *decoded.Cache, kind *kube.Kind, raw *watch.Object) (result []string, err error) {
-		err = controller.Protect(kind, raw.Key(), func() error {
-			return decoded.Borrow(decodes, *kind, raw, func(object *T) error {
-				result = slices.Clone(values(object)) // it may be a part of the object
-				return nil
-			})
+		err = borrow(decodes, kind, raw, func(object *T) {
+			result = slices.Clone(values(object)) // it may be a part of the object
 		})
 		if err != nil {
 			return nil, fmt.Errorf("hark: index %q: %w", name, err)
@@ -227,13 +189,29 @@ func IndexField[T any](name string, values func(object *T) []string) Index {
 	}}
 }
 
+// forKind returns the index for one kind of a cache.
+func (x Index) forKind(of *stores, k *cachedKind) *reads.Index {
+	return &reads.Index{
+		Name:   x.name,
+		ID:     fmt.Sprintf("%s of %s (%p)", x.name, x.goType, of),
+		Values: func(raw *watch.Object) ([]string, error) { return x.values(of.decodes, &k.kind, raw) },
+	}
+}
+
+// indexNamed returns an index of the kind, or nil.
+func (k *cachedKind) indexNamed(name string) *reads.Index {
+	for _, index := range k.indexes {
+		if index.Name == name {
+			return index
+		}
+	}
+	return nil
+}
+
 // addIndexes adds the indexes of a kind to one of its informers, until disconnect.
 func (c *Cache) addIndexes(k *cachedKind, to *factory.Informer) error {
-	for _, i := range k.indexes {
-		remove, err := to.UseIndex(i.id, func(dst []string, raw *watch.Object) ([]string, error) {
-			values, err := i.Values(raw)
-			return append(dst, values...), err
-		})
+	for _, index := range k.indexes {
+		remove, err := cached.UseIndex(to, index)
 		if err != nil {
 			return err
 		}

@@ -11,23 +11,14 @@ import (
 
 // loggers has the loggers of a controller. It is replaced, never modified.
 type loggers struct {
-	base  *slog.Logger // for the informers
 	named *slog.Logger // with the name of the controller
-	// isDefault is set if neither Options.Logger nor the context of Run has a logger.
+	// isDefault is set if neither ManagerOptions.Logger nor the context of Run has a logger.
 	isDefault bool
 }
 
 // setLogger makes the controller use a logger. nil means the default.
 func (r *untypedController) setLogger(logger *slog.Logger) {
-	base := logs.Adapt(logger)
-	r.cache.loggers.Store(&loggers{base: base, named: base.With("controller", r.name), isDefault: logger == nil})
-}
-
-// adoptLogger uses the logger of the context of Run, unless Options.Logger is set.
-func (r *untypedController) adoptLogger(ctx context.Context) {
-	if r.cache.loggers.Load().isDefault {
-		r.setLogger(logs.FromContext(ctx))
-	}
+	r.cache.loggers.Store(&loggers{named: logs.Adapt(logger).With("controller", r.name), isDefault: logger == nil})
 }
 
 func (r *untypedController) log() *slog.Logger { return r.cache.Logger() }
@@ -44,6 +35,9 @@ func (r *untypedController) withKeyLogger(ctx context.Context, k Key) context.Co
 // Logger returns the controller's logger with the attribute "controller", and in Reconcile and Cleanup also
 // with "key". klog.FromContext and logr.FromContext have the same attributes there.
 func (c *Cache) Logger() *slog.Logger {
+	if c.stores == nil || c.given != nil {
+		return slog.Default()
+	}
 	named := c.loggers.Load().named
 	if c.key == nil {
 		return named

@@ -1,16 +1,17 @@
 package hark
 
 import (
-	"context"
 	"fmt"
+	"reflect"
 	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Reads watches a kind that Reconcile reads, which may be the controller's own. A Get or List of the kind in
@@ -20,9 +21,13 @@ import (
 //
 // A key depends on the reads of its last successful reconcile, and of the failed ones since. See docs/reads.md.
 func Reads[T any](filters ...func(old, new *T) bool) Watch {
-	w := newWatch[T]()
+	return Watch{goType: reflect.TypeFor[T](), reads: true, filter: combineFilters(filters...)}
+}
+
+// ReadsObject is like Reads for a type that is known only at run time: see OwnsObject, and the method Cache.Get.
+func ReadsObject(example runtime.Object) Watch {
+	w := watchOf(example)
 	w.reads = true
-	w.filter = combineFilters(filters...)
 	return w
 }
 
@@ -38,8 +43,8 @@ func (r *untypedController) endReconcile(ended *controller.Reconcile) {
 }
 
 // connectReads lets the changes in all informers of a kind reconcile their readers. own has the informer of each Watch.
-func (r *untypedController) connectReads(k *cachedKind, own []*factory.Informer) {
-	k.reads = r.tracker.AddKind(reads.KindOptions{
+func (r *untypedController) connectReads(k *cachedKind, own []*factory.Informer) *reads.Kind {
+	tracked := r.tracker.AddKind(reads.KindOptions{
 		Kind: &k.kind, Informers: k.informers, MetadataOnly: kube.SourceOptions{}.For(k.goType).MetadataOnly,
 	})
 	for _, shared := range k.informers {
@@ -56,29 +61,12 @@ func (r *untypedController) connectReads(k *cachedKind, own []*factory.Informer)
 		if len(selecting) == 0 {
 			selecting = all
 		}
-		r.core.AddSource(&controller.Source{Informer: shared.Informer, Selection: shared.Source, Map: r.mapReaders(k, selecting), Read: true})
+		passes := func(kind *kube.Kind, e informer.Event) bool { // a kind that is only owned on demand has no Watch here
+			return slices.ContainsFunc(selecting, func(w Watch) bool { return r.passesFilter(w, kind, e) })
+		}
+		r.core.AddSource(tracked.Source(shared, passes))
 	}
-}
-
-// mapReaders returns the mapping of an object to the keys that have read it. An event must pass the filters of one
-// Watch. A kind that is only owned on demand has none.
-func (r *untypedController) mapReaders(k *cachedKind, watches []Watch) controller.MapFunc {
-	return func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
-		if e.Cause == watch.CauseInitial { // it is no change
-			return nil, nil
-		}
-		k.reads.DropOutdated(e.Key)
-		findKeys := k.reads.Readers
-		if keepsView(e) {
-			findKeys = k.reads.ReadersOfChangedLists
-		}
-		keys, err := findKeys(e)
-		passes := func(w Watch) bool { return r.passesFilter(w, kind, e) }
-		if len(keys) == 0 || !slices.ContainsFunc(watches, passes) {
-			return nil, err
-		}
-		return keys, err
-	}
+	return tracked
 }
 
 // OnDemand returns a Watch that keeps only the objects that are read. It is for Reads, and for Owns. The watch gets
@@ -111,45 +99,4 @@ func (k *cachedKind) checkOnDemand() {
 			refuse("the mapping of Watches", "use Reads, or map metav1.PartialObjectMetadata")
 		}
 	}
-}
-
-// fetchContext returns the context for the requests of a read.
-func (c *Cache) fetchContext(record reads.Record) context.Context {
-	if record.InReconcile() {
-		return c.ctx
-	}
-	return c.running
-}
-
-// getOnDemand returns the content of an object that an informer has. The errors are those of Get.
-func (c *Cache) getOnDemand(k *cachedKind, record reads.Record, name Key) (*watch.Object, error) {
-	end, err := c.beginRead(k, name.Namespace)
-	if err != nil {
-		return nil, err
-	}
-	defer end()
-	whole, err := k.reads.Complete(c.fetchContext(record), record, []Key{name}, nil)
-	if err != nil {
-		return nil, fmt.Errorf("hark: get %s %s: %w", k.kind, name, &controller.RequestError{Err: err})
-	}
-	if len(whole) > 0 {
-		return whole[0], nil
-	}
-	for _, i := range k.informers {
-		err = moreTelling(err, i.AbsenceError(name))
-	}
-	return nil, err
-}
-
-// listOnDemand returns the content of the objects that a query has found, if that still matches.
-func (c *Cache) listOnDemand(q *listQuery, record reads.Record, found []*watch.Object) ([]*watch.Object, error) {
-	names := make([]Key, len(found))
-	for i, raw := range found {
-		names[i] = raw.Key()
-	}
-	whole, err := q.kind.reads.Complete(c.fetchContext(record), record, names, &q.Query)
-	if err != nil {
-		return nil, fmt.Errorf("hark: list %s: %w", q.kind.kind, &controller.RequestError{Err: err})
-	}
-	return slices.DeleteFunc(whole, func(raw *watch.Object) bool { return !q.MatchesMetadata(raw) }), nil
 }

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"slices"
-	"strings"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,21 +24,13 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Runnable is a Controller of any type.
-type Runnable interface {
-	Name() string
-	Status() observe.Status
-	Synced() <-chan struct{}
-
-	untyped() *untypedController
-}
-
 // untypedController is the part of a Controller that does not depend on its type.
 type untypedController struct {
 	name       string
+	manager    *Manager
 	client     *kube.Client
 	elector    *replicas.Elector // may be nil
-	factory    *factory.Factory  // nil before Run, unless the user has given one
+	factory    *factory.Factory  // nil before Run
 	cache      *Cache
 	core       *controller.Controller
 	authorship *authorship.Tracker
@@ -50,158 +40,24 @@ type untypedController struct {
 	tracker        *reads.Tracker       // nil if no kind is tracked
 	finalizer      *finalizer.Finalizer // nil without Options.Finalizer
 	finalizerNames []string             // with the former ones
+	// finalizerSelectors has the selectors of the controller with Finalizer.SelectedOnly, and is "" otherwise.
+	finalizerSelectors string
 
 	mu      sync.Mutex
 	missing []observe.Informer // by the index in Cache.kinds; shown until the kinds have their informers
 	lost    []controller.Key   // the first keys whose clean-ups were given up
 }
 
-// ErrUnfinished is wrapped by the error of Run if work was not done. The error names the keys.
-var ErrUnfinished = controller.ErrUnfinished
-
-// Run runs controllers until ctx ends. Controllers with the same client share lists and watches.
-// The workers of a controller start when all of its kinds are listed. If the server does not
-// answer, or a kind or a permission is missing that is not optional, Run logs the reason and waits.
-//
-// Run may be called at any time, also while other calls use the same Factory or Elector. A call starts and ends only
-// its own controllers. The last call that uses an Elector releases its Leases, so it also waits for the
-// reconciles of calls that are still ending. Controllers of different calls may have the same name and kind.
-//
-// When ctx ends, no further reconcile starts. The running ones may finish within
-// Options.DrainTimeout. Then their contexts end, and Run waits for one more second. If a reconcile is still
-// running, the program should exit: its Lease is left to expire. Run returns nil after a clean end.
-// If one controller cannot start or go on, Run stops the others too. Errors:
-//
-//   - A Go type is not in the client's scheme, or a kube.View has a field that its kind lacks.
-//   - A selector, a namespace or the name of a finalizer is invalid, or the namespaces are chosen in two ways.
-//   - Two of the controllers have the same name, or the same client, kind and finalizer in a common namespace.
-//   - A controller of another call has the same client, kind and finalizer, and may get the same objects. If that
-//     one is stopping, the new one waits for it instead.
-//   - A controller has run before.
-//   - ctx ended before the caches were complete. The error has the reason.
-//   - Reconciles were interrupted or stuck, or the clean-up of an object that is gone was given up: ErrUnfinished.
-//   - A Lease of Options.Replicas could not be released.
-func Run(ctx context.Context, controllers ...Runnable) error {
-	if err := checkControllers(controllers); err != nil {
-		return err
+// prefixName adds the name of the controller to an error, which may be nil.
+func (r *untypedController) prefixName(err error) error {
+	if err == nil {
+		return nil
 	}
-	for _, c := range controllers {
-		c.untyped().adoptLogger(ctx)
-	}
-	assignFactories(ctx, controllers)
-
-	ctx, stopAll := context.WithCancel(ctx)
-	defer stopAll()
-	electors := electorsOf(controllers)
-	errs := make([]error, len(controllers)+len(electors))
-	var running sync.WaitGroup
-	for i, c := range controllers {
-		running.Go(func() {
-			defer stopAll()
-			if err := c.untyped().run(ctx); err != nil {
-				errs[i] = prefixControllerName(c, err)
-			}
-		})
-	}
-	for i, elector := range electors {
-		running.Go(func() {
-			defer stopAll()
-			errs[len(controllers)+i] = elector.Run(ctx)
-		})
-	}
-	running.Wait()
-	return errors.Join(errs...)
-}
-
-// checkControllers marks the controllers as started, and makes the checks that need no server. After an error
-// none of them can run, so it tells their observers that they have ended.
-func checkControllers(controllers []Runnable) (err error) {
-	var fresh []*untypedController
-	for _, c := range controllers {
-		if c.untyped().started.Swap(true) {
-			err = prefixControllerName(c, errors.New("Run was called twice; create a new controller"))
-			continue
-		}
-		fresh = append(fresh, c.untyped())
-	}
-	for i := range controllers {
-		if err == nil {
-			err = checkController(controllers[i], controllers[:i])
-		}
-	}
-	if err != nil {
-		for _, r := range fresh {
-			r.core.Discard()
-		}
-	}
-	return err
-}
-
-func checkController(c Runnable, others []Runnable) error {
-	r := c.untyped()
-	if err := r.checkOptions(); err != nil {
-		return prefixControllerName(c, err)
-	}
-	for _, other := range others {
-		if other.Name() == c.Name() {
-			return fmt.Errorf("hark: two controllers are named %q: give each its own Options.Name", c.Name())
-		}
-		if r.sharesFinalizer(other.untyped()) && r.cache.rule.MayOverlap(other.untyped().cache.rule) {
-			return fmt.Errorf("hark: two controllers use one of the finalizers %q: give each its own, or other namespaces", r.finalizerNames)
-		}
-	}
-	return nil
-}
-
-// electorsOf returns each Elector of the controllers once.
-func electorsOf(controllers []Runnable) []*replicas.Elector {
-	var electors []*replicas.Elector
-	for _, c := range controllers {
-		if elector := c.untyped().elector; elector != nil && !slices.Contains(electors, elector) {
-			electors = append(electors, elector)
-		}
-	}
-	return electors
-}
-
-// assignFactories gives the controllers without a factory one for each client.
-func assignFactories(ctx context.Context, controllers []Runnable) {
-	byClient := map[*kube.Client]*factory.Factory{}
-	for _, c := range controllers {
-		r := c.untyped()
-		if r.factory != nil {
-			continue
-		}
-		if byClient[r.client] == nil {
-			log := slog.New(stoppableLogHandler{r.cache.loggers.Load().base.Handler(), ctx.Done()})
-			byClient[r.client] = factory.New(r.client, log)
-		}
-		r.factory = byClient[r.client]
-	}
-}
-
-// stoppableLogHandler logs until a channel is closed. Watches often fail while a program ends with its server.
-type stoppableLogHandler struct {
-	slog.Handler
-	end <-chan struct{}
-}
-
-func (l stoppableLogHandler) Enabled(ctx context.Context, level slog.Level) bool {
-	return !chans.IsClosed(l.end) && l.Handler.Enabled(ctx, level)
-}
-
-func prefixControllerName(c Runnable, err error) error {
-	return fmt.Errorf("hark: controller %s: %w", c.Name(), err)
+	return fmt.Errorf("hark: controller %s: %w", r.name, err)
 }
 
 // checkOptions makes the checks that need no server.
 func (r *untypedController) checkOptions() error {
-	if r.factory != nil && r.factory.Client() != r.client {
-		return errors.New("Options.Factory has another client than the controller")
-	}
-	if err := r.cache.rule.Validate(); err != nil {
-		return err
-	}
 	for _, name := range r.finalizerNames {
 		if err := finalizer.ValidateName(name); err != nil {
 			return err
@@ -209,13 +65,13 @@ func (r *untypedController) checkOptions() error {
 	}
 	for _, k := range r.cache.kinds {
 		for _, w := range k.watches {
-			names := factory.Rule{Names: factory.NamesOf(w.Namespaces...)}
+			names := factory.Rule{Names: factory.NamesOf(w.namespaces...)}
 			if err := cmp.Or(names.Validate(), w.sourceOptions().Validate()); err != nil {
 				return fmt.Errorf("%s: %w", k.goType, err)
 			}
 		}
 		if k.gvk.Empty() {
-			gvk, err := k.watches[0].typeGVK(r.client)
+			gvk, err := r.client.GVKFor(reflect.New(k.goType).Interface())
 			if err != nil {
 				return err
 			}
@@ -319,24 +175,14 @@ func (r *untypedController) enqueueChange(k controller.Key, cause observe.Cause,
 	r.core.EnqueueChange(k, cause, author, "")
 }
 
-// waitForOutage lets a key wait if its reconcile has failed because the server cannot serve a request of Hark's own. It
-// returns the error of the reconcile, which may be nil.
-func (r *untypedController) waitForOutage(ctx context.Context, call *controller.Reconcile, err error) error {
-	failed, ok := errors.AsType[*controller.RequestError](err)
-	if !ok || !controller.IsOutage(failed) || controller.IsWait(err) {
-		return err
-	}
-	return r.core.WaitForServer(ctx, call, err)
-}
-
-// protectLane returns Options.Lane for the core, or nil. A key whose function panics keeps its namespace as lane.
-func (r *untypedController) protectLane(lane func(*Cache, Key) string) func(controller.Key) string {
+// protectLane returns QueueOptions.Lane for the core, or nil. A key whose function panics keeps its namespace as lane.
+func (r *untypedController) protectLane(lane func(context.Context, *Cache, Key) string) func(controller.Key) string {
 	if lane == nil {
 		return nil
 	}
 	return func(k controller.Key) (name string) {
 		err := controller.Protect(&r.cache.kinds[0].kind, k.Key, func() error {
-			name = lane(r.cache.forHandlers(), k.Key)
+			name = lane(r.cache.running, r.cache.forHandlers(), k.Key)
 			return nil
 		})
 		if err != nil {
@@ -377,34 +223,8 @@ func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 	log.Error("reconcile failed", details...)
 }
 
-// maxLoggedFields bounds the fields in the line for a hot loop or a fight.
-const maxLoggedFields = 5
-
-// logLoop logs a hot loop with the change that keeps it going.
-func (r *untypedController) logLoop(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
-	log := withChange(r.log().With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest), cause)
-	log.Warn("hot loop: each reconcile causes the next one, slowing the key down; write only what differs")
-}
-
-func (r *untypedController) logFight(k controller.Key, fight controller.Fight) {
-	log := withChange(r.log().With("key", k.Key, "repeats", fight.Repeats), fight.Change)
-	if fight.Writer != "" {
-		log = log.With("writer", fight.Writer)
-	}
-	log.Warn("fight: another writer keeps undoing this change; let only one of them manage these fields")
-}
-
-// withChange adds the object and the changed fields to a logger. It adds no values, so none of a Secret.
-func withChange(log *slog.Logger, cause observe.Cause) *slog.Logger {
-	if cause.Kind != nil {
-		log = log.With("object", cause.Kind.String()+"/"+cause.Key.String(), "event", cause.Type)
-	}
-	if fields := cause.ChangedFields(); len(fields) > 0 {
-		log = log.With("fields", strings.Join(fields[:min(len(fields), maxLoggedFields)], ", "))
-	}
-	return log
-}
-
-func (r *untypedController) logStuck(stuck workqueue.Running[controller.Key]) {
-	r.log().Error("reconcile is stuck", "key", stuck.Item.Key, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)
+// logBypass says that a reconcile has written with a client whose writes the caches do not see.
+func (r *untypedController) logBypass(k controller.Key) {
+	r.log().Warn("Reconcile writes with a client that is not made from kube.Client.Config, so its next reads may not show these writes; "+
+		"make the client from that configuration", "key", k.Key)
 }

@@ -2,6 +2,7 @@ package hark
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -9,9 +10,11 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/decoded"
 	"github.com/gocampus/hark/internal/informer/factory"
@@ -22,32 +25,80 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Watch is another kind that a controller watches. Reconcile reads its objects with List and
-// Get. Make a Watch with Owns, Reads or Watches. Several Watches of one type may select different
-// objects: the cache has them all.
+// Watch is another kind that a controller watches. Reconcile reads its objects with List and Get. Make a Watch with Owns,
+// Reads or Watches, and refine it with its methods, each of which returns a changed copy:
+//
+//	hark.Owns[corev1.Secret]().WithLabelSelector("app.kubernetes.io/managed-by=me").OnDemand()
+//
+// Several Watches of one type may select different objects: the cache has them all.
 type Watch struct {
-	// Namespaces to watch. None means those of Options, and metav1.NamespaceAll means all. With any, each replica
-	// has them all: see replicas.Options.DivideCache.
-	Namespaces []string
-	// LabelSelector and FieldSelector in the API's text form; "" selects all.
-	LabelSelector string
-	FieldSelector string
-	// GVK is needed for types that the client's scheme does not have, such as
-	// unstructured.Unstructured. One type may be watched with several GVKs: see Cache.OfKind.
-	GVK schema.GroupVersionKind
+	goType        reflect.Type
+	gvk           schema.GroupVersionKind // empty if the client's scheme has it
+	namespaces    []string
+	labelSelector string
+	fieldSelector string
 
-	goType  reflect.Type
-	typeGVK func(*kube.Client) (schema.GroupVersionKind, error)
 	keys    mapFunc    // may be nil
 	filter  filterFunc // may be nil
 	owns    bool
 	reads   bool
 	primary bool // it stands for the controller's own objects
 
+	anyOwner          bool
 	onDemand          bool
 	optional          bool
 	dropManagedFields bool
 	allowStale        bool
+}
+
+// InNamespaces returns a Watch of other namespaces than ManagerOptions.Namespaces. metav1.NamespaceAll means all. Each
+// replica has all their objects, also with replicas.Options.DivideCache.
+func (w Watch) InNamespaces(names ...string) Watch {
+	w.namespaces = slices.Clone(names)
+	return w
+}
+
+// WithLabelSelector returns a Watch of the objects that match a selector in the API's text form, such as "app=web". Get
+// reports other objects as not found.
+func (w Watch) WithLabelSelector(selector string) Watch {
+	w.labelSelector = selector
+	return w
+}
+
+// WithFieldSelector is like WithLabelSelector for a field selector, such as "spec.nodeName=node-1".
+func (w Watch) WithFieldSelector(selector string) Watch {
+	w.fieldSelector = selector
+	return w
+}
+
+// OfKind returns a Watch of a kind. It is needed for types that the client's scheme does not have, such as
+// unstructured.Unstructured. One type may be watched with several kinds: see Cache.OfKind.
+func (w Watch) OfKind(gvk schema.GroupVersionKind) Watch {
+	w.gvk = gvk
+	return w
+}
+
+// AnyOwner returns a Watch for Owns that reconciles every owner of the controller's kind, and not only the controlling one.
+// It is controller-runtime's builder.MatchEveryOwner. New panics if the Watch is not made by Owns, is on demand, or has a
+// kube.View: these keep only the controlling owner.
+func (w Watch) AnyOwner() Watch {
+	w.anyOwner = true
+	w.keys = keysOfAllOwners
+	return w
+}
+
+// checkAnyOwner panics if a Watch with AnyOwner cannot work.
+func (k *cachedKind) checkAnyOwner() {
+	for _, w := range k.watches {
+		switch {
+		case !w.anyOwner:
+		case !w.owns:
+			panic(fmt.Sprintf("hark: the Watch of %s has AnyOwner, but is not made by Owns", k.goType))
+		case k.onDemand, view.KindType(k.goType) != nil:
+			panic(fmt.Sprintf("hark: AnyOwner needs all owners of %s, but views and OnDemand keep only the controlling one: "+
+				"use Owns[metav1.PartialObjectMetadata] for AnyOwner, and Reads for the content", k.goType))
+		}
+	}
 }
 
 // Optional returns a Watch whose kind the server may lack, such as a PodMonitor. The controller works without
@@ -97,7 +148,7 @@ func keepsView(e informer.Event) bool { return mayBeFiltered(e) && factory.Keeps
 // sourceOptions returns the options of its informer, without the namespaces.
 func (w *Watch) sourceOptions() kube.SourceOptions {
 	return kube.SourceOptions{
-		LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, DropManagedFields: w.dropManagedFields,
+		LabelSelector: w.labelSelector, FieldSelector: w.fieldSelector, DropManagedFields: w.dropManagedFields,
 		IdentityOnly: w.onDemand, Optional: w.optional, AllowStale: w.allowStale,
 	}.For(w.goType)
 }
@@ -115,6 +166,8 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 			return err
 		}
 	}
+	objects := &cached.Kind{Kind: &k.kind, Informers: k.informers, OnDemand: k.onDemand}
+	k.objects = objects
 	for i, w := range k.watches {
 		for _, shared := range k.informers {
 			source := &controller.Source{Informer: shared.Informer, Selection: shared.Source}
@@ -137,7 +190,7 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 		}
 	}
 	if k.isTracked() {
-		r.connectReads(k, own)
+		objects.Reads = r.connectReads(k, own)
 	}
 	return nil
 }
@@ -240,20 +293,28 @@ func isSelected(object *watch.Object, i *factory.Informer) bool {
 	return selected && i.InScope(object.Key().Namespace)
 }
 
-func newWatch[T any]() Watch {
-	return Watch{goType: reflect.TypeFor[T](), typeGVK: func(c *kube.Client) (schema.GroupVersionKind, error) {
-		return c.GVKFor(new(T))
-	}}
+// watchOf returns a Watch of the type and kind of an example.
+func watchOf(example runtime.Object) Watch {
+	t := reflect.TypeOf(example)
+	if t == nil || t.Kind() != reflect.Pointer {
+		panic(fmt.Sprintf("hark: a pointer to an object is needed, such as &corev1.Pod{}, not %T", example))
+	}
+	return Watch{goType: t.Elem(), gvk: kindNamedBy(example)}
 }
 
 // Owns watches the objects that the controller's objects own. A change reconciles the key of the
 // controlling owner, unless the selectors in Options leave the owner out. An update leads to a
-// reconcile only if all filters return true: see Options.Filter.
+// reconcile only if all filters return true: see Options.Filter. See also Watch.AnyOwner.
 func Owns[T any](filters ...func(old, new *T) bool) Watch {
-	w := newWatch[T]()
+	return Watch{goType: reflect.TypeFor[T](), owns: true, keys: keyOfController, filter: combineFilters(filters...)}
+}
+
+// OwnsObject is like Owns for a type that is known only at run time: that of an example, such as &batchv1.Job{}. An
+// Unstructured or PartialObjectMetadata names its kind by apiVersion and kind. It panics unless the example is a pointer.
+func OwnsObject(example runtime.Object) Watch {
+	w := watchOf(example)
 	w.owns = true
-	w.keys = ownerKey
-	w.filter = combineFilters(filters...)
+	w.keys = keyOfController
 	return w
 }
 
@@ -262,19 +323,18 @@ func Owns[T any](filters ...func(old, new *T) bool) Watch {
 // the keys to reconcile, and must neither modify nor keep the object. Watches panics if keys is nil: use
 // Reads then. An update leads to reconciles only if all filters return true: see Options.Filter.
 //
-// keys must be safe for concurrent use. If it fails or panics, or the object cannot be decoded, the
+// keys must be safe for concurrent use. Its context ends with that of Run. If it fails or panics, or the object cannot be decoded, the
 // controller logs that and reconciles all keys. If that happens again, it pauses between these rounds: for 5 s
 // at first, and for 2 minutes at most.
-func Watches[T any](keys func(c *Cache, object *T) ([]Key, error), filters ...func(old, new *T) bool) Watch {
+func Watches[T any](keys func(ctx context.Context, c *Cache, object *T) ([]Key, error), filters ...func(old, new *T) bool) Watch {
 	if keys == nil {
 		panic(fmt.Sprintf("hark: Watches needs a mapping: use hark.Reads[%s]() for a kind that Reconcile reads", reflect.TypeFor[T]()))
 	}
-	w := newWatch[T]()
-	w.filter = combineFilters(filters...)
+	w := Watch{goType: reflect.TypeFor[T](), filter: combineFilters(filters...)}
 	w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {
 		var mapped []Key
 		err := decoded.Borrow(c.decodes, kind, raw, func(object *T) (err error) {
-			mapped, err = keys(c, object)
+			mapped, err = keys(c.running, c, object)
 			return err
 		})
 		return mapped, err
@@ -282,24 +342,42 @@ func Watches[T any](keys func(c *Cache, object *T) ([]Key, error), filters ...fu
 	return w
 }
 
-// ownerKey returns the key of the controlling owner, if that has the controller's kind.
-func ownerKey(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
-	owner, main := (*wire.Object)(raw).Owner(), c.kinds[0]
+// keyOfController is the mapping of Owns.
+func keyOfController(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
+	owner := (*wire.Object)(raw).Owner()
+	return c.appendOwner(nil, raw, metav1.OwnerReference{APIVersion: owner.APIVersion, Kind: owner.Kind, Name: owner.Name}), nil
+}
+
+// keysOfAllOwners is the mapping of Watch.AnyOwner.
+func keysOfAllOwners(c *Cache, _ kube.Kind, raw *watch.Object) (keys []Key, err error) {
+	metadata, err := kube.As[metav1.PartialObjectMetadata](raw)
+	if err != nil {
+		return nil, err
+	}
+	for _, owner := range metadata.OwnerReferences {
+		keys = c.appendOwner(keys, raw, owner)
+	}
+	return keys, nil
+}
+
+// appendOwner appends the key of an owner, if that has the controller's kind.
+func (c *Cache) appendOwner(keys []Key, owned *watch.Object, owner metav1.OwnerReference) []Key {
+	main := c.kinds[0]
 	group, _, grouped := strings.Cut(owner.APIVersion, "/")
 	if !grouped {
 		group = "" // the core group: "v1"
 	}
 	if owner.Kind != main.kind.GVK.Kind || group != main.kind.GVK.Group {
-		return nil, nil
+		return keys
 	}
 	k := Key{Name: owner.Name}
 	if main.kind.Namespaced {
-		k.Namespace = raw.Key().Namespace
+		k.Namespace = owned.Key().Namespace
 	}
-	if _, err := main.newestObject(k); errors.Is(err, ErrOutsideSelection) { // the owner may exist
-		return nil, nil
+	if _, err := cached.Newest(main.informers, k); errors.Is(err, ErrOutsideSelection) { // the owner may exist
+		return keys
 	}
-	return []Key{k}, nil
+	return append(keys, k)
 }
 
 // GenerationChanged is a filter for Options, Owns, Reads and Watches. It ignores updates of the status

@@ -17,14 +17,8 @@ import (
 
 // Options of a Factory. The zero value is ready to use.
 type Options struct {
-	// Namespaces of the informers that For and Select return; none means all. Each has its own watch, so Roles in them
-	// are enough.
-	Namespaces []string
-	// NamespaceSelector is a label selector for Namespaces. The informers have those that match it at each moment.
-	// It needs the rights to list and watch Namespaces. See docs/scope.md.
-	NamespaceSelector string
-	// NamespaceSet is like NamespaceSelector, but the program sets the namespaces. Use at most one of these three options.
-	NamespaceSet *NamespaceSet
+	// Namespaces of the informers that For and Select return. The zero value means all.
+	Namespaces Namespaces
 	// Resync is the interval at which a Handler gets all objects again, as updates. It causes no
 	// requests. 0 means never.
 	Resync time.Duration
@@ -120,15 +114,6 @@ func (f *Factory) isStopped() bool {
 	default:
 		return false
 	}
-}
-
-// rule returns the rule for the namespaces of informers that name none.
-func (f *Factory) rule() (factory.Rule, error) {
-	rule := factory.Rule{Names: factory.NamesOf(f.options.Namespaces...), Selector: f.options.NamespaceSelector}
-	if f.options.NamespaceSet != nil {
-		rule.Set = factory.SetOf(f.options.NamespaceSet)
-	}
-	return rule, rule.Validate()
 }
 
 // acquire returns a shared informer, which the factory uses until the end of Run.

@@ -10,7 +10,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Handler has the functions that an informer calls, one call at a time. Each may be nil.
+// Handler has the functions that an informer calls, one call at a time. Each may be nil. They may keep their
+// objects, but must not modify them, as in client-go. If T is a kube.View, they get only the updates that change it.
 type Handler[T any] struct {
 	OnAdd func(object *T)
 	// OnUpdate is also called for a resync. Both objects then have the same resourceVersion.
@@ -18,7 +19,7 @@ type Handler[T any] struct {
 	// OnDelete gets the last known state, also of an object that has left the selectors. That state may be
 	// out of date: see Event.FinalStateUnknown.
 	OnDelete func(last *T)
-	// OnLeave gets each object of a namespace that is no longer watched: see Options.NamespaceSelector. That is no
+	// OnLeave gets each object of a namespace that is no longer watched: see LabeledNamespaces. That is no
 	// deletion, and no other function is called for it. If the namespace returns, its objects are added again.
 	OnLeave func(last *T)
 	// OnKey is called for each addition, update and deletion, and decodes nothing. Set it to the Add of a work queue.

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	untyped "github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/copies"
+	"github.com/gocampus/hark/internal/informer/decoded"
 	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/view"
@@ -35,14 +35,12 @@ var (
 	ErrOutsideSelection = factory.ErrOutsideSelection
 )
 
-// Informer is a shared informer for objects of the Go type T. Each read and each call of a handler gets
-// its own copy of an object, and may modify it. If T is a kube.View, all get the same read-only value, and handlers get
-// only the updates that change it. An Informer is safe for concurrent use.
+// Informer is a shared informer for objects of the Go type T. It is safe for concurrent use.
 type Informer[T any] struct {
 	informerWrapper
 	shared  *factory.Informer
 	factory *Factory
-	copies  copies.Cache
+	decodes decoded.Cache
 }
 
 // informerWrapper makes the embedded field of Informer private.
@@ -60,7 +58,8 @@ func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
 // Without o.Optional, Select waits until the server has the kind, and logs why it waits. It fails if ctx ends first, if the
 // kind of T is unknown, or if the selection or the view is invalid. After Factory.Run it returns ErrStopped.
 func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions) (*Informer[T], error) {
-	rule, err := f.rule()
+	rule := factory.RuleOf(f.options.Namespaces)
+	err := rule.Validate()
 	if err != nil {
 		return nil, err
 	}
@@ -111,13 +110,8 @@ func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
 	return object, nil
 }
 
-// decodeStored is decode for Get and List, which may read a version again and again.
-func (i *Informer[T]) decodeStored(raw *watch.Object) (*T, error) {
-	if kept := view.Kept[T](raw); kept != nil {
-		return kept, nil
-	}
-	return copies.Decode[T](&i.copies, i.shared.Source.Kind(), raw)
-}
+// decodeFunc is decoded.Take for a copy, or decoded.Get for a read-only result.
+type decodeFunc[T any] func(*decoded.Cache, kube.Kind, *watch.Object) (*T, error)
 
 // checkRunning returns an error after the end of the factory's Run. The shared informer may go on for others.
 func (i *Informer[T]) checkRunning() error {
@@ -128,18 +122,27 @@ func (i *Informer[T]) checkRunning() error {
 }
 
 // awaitKnown blocks while the store lacks a write that concerns a read. A key without a name stands for a list.
-func (i *Informer[T]) awaitKnown(k watch.Key) error {
-	return i.shared.AwaitKnown(context.Background(), untyped.Read{Key: k}, factory.ProgramPatience)
+func (i *Informer[T]) awaitKnown(ctx context.Context, k watch.Key) error {
+	return i.shared.AwaitKnown(ctx, untyped.Read{Key: k}, factory.ProgramPatience)
 }
 
-// Get returns one object from the store. It blocks only after a write of this process to that object, if the response
-// did not show the new state, and for 5 s at most.
+// Get returns a copy of one object, which the caller may modify. It blocks only after a write of this process to that
+// object, if the response did not show the new state: for 5 s at most, or until ctx ends.
 //
 // If the store has no such object, apierrors.IsNotFound reports true for the error, as for client-go's
 // listers. Under a selector the object may exist all the same, so that error also wraps
 // ErrOutsideSelection. For a namespace or name that is not watched, the error wraps only
 // ErrOutsideSelection. Other errors wrap ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object cannot be decoded.
-func (i *Informer[T]) Get(k watch.Key) (*T, error) {
+func (i *Informer[T]) Get(ctx context.Context, k watch.Key) (*T, error) {
+	return i.get(ctx, k, decoded.Take[T])
+}
+
+// GetReadOnly is like Get, but readers share the result, so do not modify it. For a kube.View it decodes nothing.
+func (i *Informer[T]) GetReadOnly(ctx context.Context, k watch.Key) (*T, error) {
+	return i.get(ctx, k, decoded.Get[T])
+}
+
+func (i *Informer[T]) get(ctx context.Context, k watch.Key, decode decodeFunc[T]) (*T, error) {
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
@@ -147,37 +150,46 @@ func (i *Informer[T]) Get(k watch.Key) (*T, error) {
 	if !source.Kind().Namespaced {
 		k.Namespace = ""
 	}
-	if err := i.awaitKnown(k); err != nil {
+	if err := i.awaitKnown(ctx, k); err != nil {
 		return nil, err
 	}
 	raw, err := i.shared.Get(k)
 	if err != nil {
 		return nil, err
 	}
-	return i.decodeStored(raw)
+	return decode(&i.decodes, source.Kind(), raw)
 }
 
-// List returns the objects of a namespace that match a selector, in no particular order. "" and nil
+// List returns copies of the objects of a namespace that match a selector, sorted by namespace and name. "" and nil
 // select all. The informer indexes a label at its first use with = or in. List blocks as Get does.
 //
 // The error wraps ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
 // watched. If an object cannot be decoded, or one of several namespaces is not listed yet, List returns the others
 // and an error.
-func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, error) {
+func (i *Informer[T]) List(ctx context.Context, namespace string, selector labels.Selector) ([]*T, error) {
+	return i.list(ctx, namespace, selector, decoded.Take[T])
+}
+
+// ListReadOnly is like List, but readers share the objects, so do not modify them. For a kube.View it decodes nothing.
+func (i *Informer[T]) ListReadOnly(ctx context.Context, namespace string, selector labels.Selector) ([]*T, error) {
+	return i.list(ctx, namespace, selector, decoded.Get[T])
+}
+
+func (i *Informer[T]) list(ctx context.Context, namespace string, selector labels.Selector, decode decodeFunc[T]) ([]*T, error) {
 	source := i.shared.Source
 	if selector == nil {
 		selector = labels.Everything()
 	}
 	switch {
 	case namespace == "" || !source.Kind().Namespaced:
-		return i.listAll(i.shared.Candidates("", "", selector), selector)
+		return i.listAll(ctx, i.shared.Candidates("", "", selector), selector, decode)
 	case !source.CoversNamespace(namespace):
 		return nil, fmt.Errorf("list %s in namespace %q: %w", source.Kind(), namespace, ErrOutsideSelection)
 	}
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
-	if err := i.awaitKnown(watch.Key{Namespace: namespace}); err != nil {
+	if err := i.awaitKnown(ctx, watch.Key{Namespace: namespace}); err != nil {
 		return nil, err
 	}
 	end, err := i.shared.BeginRead(namespace)
@@ -192,38 +204,41 @@ func (i *Informer[T]) List(namespace string, selector labels.Selector) ([]*T, er
 			}
 		}
 	}
-	return i.decodeMatching(nil, inNamespace, selector)
+	return i.decodeMatching(inNamespace, selector, decode)
 }
 
 // listAll is like decodeMatching for candidates of all namespaces.
-func (i *Informer[T]) listAll(candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
+func (i *Informer[T]) listAll(ctx context.Context, candidates iter.Seq[*watch.Object], selector labels.Selector, decode decodeFunc[T]) ([]*T, error) {
 	if err := cmp.Or(i.checkRunning(), i.shared.CheckReadable()); err != nil {
 		return nil, err
 	}
-	if err := i.awaitKnown(watch.Key{}); err != nil {
+	if err := i.awaitKnown(ctx, watch.Key{}); err != nil {
 		return nil, err
 	}
 	end, incomplete := i.shared.BeginReadAll()
 	if incomplete == nil {
 		defer end()
 	}
-	var room []*T
-	if selector != nil && selector.Empty() { // the candidates are all objects
-		room = slices.Grow(room, i.shared.Store().Count(""))
-	}
-	objects, err := i.decodeMatching(room, candidates, selector)
+	objects, err := i.decodeMatching(candidates, selector, decode)
 	return objects, cmp.Or(err, incomplete)
 }
 
-// decodeMatching appends the candidates that match to objects.
-func (i *Informer[T]) decodeMatching(objects []*T, candidates iter.Seq[*watch.Object], selector labels.Selector) ([]*T, error) {
-	var failure error
+// decodeMatching returns the candidates that match, sorted by key.
+func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector, decode decodeFunc[T]) ([]*T, error) {
+	var matching []*watch.Object
 	selectsAll := selector == nil || selector.Empty()
 	for raw := range candidates {
-		if !selectsAll && !selector.Matches((*wire.Object)(raw).Labels()) {
-			continue
+		if selectsAll || selector.Matches((*wire.Object)(raw).Labels()) {
+			matching = append(matching, raw)
 		}
-		object, err := i.decodeStored(raw)
+	}
+	factory.SortByKey(matching)
+
+	kind := i.shared.Source.Kind()
+	objects := slices.Grow([]*T(nil), len(matching))
+	var failure error
+	for _, raw := range matching {
+		object, err := decode(&i.decodes, kind, raw)
 		if err != nil {
 			failure = cmp.Or(failure, err)
 			continue
@@ -263,12 +278,21 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 	return &Index[T]{informer: i, name: name}, nil
 }
 
-// List returns the objects that have a value. The errors are those of Informer.List. List also
+// List returns copies of the objects that have a value, sorted by namespace and name. The errors are those of Informer.List. List also
 // fails while an object is missing from the index: it cannot be decoded, or the index function has
 // panicked.
-func (x *Index[T]) List(value string) ([]*T, error) {
+func (x *Index[T]) List(ctx context.Context, value string) ([]*T, error) {
+	return x.list(ctx, value, decoded.Take[T])
+}
+
+// ListReadOnly is like List, but readers share the objects, so do not modify them.
+func (x *Index[T]) ListReadOnly(ctx context.Context, value string) ([]*T, error) {
+	return x.list(ctx, value, decoded.Get[T])
+}
+
+func (x *Index[T]) list(ctx context.Context, value string, decode decodeFunc[T]) ([]*T, error) {
 	shared := x.informer.shared
-	objects, err := x.informer.listAll(shared.Store().Indexed(x.name, value), nil)
+	objects, err := x.informer.listAll(ctx, shared.Store().Indexed(x.name, value), nil, decode)
 	for raw := range shared.Store().Unindexed(x.name) {
 		return objects, fmt.Errorf("index %q lacks %s; the last failure was: %w", x.name, raw.Key(), shared.Status().LastIndexError)
 	}

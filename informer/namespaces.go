@@ -8,18 +8,40 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// NamespaceSet is a set of namespaces that the program changes while informers and controllers watch them. Make one
-// with NewNamespaceSet. It is safe for concurrent use. See docs/scope.md.
-type NamespaceSet struct{ setWrapper }
+// Namespaces says which namespaces informers and controllers watch. The zero value means all. Make other values with
+// NamedNamespaces, LabeledNamespaces or NamespaceSet.Namespaces. A namespace that is forbidden stops no other one, and one
+// that is no longer watched causes no deletions. See docs/scope.md.
+type Namespaces struct{ ruleWrapper }
 
-// setWrapper makes the embedded field of NamespaceSet private.
-type setWrapper = factory.SetWrapper
+// ruleWrapper makes the embedded field of Namespaces private.
+type ruleWrapper = factory.RuleWrapper
+
+// NamedNamespaces returns some namespaces. Each has its own watch, so Roles in them are enough. No name, or
+// metav1.NamespaceAll among them, means all namespaces.
+func NamedNamespaces(names ...string) Namespaces {
+	return Namespaces{factory.WrapRule(factory.Rule{Names: factory.NamesOf(names...)})}
+}
+
+// LabeledNamespaces returns the namespaces that match a label selector at each moment, such as "team=shop". That needs the
+// permission to list and watch Namespaces, and a Role in each namespace or a ClusterRole. "" means all namespaces.
+func LabeledNamespaces(selector string) Namespaces {
+	return Namespaces{factory.WrapRule(factory.Rule{Selector: selector})}
+}
+
+// NamespaceSet is a set of namespaces that the program changes while informers and controllers watch them. Make one
+// with NewNamespaceSet. It is safe for concurrent use.
+type NamespaceSet struct{ set *untyped.NamespaceSet }
 
 // NewNamespaceSet returns an empty set.
 func NewNamespaceSet() *NamespaceSet {
 	s := untyped.NewNamespaceSet("set by the program")
 	s.Set(nil)
-	return &NamespaceSet{factory.WrapSet(s)}
+	return &NamespaceSet{s}
+}
+
+// Namespaces returns the namespaces that the set has at each moment.
+func (s *NamespaceSet) Namespaces() Namespaces {
+	return Namespaces{factory.WrapRule(factory.Rule{Set: s.set})}
 }
 
 // Set replaces the namespaces. They need not exist. It returns at once: new namespaces are listed in the background.
@@ -33,12 +55,12 @@ func (s *NamespaceSet) Set(namespaces ...string) error {
 			return err
 		}
 	}
-	factory.SetOf(s).Set(namespaces)
+	s.set.Set(namespaces)
 	return nil
 }
 
 // Names returns the namespaces, sorted.
 func (s *NamespaceSet) Names() []string {
-	names, _ := factory.SetOf(s).Names()
+	names, _ := s.set.Names()
 	return names
 }

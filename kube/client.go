@@ -49,7 +49,20 @@ type Client struct {
 // owner makes the embedded field of Client private.
 type owner = connection.Owner
 
-// New returns a Client for a configuration. It sends nothing. The Client uses the
+// Connect returns a Client for the cluster that kubectl would use, or for that of the program's pod. It sends nothing.
+// It returns the errors of LoadConfig and New. Make all other clients from Client.Config.
+func Connect(o Options) (*Client, error) {
+	config, _, err := LoadConfig(ConfigOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return New(config, o)
+}
+
+// New returns a Client for a configuration. It sends nothing. Make all other clients from Client.Config, and not from
+// cfg: a controller logs a warning if its Reconcile writes with such a client.
+//
+// The Client uses the
 // configuration's transport, authentication, proxies, user agent and rate limit. The default
 // user agent is client-go's, which begins with the program's name. The configuration's Timeout
 // limits only the time until a response begins: see Options.ResponseTimeout. As in client-go,

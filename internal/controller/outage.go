@@ -97,3 +97,13 @@ func IsOutage(err error) bool {
 	}
 	return apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
 }
+
+// WaitIfOutage calls WaitForServer if the error of a reconcile is a RequestError for which IsOutage reports true. It returns
+// the error of the reconcile, which may be nil.
+func (c *Controller) WaitIfOutage(ctx context.Context, r *Reconcile, err error) error {
+	failed, ok := errors.AsType[*RequestError](err)
+	if !ok || !IsOutage(failed) || IsWait(err) {
+		return err
+	}
+	return c.WaitForServer(ctx, r, err)
+}

@@ -1,14 +1,13 @@
 // Package metrics exports the state of controllers to Prometheus.
 //
-//	collector := metrics.New() // for hark.Options.Observers
-//	registry.MustRegister(collector)
-//	config = metrics.CountRequests(config, registry)
+//	collector, err := metrics.New(registry, metrics.Options{}) // for hark.ManagerOptions.Observers
+//	config, err = metrics.CountRequests(config, registry)
 //
 // Package standalone gives informers and a workqueue.Pool the same metrics, without a controller. No label has a
 // key, a lane or the namespace of an object, so the number of series does not grow with them.
 //
 // The names are those of controller-runtime and client-go, so existing dashboards and alerts
-// keep working:
+// keep working. In a registry that has these names already, they get the prefix "hark_":
 //
 //	controller_runtime_reconcile_total{controller,result}   result: success, error, requeue_after
 //	controller_runtime_reconcile_errors_total{controller}

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +17,13 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Collector is an observe.Observer and a prometheus.Collector. It reads the state of its controllers
+// Options of a Collector. The zero value is ready to use.
+type Options struct {
+	// OmitStandard leaves out the metrics that have controller-runtime's names, because the program reports them otherwise.
+	OmitStandard bool
+}
+
+// Collector is an observe.Observer that exports metrics. It reads the state of its controllers
 // when Prometheus asks, and costs nothing in between. It is safe for concurrent use.
 type Collector struct {
 	mu          sync.Mutex
@@ -29,8 +36,35 @@ type controller struct {
 	name string
 }
 
-// New returns a collector without controllers. Add it to their Observers, and register it once.
-func New() *Collector { return &Collector{} }
+// New returns a collector without controllers, and registers its metrics. Add it to hark.ManagerOptions.Observers.
+//
+// If the registry has controller-runtime's metrics already, as that of a manager does, the collector's metrics with these
+// names get the prefix "hark_". New returns an error if the registry has another Collector.
+func New(registry prometheus.Registerer, o Options) (*Collector, error) {
+	c := &Collector{}
+	if err := registry.Register(subset{c, ownMetrics}); err != nil {
+		return nil, fmt.Errorf("metrics: %w", err)
+	}
+	if o.OmitStandard {
+		return c, nil
+	}
+	if err := registerStandard(registry, subset{c, standardMetrics}); err != nil {
+		registry.Unregister(subset{c, ownMetrics})
+		return nil, err
+	}
+	return c, nil
+}
+
+// registerStandard registers metrics that have the names of controller-runtime, with a prefix if these are taken.
+func registerStandard(registry prometheus.Registerer, metrics prometheus.Collector) error {
+	if registry.Register(metrics) == nil {
+		return nil
+	}
+	if err := prometheus.WrapRegistererWithPrefix("hark_", registry).Register(metrics); err != nil {
+		return fmt.Errorf("metrics: %w", err)
+	}
+	return nil
+}
 
 // Attach implements observe.Observer. The second controller of one name has the label NAME-2. The metrics of a
 // controller end when it stops. Those of the last controller stay until another one is attached.
@@ -116,30 +150,50 @@ var (
 	pending       = newGauge("hark_handler_pending_events", "Events that wait for a handler", "informer", "handler")
 )
 
-var all = []metric{
-	reconciles, failures, terminal, panics, timeouts, durations, workers, active,
-	depth, adds, retries, waits, works, unfinished, longest,
-	synced, oldest, parked, failing, waiting, queued, stuck,
-	objects, events, relists, watchFailures, stale, lastEvent, pending,
-	master, holder, acquired, reason,
+// standardMetrics have the names of controller-runtime and client-go. ownMetrics are the others.
+var (
+	standardMetrics = []metric{
+		reconciles, failures, terminal, panics, timeouts, durations, workers, active,
+		depth, adds, retries, waits, works, unfinished, longest, master,
+	}
+	ownMetrics = []metric{
+		synced, oldest, parked, failing, waiting, queued, stuck,
+		objects, events, relists, watchFailures, stale, lastEvent, pending,
+		holder, acquired, reason,
+	}
+)
+
+// subset is a prometheus.Collector for some of the metrics of a Collector.
+type subset struct {
+	of      *Collector
+	metrics []metric
 }
 
 // Describe implements prometheus.Collector.
-func (c *Collector) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, m := range all {
+func (s subset) Describe(descriptions chan<- *prometheus.Desc) {
+	for _, m := range s.metrics {
 		descriptions <- m.Desc
 	}
 }
 
-func sendMetric(out chan<- prometheus.Metric, m metric, value float64, labels ...string) {
-	out <- prometheus.MustNewConstMetric(m.Desc, m.kind, value, labels...)
+// Collect implements prometheus.Collector.
+func (s subset) Collect(out chan<- prometheus.Metric) {
+	s.of.collect(func(sample prometheus.Metric) {
+		if slices.ContainsFunc(s.metrics, func(m metric) bool { return m.Desc == sample.Desc() }) {
+			out <- sample
+		}
+	})
+}
+
+func sendMetric(out func(prometheus.Metric), m metric, value float64, labels ...string) {
+	out(prometheus.MustNewConstMetric(m.Desc, m.kind, value, labels...))
 }
 
 // unixSeconds returns a time as Prometheus has it.
 func unixSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
 
-// Collect implements prometheus.Collector.
-func (c *Collector) Collect(out chan<- prometheus.Metric) {
+// collect passes the current value of each metric to out.
+func (c *Collector) collect(out func(prometheus.Metric)) {
 	c.mu.Lock()
 	controllers := slices.Clone(c.controllers)
 	c.mu.Unlock()
@@ -171,7 +225,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	collectLeases(out, leases)
 }
 
-func collectController(out chan<- prometheus.Metric, name string, status *observe.Status) {
+func collectController(out func(prometheus.Metric), name string, status *observe.Status) {
 	w, q := &status.Counts, &status.Queue
 	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
 	send(reconciles, float64(w.Succeeded), name, "success")
@@ -183,13 +237,13 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	send(timeouts, float64(w.Timeouts), name)
 	send(workers, float64(status.Workers), name)
 	send(active, float64(len(status.Running)), name)
-	out <- histogram(durations, &w.Durations, name)
+	out(histogram(durations, &w.Durations, name))
 
 	send(depth, float64(q.Queued), name, name)
 	send(adds, float64(q.Added), name, name)
 	send(retries, float64(q.Retries), name, name)
-	out <- histogram(waits, &w.Waits, name, name)
-	out <- histogram(works, &w.Durations, name, name)
+	out(histogram(waits, &w.Waits, name, name))
+	out(histogram(works, &w.Durations, name, name))
 	now, sum, most := time.Now(), 0.0, 0.0
 	for _, started := range status.Running {
 		running := now.Sub(started).Seconds()
@@ -213,7 +267,7 @@ func collectController(out chan<- prometheus.Metric, name string, status *observ
 	send(stuck, float64(status.Stuck), name)
 }
 
-func collectInformer(out chan<- prometheus.Metric, name string, status watch.InformerStatus) {
+func collectInformer(out func(prometheus.Metric), name string, status watch.InformerStatus) {
 	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
 	send(objects, float64(status.Objects), name)
 	send(events, float64(status.Reflector.Counts.Events), name)

@@ -18,7 +18,7 @@ var (
 )
 
 // collectLeases names a Lease without its namespace, as controller-runtime does, unless that name is taken.
-func collectLeases(out chan<- prometheus.Metric, leases map[string]replicas.LeaseStatus) {
+func collectLeases(out func(prometheus.Metric), leases map[string]replicas.LeaseStatus) {
 	taken := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(leases)) {
 		lease := leases[name]

@@ -31,6 +31,7 @@ var layers = [][]string{
 	{"internal/controller/keystatus"},
 	{"internal/controller"},
 	{"internal/controller/authorship", "internal/controller/finalizer", "internal/controller/reads"},
+	{"internal/controller/cached"},
 	{"."},
 	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/standalone", "observe/tracing"},
 	{"internal/testing/..."},

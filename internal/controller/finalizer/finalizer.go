@@ -3,7 +3,7 @@
 // What the wrapper does follows from the state of the object:
 //
 //	living, selected, without the finalizer   add it; the event of that patch brings the key back
-//	living, selected, with it                 Reconcile
+//	living, selected, with it                 Reconcile; also without it if Options.Needed says so
 //	living, not selected                      nothing: a mistyped selector must harm no object
 //	terminating, with it                      Cleanup, then remove it; also if it is not selected
 //
@@ -26,12 +26,18 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Options of a Finalizer. Only Former, Validate and OnReleased may be nil.
+// Options of a Finalizer. Name, Reconcile, Cleanup, OnLost and OnLeftScope are required.
 type Options struct {
 	// Name is added to objects. Former names are replaced by it, and count like it until then.
 	Name   string
 	Former []string
-	// Reconcile gets living objects with the finalizer.
+	// Needed reports whether a living object is to get the finalizer. Nil means that all are. It takes the finalizer from none.
+	Needed func(*watch.Object) (bool, error)
+	// SelectedOnly says that objects outside of the selectors are those of others. They are neither watched nor cleaned up.
+	SelectedOnly bool
+	// OnLeftSelection is called for an object that has left the selectors with the finalizer. SelectedOnly requires it.
+	OnLeftSelection func(controller.Key)
+	// Reconcile gets living objects that have the finalizer, or need none.
 	Reconcile controller.Func
 	// Cleanup gets the object in Last. A success without RequeueAfter completes the clean-up.
 	Cleanup controller.Func
@@ -127,10 +133,17 @@ func (f *Finalizer) Reconcile(ctx context.Context, r *controller.Reconcile) (wor
 		return f.finalize(ctx, r, current)
 	case r.Object == nil:
 		return skip()
-	case !f.IsCurrent(current):
+	case f.IsCurrent(current):
+		f.setRecord(r.Key, record{object: current})
+		return f.options.Reconcile(ctx, r)
+	}
+	switch isNeeded, err := f.isNeeded(current); {
+	case err != nil:
+		return workqueue.Result{}, err
+	case isNeeded:
 		return f.add(ctx, r)
 	}
-	f.setRecord(r.Key, record{object: current})
+	f.dropRecord(r.Key) // somebody has removed the finalizer, and the object needs it no more
 	return f.options.Reconcile(ctx, r)
 }
 
@@ -258,14 +271,14 @@ const (
 // name, or nil. The successor waits, because a later clean-up might remove what belongs to it.
 func (f *Finalizer) cleanUpVanished(ctx context.Context, r *controller.Reconcile, rec record, successor *watch.Object) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
-	mayExist := s.whole != nil && r.Object == nil // two watches cannot prove a deletion: either may be late
+	mayExist := s.selection.SelectsByContent() && r.Object == nil // it may have left the selection, and a second watch may be late
 	if mayExist && rec.unprotected.IsZero() {
 		existing, err := s.fetch(ctx, rec.object)
 		if err != nil && !isKindMissing(err) { // both watches have reported the object as gone, and now its kind is
 			return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("check whether the object exists: %w", err)}
 		}
 		if existing != nil {
-			f.enqueue(r.Key, recheckPause)
+			f.awaitUnselected(r.Key)
 			return skip()
 		}
 	}
@@ -288,6 +301,16 @@ func (f *Finalizer) cleanUpVanished(ctx context.Context, r *controller.Reconcile
 		f.enqueue(r.Key, time.Until(rec.unprotected.Add(patience)))
 	}
 	return result, err
+}
+
+// awaitUnselected handles an object that the caches lack, and the server has.
+func (f *Finalizer) awaitUnselected(k controller.Key) {
+	if !f.options.SelectedOnly {
+		f.enqueue(k, recheckPause)
+		return
+	}
+	f.dropRecord(k)
+	f.options.OnLeftSelection(k)
 }
 
 func (f *Finalizer) enqueue(k controller.Key, after time.Duration) {

@@ -66,5 +66,22 @@ func (f *Finalizer) Needs(e informer.Event) bool {
 	case e.New.Deleting():
 		return !e.Old.Deleting() || f.isOn(e.Old) != f.isOn(e.New)
 	}
-	return !f.IsCurrent(e.Old) || !f.IsCurrent(e.New)
+	return f.needsPatch(e.Old) || f.needsPatch(e.New)
+}
+
+// needsPatch reports whether a living object is yet to get the finalizer, or may be.
+func (f *Finalizer) needsPatch(o *watch.Object) bool {
+	if f.IsCurrent(o) {
+		return false
+	}
+	isNeeded, err := f.isNeeded(o)
+	return isNeeded || err != nil // Reconcile reports the error
+}
+
+// isNeeded reports whether a living object is to have the finalizer. One with a former name is, whatever Options.Needed says.
+func (f *Finalizer) isNeeded(o *watch.Object) (bool, error) {
+	if f.options.Needed == nil || f.isOn(o) {
+		return true, nil
+	}
+	return f.options.Needed(o)
 }

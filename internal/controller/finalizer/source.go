@@ -28,7 +28,8 @@ import (
 type source struct {
 	selection *listwatch.Source
 	writer    dynamic.Interface
-	// whole has the metadata of all objects, selected or not. It is nil if the selection has them all.
+	// whole has the metadata of all objects, selected or not. It is nil if the selection has them all, and with
+	// Options.SelectedOnly.
 	whole *informer.Informer
 }
 
@@ -36,7 +37,8 @@ type source struct {
 type Watch func(kube.SourceOptions) (*listwatch.Source, *informer.Informer)
 
 // AddSource must be called for each primary source of the controller. An object keeps its finalizer when it
-// leaves the selectors. So under selectors AddSource also watches the metadata of the whole kind.
+// leaves the selectors. So under selectors AddSource also watches the metadata of the whole kind, unless
+// Options.SelectedOnly is set.
 func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) error {
 	client := selection.Client()
 	config := client.Config()
@@ -47,7 +49,7 @@ func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) erro
 		return err
 	}
 	s := &source{selection: selection, writer: writer}
-	if selection.SelectsByContent() {
+	if selection.SelectsByContent() && !f.options.SelectedOnly {
 		whole, informer := watchKind(wholeKind(selection.Options()))
 		s.whole = informer
 		f.core.AddSource(&controller.Source{Informer: informer, Selection: whole, Map: f.mapUnselected})

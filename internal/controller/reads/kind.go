@@ -108,6 +108,27 @@ func (k *Kind) removeIndexEntry(a *indexEntry) {
 	k.listIndex[a.indexKey] = all[:last]
 }
 
+// Source returns the source by which the changes in one informer of the kind reconcile their readers. passes is asked only for
+// an event that has readers.
+func (k *Kind) Source(i *factory.Informer, passes func(*kube.Kind, informer.Event) bool) *controller.Source {
+	mapReaders := func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
+		if e.Cause == watch.CauseInitial { // it is no change
+			return nil, nil
+		}
+		k.DropOutdated(e.Key)
+		findKeys := k.Readers
+		if factory.KeepsView(e) && e.New.Deleting() == e.Old.Deleting() {
+			findKeys = k.ReadersOfChangedLists
+		}
+		keys, err := findKeys(e)
+		if len(keys) == 0 || !passes(kind, e) {
+			return nil, err
+		}
+		return keys, err
+	}
+	return &controller.Source{Informer: i.Informer, Selection: i.Source, Map: mapReaders, Read: true}
+}
+
 // Readers returns the keys that depend on the object of an event, sorted. After the error of an index they
 // may be incomplete.
 func (k *Kind) Readers(e informer.Event) ([]controller.Key, error) {

@@ -31,6 +31,7 @@ type Field struct {
 // Index gives objects their values. Values is a function of the user, so no lock is held during a call.
 type Index struct {
 	Name   string
+	ID     string // its name in the stores of informers, which have other users too
 	Values func(*watch.Object) ([]string, error)
 }
 

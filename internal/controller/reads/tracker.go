@@ -131,9 +131,6 @@ type Record struct {
 	*dependency // the tracker has it while the run is open
 }
 
-// InReconcile reports whether a reconcile was running at the time of the read.
-func (r Record) InReconcile() bool { return r.dependency != nil }
-
 // Begin starts to record for a key. Its earlier records stay until End.
 func (t *Tracker) Begin(k controller.Key) Run {
 	t.mu.Lock()

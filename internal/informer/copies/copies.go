@@ -13,6 +13,7 @@ import (
 
 	"github.com/gocampus/hark/internal/informer/flat"
 	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -23,6 +24,8 @@ import (
 type Cache struct {
 	once   sync.Once
 	*table // set by the first read
+
+	plans sync.Map // the *view.Plan of each pointer type
 }
 
 // table is the content of a Cache. The cleanups of objects keep it alive, until the cleanup of the Cache stops them.
@@ -49,37 +52,67 @@ type entry struct {
 
 // Decode returns a new T, which the caller may modify. The result and the errors are those of kind.Decode.
 func Decode[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
-	isCustom := object != nil && !kind.Protobuf && (*wire.Object)(object).Encoding() == wire.JSON
-	if !isCustom || !isTyped[T]() {
-		return decode[T](kind, object)
+	result, err := DecodeAs(c, reflect.TypeFor[*T](), kind, object)
+	if err != nil {
+		return nil, err
+	}
+	return result.(*T), nil
+}
+
+// DecodeAs is like Decode for a pointer type that is known only at run time.
+func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
+	if object == nil {
+		return decode(pointer, kind, object)
+	}
+	if reflect.TypeOf(view.KeptValue(object)) == pointer {
+		return c.decodeView(pointer, object)
+	}
+	isCustom := !kind.Protobuf && (*wire.Object)(object).Encoding() == wire.JSON
+	if !isCustom || !isTyped(pointer) {
+		return decode(pointer, kind, object)
 	}
 	object = protocol.Clone(object) // a reader reuses the address of a borrowed object
 	c.once.Do(c.makeTable)
-	k, e, wasRead := c.noteRead(object, reflect.TypeFor[*T]())
+	k, e, wasRead := c.noteRead(object, pointer)
 	if e.flat != nil {
-		return any(k.codec.Decode(e.flat)).(*T), nil
+		return k.codec.Decode(e.flat), nil
 	}
-	result, err := decode[T](kind, object)
+	result, err := decode(pointer, kind, object)
 	if err == nil && wasRead && !e.refused {
-		c.keep(k, any(result).(metav1.Object))
+		c.keep(k, result.(metav1.Object))
 	}
 	runtime.KeepAlive(object) // their cleanups must come after keep
 	runtime.KeepAlive(c)
 	return result, err
 }
 
-func decode[T any](kind kube.Kind, object *watch.Object) (*T, error) {
-	result := new(T)
+func decode(pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
+	result := reflect.New(pointer.Elem()).Interface()
 	if err := kind.Decode(object, result); err != nil {
 		return nil, err
 	}
 	return result, nil
 }
 
-// isTyped reports whether T embeds ObjectMeta. It is false for Unstructured.
-func isTyped[T any]() bool {
-	_, isObject := any((*T)(nil)).(metav1.Object)
-	_, embedsMetadata := any((*T)(nil)).(metav1.ObjectMetaAccessor)
+// decodeView decodes the view that an object has once more. kube.Kind.Decode would make a new plan each time.
+func (c *Cache) decodeView(pointer reflect.Type, object *watch.Object) (any, error) {
+	plan, isKnown := c.plans.Load(pointer)
+	if !isKnown {
+		made, err := view.New(pointer.Elem())
+		if err != nil {
+			return nil, err
+		}
+		plan, _ = c.plans.LoadOrStore(pointer, made)
+	}
+	result := reflect.New(pointer.Elem()).Interface()
+	return result, plan.(*view.Plan).Decode((*wire.Object)(object), result)
+}
+
+// isTyped reports whether a type points to one that embeds ObjectMeta. It is false for Unstructured.
+func isTyped(pointer reflect.Type) bool {
+	zero := reflect.Zero(pointer).Interface()
+	_, isObject := zero.(metav1.Object)
+	_, embedsMetadata := zero.(metav1.ObjectMetaAccessor)
 	return isObject && embedsMetadata
 }
 

@@ -36,8 +36,8 @@ type key struct {
 	result  reflect.Type
 }
 
-func keyOf[T any](kind kube.Kind, object *watch.Object) key {
-	return key{object.UID(), (*wire.Object)(object).Version(), kind.GVK, reflect.TypeFor[T]()}
+func keyOf(result reflect.Type, kind kube.Kind, object *watch.Object) key {
+	return key{object.UID(), (*wire.Object)(object).Version(), kind.GVK, result}
 }
 
 // entry is one result. Cache.mu guards it.
@@ -69,19 +69,47 @@ func Borrow[T any](c *Cache, kind kube.Kind, object *watch.Object, read func(*T)
 	return read(result)
 }
 
-// Take returns a T that the caller may modify, unless it is a view. That is the result of an earlier Borrow, if nobody
+// Take returns a T that the caller may modify. That is the result of an earlier Borrow, if nobody
 // reads it any more. Take returns the errors of kube.Kind.Decode.
 func Take[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 	if object == nil {
 		return nil, errNoObject
 	}
-	if kept := view.Kept[T](object); kept != nil {
-		return kept, nil
-	}
 	if unread := removeUnread[T](c, kind, object); unread != nil {
 		return unread, nil
 	}
 	return copies.Decode[T](&c.copies, kind, object)
+}
+
+// box has a result of a type that is known only at run time. No reader holds the box, so it lasts until the next
+// garbage collection.
+type box struct{ result any }
+
+// Share is like Get for a pointer type that is known only at run time. It calls decode unless it has a recent result.
+func (c *Cache) Share(pointer reflect.Type, kind kube.Kind, object *watch.Object, decode func() (any, error)) (any, error) {
+	object = protocol.Clone(object)
+	if known := c.Recent(pointer, kind, object); known != nil {
+		return known, nil
+	}
+	result, err := decode()
+	if err != nil {
+		return nil, err
+	}
+	shared, _ := addReader(c, keyOf(pointer, kind, object), object, &box{result})
+	return shared.result, nil
+}
+
+// Recent returns the result of a recent call of Share, or nil. Do not modify it.
+func (c *Cache) Recent(pointer reflect.Type, kind kube.Kind, object *watch.Object) any {
+	if known, _ := addReader[box](c, keyOf(pointer, kind, object), object, nil); known != nil {
+		return known.result
+	}
+	return nil
+}
+
+// Copy is like Take for a pointer type that is known only at run time.
+func (c *Cache) Copy(pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
+	return copies.DecodeAs(&c.copies, pointer, kind, object)
 }
 
 // acquire returns a shared result, and counts one more reader of its entry. The entry is nil for a view.
@@ -93,7 +121,7 @@ func acquire[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, *entry,
 		return kept, nil, nil
 	}
 	object = protocol.Clone(object) // a reader reuses the address of a borrowed object
-	k := keyOf[T](kind, object)
+	k := keyOf(reflect.TypeFor[T](), kind, object)
 	if known, e := addReader[T](c, k, object, nil); known != nil {
 		return known, e, nil
 	}
@@ -149,7 +177,7 @@ func removeUnread[T any](c *Cache, kind kube.Kind, object *watch.Object) *T {
 	if len(c.results) == 0 {
 		return nil
 	}
-	k := keyOf[T](kind, object)
+	k := keyOf(reflect.TypeFor[T](), kind, object)
 	known := resultOf[T](c.results[k], object)
 	if known == nil || c.results[k].readers > 0 {
 		return nil

@@ -2,7 +2,6 @@ package factory
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,7 +48,7 @@ func (n Names) List() []string {
 	return strings.Split(n.joined, nameSeparator)
 }
 
-// Validate returns an error if a name or the selector is malformed, or if the namespaces are chosen in several ways.
+// Validate returns an error if a name or the selector is malformed.
 func (r Rule) Validate() error {
 	for _, name := range r.Names.List() {
 		if err := (kube.SourceOptions{Namespace: name}).Validate(); err != nil {
@@ -58,15 +57,6 @@ func (r Rule) Validate() error {
 	}
 	if _, err := labels.Parse(r.Selector); err != nil {
 		return fmt.Errorf("namespace selector %q: %w", r.Selector, err)
-	}
-	ways := 0
-	for _, isUsed := range []bool{r.Names != Names{}, r.Selector != "", r.Set != nil} {
-		if isUsed {
-			ways++
-		}
-	}
-	if ways > 1 {
-		return errors.New("choose the namespaces in one way: by their names, by NamespaceSelector, or by NamespaceSet")
 	}
 	return nil
 }
@@ -161,15 +151,13 @@ func (f *Factory) releaseScope(r Rule) {
 // Namespaces returns the informer of the Namespaces that Rule.Selector selects, or nil. It runs as long as i does.
 func (i *Informer) Namespaces() *Informer { return i.scope.selected }
 
-// SetWrapper is embedded by the public set of namespaces, as Wrapper is by the public factory.
-type SetWrapper struct{ set *informer.NamespaceSet }
+// RuleWrapper is embedded by the public choice of namespaces, as Wrapper is by the public factory.
+type RuleWrapper struct{ rule Rule }
 
-// WrapSet returns the SetWrapper of a set.
-func WrapSet(s *informer.NamespaceSet) SetWrapper { return SetWrapper{s} }
+// WrapRule returns the RuleWrapper of a rule.
+func WrapRule(r Rule) RuleWrapper { return RuleWrapper{r} }
 
-func (w SetWrapper) unwrapSet() *informer.NamespaceSet { return w.set }
+func (w RuleWrapper) unwrapRule() Rule { return w.rule }
 
-// SetOf returns the set of a type that embeds SetWrapper.
-func SetOf(public interface{ unwrapSet() *informer.NamespaceSet }) *informer.NamespaceSet {
-	return public.unwrapSet()
-}
+// RuleOf returns the rule of a type that embeds RuleWrapper.
+func RuleOf(public interface{ unwrapRule() Rule }) Rule { return public.unwrapRule() }

@@ -141,3 +141,8 @@ func (i *Informer) hasIndexFor(t term, mayAdd bool) bool {
 	s.complete.Store(&more)
 	return true
 }
+
+// SortByKey gives the result of a read its order: by namespace, and then by name.
+func SortByKey(objects []*watch.Object) {
+	slices.SortFunc(objects, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
+}

@@ -114,15 +114,20 @@ func (p *Plan) Decode(object *wire.Object, into any) error {
 
 // Kept returns the shared view that Apply has given an object, or nil. object may be nil.
 func Kept[T any](object *watch.Object) *T {
+	kept, _ := KeptValue(object).(*T)
+	return kept
+}
+
+// KeptValue is like Kept for a view of any type.
+func KeptValue(object *watch.Object) any {
 	if object == nil {
 		return nil
 	}
 	value := (*wire.Object)(object).View()
 	if q, hasQuantity := value.(withQuantity); hasQuantity {
-		value = q.Value
+		return q.Value
 	}
-	kept, _ := value.(*T)
-	return kept
+	return value
 }
 
 // Unchanged reports whether two states of an object have equal views. It is false if one is nil or has no view.

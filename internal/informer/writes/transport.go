@@ -98,6 +98,20 @@ func (t *transport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(sent *http.Request) (*http.Response, error) {
+	detector, _ := sent.Context().Value(bypassKey{}).(*bypassDetector)
+	if detector == nil || detector.hub != t.hub {
+		return t.send(sent)
+	}
+	detector.passing.Add(1)
+	response, err := t.send(sent)
+	if err == nil {
+		detector.passing.Add(-1)
+	}
+	return response, err
+}
+
+// send sends a request, and tells the subscribers if it is a write.
+func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	request := t.hub.parseRequest(sent)
 	if request == nil {
 		return t.next.RoundTrip(sent)

@@ -158,7 +158,10 @@ func (c *Flags) Client() (*kube.Client, string, error) {
 		return nil, "", err
 	}
 	if c.Metrics != nil {
-		config = metrics.CountRequests(config, c.Metrics)
+		config, err = metrics.CountRequests(config, c.Metrics)
+		if err != nil {
+			return nil, "", err
+		}
 	}
 	client, err := kube.New(config, kube.Options{RediscoverInterval: c.Env.PollInterval()})
 	if err != nil {

@@ -1,0 +1,160 @@
+package cached
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/watch"
+)
+
+// List returns the objects that match a query, sorted by key. If an index has failed for an object that may match, it
+// returns the others and an error. After any other error it returns no objects. The query of a cluster-scoped kind must
+// have no namespace.
+func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*watch.Object, error) {
+	if q.Namespace != "" && !k.CoversNamespace(q.Namespace) {
+		return nil, fmt.Errorf("hark: list %s: namespace %q: %w", k.Kind, q.Namespace, factory.ErrOutsideSelection)
+	}
+	record := k.Reads.RecordList(r.Run, q)
+	end, err := k.beginRead(r, q.Namespace)
+	if err != nil {
+		return nil, fmt.Errorf("hark: list %s: %w", k.Kind, err)
+	}
+	defer end()
+	if err := k.awaitKnown(ctx, r, informer.Read{Key: watch.Key{Namespace: q.Namespace}, Matches: q.MatchesMetadata}); err != nil {
+		return nil, err
+	}
+	found, indexErr := k.find(q)
+	if k.OnDemand {
+		found, err = k.listOnDemand(ctx, record, q, found)
+		if err != nil {
+			return nil, err
+		}
+	}
+	factory.SortByKey(found)
+	return found, indexErr
+}
+
+// CoversNamespace reports whether the selection of an informer can have objects of a namespace.
+func (k *Kind) CoversNamespace(namespace string) bool {
+	return slices.ContainsFunc(k.Informers, func(i *factory.Informer) bool { return i.Source.CoversNamespace(namespace) })
+}
+
+// find returns the objects that match, each once, and the first error of an index.
+func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
+	matches := func(terms *reads.Query, object *watch.Object) bool {
+		ok, err := terms.Matches(object)
+		failure = cmp.Or(failure, err)
+		return ok
+	}
+	places := map[watch.Key]int{} // in found
+	rest := *q                    // without the field that the candidates have
+	rest.Fields = q.Fields[min(1, len(q.Fields)):]
+	for _, i := range k.Informers {
+		for object := range candidates(i, q) {
+			switch at, known := places[object.Key()]; {
+			case !matches(&rest, object):
+			case !known:
+				if len(k.Informers) > 1 {
+					places[object.Key()] = len(found)
+				}
+				found = append(found, object)
+			case isNewer(object, found[at]):
+				found[at] = object
+			}
+		}
+		if len(q.Fields) > 0 {
+			for object := range i.Store().Unindexed(q.Fields[0].Index.ID) {
+				if matches(q, object) { // it sets the error if the function fails again
+					found = append(found, object)
+				}
+			}
+		}
+	}
+	return found, failure
+}
+
+// candidates returns the objects that the best index finds. They have the value of the first field.
+func candidates(i *factory.Informer, q *reads.Query) iter.Seq[*watch.Object] {
+	if len(q.Fields) > 0 {
+		return i.Store().Indexed(q.Fields[0].Index.ID, q.Fields[0].Value)
+	}
+	return i.Candidates(q.Namespace, q.Owner, q.Selectors...)
+}
+
+// listOnDemand returns the content of the objects that a query has found, if that still matches.
+func (k *Kind) listOnDemand(ctx context.Context, record reads.Record, q *reads.Query, found []*watch.Object) ([]*watch.Object, error) {
+	names := make([]watch.Key, len(found))
+	for i, object := range found {
+		names[i] = object.Key()
+	}
+	whole, err := k.Reads.Complete(ctx, record, names, q)
+	if err != nil {
+		return nil, fmt.Errorf("hark: list %s: %w", k.Kind, &controller.RequestError{Err: err})
+	}
+	return slices.DeleteFunc(whole, func(object *watch.Object) bool { return !q.MatchesMetadata(object) }), nil
+}
+
+// beginRead keeps a namespace in the informers until end is called. "" stands for all namespaces. It returns an error if
+// the informers do not know the answer to a List.
+func (k *Kind) beginRead(r Reader, namespace string) (end func(), err error) {
+	if len(k.Informers) == 1 {
+		return r.beginRead(k.Informers[0], namespace)
+	}
+	var ends []func()
+	end = func() {
+		for _, end := range ends {
+			end()
+		}
+	}
+	var outside error
+	for _, i := range k.Informers {
+		if namespace != "" && !i.Source.CoversNamespace(namespace) {
+			continue
+		}
+		one, err := r.beginRead(i, namespace)
+		switch {
+		case err == nil:
+			ends = append(ends, one)
+		case factory.IsOutsideScope(err):
+			outside = err // another informer may have the namespace
+		default:
+			end()
+			return nil, err
+		}
+	}
+	if len(ends) == 0 && outside != nil {
+		return nil, outside
+	}
+	return end, nil
+}
+
+// beginRead is Kind.beginRead for one informer. A reconcile must not take some namespaces for all. A mapping may, since
+// only the keys in these namespaces can run.
+func (r Reader) beginRead(i *factory.Informer, namespace string) (end func(), err error) {
+	isForAll := namespace == "" && i.Source.Namespaced()
+	switch {
+	case !isForAll:
+		return i.BeginRead(namespace)
+	case r.NeedsAllNamespaces && i.IsSharded():
+		return nil, fmt.Errorf("%w: this process has only the namespaces of its shards; add hark.InNamespace, or use Watch.InNamespaces",
+			factory.ErrOutsideSelection)
+	case r.NeedsAllNamespaces:
+		return i.BeginReadAll()
+	}
+	return func() {}, i.CheckReadable()
+}
+
+// UseIndex adds an index to an informer until remove is called.
+func UseIndex(i *factory.Informer, index *reads.Index) (remove func(), err error) {
+	return i.UseIndex(index.ID, func(dst []string, object *watch.Object) ([]string, error) {
+		values, err := index.Values(object)
+		return append(dst, values...), err
+	})
+}

@@ -1,0 +1,256 @@
+package hark
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/probes"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
+)
+
+// ManagerOptions apply to all controllers of a Manager. The zero value is ready to use.
+type ManagerOptions struct {
+	// Namespaces to watch, such as informer.NamedNamespaces("shop", "blog"). The zero value means all. See docs/scope.md.
+	Namespaces informer.Namespaces
+	// Replicas elects a leader, or divides the keys among several processes. Nil means that this process works alone.
+	// The Manager runs the Elector. See docs/scale.md.
+	Replicas *replicas.Elector
+	// Observers, such as a dashboard, metrics or traces.
+	Observers []observe.Observer
+	// Logger for changes of state and failures. Nil means the logr logger in the context of Run, or else slog.Default().
+	// In Reconcile, klog.FromContext and logr.FromContext return it with the key. If there is no such logger, they
+	// return klog's own with the key.
+	Logger *slog.Logger
+	// DrainTimeout limits the work after the context of Run has ended. 0 means 30 s, and a negative
+	// value interrupts it at once. Run returns at most 1 s later, also if a reconcile ignores its context.
+	// Without Options.Timeout it also limits the work on a shard that is handed over.
+	DrainTimeout time.Duration
+	// Cache has the options of all informers.
+	Cache CacheOptions
+}
+
+// CacheOptions are the options of the informers of a Manager. The zero value is ready to use.
+type CacheOptions struct {
+	// DropManagedFields removes metadata.managedFields from all objects, which saves memory. client-go's Extract
+	// functions need them, and so does the dashboard to name writers.
+	DropManagedFields bool
+	// AllowStale is for a program that must go on with an old cache, for example to keep configuring a proxy while the
+	// API server is down. Without it, keys wait while a kind that they need is stale: see watch.Status.Stale. With it, a
+	// controller may also start from an old list, if the API server has lost etcd.
+	AllowStale bool
+	// MaxPending bounds the events that wait for a slow filter or mapping: see informer.Handler. At the bound all keys
+	// are reconciled, so no change is lost.
+	MaxPending int
+	// Factory shares the informers with other users, such as handlers or another Manager. It must have the same client.
+	// A controller starts only the informers that it needs. Nil means that only the Manager's controllers share them.
+	Factory *informer.Factory
+}
+
+// Manager has what the controllers of a process have in common: the client, the namespaces, the leader election, the
+// observers, the logger and the informers. Make one with NewManager, and its controllers with New. It is safe for
+// concurrent use.
+type Manager struct {
+	client  *kube.Client
+	options ManagerOptions
+
+	mu sync.Mutex
+	// controllers has each controller from New until the call of Run that runs it returns.
+	controllers []*untypedController
+	// runs has the Done channel of each call of Run, of the Manager or of a controller, until it returns.
+	runs []<-chan struct{}
+	// factory is set while runs is not empty.
+	factory *factory.Factory
+	// hasRun is set when the first call of Run has returned.
+	hasRun bool
+}
+
+// NewManager returns a manager without controllers. It does nothing before Run.
+func NewManager(client *kube.Client, o ManagerOptions) *Manager {
+	return &Manager{client: client, options: o}
+}
+
+func (m *Manager) add(r *untypedController) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.controllers = append(m.controllers, r)
+}
+
+// ErrUnfinished is wrapped by the error of Run if work was not done. The error names the keys.
+var ErrUnfinished = controller.ErrUnfinished
+
+// Run runs the controllers that New has made so far, until ctx ends. The workers of a controller start when all of its
+// kinds are listed. If the server does not answer, or a kind or a permission is missing that is not optional, Run logs
+// the reason and waits. A controller that is made later, or that is to stop on its own, has Controller.Run.
+//
+// When ctx ends, no further reconcile starts. The running ones may finish within ManagerOptions.DrainTimeout. Then their
+// contexts end, and Run waits for one more second. If a reconcile is still running, the program should exit: its Lease is
+// left to expire. Run returns nil after a clean end. If one controller cannot start or go on, Run stops the others too.
+// Errors:
+//
+//   - There is no controller that has not run yet.
+//   - A Go type is not in the client's scheme, or a kube.View has a field that its kind lacks.
+//   - A selector, a namespace or the name of a finalizer is invalid.
+//   - Two of the controllers have the same name.
+//   - Two controllers with the same client, kind and finalizer may get the same objects. If the other one belongs to an
+//     earlier call and is stopping, the new one waits for it instead.
+//   - ctx ended before the caches were complete. The error has the reason.
+//   - Reconciles were interrupted or stuck, or the clean-up of an object that is gone was given up: ErrUnfinished.
+//   - A Lease of ManagerOptions.Replicas could not be released.
+func (m *Manager) Run(ctx context.Context) error {
+	var fresh []*untypedController
+	m.mu.Lock()
+	for _, r := range m.controllers {
+		if wasStarted := r.started.Swap(true); !wasStarted {
+			fresh = append(fresh, r)
+		}
+	}
+	m.mu.Unlock()
+	if len(fresh) == 0 {
+		return errors.New("hark: the Manager has no controller that has not run yet: call hark.New before Run")
+	}
+	return m.run(ctx, fresh)
+}
+
+// run runs some controllers that the caller has marked as started.
+func (m *Manager) run(ctx context.Context, controllers []*untypedController) error {
+	ctx, stopAll := context.WithCancel(ctx)
+	defer stopAll()
+	logger := m.options.Logger
+	if logger == nil {
+		logger = logs.FromContext(ctx)
+	}
+	informers := m.beginRun(ctx, logs.Adapt(logger))
+	defer m.endRun(ctx, controllers)
+	if err := m.check(controllers); err != nil {
+		for _, r := range controllers {
+			r.core.Discard()
+		}
+		return err
+	}
+
+	errs := make([]error, len(controllers)+1)
+	var running sync.WaitGroup
+	for i, r := range controllers {
+		r.setLogger(logger)
+		r.factory = informers
+		running.Go(func() {
+			defer stopAll()
+			errs[i] = r.prefixName(r.run(ctx))
+		})
+	}
+	if slices.ContainsFunc(controllers, func(r *untypedController) bool { return r.elector != nil }) {
+		running.Go(func() {
+			defer stopAll()
+			errs[len(controllers)] = m.options.Replicas.Run(logs.NewContext(ctx, logs.Adapt(logger)))
+		})
+	}
+	running.Wait()
+	return errors.Join(errs...)
+}
+
+// beginRun notes a call of Run, and returns the factory for its controllers.
+func (m *Manager) beginRun(ctx context.Context, logger *slog.Logger) *factory.Factory {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.runs = append(m.runs, ctx.Done())
+	switch {
+	case m.options.Cache.Factory != nil:
+		m.factory = factory.Of(m.options.Cache.Factory)
+	case m.factory == nil:
+		m.factory = factory.New(m.client, slog.New(informerLogHandler{logger.Handler(), m}))
+	}
+	return m.factory
+}
+
+func (m *Manager) endRun(ctx context.Context, ended []*untypedController) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.hasRun = true
+	m.controllers = slices.DeleteFunc(m.controllers, func(r *untypedController) bool { return slices.Contains(ended, r) })
+	m.runs = slices.DeleteFunc(m.runs, func(done <-chan struct{}) bool { return done == ctx.Done() })
+	if len(m.runs) == 0 {
+		m.factory = nil
+	}
+}
+
+// informerLogHandler logs until the contexts of all calls of Run have ended. Watches often fail while a program ends with
+// its server.
+type informerLogHandler struct {
+	slog.Handler
+	manager *Manager
+}
+
+func (l informerLogHandler) Enabled(ctx context.Context, level slog.Level) bool {
+	l.manager.mu.Lock()
+	isWorking := slices.ContainsFunc(l.manager.runs, func(done <-chan struct{}) bool { return !chans.IsClosed(done) })
+	l.manager.mu.Unlock()
+	return isWorking && l.Handler.Enabled(ctx, level)
+}
+
+// check makes the checks that need no server.
+func (m *Manager) check(controllers []*untypedController) error {
+	if shared := m.options.Cache.Factory; shared != nil && factory.Of(shared).Client() != m.client {
+		return errors.New("hark: CacheOptions.Factory has another client than the Manager")
+	}
+	if err := factory.RuleOf(m.options.Namespaces).Validate(); err != nil {
+		return fmt.Errorf("hark: ManagerOptions.Namespaces: %w", err)
+	}
+	for i, r := range controllers {
+		if err := r.checkOptions(); err != nil {
+			return r.prefixName(err)
+		}
+		for _, other := range controllers[:i] {
+			if other.name == r.name {
+				return fmt.Errorf("hark: two controllers are named %q: give each its own Options.Name", r.name)
+			}
+			if r.sharesFinalizer(other) {
+				return fmt.Errorf("hark: two controllers use one of the finalizers %q: give each its own", r.finalizerNames)
+			}
+		}
+	}
+	return nil
+}
+
+// Probes returns a handler for the probes of a Pod. /healthz always answers 200. /readyz answers 503 until each
+// controller has the first list of each kind, and says what is missing and why. It also answers 503 while all watches of a
+// kind are stale, unless CacheOptions.AllowStale is set, and after the last controller has stopped.
+//
+// Do not use /readyz as the readiness probe of a Pod that serves the conversion webhook of a watched kind. The first list
+// needs the webhook, and a Service leads only to Pods that are ready.
+func (m *Manager) Probes() http.Handler { return probes.Handler(m.whyUnready) }
+
+// whyUnready returns the reason for a 503 of /readyz, or "".
+func (m *Manager) whyUnready() string {
+	m.mu.Lock()
+	controllers := slices.Clone(m.controllers)
+	hasRun := m.hasRun
+	m.mu.Unlock()
+	switch {
+	case len(controllers) == 0 && hasRun:
+		return "the controllers have stopped"
+	case len(controllers) == 0:
+		return "there is no controller yet"
+	}
+	for _, r := range controllers {
+		if !r.started.Load() {
+			return r.name + ": waiting for the call of Run"
+		}
+		if waiting := r.status().Waiting; waiting != "" {
+			return r.name + ": " + waiting
+		}
+	}
+	return ""
+}
