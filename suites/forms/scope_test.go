@@ -94,21 +94,26 @@ func TestFinalizer_isSharedByControllersOfOtherNamespaces(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.finalizer = finalizer
 		w.startSynced()
-		o := hark.Options[corev1.Secret]{Logger: quiet, Finalizer: finalizer,
+		namespaces := informer.NamedNamespaces(admin)
+		if w.scope.choice == bySet {
+			set := informer.NewNamespaceSet()
+			w.must(set.Set(admin))
+			namespaces = set.Namespaces()
+		}
+		manager := hark.NewManager(w.client, hark.ManagerOptions{Namespaces: namespaces, Logger: quiet})
+		hark.New(manager, hark.Options[corev1.Secret]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
 				return hark.Result{}, nil
 			},
-			Cleanup: func(_ context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Secret) (hark.Result, error) {
-				w.record(key.String() + " cleaned up by the second")
-				return hark.Result{}, nil
-			}}
-		if w.scope.choice == byName {
-			o.Namespaces = []string{admin}
-		} else {
-			o.NamespaceSet = informer.NewNamespaceSet()
-			w.must(o.NamespaceSet.Set(admin))
-		}
-		w.run(hark.New(w.client, o).Run)
+			Finalizer: hark.Finalizer[corev1.Secret]{
+				Name: finalizer,
+				Cleanup: func(_ context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Secret) (hark.Result, error) {
+					w.record(key.String() + " cleaned up by the second")
+					return hark.Result{}, nil
+				},
+			},
+		})
+		w.run(manager.Run)
 		w.settle(time.Second)
 		w.delete(shop)
 		w.delete(admin)

@@ -3,7 +3,6 @@ package forms_test
 import (
 	"context"
 	"errors"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -75,7 +74,6 @@ func describeAll[T any](objects []*T) (all []string) {
 	for _, o := range objects {
 		all = append(all, describe(o))
 	}
-	slices.Sort(all)
 	return all
 }
 
@@ -93,7 +91,7 @@ func (k typed[T]) start(w *world) cache {
 }
 
 func (k typed[T]) startInformer(w *world) cache {
-	factory := informer.NewFactory(w.client, informer.Options{Logger: quiet, Namespaces: w.names, NamespaceSelector: w.selector, NamespaceSet: w.set})
+	factory := informer.NewFactory(w.client, informer.Options{Logger: quiet, Namespaces: w.namespaces})
 	i, err := informer.Select[T](w.t.Context(), factory, k.gvk, kube.SourceOptions{AllowStale: w.allowStale})
 	w.must(err)
 	index, err := i.AddIndex("value", indexByValue[T])
@@ -109,15 +107,15 @@ func (k typed[T]) startInformer(w *world) cache {
 	}()
 	return cache{
 		get: func(key hark.Key) (string, error) {
-			o, err := i.Get(key)
+			o, err := i.Get(w.t.Context(), key)
 			return describe(o), err
 		},
 		list: func(q query) ([]string, error) {
 			if q.value != "" {
-				objects, err := index.List(q.value)
+				objects, err := index.List(w.t.Context(), q.value)
 				return describeAll(objects), err
 			}
-			objects, err := i.List(q.namespace, q.labels.AsSelector())
+			objects, err := i.List(w.t.Context(), q.namespace, q.labels.AsSelector())
 			return describeAll(objects), err
 		},
 		isSynced: func() bool { return isClosed(synced) },
@@ -154,12 +152,15 @@ func newHandler[T any](w *world) informer.Handler[T] {
 	}
 }
 
+func (w *world) newManager() *hark.Manager {
+	return hark.NewManager(w.client, hark.ManagerOptions{
+		Namespaces: w.namespaces, Replicas: w.elector, Logger: quiet, Cache: hark.CacheOptions{AllowStale: w.allowStale},
+	})
+}
+
 // controllerOptions returns what both controllers have in common. With one try, any failure parks its key.
 func controllerOptions[P, T any](w *world) hark.Options[P] {
-	o := hark.Options[P]{
-		Logger: quiet, MaxTries: 1, AllowStale: w.allowStale,
-		Namespaces: w.names, NamespaceSelector: w.selector, NamespaceSet: w.set, Replicas: w.elector,
-	}
+	o := hark.Options[P]{Queue: hark.QueueOptions{MaxTries: 1}}
 	if !w.form.onDemand {
 		o.Indexes = []hark.Index{hark.IndexField("value", indexByValue[T])}
 	}
@@ -174,29 +175,28 @@ func (k typed[T]) startReconciler(w *world) cache {
 		return hark.Result{}, nil
 	}
 	if w.finalizer != "" {
-		o.Finalizer = w.finalizer
-		o.Cleanup = func(_ context.Context, _ *hark.Cache, key hark.Key, _ *T) (hark.Result, error) {
+		o.Finalizer.Name = w.finalizer
+		o.Finalizer.Cleanup = func(_ context.Context, _ *hark.Cache, key hark.Key, _ *T) (hark.Result, error) {
 			w.record(key.String() + " cleaned up")
 			return hark.Result{}, nil
 		}
 	}
-	return startController[T](w, hark.New(w.client, o))
+	return startController[T](w, hark.New(w.newManager(), o))
 }
 
 func (k typed[T]) startReader(w *world) cache {
-	reads := hark.Reads[T]()
-	reads.GVK = k.gvk
+	reads := hark.Reads[T]().OfKind(k.gvk)
 	if w.form.onDemand {
 		reads = reads.OnDemand()
 	}
 	o := controllerOptions[corev1.ConfigMap, T](w)
 	o.Watches = []hark.Watch{reads}
-	o.Reconcile = func(_ context.Context, c *hark.Cache, key hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+	o.Reconcile = func(ctx context.Context, c *hark.Cache, key hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 		if m == nil {
 			return hark.Result{}, errors.New("no test deletes a ConfigMap")
 		}
 		if w.readerLists != nil {
-			objects, err := hark.List[T](c, listOptions(w.readerLists(m))...)
+			objects, err := hark.List[T](ctx, c, listOptions(w.readerLists(m))...)
 			if err == nil {
 				w.record(key.String() + " lists [" + join(describeAll(objects)) + "]")
 			}
@@ -205,14 +205,14 @@ func (k typed[T]) startReader(w *world) cache {
 		if w.resource == "nodes" {
 			key.Namespace = ""
 		}
-		object, err := hark.Get[T](c, key)
+		object, err := hark.Get[T](ctx, c, key)
 		if err != nil && !apierrors.IsNotFound(err) {
 			return hark.Result{}, err
 		}
 		w.recordState(key, describe(object))
 		return hark.Result{}, nil
 	}
-	return startController[T](w, hark.New(w.client, o))
+	return startController[T](w, hark.New(w.newManager(), o))
 }
 
 // startController runs a controller of P, and returns its cache of T. No reconcile may fail.
@@ -225,11 +225,11 @@ func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 	})
 	return cache{
 		get: func(key hark.Key) (string, error) {
-			o, err := hark.Get[T](c.Cache(), key)
+			o, err := hark.Get[T](w.t.Context(), c.Cache(), key)
 			return describe(o), err
 		},
 		list: func(q query) ([]string, error) {
-			objects, err := hark.List[T](c.Cache(), listOptions(q)...)
+			objects, err := hark.List[T](w.t.Context(), c.Cache(), listOptions(q)...)
 			return describeAll(objects), err
 		},
 		isSynced: func() bool { return isClosed(c.Synced()) },
