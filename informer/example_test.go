@@ -34,7 +34,7 @@ func Example() {
 		panic(err)
 	}
 
-	f := informer.NewFactory(client, informer.Options{Namespaces: []string{"default"}, Resync: 30 * time.Second})
+	f := informer.NewFactory(client, informer.Options{Namespaces: informer.NamedNamespaces("default"), Resync: 30 * time.Second})
 	configMaps, err := informer.For[corev1.ConfigMap](ctx, f)
 	if err != nil {
 		panic(err)
@@ -48,7 +48,7 @@ func Example() {
 		panic(err)
 	}
 	workers := workqueue.NewPool(queue, func(_ context.Context, key watch.Key) (workqueue.Result, error) {
-		configMap, err := configMaps.Get(key)
+		configMap, err := configMaps.Get(ctx, key)
 		switch {
 		case apierrors.IsNotFound(err):
 			fmt.Println("deleted", key.Name)

@@ -44,7 +44,7 @@ func withFactory(t *testing.T, test func(*testing.T, *harktest.Server, *kube.Cli
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		must(0, server.Put(configMap("default", "a", "red"), configMap("kube-system", "a", "red")))
 		client := must(kube.New(server.Config(), kube.Options{}))
-		test(t, server, client, informer.NewFactory(client, informer.Options{Namespaces: []string{"default"}, Resync: time.Hour, Logger: slog.New(slog.DiscardHandler)}))
+		test(t, server, client, informer.NewFactory(client, informer.Options{Namespaces: informer.NamedNamespaces("default"), Resync: time.Hour, Logger: slog.New(slog.DiscardHandler)}))
 	})
 }
 
@@ -91,7 +91,8 @@ func TestFactory_sharesOneWatchWithAController(t *testing.T) {
 		count := informer.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { calls.Add(1) }}
 		must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
 		start(t, f.Run)
-		start(t, hark.New(client, hark.Options[corev1.ConfigMap]{Factory: f, Namespaces: []string{"default"},
+		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Cache: hark.CacheOptions{Factory: f}})
+		start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				calls.Add(1)
 				return hark.Result{}, nil
@@ -108,11 +109,11 @@ func TestFactory_sharesOneWatchWithAController(t *testing.T) {
 func TestInformer_reads(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
 		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
-		_, early := maps.Get(hark.Key{Namespace: "default", Name: "a"})
+		_, early := maps.Get(t.Context(), hark.Key{Namespace: "default", Name: "a"})
 		start(t, f.Run)
-		_, missing := maps.Get(hark.Key{Namespace: "default", Name: "b"})
-		_, outside := maps.Get(hark.Key{Namespace: "kube-system", Name: "a"})
-		_, outsideList := maps.List("kube-system", nil)
+		_, missing := maps.Get(t.Context(), hark.Key{Namespace: "default", Name: "b"})
+		_, outside := maps.Get(t.Context(), hark.Key{Namespace: "kube-system", Name: "a"})
+		_, outsideList := maps.List(t.Context(), "kube-system", nil)
 		if !errors.Is(early, informer.ErrNotSynced) || !apierrors.IsNotFound(missing) ||
 			!errors.Is(outside, informer.ErrOutsideSelection) || !errors.Is(outsideList, informer.ErrOutsideSelection) {
 			t.Errorf("errors: %v; %v; %v; %v", early, missing, outside, outsideList)
@@ -121,8 +122,8 @@ func TestInformer_reads(t *testing.T) {
 		must(0, server.Put(configMap("default", "b", "rose"), configMap("default", "c", "blue")))
 		byInitial := must(maps.AddIndex("initial", initial)) // while the changes arrive
 		synctest.Wait()
-		red := must(maps.List("default", labels.SelectorFromSet(labels.Set{"color": "red"})))
-		if all, r := must(maps.List("", nil)), must(byInitial.List("r")); len(all) != 3 || len(r) != 2 || len(red) != 1 {
+		red := must(maps.List(t.Context(), "default", labels.SelectorFromSet(labels.Set{"color": "red"})))
+		if all, r := must(maps.List(t.Context(), "", nil)), must(byInitial.List(t.Context(), "r")); len(all) != 3 || len(r) != 2 || len(red) != 1 {
 			t.Errorf("%d objects, %d with r, %d red; want 3, 2, 1", len(all), len(r), len(red))
 		}
 		if _, err := maps.AddIndex("initial", initial); err == nil {
@@ -130,7 +131,7 @@ func TestInformer_reads(t *testing.T) {
 		}
 		must(0, server.Put(configMap("default", "a", ""))) // initial panics
 		synctest.Wait()
-		if r, err := byInitial.List("r"); len(r) != 1 || !strings.Contains(fmt.Sprint(err), "lacks default/a") {
+		if r, err := byInitial.List(t.Context(), "r"); len(r) != 1 || !strings.Contains(fmt.Sprint(err), "lacks default/a") {
 			t.Errorf("List = %d objects, %v; want one and an error", len(r), err)
 		}
 	})
@@ -165,10 +166,10 @@ func TestGet_isNotFoundForADeletionUnderASelector(t *testing.T) {
 		start(t, f.Run)
 		must(0, server.Drop(configMap("default", "a", "")))
 		synctest.Wait()
-		if _, err := red.Get(hark.Key{Namespace: "default", Name: "a"}); !apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
+		if _, err := red.Get(t.Context(), hark.Key{Namespace: "default", Name: "a"}); !apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
 			t.Errorf("Get of a deleted object = %v; want NotFound, and ErrOutsideSelection", err)
 		}
-		if _, err := red.Get(hark.Key{Namespace: "kube-system", Name: "a"}); apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
+		if _, err := red.Get(t.Context(), hark.Key{Namespace: "kube-system", Name: "a"}); apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
 			t.Errorf("Get outside of the factory's namespace = %v; want only ErrOutsideSelection", err)
 		}
 	})
@@ -178,8 +179,9 @@ func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *informer.Factory) {
 		color := func(m *corev1.ConfigMap) []string { return []string{m.Labels["color"]} }
 		ctx, stop := context.WithCancel(t.Context())
-		go hark.New(client, hark.Options[corev1.ConfigMap]{
-			Factory: f, Namespaces: []string{"default"}, Indexes: []hark.Index{hark.IndexField("color", color)},
+		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Cache: hark.CacheOptions{Factory: f}})
+		go hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Indexes: []hark.Index{hark.IndexField("color", color)},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, nil
 			},
@@ -189,10 +191,10 @@ func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
 		start(t, f.Run)
 		stop()
 		synctest.Wait()
-		before := len(must(byColor.List("red")))
+		before := len(must(byColor.List(t.Context(), "red")))
 		must(0, server.Update(t.Context(), configMap("default", "a", "blue")))
 		synctest.Wait()
-		if red, blue := len(must(byColor.List("red"))), len(must(byColor.List("blue"))); before != 1 || red != 0 || blue != 1 {
+		if red, blue := len(must(byColor.List(t.Context(), "red"))), len(must(byColor.List(t.Context(), "blue"))); before != 1 || red != 0 || blue != 1 {
 			t.Errorf("%d red, then %d red and %d blue; want 1, 0 and 1", before, red, blue)
 		}
 	})
@@ -212,7 +214,7 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 		must(0, f.WaitSync(t.Context()))
 		wantMissing := func() {
 			t.Helper()
-			if _, err := gizmos.Get(watch.Key{Namespace: "default", Name: "a"}); !errors.Is(err, informer.ErrKindMissing) || apierrors.IsNotFound(err) {
+			if _, err := gizmos.Get(t.Context(), watch.Key{Namespace: "default", Name: "a"}); !errors.Is(err, informer.ErrKindMissing) || apierrors.IsNotFound(err) {
 				t.Errorf("Get = %v; want ErrKindMissing", err)
 			}
 		}
@@ -223,7 +225,7 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 		gizmo.SetGroupVersionKind(gvk)
 		must(0, server.Create(t.Context(), gizmo))
 		time.Sleep(time.Minute)
-		if found := must(gizmos.List("", nil)); len(found) != 1 || added.Load() != 1 || missed.Load() != 1 {
+		if found := must(gizmos.List(t.Context(), "", nil)); len(found) != 1 || added.Load() != 1 || missed.Load() != 1 {
 			t.Errorf("%d objects, %d additions, %d calls of OnMissedChanges; want one of each", len(found), added.Load(), missed.Load())
 		}
 

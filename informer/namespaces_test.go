@@ -22,7 +22,7 @@ import (
 func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, _ *informer.Factory) {
 		set := informer.NewNamespaceSet()
-		f := informer.NewFactory(client, informer.Options{NamespaceSet: set, Logger: slog.New(slog.DiscardHandler)})
+		f := informer.NewFactory(client, informer.Options{Namespaces: set.Namespaces(), Logger: slog.New(slog.DiscardHandler)})
 		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
 		byColor := must(maps.AddIndex("color", func(m *corev1.ConfigMap) []string { return []string{m.Labels["color"]} }))
 		var got []string
@@ -45,11 +45,11 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 		}
 		setNamespaces("ADDED default", "default")
 		setNamespaces("ADDED kube-system, left default", "kube-system")
-		if red := must(byColor.List("red")); len(red) != 1 || red[0].Namespace != "kube-system" {
+		if red := must(byColor.List(t.Context(), "red")); len(red) != 1 || red[0].Namespace != "kube-system" {
 			t.Errorf("the index has %v; want the object in kube-system", red)
 		}
-		_, getErr := maps.Get(watch.Key{Namespace: "default", Name: "a"})
-		_, listErr := maps.List("default", nil)
+		_, getErr := maps.Get(t.Context(), watch.Key{Namespace: "default", Name: "a"})
+		_, listErr := maps.List(t.Context(), "default", nil)
 		for _, err := range []error{getErr, listErr} {
 			if !errors.Is(err, informer.ErrOutsideSelection) || apierrors.IsNotFound(err) {
 				t.Errorf("outside of the set: %v; want only ErrOutsideSelection", err)
@@ -58,7 +58,7 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 
 		server.Inject(harktest.Fault{Namespace: "default", Code: http.StatusForbidden})
 		setNamespaces("", "default", "kube-system")
-		if all, err := maps.List("", nil); len(all) != 1 || !errors.Is(err, informer.ErrNotSynced) {
+		if all, err := maps.List(t.Context(), "", nil); len(all) != 1 || !errors.Is(err, informer.ErrNotSynced) {
 			t.Errorf("List of all = %d objects, %v; want the other one and ErrNotSynced", len(all), err)
 		}
 		if watches := maps.Status().Watches; len(watches) != 2 || !watches[0].Unavailable || watches[1].Reason != nil {

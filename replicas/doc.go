@@ -3,7 +3,7 @@
 // (https://kubernetes.io/docs/concepts/architecture/leases/).
 //
 //	elector, err := replicas.New(client, replicas.Options{Name: "my-operator"})
-//	controller := hark.New(client, hark.Options[appsv1.Deployment]{Replicas: elector, …})
+//	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector})
 //
 // Other work can use the same Leases: see Elector.Join. docs/scale.md has the promises and the rights.
 package replicas

@@ -30,7 +30,7 @@ type election struct {
 // The other calls return nil when their contexts end. A call that comes during the hand-over waits for its
 // end, and then starts again.
 //
-// hark.Run calls it for controllers with hark.Options.Replicas.
+// hark.Manager calls it for hark.ManagerOptions.Replicas.
 func (e *Elector) Run(ctx context.Context) error {
 	current, added := e.addUser(ctx)
 	for !added {

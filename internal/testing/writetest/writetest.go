@@ -172,7 +172,7 @@ func watchAs[T any](p *process, resource schema.GroupVersionResource, gvk schema
 	}
 	c := cache{name: fmt.Sprintf("%s as %T with %+v", resource.Resource, *new(T), o), resource: resource, options: o}
 	c.list = func() (lines []string, err error) {
-		objects, err := i.List("", nil)
+		objects, err := i.List(p.ctx, "", nil)
 		for _, object := range objects {
 			lines = append(lines, describe(any(object).(metav1.Object)))
 		}
