@@ -25,7 +25,7 @@ type hook struct {
 	fail       func() error
 }
 
-func (h *hook) run(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+func (h *hook) run(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 	if k.Name == "a" {
 		h.failures.change(func(n *int) { *n++ })
 		return hark.Result{}, h.fail()
@@ -34,7 +34,7 @@ func (h *hook) run(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.Confi
 	if m != nil {
 		n = m.Data["n"]
 	}
-	all, err := hark.List[corev1.ConfigMap](c)
+	all, err := hark.List[corev1.ConfigMap](ctx, c)
 	h.runs.add(fmt.Sprintf("%s=%s of %d", k.Name, n, len(all)))
 	return hark.Result{}, err
 }
@@ -44,8 +44,7 @@ func (h *hook) run(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.Confi
 func (h *hook) firstRuns() []string { return slices.Sorted(slices.Values(h.runs.take())) }
 
 func (h *hook) start(w *world) (stop func() error) {
-	h.controller = hark.New(w.client, hark.Options[corev1.ConfigMap]{
-		Namespaces: []string{"default"}, Workers: 1, Logger: quiet, Reconcile: h.run})
+	h.controller = hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1, Reconcile: h.run})
 	return control(w.t, h.controller)
 }
 

@@ -155,8 +155,8 @@ func TestCase24_DeletionsReachAControllerByKey(t *testing.T) {
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}}}
 		must(t, w.Create(t.Context(), owned))
 		var runs recorder
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1, Logger: quiet,
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				runs.add(fmt.Sprintf("%s %v", k.Name, m != nil))
 				return hark.Result{}, nil

@@ -169,7 +169,7 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 		}
 		tries, start := map[string]int{}, time.Time{}
 		var last time.Duration
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Workers: 1, Logger: quiet,
+		c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				if start.IsZero() {
 					start = time.Now()
@@ -196,7 +196,7 @@ func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("o=bad")
 		var failures cell[[]time.Time]
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: quiet,
+		c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				if m.Data["n"] == "good" {
 					return hark.Result{}, nil
@@ -224,8 +224,8 @@ func TestCase46_ChangesDuringAPauseDoNotProlongIt(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("o=0")
 		var runs cell[[]time.Time]
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: quiet,
-			Backoff: workqueue.Backoff{Base: time.Minute},
+		c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+			Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: time.Minute}},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs.change(func(times *[]time.Time) { *times = append(*times, time.Now()) })
 				return hark.Result{}, errors.New("bad")

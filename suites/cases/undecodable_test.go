@@ -34,7 +34,7 @@ func TestCase11_OneUndecodableObjectLeavesTheOthersUsable(t *testing.T) {
 		two, three := newWidget("two", bad), newWidget("three", int64(3))
 		w.make(newWidget("one", int64(1)), two, three)
 		var runs recorder
-		c := hark.New(w.client, hark.Options[widget]{GVK: widgetKind.GVK, Workers: 1, Logger: quiet,
+		c := hark.New(w.manager(), hark.Options[widget]{GVK: widgetKind.GVK, Workers: 1,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, o *widget) (hark.Result, error) {
 				runs.add(fmt.Sprintf("%s %d", k.Name, o.Spec.Size))
 				return hark.Result{}, nil

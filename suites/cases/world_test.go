@@ -18,6 +18,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	typed "github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/wire"
@@ -290,6 +291,11 @@ func expect(t *testing.T, what string, got []string, want string) {
 func status(i *informer.Informer) watch.Status {
 	synctest.Wait()
 	return i.Status().Reflector
+}
+
+// manager returns a Manager that logs nothing. Without namespaces it watches all.
+func (w *world) manager(namespaces ...string) *hark.Manager {
+	return hark.NewManager(w.client, hark.ManagerOptions{Namespaces: typed.NamedNamespaces(namespaces...), Logger: quiet})
 }
 
 // control runs a controller until stop is called or the test ends. The function stop returns the

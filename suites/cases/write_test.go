@@ -119,7 +119,7 @@ func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 		must(t, err)
 		maps := api.CoreV1().ConfigMaps("default")
 		var writes cell[int]
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Workers: 1, Logger: quiet,
+		c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				if m == nil || m.Data["done"] != "" {
 					return hark.Result{}, nil

@@ -27,6 +27,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
@@ -159,9 +160,13 @@ func runHark[T any](ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
+	shared := hark.ManagerOptions{
+		Namespaces: informer.NamedNamespaces(w.namespace),
+		Logger:     slog.New(slog.NewTextHandler(c, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Cache:      hark.CacheOptions{AllowStale: w.allowStale},
+	}
 	o := hark.Options[T]{
-		Namespaces: []string{w.namespace}, GVK: w.kind.gvk, AllowStale: w.allowStale,
-		Logger: slog.New(slog.NewTextHandler(c, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		GVK: w.kind.gvk,
 		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, object *T) (hark.Result, error) {
 			if object == nil {
 				c.remove(k.Name)
@@ -172,17 +177,17 @@ func runHark[T any](ctx context.Context, c *client) error {
 		},
 	}
 	if w.lease {
-		o.Replicas, err = replicas.New(connection, replicas.Options{Namespace: w.namespace, Name: c.name, Logger: o.Logger})
+		shared.Replicas, err = replicas.New(connection, replicas.Options{Namespace: w.namespace, Name: c.name, Logger: shared.Logger})
 		if err != nil {
 			return err
 		}
 		go func() {
 			for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
-				c.lead(o.Replicas.Status().Leases[0].Working)
+				c.lead(shared.Replicas.Status().Leases[0].Working)
 			}
 		}()
 	}
-	controller := hark.New(connection, o)
+	controller := hark.New(hark.NewManager(connection, shared), o)
 	go c.awaitSync(ctx, controller.Synced())
 	return controller.Run(ctx)
 }
