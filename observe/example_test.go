@@ -39,9 +39,9 @@ func Example() {
 		panic(err)
 	}
 
-	controller := hark.New(client, hark.Options[corev1.ConfigMap]{
-		Name:      "example",
-		Observers: []observe.Observer{reconcilePrinter{}},
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{reconcilePrinter{}}})
+	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Name: "example",
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 			stop() // one reconcile is enough for the example
 			return hark.Result{}, nil

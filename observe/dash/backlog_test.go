@@ -132,7 +132,7 @@ func TestDashboard_saysThatARetryWaitsForTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", "fail"))
 		o := w.settings()
-		o.RetryLimit = rate.NewLimiter(rate.Every(time.Hour), 1)
+		o.Queue.RetryLimit = rate.NewLimiter(rate.Every(time.Hour), 1)
 		run(w, o)
 		settle(5 * time.Minute)
 		if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a"); !k.Limited || !k.Failing || k.Tries != 2 {
@@ -174,7 +174,7 @@ func TestDashboard_blamesNoLoopThatHasStoppedRunning(t *testing.T) {
 		defer close(w.let)
 		o := w.settings()
 		o.Workers = 1
-		o.Pace = workqueue.Pace{Burst: 10, Rest: time.Second}
+		o.Queue.Pace = &workqueue.Pace{Burst: 10, Rest: time.Second}
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			if k.Name == "loops" {
 				time.Sleep(time.Millisecond)

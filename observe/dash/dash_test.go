@@ -25,6 +25,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -36,12 +37,13 @@ import (
 // world has a server and a dashboard. The field data.do of a ConfigMap controls its runs: see
 // reconcile.
 type world struct {
-	t       *testing.T
-	server  *harktest.Server
-	board   *dash.Dashboard
-	elector *replicas.Options
-	client  *kube.Client  // of the last controller
-	let     chan struct{} // closing it ends the runs with data.do=wait
+	t          *testing.T
+	server     *harktest.Server
+	board      *dash.Dashboard
+	namespaces informer.Namespaces
+	elector    *replicas.Options
+	client     *kube.Client  // of the last controller
+	let        chan struct{} // closing it ends the runs with data.do=wait
 }
 
 func newWorld(t *testing.T, o dash.Options, objects ...harktest.Object) *world {
@@ -73,15 +75,16 @@ func run[T any](w *world, o hark.Options[T]) (end func()) {
 	}
 	w.t.Cleanup(client.CloseIdle)
 	w.client = client
-	o.Observers, o.Logger, o.Backoff = []observe.Observer{w.board}, slog.New(slog.DiscardHandler), workqueue.Backoff{Base: time.Minute, Max: time.Minute}
+	o.Queue.Backoff = workqueue.Backoff{Base: time.Minute, Max: time.Minute}
+	shared := hark.ManagerOptions{Namespaces: w.namespaces, Observers: []observe.Observer{w.board}, Logger: slog.New(slog.DiscardHandler)}
 	if w.elector != nil {
-		w.elector.Logger = o.Logger
-		o.Replicas, err = replicas.New(client, *w.elector)
+		w.elector.Logger = shared.Logger
+		shared.Replicas, err = replicas.New(client, *w.elector)
 		if err != nil {
 			w.t.Fatal(err)
 		}
 	}
-	c := hark.New(client, o)
+	c := hark.New(hark.NewManager(client, shared), o)
 	ctx, stop := context.WithCancel(w.t.Context())
 	done := make(chan error, 1)
 	go func() { done <- c.Run(ctx) }()
@@ -412,9 +415,8 @@ func TestDashboard_endsRequestsOfClientsThatDoNotRead(t *testing.T) {
 func TestDashboard_explainsInvalidRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", ""))
-		o := w.settings()
-		o.Namespaces = []string{"shop"}
-		run(w, o)
+		w.namespaces = informer.NamedNamespaces("shop")
+		run(w, w.settings())
 		settle(time.Second)
 		for path, want := range map[string]string{
 			"/api/keys/settings/shop/b":  "there is no ConfigMap shop/b among those that settings watches (namespace shop)",
@@ -558,8 +560,7 @@ func TestDashboard_namesOnlyTheMissingKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
 		lift := w.server.Inject(harktest.Fault{Code: 500}) // the server is down at first
-		widgets := hark.Reads[unstructured.Unstructured]()
-		widgets.GVK = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
+		widgets := hark.Reads[unstructured.Unstructured]().OfKind(schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"})
 		o := w.settings()
 		o.Watches = append(o.Watches, widgets)
 		run(w, o)
@@ -576,8 +577,7 @@ func TestDashboard_namesOnlyTheMissingKind(t *testing.T) {
 func TestDashboard_missingOptionalKindIsNoProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
-		widgets := hark.Reads[unstructured.Unstructured]().Optional()
-		widgets.GVK = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
+		widgets := hark.Reads[unstructured.Unstructured]().Optional().OfKind(schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"})
 		o := w.settings()
 		o.Watches = append(o.Watches, widgets)
 		run(w, o)
@@ -597,7 +597,7 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 		m := configMap("a", "")
 		w := newWorld(t, dash.Options{}, m, configMap("b", ""))
 		o := w.settings()
-		o.Pace = workqueue.Pace{Burst: 10, Rest: time.Second}
+		o.Queue.Pace = &workqueue.Pace{Burst: 10, Rest: time.Second}
 		o.Reconcile = func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			if k.Name != "a" {
 				return hark.Result{}, nil
@@ -673,8 +673,8 @@ func TestDashboard_hidesValuesOfSecretsThatAreRead(t *testing.T) {
 		})
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
-		o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			login, _ := hark.Get[corev1.Secret](c, hark.Key{Namespace: k.Namespace, Name: "login"})
+		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			login, _ := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: k.Namespace, Name: "login"})
 			return hark.Result{}, hark.Permanent(errors.New("login with " + string(login.Data["password"]) + " failed"))
 		}
 		run(w, o)
@@ -810,8 +810,8 @@ func TestDashboard_countsDifferentPanicsAndHidesTheirSecrets(t *testing.T) {
 		})
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
-		o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			login, _ := hark.Get[corev1.Secret](c, hark.Key{Namespace: "shop", Name: "login"})
+		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			login, _ := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: "shop", Name: "login"})
 			panic(k.Name + " rejects " + string(login.Data["password"]))
 		}
 		run(w, o)
@@ -830,9 +830,8 @@ func TestDashboard_countsDifferentPanicsAndHidesTheirSecrets(t *testing.T) {
 func TestDashboard_namesEachNamespace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
-		o := w.settings()
-		o.Namespaces = []string{"a", "b", "c"}
-		run(w, o)
+		w.namespaces = informer.NamedNamespaces("a", "b", "c")
+		run(w, w.settings())
 		settle(time.Second)
 		s := get[dashapi.Status](w, "/api/state")
 		if len(s.Informers) != 1 || s.Informers[0].Scope != "namespaces a, b, c" {
@@ -850,8 +849,7 @@ func TestDashboard_namesViewsAndShowsThemBesideTheWholeKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		type podView struct{ kube.View[corev1.Pod] }
 		w := newWorld(t, dash.Options{})
-		metadata := hark.Reads[metav1.PartialObjectMetadata]()
-		metadata.GVK = corev1.SchemeGroupVersion.WithKind("ConfigMap")
+		metadata := hark.Reads[metav1.PartialObjectMetadata]().OfKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Reads[settingsView](), metadata, hark.Reads[podView]()}
 		run(w, o)

@@ -3,7 +3,7 @@
 //	board := dash.New(dash.Options{})
 //	server := &http.Server{Addr: "127.0.0.1:8088", Handler: board, ReadTimeout: 10 * time.Second}
 //	go server.ListenAndServe()
-//	controller := hark.New(client, hark.Options[appsv1.Deployment]{Observers: []observe.Observer{board}, …})
+//	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{board}})
 //
 // The Dashboard is read-only unless Options.Actions is set. It answers only requests to an IP
 // address, to localhost or to Options.Hosts. Pages of other sites cannot read it. Its page

@@ -38,9 +38,9 @@ func Example() {
 	web := httptest.NewServer(board)
 	defer web.Close()
 	reconciled := make(chan struct{})
-	controller := hark.New(client, hark.Options[corev1.ConfigMap]{
-		Name:      "example",
-		Observers: []observe.Observer{board},
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{board}})
+	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Name: "example",
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 			close(reconciled) // the example has one key
 			return hark.Result{}, nil

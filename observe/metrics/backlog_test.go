@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/observe/metrics"
 	"github.com/gocampus/hark/observe/standalone"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -21,8 +20,7 @@ import (
 
 func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		collector, registry := metrics.New(), prometheus.NewPedanticRegistry()
-		registry.MustRegister(collector)
+		collector, registry := newCollector(t)
 		queue := workqueue.New(workqueue.ControllerOptions(func(k watch.Key) string { return k.Namespace }))
 		release := make(chan struct{})
 		defer close(release)
@@ -37,7 +35,7 @@ func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 		}
 		pool := workqueue.PoolOptions[watch.Key]{Workers: 1, Timeout: time.Second, Logger: slog.New(slog.DiscardHandler)}
 		go standalone.NewPool(queue, work, pool, standalone.Options{Name: "jobs", Observers: []observe.Observer{collector}}).Run(t.Context())
-		series := testutil.CollectAndCount(collector)
+		series := countSeries(t, registry)
 
 		for i := range 10_000 {
 			queue.Add(watch.Key{Namespace: fmt.Sprint("done-", i), Name: "a"})
@@ -55,8 +53,17 @@ func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 		expect(t, registry, "hark_stuck_reconciles", `hark_stuck_reconciles{controller="jobs"} 1`)
 		expect(t, registry, "hark_queued_keys", `hark_queued_keys{class="change",controller="jobs"} 1`,
 			`hark_queued_keys{class="routine",controller="jobs"} 10000`)
-		if now := testutil.CollectAndCount(collector); now != series {
+		if now := countSeries(t, registry); now != series {
 			t.Errorf("%d series with 20,000 namespaces, and %d with none", now, series)
 		}
 	})
+}
+
+func countSeries(t *testing.T, registry *prometheus.Registry) int {
+	t.Helper()
+	n, err := testutil.GatherAndCount(registry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
 }

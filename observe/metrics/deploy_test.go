@@ -19,7 +19,7 @@ var (
 // The dashboard and the alerts must use only existing metrics.
 func TestDeploy_usesExistingMetrics(t *testing.T) {
 	known := []string{"rest_client_requests_total"}
-	for _, m := range all {
+	for _, m := range slices.Concat(standardMetrics, ownMetrics) {
 		known = append(known, described.FindStringSubmatch(m.String())[1])
 	}
 	for _, expr := range append(boardQueries(t), alertQueries(t)...) {

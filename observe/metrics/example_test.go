@@ -33,12 +33,15 @@ func Example() {
 		panic(err)
 	}
 
-	collector, registry := metrics.New(), prometheus.NewRegistry()
-	registry.MustRegister(collector)
+	registry := prometheus.NewRegistry()
+	collector, err := metrics.New(registry, metrics.Options{})
+	if err != nil {
+		panic(err)
+	}
 	reconciled := make(chan struct{})
-	controller := hark.New(client, hark.Options[corev1.ConfigMap]{
-		Name:      "example",
-		Observers: []observe.Observer{collector},
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}})
+	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Name: "example",
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 			close(reconciled) // the example has one key
 			return hark.Result{}, nil

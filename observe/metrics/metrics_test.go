@@ -35,16 +35,15 @@ func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		collector := metrics.New()
-		registry := prometheus.NewPedanticRegistry()
-		registry.MustRegister(collector)
-		controller := hark.New(client, hark.Options[corev1.ConfigMap]{
-			Name: "example", Observers: []observe.Observer{collector}, Logger: slog.New(slog.DiscardHandler),
+		collector, registry := newCollector(t)
+		manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}, Logger: slog.New(slog.DiscardHandler)})
+		hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Name: "example",
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{RequeueAfter: time.Minute}, nil
 			},
 		})
-		go hark.Run(t.Context(), controller)
+		go manager.Run(t.Context())
 		time.Sleep(time.Second)
 		server.Inject(harktest.Fault{Resource: "configmaps", Code: 403})
 		server.CloseWatches()
@@ -66,14 +65,18 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		registry := prometheus.NewPedanticRegistry()
-		client, err := kube.New(metrics.CountRequests(server.Config(), registry), kube.Options{})
+		collector, registry := newCollector(t)
+		config, err := metrics.CountRequests(server.Config(), registry)
 		if err != nil {
 			t.Fatal(err)
 		}
-		collector := metrics.New()
-		controller := hark.New(client, hark.Options[corev1.ConfigMap]{
-			Name: "example", Workers: 3, Timeout: time.Second, Observers: []observe.Observer{collector},
+		client, err := kube.New(config, kube.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}})
+		controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Name: "example", Workers: 3, Timeout: time.Second,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				time.Sleep(3 * time.Millisecond)
 				switch k.Name {
@@ -90,12 +93,11 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 				return hark.Result{}, nil
 			},
 		})
-		registry.MustRegister(collector)
 		expect(t, registry, "hark_controller_synced", `hark_controller_synced{controller="example"} 0`)
 
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() { done <- hark.Run(ctx, controller) }()
+		go func() { done <- manager.Run(ctx) }()
 		<-controller.Synced()
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
@@ -151,10 +153,10 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			registry = prometheus.NewPedanticRegistry()
-			collector := metrics.New()
-			registry.MustRegister(collector)
-			first, second := newController(client, "first", elector, collector), newController(client, "second", elector, collector)
+			collector, registry := newCollector(t)
+			manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []observe.Observer{collector}})
+			newController(manager, "first")
+			newController(manager, "second")
 			expect(t, registry, "leader_election_master_status",
 				`leader_election_master_status{name="x"} 0`, `leader_election_master_status{name="x-1"} 0`)
 			expect(t, registry, "hark_lease_status_reason",
@@ -162,7 +164,7 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 			expect(t, registry, "hark_lease_holder_info")
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error)
-			go func() { done <- hark.Run(ctx, first, second) }()
+			go func() { done <- manager.Run(ctx) }()
 			return registry, func() {
 				cancel()
 				<-done
@@ -196,10 +198,10 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 }
 
 // newController returns a controller whose first reconcile asks for a retry.
-func newController(client *kube.Client, name string, elector *replicas.Elector, o observe.Observer) *hark.Controller[corev1.ConfigMap] {
+func newController(manager *hark.Manager, name string) *hark.Controller[corev1.ConfigMap] {
 	next := outcome.ErrAgain
-	return hark.New(client, hark.Options[corev1.ConfigMap]{
-		Name: name, Workers: 1, Replicas: elector, Observers: []observe.Observer{o},
+	return hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Name: name, Workers: 1,
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (_ hark.Result, err error) {
 			err, next = next, nil
 			return hark.Result{}, err
@@ -213,8 +215,7 @@ func TestCollector_countsRetriesOfControllersWithOneName(t *testing.T) {
 		if err := server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}); err != nil {
 			t.Fatal(err)
 		}
-		registry, collector := prometheus.NewPedanticRegistry(), metrics.New()
-		registry.MustRegister(collector)
+		collector, registry := newCollector(t)
 		for range 2 { // the second pair replaces the stopped one
 			ctx, stop := context.WithCancel(t.Context())
 			var want []string
@@ -223,7 +224,7 @@ func TestCollector_countsRetriesOfControllersWithOneName(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				c := newController(client, "x", nil, collector)
+				c := newController(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}}), "x")
 				go func() { _ = c.Run(ctx) }()
 				for _, result := range []string{`"error"} 0`, `"requeue_after"} 1`, `"success"} 1`} {
 					want = append(want, `controller_runtime_reconcile_total{controller="`+label+`",result=`+result)
@@ -235,6 +236,17 @@ func TestCollector_countsRetriesOfControllersWithOneName(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 	})
+}
+
+// newCollector returns a collector, and the registry that has only its metrics.
+func newCollector(t *testing.T) (*metrics.Collector, *prometheus.Registry) {
+	t.Helper()
+	registry := prometheus.NewPedanticRegistry()
+	collector, err := metrics.New(registry, metrics.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return collector, registry
 }
 
 // expect checks the lines of a metric, without its comments.

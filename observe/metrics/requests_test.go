@@ -12,7 +12,10 @@ import (
 )
 
 func TestCountRequests_letsClientGoReachTheTransport(t *testing.T) {
-	config := metrics.CountRequests(&rest.Config{}, prometheus.NewRegistry())
+	config, err := metrics.CountRequests(&rest.Config{}, prometheus.NewRegistry())
+	if err != nil {
+		t.Fatal(err)
+	}
 	if _, err := utilnet.DialerFor(config.WrapTransport(&http.Transport{})); err != nil {
 		t.Error(err)
 	}

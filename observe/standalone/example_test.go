@@ -42,8 +42,11 @@ func Example() {
 		panic(err)
 	}
 
-	board, collector, registry := dash.New(dash.Options{}), metrics.New(), prometheus.NewRegistry()
-	registry.MustRegister(collector)
+	board, registry := dash.New(dash.Options{}), prometheus.NewRegistry()
+	collector, err := metrics.New(registry, metrics.Options{})
+	if err != nil {
+		panic(err)
+	}
 	observers := []observe.Observer{board, collector}
 	mux := http.NewServeMux() // for your http.Server
 	mux.Handle("/", board)
@@ -62,7 +65,7 @@ func Example() {
 }
 
 func run(ctx context.Context, client *kube.Client, work func(context.Context, watch.Key) (workqueue.Result, error), observers []observe.Observer) error {
-	f := informer.NewFactory(client, informer.Options{Namespaces: []string{"default"}})
+	f := informer.NewFactory(client, informer.Options{Namespaces: informer.NamedNamespaces("default")})
 	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
@@ -37,17 +38,17 @@ var quiet = slog.New(slog.DiscardHandler)
 // world has a server, an informer of a type, and all observers.
 type world[T any] struct {
 	*testing.T
-	server    *harktest.Server
-	factory   *informer.Factory
-	informer  *informer.Informer[T]
-	board     *dash.Dashboard
-	collector *metrics.Collector
-	spans     *tracetest.SpanRecorder
-	options   standalone.Options
+	server   *harktest.Server
+	factory  *informer.Factory
+	informer *informer.Informer[T]
+	board    *dash.Dashboard
+	registry *prometheus.Registry
+	spans    *tracetest.SpanRecorder
+	options  standalone.Options
 }
 
 func newWorld[T any](t *testing.T, objects ...harktest.Object) *world[T] {
-	w := &world[T]{T: t, board: dash.New(dash.Options{Actions: true}), collector: metrics.New(), spans: tracetest.NewSpanRecorder()}
+	w := &world[T]{T: t, board: dash.New(dash.Options{Actions: true}), registry: prometheus.NewPedanticRegistry(), spans: tracetest.NewSpanRecorder()}
 	w.server = harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
 	for _, o := range objects {
 		w.must(w.server.Create(t.Context(), o))
@@ -58,8 +59,10 @@ func newWorld[T any](t *testing.T, objects ...harktest.Object) *world[T] {
 	w.factory = informer.NewFactory(client, informer.Options{Logger: quiet})
 	w.informer, err = informer.For[T](t.Context(), w.factory)
 	w.must(err)
+	collector, err := metrics.New(w.registry, metrics.Options{})
+	w.must(err)
 	traces := tracing.New(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(w.spans)))
-	w.options = standalone.Options{Name: "mine", Informers: []standalone.Informer{w.informer}, Observers: []observe.Observer{w.board, w.collector, traces}}
+	w.options = standalone.Options{Name: "mine", Informers: []standalone.Informer{w.informer}, Observers: []observe.Observer{w.board, collector, traces}}
 	return w
 }
 
@@ -68,6 +71,12 @@ func (w *world[T]) must(err error) {
 	if err != nil {
 		w.Fatal(err)
 	}
+}
+
+func (w *world[T]) countSeries(metric string) int {
+	n, err := testutil.GatherAndCount(w.registry, metric)
+	w.must(err)
+	return n
 }
 
 // start runs functions until the test ends, and gives them a second.
@@ -119,7 +128,7 @@ func TestPool_showsRunsWithTheirChangesToAllObservers(t *testing.T) {
 			if !trace.SpanFromContext(ctx).IsRecording() {
 				t.Error("the context has no span")
 			}
-			if m, err := w.informer.Get(k); err == nil && m.Data["mode"] == "bad" {
+			if m, err := w.informer.Get(ctx, k); err == nil && m.Data["mode"] == "bad" {
 				return workqueue.Result{}, errors.New("refused")
 			}
 			return workqueue.Result{}, nil
@@ -139,7 +148,7 @@ func TestPool_showsRunsWithTheirChangesToAllObservers(t *testing.T) {
 		if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 1 || len(state.Informers) != 1 || state.Server == "" {
 			t.Errorf("state %+v; want a problem, an informer, and the server's version", state)
 		}
-		w.must(testutil.CollectAndCompare(w.collector, strings.NewReader(`# HELP hark_failing_keys Keys that have failed since their last success, and are not parked
+		w.must(testutil.GatherAndCompare(w.registry, strings.NewReader(`# HELP hark_failing_keys Keys that have failed since their last success, and are not parked
 # TYPE hark_failing_keys gauge
 hark_failing_keys{controller="mine"} 1
 `), "hark_failing_keys"))
@@ -240,7 +249,7 @@ func TestRunInformers_showsNoQueue(t *testing.T) {
 		if load := state.Load; len(load.Namespaces) != 1 || len(load.Writers) != 1 || load.Writers[0].Changes != 1 {
 			t.Errorf("load %+v; want one namespace and one change", load)
 		}
-		if testutil.CollectAndCount(w.collector, "hark_informer_objects") != 1 || testutil.CollectAndCount(w.collector, "workqueue_depth") != 0 {
+		if w.countSeries("hark_informer_objects") != 1 || w.countSeries("workqueue_depth") != 0 {
 			t.Error("want the metrics of an informer, and none of a queue")
 		}
 	})

@@ -36,9 +36,9 @@ func Example() {
 
 	spans := tracetest.NewInMemoryExporter()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(spans))
-	controller := hark.New(client, hark.Options[corev1.ConfigMap]{
-		Name:      "example",
-		Observers: []observe.Observer{tracing.New(provider)},
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{tracing.New(provider)}})
+	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Name: "example",
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 			stop() // one reconcile is enough for the example
 			return hark.Result{}, nil

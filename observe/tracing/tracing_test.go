@@ -42,8 +42,9 @@ func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		var within []trace.SpanContext
-		err = hark.New(client, hark.Options[corev1.Secret]{
-			Name: "example", Logger: slog.New(slog.DiscardHandler), Observers: []observe.Observer{tracing.New(provider)},
+		manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler), Observers: []observe.Observer{tracing.New(provider)}})
+		err = hark.New(manager, hark.Options[corev1.Secret]{
+			Name: "example",
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret) (hark.Result, error) {
 				old := string(s.Data["password"])
 				s.Data["password"] = []byte("a-new-one") // it may modify its object
