@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -66,7 +65,7 @@ func selects(t *testing.T, watch hark.Watch) {
 		"an index":              {[]hark.ListOption{hark.MatchingField("initial", "g")}, "default/c"},
 		"an index, a namespace": {[]hark.ListOption{hark.MatchingField("initial", "r"), hark.InNamespace("other")}, "other/a"},
 	}
-	c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{watch},
+	c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watch},
 		Indexes: []hark.Index{hark.IndexField("initial", func(s *corev1.Secret) []string { return []string{string(s.Data["for"][:1])} })}})
 	start(t, c)
 	<-c.Synced()
@@ -80,10 +79,10 @@ func selects(t *testing.T, watch hark.Watch) {
 			t.Errorf("%s: %s; want %s", what, text, input.want)
 		}
 	}
-	if s, _ := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: "other", Name: "a"}); s == nil || s.Labels["team"] != "red" {
+	if s, _ := hark.Get[corev1.Secret](t.Context(), c.Cache(), hark.Key{Namespace: "other", Name: "a"}); s == nil || s.Labels["team"] != "red" {
 		t.Errorf("Get = %v", s)
 	}
-	if s, _ := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: "other", Name: "b"}); s != nil {
+	if s, _ := hark.Get[corev1.Secret](t.Context(), c.Cache(), hark.Key{Namespace: "other", Name: "b"}); s != nil {
 		t.Errorf("Get = %v; want nil", s)
 	}
 }
@@ -114,10 +113,9 @@ func TestWatches_waitsForTheKind(t *testing.T) {
 		up := w.GoDown()
 		var log strings.Builder
 		var seen lines
-		widgets := watches(func(_ *hark.Cache, o *widget) []hark.Key { return []hark.Key{{Namespace: o.Namespace, Name: "a"}} })
-		widgets.GVK = widgetGVK
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: slog.New(slog.NewTextHandler(&log, nil)), Watches: []hark.Watch{widgets},
+		widgets := watches(func(_ *hark.Cache, o *widget) []hark.Key { return []hark.Key{{Namespace: o.Namespace, Name: "a"}} }).OfKind(widgetGVK)
+		start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{
+			Watches: []hark.Watch{widgets},
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				for _, o := range list[widget](t, c) {
 					seen.add(fmt.Sprintf("%s %s %d", k.Name, o.Name, o.Spec.Size))
@@ -148,7 +146,7 @@ func TestOwns_runsAClusterScopedOwner(t *testing.T) {
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}
 		must(t, w.Create(t.Context(), node))
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.Node]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()},
+		start(t, hark.New(w.manager(), hark.Options[corev1.Node]{Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, n *corev1.Node) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k, n != nil))
 				return hark.Result{}, nil
@@ -167,7 +165,7 @@ func TestGenerationChanged_ignoresStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[appsv1.Deployment]{Logger: quiet, Filter: hark.GenerationChanged[appsv1.Deployment],
+		start(t, hark.New(w.manager(), hark.Options[appsv1.Deployment]{Filter: hark.GenerationChanged[appsv1.Deployment],
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 				seen.add(fmt.Sprint(d != nil && d.DeletionTimestamp == nil))
 				return hark.Result{}, nil
@@ -213,8 +211,8 @@ func TestFilter_doesNotDropDeletions(t *testing.T) {
 		m.Finalizers = []string{"example.com/wait"}
 		must(t, w.Create(t.Context(), m))
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: quiet, Filter: func(_, _ *corev1.ConfigMap) bool { return false },
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+			Filter: func(_, _ *corev1.ConfigMap) bool { return false },
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprint(m != nil && m.DeletionTimestamp == nil))
 				return hark.Result{}, nil
@@ -240,7 +238,7 @@ func TestWatches_filterUpdates(t *testing.T) {
 		relabelled := func(old, new *corev1.Secret) bool { return !maps.Equal(old.Labels, new.Labels) }
 		filled := func(_, new *corev1.Secret) bool { return len(new.Data) > 0 }
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
 			Watches: []hark.Watch{watches(to("all")), watches(to("some"), relabelled, filled), hark.Owns(relabelled)},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(k.Name)
@@ -277,8 +275,8 @@ func TestFilter_doesNotStopAResync(t *testing.T) {
 		must(t, w.Create(t.Context(), m))
 		var log strings.Builder
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: slog.New(slog.NewTextHandler(&log, nil)), Resync: time.Minute,
+		start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{
+			Resync: time.Minute,
 			Filter: func(_, new *corev1.ConfigMap) bool { return new.Data["panic"] == "" || panicsWith("no filter today") },
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add("run")
@@ -307,6 +305,7 @@ func TestNew_panicsAtMistakes(t *testing.T) {
 		"with and without a GVK":          {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
 		"add hark.Reads[v1.Pod]() to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
 	}
+	manager := newWorld(t).manager()
 	for want, o := range inputs {
 		func() {
 			defer func() {
@@ -314,7 +313,7 @@ func TestNew_panicsAtMistakes(t *testing.T) {
 					t.Errorf("New panics with %s; want %s", got, want)
 				}
 			}()
-			hark.New(nil, o)
+			hark.New(manager, o)
 		}()
 	}
 }
@@ -325,16 +324,15 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
 		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
 		must(t, w.Create(t.Context(), newWidget("a", "big")))
-		widgets := hark.Reads[widget]()
-		widgets.GVK = widgetGVK
-		controller := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: quiet, Reconcile: nothing, Namespaces: []string{"default"}, Watches: []hark.Watch{widgets},
+		widgets := hark.Reads[widget]().OfKind(widgetGVK)
+		controller := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+			Reconcile: nothing, Watches: []hark.Watch{widgets},
 			Indexes: []hark.Index{hark.IndexField("size", func(o *widget) []string { return []string{fmt.Sprint(o.Spec.Size)} })}})
 		c := controller.Cache()
-		early := errorOf(hark.Get[corev1.ConfigMap](c, keyA))
+		early := errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, keyA))
 		start(t, controller)
 		<-controller.Synced()
-		if err := errorOf(hark.Get[corev1.ConfigMap](c, keyA)); !apierrors.IsNotFound(err) {
+		if err := errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, keyA)); !apierrors.IsNotFound(err) {
 			t.Errorf("Get of a missing object: %v", err)
 		}
 		for i, tc := range []struct {
@@ -342,15 +340,15 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 			want string
 		}{
 			{early, "not synced"},
-			{errorOf(hark.Get[corev1.Pod](c, keyA)), "add hark.Reads[v1.Pod]"},
-			{errorOf(hark.List[corev1.Pod](c)), "add hark.Reads[v1.Pod]"},
-			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: "other", Name: "a"})), "outside"},
-			{errorOf(hark.Get[corev1.ConfigMap](c, hark.Key{Name: "a"})), "no namespace"},
-			{errorOf(hark.List[corev1.ConfigMap](c, hark.InNamespace("other"))), "outside"},
-			{errorOf(hark.Get[widget](c, keyA)), "decode default/a"},
-			{errorOf(hark.List[widget](c)), "decode default/a"},
-			{errorOf(hark.List[widget](c, hark.MatchingField("size", "1"))), "decode default/a"},
-			{errorOf(hark.List[widget](c, hark.MatchingField("color", "red"))), "no index"},
+			{errorOf(hark.Get[corev1.Pod](t.Context(), c, keyA)), "add hark.Reads[v1.Pod]"},
+			{errorOf(hark.List[corev1.Pod](t.Context(), c)), "add hark.Reads[v1.Pod]"},
+			{errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, hark.Key{Namespace: "other", Name: "a"})), "outside"},
+			{errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, hark.Key{Name: "a"})), "no namespace"},
+			{errorOf(hark.List[corev1.ConfigMap](t.Context(), c, hark.InNamespace("other"))), "outside"},
+			{errorOf(hark.Get[widget](t.Context(), c, keyA)), "decode default/a"},
+			{errorOf(hark.List[widget](t.Context(), c)), "decode default/a"},
+			{errorOf(hark.List[widget](t.Context(), c, hark.MatchingField("size", "1"))), "decode default/a"},
+			{errorOf(hark.List[widget](t.Context(), c, hark.MatchingField("color", "red"))), "no index"},
 			{controller.Enqueue(hark.Key{Namespace: "other", Name: "a"}, 0), "outside"},
 		} {
 			if !strings.Contains(fmt.Sprint(tc.err), tc.want) || apierrors.IsNotFound(tc.err) {
@@ -368,12 +366,11 @@ func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
 			must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
 			must(t, w.Create(t.Context(), secret(namespace, "s", "red")))
 		}
-		shared := hark.Reads[corev1.Secret]()
-		shared.Namespaces, shared.LabelSelector = []string{"b", "c"}, "team=red"
+		shared := hark.Reads[corev1.Secret]().InNamespaces("b", "c").WithLabelSelector("team=red")
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.Secret]{Logger: quiet, Namespaces: []string{"a", "b", "a"}, Watches: []hark.Watch{shared},
-			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
-				_, err := hark.Get[corev1.Secret](c, hark.Key{Namespace: "c", Name: "s"})
+		start(t, hark.New(w.manager("a", "b", "a"), hark.Options[corev1.Secret]{Watches: []hark.Watch{shared},
+			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
+				_, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: "c", Name: "s"})
 				seen.add(fmt.Sprint(k, len(list[corev1.Secret](t, c)), err))
 				return hark.Result{}, nil
 			}}))
@@ -389,10 +386,12 @@ func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
 
 func TestRun_rejectsTwoControllersOfOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, o := newWorld(t), hark.Options[corev1.ConfigMap]{Reconcile: nothing}
+		manager := newWorld(t).manager()
+		hark.New(manager, idle)
+		hark.New(manager, idle)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := hark.Run(ctx, hark.New(w.client, o), hark.New(w.client, o)); !strings.Contains(fmt.Sprint(err), "Options.Name") {
+		if err := manager.Run(ctx); !strings.Contains(fmt.Sprint(err), "Options.Name") {
 			t.Errorf("Run = %v", err)
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,7 +28,8 @@ func TestFilter_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a", "n", "1")))
 		var last atomic.Value
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, MaxPending: maxPending,
+		manager := w.managerWith(hark.ManagerOptions{Cache: hark.CacheOptions{MaxPending: maxPending}})
+		c := hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Filter: func(old, new *corev1.ConfigMap) bool {
 				time.Sleep(time.Minute)
 				return old.Data["n"] != new.Data["n"]
@@ -62,8 +62,8 @@ func belowAndAtTheBound(t *testing.T, test func(t *testing.T, maxPending int)) {
 
 // countSecrets returns a Reconcile that stores the number of Secrets under its key.
 func countSecrets(counts *sync.Map) hark.Reconcile[corev1.ConfigMap] {
-	return func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-		secrets, err := hark.List[corev1.Secret](c, hark.MatchingLabels(map[string]string{"team": k.Name}))
+	return func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		secrets, err := hark.List[corev1.Secret](ctx, c, hark.MatchingLabels(map[string]string{"team": k.Name}))
 		counts.Store(k.Name, len(secrets))
 		return hark.Result{}, err
 	}
@@ -86,7 +86,8 @@ func TestWatches_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var counts sync.Map
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, MaxPending: maxPending, Reconcile: countSecrets(&counts),
+		manager := w.managerWith(hark.ManagerOptions{Cache: hark.CacheOptions{MaxPending: maxPending}})
+		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts),
 			Watches: []hark.Watch{watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key {
 				time.Sleep(time.Minute)
 				return toTeam(c, s)
@@ -113,8 +114,8 @@ func TestWatches_reconcilesAllKeysIfAMappingFails(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var counts sync.Map
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: countSecrets(&counts),
-			Watches: []hark.Watch{hark.Watches(func(*hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })}}))
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts),
+			Watches: []hark.Watch{hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })}}))
 		settle(time.Second)
 		must(t, w.Create(t.Context(), secret("default", "s", "a")))
 		settle(time.Second)
@@ -128,7 +129,7 @@ func TestOwnWrite_isUndoneByAReconcileAfterARelist(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var counts sync.Map
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: countSecrets(&counts), Watches: []hark.Watch{watches(toTeam)}})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts), Watches: []hark.Watch{watches(toTeam)}})
 		start(t, c)
 		settle(time.Minute)
 		lift := w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Code: 410})
@@ -162,7 +163,7 @@ func TestReconcile_getsANewObjectDespiteAFailingDeletion(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a", "v", "old")))
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Backoff: workqueue.Backoff{Base: 10 * time.Minute},
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: 10 * time.Minute}},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(describe(k, m))
 				if m == nil {
@@ -189,7 +190,7 @@ func TestReconcile_getsNilUnderASelectorWithoutARequest(t *testing.T) {
 			must(t, w.Create(t.Context(), m))
 		}
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, LabelSelector: "team=red",
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{LabelSelector: "team=red",
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(describe(k, m))
 				return hark.Result{}, nil
@@ -212,8 +213,8 @@ func TestWatches_pausesBetweenRoundsForAFailingMapping(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var calls atomic.Int32
-		failing := hark.Watches(func(*hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: counting(&calls), Watches: []hark.Watch{failing}}))
+		failing := hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls), Watches: []hark.Watch{failing}}))
 		settle(time.Minute)
 		calls.Store(0)
 		for i := range 20 {
@@ -233,7 +234,7 @@ func TestEnqueue_withADelayLeavesResyncOn(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var calls atomic.Int32
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: counting(&calls), Resync: time.Minute})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls), Resync: time.Minute})
 		start(t, c)
 		settle(time.Second)
 		must(t, c.Enqueue(keyA, 24*time.Hour))
@@ -248,8 +249,8 @@ func TestMaxTries_countsTheFailuresOfAPauseOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: quiet, MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}, Reconcile: writesToANilMap})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+			Queue: hark.QueueOptions{MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}}, Reconcile: writesToANilMap})
 		start(t, c)
 		settle(time.Millisecond)
 		must(t, w.Update(t.Context(), configMap("a", "v", "2")))
@@ -267,7 +268,7 @@ func TestMaxTries_countsTheFailuresOfAPauseOnce(t *testing.T) {
 func TestParked_keepsALimitedNumberOfDeletedObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, hark.Permanent(errors.New("no"))
 			}})
@@ -289,17 +290,17 @@ func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		must(t, w.Create(t.Context(), secret("default", "a", "swordfish-1234")))
-		leak := func(c *hark.Cache) error {
-			s, _ := hark.Get[corev1.Secret](c, keyA)
+		leak := func(ctx context.Context, c *hark.Cache) error {
+			s, _ := hark.Get[corev1.Secret](ctx, c, keyA)
 			panic(fmt.Errorf("cannot log in with %s", s.Data["for"]))
 		}
 		var log strings.Builder
 		var observed lines
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), MaxTries: 1,
-			Watches:   []hark.Watch{hark.Reads[corev1.Secret]()},
-			Observers: []observe.Observer{hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed.add(r.Err.Error()) }}},
-			Reconcile: func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				return hark.Result{}, leak(c)
+		manager := w.managerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []observe.Observer{hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed.add(r.Err.Error()) }}}})
+		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
+			Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
+			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{}, leak(ctx, c)
 			}})
 		start(t, c)
 		settle(time.Second)

@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 )
@@ -46,6 +48,22 @@ func newWorldWith(t *testing.T, o harktest.Options) world {
 	}
 	t.Cleanup(client.CloseIdle)
 	return world{server, client}
+}
+
+// manager returns a Manager that logs nothing. Without namespaces it watches all.
+func (w world) manager(namespaces ...string) *hark.Manager {
+	return w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces(namespaces...)})
+}
+
+// managerWith returns a Manager that logs nothing, unless the options have a Logger.
+func (w world) managerWith(o hark.ManagerOptions) *hark.Manager {
+	o.Logger = cmp.Or(o.Logger, quiet)
+	return hark.NewManager(w.client, o)
+}
+
+// loggingManager is like manager, with a logger.
+func (w world) loggingManager(logger *slog.Logger, namespaces ...string) *hark.Manager {
+	return w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces(namespaces...), Logger: logger})
 }
 
 // clientset returns a client whose writes the controller sees.
@@ -87,6 +105,8 @@ func startFunc(t *testing.T, run func(context.Context) error) (stop func() error
 
 var quiet = slog.New(slog.DiscardHandler)
 
+func logTo(log *strings.Builder) *slog.Logger { return slog.New(slog.NewTextHandler(log, nil)) }
+
 // settle lets time pass in a bubble, and then waits until all goroutines are blocked.
 func settle(d time.Duration) {
 	time.Sleep(d)
@@ -96,7 +116,7 @@ func settle(d time.Duration) {
 // list is hark.List where no error is expected.
 func list[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
 	t.Helper()
-	objects, err := hark.List[T](c, options...)
+	objects, err := hark.List[T](t.Context(), c, options...)
 	if err != nil {
 		t.Error(err)
 	}
@@ -105,7 +125,7 @@ func list[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
 
 // watches is hark.Watches for a mapping that does not fail.
 func watches[T any](keys func(*hark.Cache, *T) []hark.Key, filters ...func(old, new *T) bool) hark.Watch {
-	return hark.Watches(func(c *hark.Cache, object *T) ([]hark.Key, error) { return keys(c, object), nil }, filters...)
+	return hark.Watches(func(_ context.Context, c *hark.Cache, object *T) ([]hark.Key, error) { return keys(c, object), nil }, filters...)
 }
 
 // must fails the test if err is not nil.
@@ -128,8 +148,8 @@ func everyKeyIsRun(t *testing.T, seed uint64) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		w := newWorld(t)
 		r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
-		stop := start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet,
+		stop := start(t, hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+			Reconcile: r.reconcile, Workers: 4,
 		}))
 		want := map[hark.Key]string{}
 		for n := range 2000 {
@@ -222,9 +242,10 @@ func TestRun_sharesAWatch(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a", "color", "red")))
 		must(t, w.Create(t.Context(), configMap("b", "color", "blue")))
 		var seen lines
-		controller := func(name string, value func(m *corev1.ConfigMap) []string) *hark.Controller[corev1.ConfigMap] {
-			return hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Name: name, Logger: quiet, Indexes: []hark.Index{hark.IndexField("value", value)},
+		manager := w.manager()
+		addController := func(name string, value func(m *corev1.ConfigMap) []string) {
+			hark.New(manager, hark.Options[corev1.ConfigMap]{
+				Name: name, Indexes: []hark.Index{hark.IndexField("value", value)},
 				Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField("value", k.Name)) {
 						seen.add(name + " " + k.Name + " " + m.Data["color"])
@@ -232,13 +253,11 @@ func TestRun_sharesAWatch(t *testing.T) {
 					return hark.Result{}, nil
 				}})
 		}
+		addController("one", func(m *corev1.ConfigMap) []string { return []string{m.Name} })
+		addController("two", func(m *corev1.ConfigMap) []string { return []string{"a", "b"} })
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() {
-			done <- hark.Run(ctx,
-				controller("one", func(m *corev1.ConfigMap) []string { return []string{m.Name} }),
-				controller("two", func(m *corev1.ConfigMap) []string { return []string{"a", "b"} }))
-		}()
+		go func() { done <- manager.Run(ctx) }()
 		synctest.Wait()
 		cancel()
 		must(t, <-done)
@@ -268,18 +287,19 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 			synctest.Wait() // the other controller has synced
 			cancel()
 		}()
-		stuck := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "stuck", Logger: quiet, DrainTimeout: time.Second,
+		manager := w.managerWith(hark.ManagerOptions{DrainTimeout: time.Second})
+		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "stuck",
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				close(entered)
 				<-ctx.Done()
 				return hark.Result{}, ctx.Err()
 			}})
-		other := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "other", Logger: quiet, Reconcile: nothing})
-		err := hark.Run(ctx, stuck, other)
+		other := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "other", Reconcile: nothing})
+		err := manager.Run(ctx)
 		if !errors.Is(err, hark.ErrUnfinished) || !strings.Contains(err.Error(), "controller stuck") || strings.Contains(err.Error(), "other") {
 			t.Errorf("Run = %v; want the run that did not end, and nothing of the other controller", err)
 		}
-		if err := hark.Run(t.Context(), other); err == nil || !strings.Contains(err.Error(), "twice") {
+		if err := other.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "twice") {
 			t.Errorf("second Run = %v; want an error", err)
 		}
 	})
@@ -292,8 +312,8 @@ func TestOwns_runsTheOwner(t *testing.T) {
 		must(t, w.Create(t.Context(), first))
 		must(t, w.Create(t.Context(), second))
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1, Logger: quiet,
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1,
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				owned := 0
 				for range list[corev1.Secret](t, c, hark.ControlledBy(m)) {
@@ -345,8 +365,8 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 			return hark.IndexField(field, func(m *corev1.ConfigMap) []string { return []string{m.Data[field]} })
 		}
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: quiet, Resync: time.Hour,
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+			Resync:  time.Hour,
 			Filter:  func(_, new *corev1.ConfigMap) bool { return new.Name != "base" },
 			Indexes: []hark.Index{index("needs"), index("secret")},
 			Watches: []hark.Watch{
@@ -412,7 +432,7 @@ func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 		m := configMap("bad", "is", "bad")
 		must(t, w.Create(t.Context(), m))
 		runs := 0
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				runs++
 				if m.Data["is"] == "bad" {
@@ -443,7 +463,7 @@ func TestGVK_setsTheKindOfUnstructuredObjects(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a", "color", "red")))
 		var seen *unstructured.Unstructured
-		c := hark.New(w.client, hark.Options[unstructured.Unstructured]{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"), Logger: quiet,
+		c := hark.New(w.manager(), hark.Options[unstructured.Unstructured]{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, u *unstructured.Unstructured) (hark.Result, error) {
 				seen = u
 				return hark.Result{}, nil
@@ -453,28 +473,32 @@ func TestGVK_setsTheKindOfUnstructuredObjects(t *testing.T) {
 		if color, _, _ := unstructured.NestedString(seen.Object, "data", "color"); color != "red" || seen.GetKind() != "ConfigMap" {
 			t.Errorf("saw %v", seen)
 		}
-		if found, _ := hark.Get[unstructured.Unstructured](c.Cache(), hark.Key{Namespace: "default", Name: "a"}); !reflect.DeepEqual(found, seen) {
+		if found, _ := hark.Get[unstructured.Unstructured](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: "a"}); !reflect.DeepEqual(found, seen) {
 			t.Errorf("Get = %v; want what Reconcile saw", found)
 		}
 	})
 }
 
 // TestReadOnly_sharesADecodedObject checks that two runs of one version get the same object
-// with Options.ReadOnly, and different ones without.
+// from GetReadOnly, and different ones from Get.
 func TestReadOnly_sharesADecodedObject(t *testing.T) {
-	for _, readOnly := range []bool{true, false} {
+	for readOnly, get := range map[bool]func(context.Context, *hark.Cache, hark.Key) (*corev1.ConfigMap, error){
+		true: hark.GetReadOnly[corev1.ConfigMap], false: hark.Get[corev1.ConfigMap],
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			must(t, w.Create(t.Context(), configMap("a", "color", "red")))
 			var seen []*corev1.ConfigMap
-			c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, ReadOnly: readOnly, Logger: quiet,
-				Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+				Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, own *corev1.ConfigMap) (hark.Result, error) {
+					own.Data["color"] = "modified" // no other reader may see this
+					m, err := get(ctx, c, k)
 					seen = append(seen, m)
-					return hark.Result{}, nil
+					return hark.Result{}, err
 				}})
 			start(t, c)
 			synctest.Wait()
-			c.Enqueue(hark.Key{Namespace: "default", Name: "a"}, 0)
+			must(t, c.Enqueue(keyA, 0))
 			synctest.Wait()
 			if len(seen) != 2 || (seen[0] == seen[1]) != readOnly {
 				t.Fatalf("read only %t: %d runs saw %p", readOnly, len(seen), seen)
@@ -493,8 +517,7 @@ func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
 		w := newWorld(t)
 		w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Message: `configmaps is forbidden: User "x" cannot list resource "configmaps"`})
 		var log strings.Builder
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		c := hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, errors.New("ran before the caches were synced")
 			}})
@@ -516,7 +539,7 @@ func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
 func TestRun_failsForUnstructuredWithoutAGVK(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		err := hark.New(w.client, hark.Options[unstructured.Unstructured]{Logger: quiet,
+		err := hark.New(w.manager(), hark.Options[unstructured.Unstructured]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
 				return hark.Result{}, nil
 			}}).Run(t.Context())
@@ -530,16 +553,14 @@ func TestRun_failsForUnstructuredWithoutAGVK(t *testing.T) {
 func TestRun_rejectsInvalidSelections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		pods := hark.Reads[corev1.Pod]()
-		pods.FieldSelector = "spec.nodeName"
-		for want, o := range map[string]hark.Options[corev1.ConfigMap]{
-			`v1.ConfigMap: label selector "a in (b"`: {LabelSelector: "a in (b"},
-			`v1.Pod: field selector "spec.nodeName"`: {Watches: []hark.Watch{pods}},
-			`namespace "shop,team": a lower`:         {Namespaces: []string{"shop,team"}},
+		pods := hark.Reads[corev1.Pod]().WithFieldSelector("spec.nodeName")
+		for want, c := range map[string]*hark.Controller[corev1.ConfigMap]{
+			`v1.ConfigMap: label selector "a in (b"`: hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, LabelSelector: "a in (b"}),
+			`v1.Pod: field selector "spec.nodeName"`: hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{pods}}),
+			`namespace "shop,team": a lower`:         hark.New(w.manager("shop,team"), idle),
 		} {
-			o.Logger, o.Reconcile = quiet, nothing
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			if err := hark.New(w.client, o).Run(ctx); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), want) {
+			if err := c.Run(ctx); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("Run = %v; want %s", err, want)
 			}
 			cancel()
@@ -552,7 +573,7 @@ func TestRun_keepsTheReasonAtTheEnd(t *testing.T) {
 		w := newWorld(t)
 		var log strings.Builder
 		lift := w.Inject(harktest.Fault{Code: 503})
-		stop := start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: nothing}))
+		stop := start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
 		synctest.Wait()
 		lift()
 		w.Inject(harktest.Fault{Silent: true})
@@ -573,7 +594,7 @@ func TestRun_isQuietAtTheEnd(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() {
-			ended <- hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			ended <- hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					<-end
 					return hark.Result{}, nil
@@ -600,7 +621,7 @@ func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("good")))
 		must(t, w.Create(t.Context(), configMap("bad")))
 		runs := map[string]int{}
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: quiet, Resync: time.Minute, Workers: 1,
+		start(t, hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{Resync: time.Minute, Workers: 1,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				runs[k.Name]++
 				if k.Name == "bad" {
@@ -620,7 +641,7 @@ func TestWatches_logsAPanic(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}}))
 		var log strings.Builder
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: nothing,
+		start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: nothing,
 			Watches: []hark.Watch{watches(func(*hark.Cache, *corev1.Secret) []hark.Key { panic("no keys today") })}}))
 		synctest.Wait()
 		if !strings.Contains(log.String(), "no keys today") {
@@ -635,7 +656,7 @@ func TestController_waitsUntilTheServerIsUp(t *testing.T) {
 		up := w.GoDown()
 		var log strings.Builder
 		runs := 0
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		start(t, hark.New(w.loggingManager(logTo(&log), "default"), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs++
 				return hark.Result{}, nil
@@ -666,22 +687,24 @@ func logsFailures(t *testing.T, resource string, shared bool) {
 	w := newWorld(t)
 	allow := w.Inject(harktest.Fault{Resource: resource, Code: 403, Message: "no permission for " + resource})
 	var log strings.Builder
-	controllers := []hark.Runnable{hark.New(w.client, hark.Options[corev1.ConfigMap]{
-		Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})}
+	manager := w.loggingManager(logTo(&log))
+	hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
 	if shared {
-		controllers = append(controllers, hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "other", Logger: quiet, Reconcile: nothing}))
+		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "other", Reconcile: nothing})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
-	go func() { done <- hark.Run(ctx, controllers...) }()
+	go func() { done <- manager.Run(ctx) }()
 	settle(8 * time.Second)
+	const started = `msg="controller started" controller=ConfigMap`
 	failed := fmt.Sprintf(`msg="watch failed, retrying" watch="%s in all namespaces (v1)" reason="list %s in all namespaces: no permission`, resource, resource)
-	if n := strings.Count(log.String(), failed); n != 1 || strings.Contains(log.String(), "controller started") {
+	if n := strings.Count(log.String(), failed); n != 1 || strings.Contains(log.String(), started) {
 		t.Errorf("%d lines with %s; want 1 in:\n%s", n, failed, log.String())
 	}
 	allow()
 	settle(time.Minute)
-	if !strings.Contains(log.String(), `msg="watch recovered"`) || !strings.Contains(log.String(), `msg="controller started"`) {
+	if !strings.Contains(log.String(), `msg="watch recovered"`) || !strings.Contains(log.String(), started) {
 		t.Errorf("want the recovery and the start in:\n%s", log.String())
 	}
 	cancel()
@@ -693,8 +716,8 @@ func TestController_logsTheStackOfAPanic(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var log strings.Builder
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Namespaces: []string{"default"}, MaxTries: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)), Reconcile: writesToANilMap}))
+		start(t, hark.New(w.loggingManager(logTo(&log), "default"), hark.Options[corev1.ConfigMap]{
+			Queue: hark.QueueOptions{MaxTries: 1}, Reconcile: writesToANilMap}))
 		synctest.Wait()
 		if !strings.Contains(log.String(), "assignment to entry in nil map") || !strings.Contains(log.String(), "controller_test.writesToANilMap") {
 			t.Errorf("want the panic and its stack in:\n%s", log.String())

@@ -42,7 +42,7 @@ func TestGet_decodesTheJSONOfACustomResourceAtMostTwice(t *testing.T) {
 		factory := informer.NewFactory(w.client, informer.Options{Logger: quiet})
 		sites, err := informer.Select[countedSite](t.Context(), factory, gvk, kube.SourceOptions{})
 		must(t, err)
-		c := hark.New(w.client, hark.Options[countedSite]{GVK: gvk, Logger: quiet, Factory: factory,
+		c := hark.New(w.managerSharing(factory), hark.Options[countedSite]{GVK: gvk,
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *countedSite) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
@@ -51,8 +51,8 @@ func TestGet_decodesTheJSONOfACustomResourceAtMostTwice(t *testing.T) {
 		synctest.Wait()
 
 		for name, get := range map[string]func() (*countedSite, error){
-			"controller": func() (*countedSite, error) { return hark.Get[countedSite](c.Cache(), k) },
-			"informer":   func() (*countedSite, error) { return sites.Get(k) },
+			"controller": func() (*countedSite, error) { return hark.Get[countedSite](t.Context(), c.Cache(), k) },
+			"informer":   func() (*countedSite, error) { return sites.Get(t.Context(), k) },
 		} {
 			hostDecodings.Store(0)
 			for range 5 {

@@ -37,8 +37,8 @@ func (w world) wantFetches(t *testing.T, want int) {
 }
 
 // valueOf returns the content of a Secret, or the error.
-func valueOf(c *hark.Cache, name string) string {
-	s, err := getSecret(c, name)
+func valueOf(ctx context.Context, c *hark.Cache, name string) string {
+	s, err := getSecret(ctx, c, name)
 	switch {
 	case apierrors.IsNotFound(err):
 		return "not found"
@@ -49,10 +49,10 @@ func valueOf(c *hark.Cache, name string) string {
 }
 
 // readNamed returns a reconcile that reads the Secrets that its ConfigMap names.
-func readNamed(values *lines) func(*hark.Cache, *corev1.ConfigMap) error {
-	return func(c *hark.Cache, m *corev1.ConfigMap) error {
+func readNamed(values *lines) func(context.Context, *hark.Cache, *corev1.ConfigMap) error {
+	return func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 		for name := range strings.FieldsSeq(m.Data["read"]) {
-			values.add(valueOf(c, name))
+			values.add(valueOf(ctx, c, name))
 		}
 		return nil
 	}
@@ -71,12 +71,12 @@ func TestOnDemand_keepsAnObjectWhileAKeyDependsOnIt(t *testing.T) {
 				t.Error("the informer has the annotation")
 			}
 		}
-		values.add(valueOf(r.Cache(), "x"))
-		values.add(valueOf(r.Cache(), "x"))
+		values.add(valueOf(t.Context(), r.Cache(), "x"))
+		values.add(valueOf(t.Context(), r.Cache(), "x"))
 		w.wantFetches(t, 2) // nothing is kept outside of a reconcile
 		r.after(w.Update(t.Context(), configMap("a", "read", "x x missing")), "a")
 		r.after(w.Update(t.Context(), configMap("a", "read", "x")), "a")
-		values.add(valueOf(r.Cache(), "x"))
+		values.add(valueOf(t.Context(), r.Cache(), "x"))
 		values.want(t, "not found, red, red, red, red, red, red")
 		w.wantFetches(t, 1)
 
@@ -118,15 +118,15 @@ func TestOnDemand_neverTakesAFailureForAbsence(t *testing.T) {
 			r := startReading(t, w, secretsOnDemand(), readNamed(nil))
 			fault.Verb = "list"
 			lift := w.Inject(fault)
-			_, getErr := getSecret(r.Cache(), "x")
-			_, listErr := hark.List[corev1.Secret](r.Cache())
+			_, getErr := getSecret(t.Context(), r.Cache(), "x")
+			_, listErr := hark.List[corev1.Secret](t.Context(), r.Cache())
 			for _, err := range []error{getErr, listErr} {
 				if err == nil || apierrors.IsNotFound(err) || errors.Is(err, hark.ErrOutsideSelection) {
 					t.Errorf("%+v: got the error %v", fault, err)
 				}
 			}
 			lift()
-			if got := valueOf(r.Cache(), "x"); got != "red" {
+			if got := valueOf(t.Context(), r.Cache(), "x"); got != "red" {
 				t.Errorf("%+v: afterwards got %s", fault, got)
 			}
 		})
@@ -171,7 +171,7 @@ func TestOnDemand_listsManyObjectsWithOneRequest(t *testing.T) {
 			must(t, w.Create(t.Context(), secret("default", fmt.Sprint("s", n), []string{"red", "red", "blue"}[n%3])))
 		}
 		var counts lines
-		r := startReading(t, w, secretsOnDemand(), func(c *hark.Cache, _ *corev1.ConfigMap) error {
+		r := startReading(t, w, secretsOnDemand(), func(_ context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 			count := 0
 			for _, s := range list[corev1.Secret](t, c, hark.MatchingLabels(map[string]string{"team": "red"})) {
 				count += strings.Count(string(s.Data["for"]), "red")
@@ -191,13 +191,11 @@ func TestOnDemand_listsManyObjectsWithOneRequest(t *testing.T) {
 func TestOnDemand_worksForOwnsAndBesideAWholeWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		red := hark.Owns[corev1.Secret]()
-		red.LabelSelector = "team=red"
-		metadata := hark.Reads[metav1.PartialObjectMetadata]()
-		metadata.GVK = corev1.SchemeGroupVersion.WithKind("Secret")
+		red := hark.Owns[corev1.Secret]().WithLabelSelector("team=red")
+		metadata := hark.Reads[metav1.PartialObjectMetadata]().OfKind(corev1.SchemeGroupVersion.WithKind("Secret"))
 		var values lines
 		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]().OnDemand(), red, metadata}}
-		r := startReading(t, w, o, func(c *hark.Cache, m *corev1.ConfigMap) error {
+		r := startReading(t, w, o, func(_ context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 			for _, s := range list[corev1.Secret](t, c, hark.ControlledBy(m)) {
 				values.add(string(s.Data["for"]))
 			}
@@ -214,11 +212,11 @@ func TestOnDemand_worksForOwnsAndBesideAWholeWatch(t *testing.T) {
 		w.wantFetches(t, 1)
 
 		r.after(w.Create(t.Context(), secret("default", "y", "red")))
-		if got := valueOf(r.Cache(), "y"); got != "red" {
+		if got := valueOf(t.Context(), r.Cache(), "y"); got != "red" {
 			t.Errorf("got %s", got)
 		}
 		w.wantFetches(t, 0)
-		if m, err := hark.Get[metav1.PartialObjectMetadata](r.Cache(), hark.Key{Namespace: "default", Name: "x"}); err != nil || m.Annotations["note"] != "kept" {
+		if m, err := hark.Get[metav1.PartialObjectMetadata](t.Context(), r.Cache(), hark.Key{Namespace: "default", Name: "x"}); err != nil || m.Annotations["note"] != "kept" {
 			t.Errorf("the watch of the metadata has %v, %v", m, err)
 		}
 	})
@@ -243,7 +241,7 @@ func TestOnDemand_refusesWhatNeedsWholeObjects(t *testing.T) {
 					t.Errorf("New panics with %s; want %s", got, c.want)
 				}
 			}()
-			hark.New(nil, hark.Options[corev1.ConfigMap]{Watches: c.watches, Indexes: c.indexes,
+			hark.New(newWorld(t).manager(), hark.Options[corev1.ConfigMap]{Watches: c.watches, Indexes: c.indexes,
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					return hark.Result{}, nil
 				}})

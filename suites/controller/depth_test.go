@@ -58,7 +58,7 @@ func reconcileDeepWidgets[T any](t *testing.T, o harktest.Options) {
 		}
 		return hark.Result{}, nil
 	}
-	start(t, hark.New(w.client, hark.Options[T]{GVK: widgetGVK, Finalizer: ours, Reconcile: record, Cleanup: record, Logger: quiet}))
+	start(t, hark.New(w.manager(), hark.Options[T]{GVK: widgetGVK, Finalizer: hark.Finalizer[T]{Name: ours, Cleanup: record}, Reconcile: record}))
 	time.Sleep(time.Second)
 	create("watched")
 	time.Sleep(time.Second)

@@ -49,21 +49,25 @@ func (w world) evict(ctx context.Context, namespace, name string) error {
 
 // The watch is very late, and the server refuses the list that follows an eviction for 20 s.
 func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
-	reads := map[string]func(*hark.Cache) error{
-		"waits-for-get":  func(c *hark.Cache) error { return errorOf(hark.Get[corev1.Pod](c, keyA)) },
-		"waits-for-list": func(c *hark.Cache) error { return errorOf(hark.List[corev1.Pod](c, hark.InNamespace("default"))) },
-		"waits-with-v": func(c *hark.Cache) error {
-			if _, err := hark.List[corev1.Pod](c); err != nil {
+	reads := map[string]func(context.Context, *hark.Cache) error{
+		"waits-for-get": func(ctx context.Context, c *hark.Cache) error { return errorOf(hark.Get[corev1.Pod](ctx, c, keyA)) },
+		"waits-for-list": func(ctx context.Context, c *hark.Cache) error {
+			return errorOf(hark.List[corev1.Pod](ctx, c, hark.InNamespace("default")))
+		},
+		"waits-with-v": func(ctx context.Context, c *hark.Cache) error {
+			if _, err := hark.List[corev1.Pod](ctx, c); err != nil {
 				return hark.Permanent(errors.New("cannot list: " + err.Error()))
 			}
 			return nil
 		},
-		"other-name": func(c *hark.Cache) error {
-			return errorOf(hark.Get[corev1.Pod](c, hark.Key{Namespace: "default", Name: "b"}))
+		"other-name": func(ctx context.Context, c *hark.Cache) error {
+			return errorOf(hark.Get[corev1.Pod](ctx, c, hark.Key{Namespace: "default", Name: "b"}))
 		},
-		"other-namespace": func(c *hark.Cache) error { return errorOf(hark.List[corev1.Pod](c, hark.InNamespace("kube-system"))) },
-		"other-label": func(c *hark.Cache) error {
-			return errorOf(hark.List[corev1.Pod](c, hark.MatchingLabels(map[string]string{"app": "b"})))
+		"other-namespace": func(ctx context.Context, c *hark.Cache) error {
+			return errorOf(hark.List[corev1.Pod](ctx, c, hark.InNamespace("kube-system")))
+		},
+		"other-label": func(ctx context.Context, c *hark.Cache) error {
+			return errorOf(hark.List[corev1.Pod](ctx, c, hark.MatchingLabels(map[string]string{"app": "b"})))
 		},
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -72,10 +76,10 @@ func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 		w.createPod(t, "default", "b")
 		var s starts
 		var done lines
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(), MaxTries: 1, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
-			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				s.add(k)
-				err := reads[k.Name](c)
+				err := reads[k.Name](ctx, c)
 				if err == nil {
 					done.add(k.Name)
 				}
@@ -99,7 +103,7 @@ func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 		done.want(t, "")
 		settle(time.Millisecond)
 		done.want(t, "waits-for-get, waits-for-list, waits-with-v")
-		if pod, err := hark.Get[corev1.Pod](c.Cache(), keyA); err != nil || pod.DeletionTimestamp == nil {
+		if pod, err := hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA); err != nil || pod.DeletionTimestamp == nil {
 			t.Errorf("Get = %v, %v; want a terminating Pod", pod, err)
 		}
 		if names, _ := s.take(); len(names) != 9 || c.Status().Counts.Failures > 0 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
@@ -119,10 +123,10 @@ func TestDoubt_letsAReconcileReadItsOwnEviction(t *testing.T) {
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Delay: 100 * time.Millisecond})
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				must(t, w.evict(ctx, "default", "a"))
-				pod, err := hark.Get[corev1.Pod](c, keyA)
+				pod, err := hark.Get[corev1.Pod](ctx, c, keyA)
 				seen.add(fmt.Sprint(err, " terminating ", err == nil && pod.DeletionTimestamp != nil))
 				return hark.Result{}, err
 			}}))
@@ -136,9 +140,9 @@ func TestDoubt_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
 		w := newWorld(t)
 		w.createPod(t, "default", "a")
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
-			Reconcile: func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(fmt.Sprint("known ", errorOf(hark.Get[corev1.Pod](c, keyA)) == nil))
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				seen.add(fmt.Sprint("known ", errorOf(hark.Get[corev1.Pod](ctx, c, keyA)) == nil))
 				return hark.Result{}, nil
 			}}))
 		settle(time.Minute)
@@ -158,7 +162,7 @@ func TestDoubt_ofOneNamespaceDelaysNoOther(t *testing.T) {
 		for i := range 20 {
 			w.createPod(t, "kube-system", fmt.Sprint("p", i))
 		}
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
 		start(t, c)
 		settle(time.Minute)
 		w.ForgetRequests()
@@ -172,7 +176,7 @@ func TestDoubt_ofOneNamespaceDelaysNoOther(t *testing.T) {
 		}
 		w.Inject(harktest.Fault{Verb: "list", Namespace: "default", Code: 429, RetryAfter: time.Second, Times: 1})
 		must(t, w.evict(t.Context(), "default", "a"))
-		must(t, errorOf(hark.List[corev1.Pod](c.Cache(), hark.InNamespace("default"))))
+		must(t, errorOf(hark.List[corev1.Pod](t.Context(), c.Cache(), hark.InNamespace("default"))))
 	})
 }
 
@@ -182,7 +186,7 @@ func TestDoubt_waitsForTheWatchWithoutARequest(t *testing.T) {
 		api := w.clientset().AppsV1().Deployments("default")
 		d := createDeployment(t, api)
 		var seen lines
-		c := hark.New(w.client, hark.Options[appsv1.Deployment]{Logger: quiet, MaxTries: 1,
+		c := hark.New(w.manager(), hark.Options[appsv1.Deployment]{Queue: hark.QueueOptions{MaxTries: 1},
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 				seen.add(fmt.Sprint(*d.Spec.Replicas))
 				return hark.Result{}, nil
@@ -193,7 +197,7 @@ func TestDoubt_waitsForTheWatchWithoutARequest(t *testing.T) {
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 		must(t, updateScale(t.Context(), api, d, 7))
 		must(t, c.Enqueue(keyA, 0))
-		if _, err := hark.Get[appsv1.Deployment](c.Cache(), keyA); !errors.Is(err, hark.ErrNotSynced) {
+		if _, err := hark.Get[appsv1.Deployment](t.Context(), c.Cache(), keyA); !errors.Is(err, hark.ErrNotSynced) {
 			t.Errorf("Get returned %v; want ErrNotSynced", err)
 		}
 		seen.want(t, "")
@@ -213,7 +217,7 @@ func TestOwnWrites_ofDeletionsCauseNoList(t *testing.T) {
 		createMany(t, w, "default", "t0", 10)
 		var first *hark.Controller[corev1.ConfigMap]
 		for i := 4; i >= 0; i-- {
-			first = hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, LabelSelector: fmt.Sprint("tenant=t", i), Reconcile: nothing})
+			first = hark.New(w.manager(), hark.Options[corev1.ConfigMap]{LabelSelector: fmt.Sprint("tenant=t", i), Reconcile: nothing})
 			start(t, first)
 		}
 		settle(time.Minute)
@@ -265,9 +269,9 @@ func TestDoubt_coversAWriteWithALostResponse(t *testing.T) {
 				must(t, w.Create(t.Context(), configMap("a")))
 				w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: 3 * time.Second})
 				api := w.clientset().CoreV1().Secrets("default")
-				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 					Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-						children, err := hark.List[corev1.Secret](c, hark.ControlledBy(m))
+						children, err := hark.List[corev1.Secret](ctx, c, hark.ControlledBy(m))
 						for n := len(children); err == nil && n < 3; n++ {
 							child := childOf(m, "")
 							child.GenerateName = "child-"
@@ -290,7 +294,7 @@ func TestOwnWrites_ofAnUnavailableKindAreNotKept(t *testing.T) {
 		w := newWorld(t)
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 403})
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Code: 403})
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]().Optional()}})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]().Optional()}})
 		start(t, c)
 		settle(time.Minute)
 		must(t, errorOf(w.clientset().CoreV1().Secrets("default").Create(t.Context(), secret("default", "a", ""), metav1.CreateOptions{})))
@@ -305,7 +309,7 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 	const megabytes = 80
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		start(t, c)
 		settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
@@ -314,7 +318,7 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 		for i := range megabytes {
 			m := configMap(fmt.Sprint("m", i), "content", content)
 			must(t, errorOf(api.Create(t.Context(), m, metav1.CreateOptions{})))
-			must(t, errorOf(hark.Get[corev1.ConfigMap](c.Cache(), hark.Key{Namespace: "default", Name: m.Name})))
+			must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: m.Name})))
 		}
 		if s := c.Status().Informers[0]; s.Objects != megabytes || s.Assumed > megabytes/2 {
 			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Assumed)
@@ -328,8 +332,8 @@ func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
 		createMany(t, w, "default", "m", 3)
 		lift := w.Inject(harktest.Fault{Verb: "patch", Code: 429})
 		var s starts
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: s.logger(), MaxTries: 1, Finalizer: "example.com/x", Reconcile: s.taking(0, nil), Cleanup: nothing})
+		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{
+			Queue: hark.QueueOptions{MaxTries: 1}, Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}, Reconcile: s.taking(0, nil)})
 		start(t, c)
 		settle(5 * time.Minute)
 		lift()
@@ -346,7 +350,7 @@ func TestDoubt_hidesADeletedItemFromTheListThatItHasLeft(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), secret("default", "s", "a")))
 		var counts sync.Map
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: countSecrets(&counts), Watches: []hark.Watch{hark.Owns[corev1.Secret]()}}))
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts), Watches: []hark.Watch{hark.Owns[corev1.Secret]()}}))
 		settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: time.Minute})
 		must(t, w.Update(t.Context(), secret("default", "s", "b")))
@@ -365,9 +369,9 @@ func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
 		var s starts
 		var seen lines
-		o := readingSecret(&s, &seen)
+		o := readingSecret(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]().OnDemand()}
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(w.loggingManager(s.logger()), o))
 		settle(4 * time.Second)
 		seen.want(t, "")
 		settle(time.Second)
@@ -381,7 +385,7 @@ func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
 func TestDoubt_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing}))
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
 		settle(time.Minute)
 		api := w.clientset().CoreV1().ConfigMaps("default")
 		for _, refusal := range []harktest.Fault{{Code: 409}, {Code: 429}, {Code: 500, Message: `Internal error occurred: failed calling webhook "a.example.com"`}} {
@@ -407,10 +411,10 @@ func TestDoubt_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a")))
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
 		var runs atomic.Int32
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()},
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				must(t, updateScale(ctx, api, d, runs.Add(1)+1))
-				return hark.Result{}, errorOf(hark.Get[appsv1.Deployment](c, keyA))
+				return hark.Result{}, errorOf(hark.Get[appsv1.Deployment](ctx, c, keyA))
 			}}))
 		settle(time.Minute)
 		if runs.Load() != 2 {
@@ -427,11 +431,11 @@ func TestDoubt_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Delay: 6 * time.Second})
 		api := w.clientset().CoreV1().Secrets("default")
 		var s starts
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(), Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		start(t, hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				s.add(k)
 				failure := errorOf(api.Create(ctx, childOf(m, "child"), metav1.CreateOptions{}))
-				return hark.Result{}, errors.Join(failure, errorOf(hark.List[corev1.Secret](c)))
+				return hark.Result{}, errors.Join(failure, errorOf(hark.List[corev1.Secret](ctx, c)))
 			}}))
 		settle(time.Hour)
 		if names, _ := s.take(); len(names) > 40 || len(s.logged("reconcile failed")) != len(names) {
@@ -444,7 +448,7 @@ func TestDoubt_sharesOneListAmongTheWritesToAName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		start(t, c)
 		settle(time.Minute)
 		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 503})
@@ -455,7 +459,7 @@ func TestDoubt_sharesOneListAmongTheWritesToAName(t *testing.T) {
 		}
 		lift()
 		settle(30 * time.Second) // the longest pause
-		must(t, errorOf(hark.Get[corev1.ConfigMap](c.Cache(), keyA)))
+		must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA)))
 		if lists := w.countRequests(isSmallList); lists > 20 {
 			t.Errorf("%d lists for 100 writes", lists)
 		}

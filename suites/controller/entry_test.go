@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/replicas"
 )
 
 // nodeFor creates a Node whose mapping in keysOfNode names a key in a namespace.
@@ -43,12 +42,12 @@ func TestScope_mapsOnlyTheObjectsThatHaveNamedANamespaceWhichEnters(t *testing.T
 		}
 		var mappings atomic.Int32
 		var seen lines
-		o := inTenants(&seen)
-		o.Watches = []hark.Watch{hark.Watches(func(_ *hark.Cache, node *corev1.Node) ([]hark.Key, error) {
+		o := notingValues(&seen)
+		o.Watches = []hark.Watch{hark.Watches(func(_ context.Context, _ *hark.Cache, node *corev1.Node) ([]hark.Key, error) {
 			mappings.Add(1)
 			return keysOfNode(node), nil
 		})}
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(w.managerIn(webTeam), o))
 		settle(time.Minute)
 		w.nodeFor(t, "late", "comes")
 		must(t, w.Delete(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "deleted"}}))
@@ -73,8 +72,10 @@ func TestScope_forgetsTheFailingKeysOfANamespaceThatLeaves(t *testing.T) {
 			w.tenant(t, name, true)
 			w.nodeFor(t, name, name)
 		}
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, NamespaceSelector: teamWeb, MaxTries: 2,
-			Watches: []hark.Watch{hark.Watches(func(_ *hark.Cache, node *corev1.Node) ([]hark.Key, error) { return keysOfNode(node), nil })},
+		c := hark.New(w.managerIn(webTeam), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 2},
+			Watches: []hark.Watch{hark.Watches(func(_ context.Context, _ *hark.Cache, node *corev1.Node) ([]hark.Key, error) {
+				return keysOfNode(node), nil
+			})},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, errors.New("it fails")
 			}})
@@ -89,30 +90,16 @@ func TestScope_forgetsTheFailingKeysOfANamespaceThatLeaves(t *testing.T) {
 	})
 }
 
-func TestFinalizer_isSharedWithinOneRunByControllersOfOtherNamespaces(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		in := func(namespace string) hark.Runnable {
-			return hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Name: namespace, Namespaces: []string{namespace}, Logger: quiet, Finalizer: "example.com/test", Reconcile: nothing, Cleanup: nothing})
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		must(t, hark.Run(ctx, in("default"), in("kube-system")))
-	})
-}
-
 func TestFinalizer_isSharedOnlyUnderSelectorsThatExcludeEachOther(t *testing.T) {
 	for selector, isRefused := range map[string]bool{"team=db": false, "!team": false, "tier=gold": true, "team in (db, web)": true, "": true} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
-			o := hark.Options[corev1.ConfigMap]{Logger: quiet, NamespaceSelector: teamWeb, Finalizer: "example.com/test", Reconcile: nothing, Cleanup: nothing}
-			start(t, hark.New(w.client, o))
+			o := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/test", Cleanup: nothing}, Reconcile: nothing}
+			start(t, hark.New(w.managerIn(webTeam), o))
 			settle(time.Second)
-			o.NamespaceSelector = selector
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if err := hark.New(w.client, o).Run(ctx); (err != nil) != isRefused {
+			if err := hark.New(w.managerIn(informer.LabeledNamespaces(selector)), o).Run(ctx); (err != nil) != isRefused {
 				t.Errorf("beside %s, Run with the selector %q returns %v; want an error: %t", teamWeb, selector, err, isRefused)
 			}
 		})
@@ -134,9 +121,9 @@ func TestScope_losesNoKeyOfAMappingThatCannotReadItsNamespace(t *testing.T) {
 		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "blog", Name: "s"}}
 	}
 	afterRead := func(k hark.Key) hark.Watch {
-		return hark.Watches(func(c *hark.Cache, s *corev1.Secret) ([]hark.Key, error) {
+		return hark.Watches(func(ctx context.Context, c *hark.Cache, s *corev1.Secret) ([]hark.Key, error) {
 			time.Sleep(time.Millisecond)
-			if _, err := hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: s.Namespace, Name: "a"}); err != nil {
+			if _, err := hark.Get[corev1.ConfigMap](ctx, c, hark.Key{Namespace: s.Namespace, Name: "a"}); err != nil {
 				return nil, err
 			}
 			return []hark.Key{k}, nil
@@ -149,7 +136,7 @@ func TestScope_losesNoKeyOfAMappingThatCannotReadItsNamespace(t *testing.T) {
 			w.nodeFor(t, "node", "none")
 			must(t, w.Create(t.Context(), secret()))
 			var runs atomic.Int32
-			start(t, hark.New(w.client, hark.Options[corev1.Node]{Logger: quiet, NamespaceSet: set,
+			start(t, hark.New(w.managerIn(set.Namespaces()), hark.Options[corev1.Node]{
 				Watches: []hark.Watch{hark.Reads[corev1.ConfigMap](), afterRead(hark.Key{Name: "node"})},
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Node) (hark.Result, error) {
 					runs.Add(1)
@@ -169,10 +156,9 @@ func TestScope_losesNoKeyOfAMappingThatCannotReadItsNamespace(t *testing.T) {
 			w, set := twoTenants(t)
 			must(t, w.Create(t.Context(), secret()))
 			var seen lines
-			o := inTenants(&seen)
-			o.NamespaceSelector, o.NamespaceSet = "", set
+			o := notingValues(&seen)
 			o.Watches = []hark.Watch{afterRead(hark.Key{Namespace: "shop", Name: "a"})}
-			start(t, hark.New(w.client, o))
+			start(t, hark.New(w.managerIn(set.Namespaces()), o))
 			settle(time.Minute)
 			seen.all = nil
 			must(t, set.Set("shop"))
@@ -187,10 +173,9 @@ func TestScope_runsNoOtherKeyWhenANamespaceWithAForbiddenOptionalKindLeaves(t *t
 		w, set := twoTenants(t)
 		w.Inject(harktest.Fault{Resource: "secrets", Namespace: "blog", Code: http.StatusForbidden})
 		var seen lines
-		o := inTenants(&seen)
-		o.NamespaceSelector, o.NamespaceSet = "", set
+		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Secret]().Optional()}
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(w.managerIn(set.Namespaces()), o))
 		settle(time.Minute)
 		seen.all = nil
 		must(t, set.Set("shop"))
@@ -207,7 +192,7 @@ func TestScope_losesNoDeletionWhileANamespaceMovesFromAForbiddenSharedWatch(t *t
 			w.tenant(t, fmt.Sprint("ns-", n), true)
 		}
 		var seen lines
-		start(t, hark.New(w.client, inTenants(&seen)))
+		start(t, hark.New(w.managerIn(webTeam), notingValues(&seen)))
 		settle(time.Minute)
 		seen.all = nil
 		isRevoked.Store(true)
@@ -226,13 +211,9 @@ func TestTerm_beginsWithoutABrokenNamespaceAndNeverReadsItsOldState(t *testing.T
 		synctest.Test(t, func(t *testing.T) {
 			w, _ := twoTenants(t)
 			startReplica := func(seen *lines) func() error {
-				o := inTenants(seen)
-				o.NamespaceSelector, o.Namespaces = "", []string{"shop", "blog"}
-				var err error
-				o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
-				must(t, err)
+				manager := w.electedManager(t, informer.NamedNamespaces("shop", "blog"))
 				defer settle(5 * time.Second)
-				return start(t, hark.New(w.client, o))
+				return start(t, hark.New(manager, notingValues(seen)))
 			}
 			var seen lines
 			stopLeader := startReplica(new(lines))

@@ -30,6 +30,7 @@ type finalized struct {
 	world
 	t       *testing.T
 	object  *corev1.ConfigMap
+	logger  *slog.Logger // nil means none
 	options hark.Options[corev1.ConfigMap]
 	calls   lines
 	cleanup func() (hark.Result, error)
@@ -41,22 +42,28 @@ func testFinalizer(t *testing.T, test func(*testing.T, *finalized)) {
 		f.object.Labels = map[string]string{"on": "yes"}
 		must(t, f.Create(t.Context(), f.object))
 		f.options = hark.Options[corev1.ConfigMap]{
-			Finalizer: ours, LabelSelector: "on=yes", Logger: quiet,
+			Finalizer: hark.Finalizer[corev1.ConfigMap]{
+				Name: ours,
+				Cleanup: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+					f.calls.add(m.Name + " deleted")
+					return f.cleanup()
+				},
+			},
+			LabelSelector: "on=yes",
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				f.calls.add(fmt.Sprint("reconcile ", m != nil && strings.Contains(fmt.Sprint(m.Finalizers), ours)))
 				return hark.Result{}, nil
-			},
-			Cleanup: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				f.calls.add(m.Name + " deleted")
-				return f.cleanup()
 			},
 		}
 		test(t, f)
 	})
 }
 
-func (f *finalized) start() (stop func() error) { return start(f.t, hark.New(f.client, f.options)) }
-func (f *finalized) delete()                    { must(f.t, f.Delete(f.t.Context(), configMap("a"))) }
+func (f *finalized) start() (stop func() error) {
+	return start(f.t, hark.New(f.loggingManager(f.logger), f.options))
+}
+
+func (f *finalized) delete() { must(f.t, f.Delete(f.t.Context(), configMap("a"))) }
 
 func (f *finalized) label(value string) {
 	must(f.t, f.Change(f.t.Context(), f.object, func() { f.object.Labels["on"] = value }))
@@ -97,8 +104,8 @@ func TestFinalizer_staysUntilTheCleanupHasSucceeded(t *testing.T) {
 		f.want("reconcile true", ours)
 		must(t, stop())
 		f.delete()
-		f.options.MaxTries = 2
-		c := hark.New(f.client, f.options)
+		f.options.Queue.MaxTries = 2
+		c := hark.New(f.manager(), f.options)
 		start(t, c)
 		f.want("a deleted, a deleted", ours)
 		c.Unpark(c.Parked()[0].Item)
@@ -107,9 +114,11 @@ func TestFinalizer_staysUntilTheCleanupHasSucceeded(t *testing.T) {
 	})
 }
 
+func rejectAll(_, _ *corev1.ConfigMap) bool { return false }
+
 func TestFinalizer_keepsOtherFinalizers(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
-		f.options.Filter = func(_, _ *corev1.ConfigMap) bool { return false }
+		f.options.Filter = rejectAll
 		f.cleanup = func() (hark.Result, error) { f.setFinalizers(ours, theirs); return hark.Result{}, nil }
 		f.Inject(harktest.Fault{Verb: "patch", Times: 1, Delay: 2 * time.Second})
 		stop := f.start()
@@ -144,8 +153,8 @@ func TestFinalizer_staysOnANewObjectOfTheName(t *testing.T) {
 func TestFinalizer_needsTheRightToPatch(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.Inject(harktest.Fault{Verb: "patch", Code: 403, Message: "cannot patch"})
-		f.options.MaxTries = 2
-		c := hark.New(f.client, f.options)
+		f.options.Queue.MaxTries = 2
+		c := hark.New(f.manager(), f.options)
 		start(t, c)
 		f.want("", "")
 		if err := c.Parked()[0].Err; err.Error() != "add finalizer "+ours+": cannot patch" {
@@ -158,9 +167,13 @@ func TestFinalizer_needsAValidNameOfItsOwn(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		for name, want := range map[string]string{"orphan": "garbage collector", "a b/c": "such as", ours: "give each its own"} {
 			other := f.options
-			other.Name, other.Finalizer = "other", name
+			other.Name = "other"
+			other.Finalizer.Name = name
+			manager := f.manager()
+			hark.New(manager, f.options)
+			hark.New(manager, other)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			if err := hark.Run(ctx, hark.New(f.client, f.options), hark.New(f.client, other)); !strings.Contains(fmt.Sprint(err), want) {
+			if err := manager.Run(ctx); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%s: %v", name, err)
 			}
 			cancel()
@@ -185,8 +198,8 @@ func finalizeWidgets[T any](t *testing.T, wantCalls, wantLeft string) {
 		calls.add(k.Name)
 		return hark.Result{}, nil
 	}
-	start(t, hark.New(w.client, hark.Options[T]{
-		GVK: widgetGVK, Finalizer: ours, Reconcile: record, Cleanup: record, Filter: func(_, _ *T) bool { return false }, Logger: quiet,
+	start(t, hark.New(w.manager(), hark.Options[T]{
+		GVK: widgetGVK, Finalizer: hark.Finalizer[T]{Name: ours, Cleanup: record}, Reconcile: record, Filter: func(_, _ *T) bool { return false },
 	}))
 	settle(time.Minute)
 	broken := newWidget("broken", "x")
@@ -205,7 +218,7 @@ func finalizeWidgets[T any](t *testing.T, wantCalls, wantLeft string) {
 func TestLogger_namesControllerAndKey(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		var log strings.Builder
-		f.options.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		f.logger = logTo(&log)
 		f.options.Reconcile = func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			c.Logger().Info("hello")
 			return hark.Result{}, nil
@@ -283,7 +296,7 @@ func TestFinalizer_cleansUpAtAStopAfterItWasRemovedByHand(t *testing.T) {
 	for _, second := range []error{nil, hark.Permanent(errors.New("no"))} {
 		testFinalizer(t, func(t *testing.T, f *finalized) {
 			f.cleanup = func() (hark.Result, error) { return hark.Result{}, errors.New("no") }
-			f.options.Backoff.Base = time.Hour
+			f.options.Queue.Backoff.Base = time.Hour
 			f.options.LabelSelector = ""
 			stop := f.start()
 			f.want("reconcile true", ours)
@@ -333,8 +346,8 @@ func TestFinalizer_takesOverFormerNames(t *testing.T) {
 			calls.add(k.Name)
 			return hark.Result{}, nil
 		}
-		start(t, hark.New(w.client, hark.Options[widget]{
-			GVK: widgetGVK, Finalizer: current, FormerFinalizers: []string{former}, Reconcile: record, Cleanup: record, Logger: quiet,
+		start(t, hark.New(w.manager(), hark.Options[widget]{
+			GVK: widgetGVK, Finalizer: hark.Finalizer[widget]{Name: current, FormerNames: []string{former}, Cleanup: record}, Reconcile: record,
 		}))
 		settle(time.Minute)
 		calls.want(t, "living, terminating")
@@ -446,12 +459,17 @@ func cutSecondWatch(t *testing.T, w world, cleanups *lines) (restore func()) {
 	client, err := kube.New(config, kube.Options{})
 	must(t, err)
 	t.Cleanup(client.CloseIdle)
-	start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
-		Logger: quiet, LabelSelector: "!other", Finalizer: "example.com/dns", Reconcile: nothing,
-		Cleanup: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			cleanups.add(k.Name)
-			return hark.Result{}, nil
+	manager := hark.NewManager(client, hark.ManagerOptions{Logger: quiet})
+	start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+		LabelSelector: "!other",
+		Finalizer: hark.Finalizer[corev1.ConfigMap]{
+			Name: "example.com/dns",
+			Cleanup: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				cleanups.add(k.Name)
+				return hark.Result{}, nil
+			},
 		},
+		Reconcile: nothing,
 	}))
 	settle(time.Minute)
 	isCut.Store(true)

@@ -38,6 +38,10 @@ func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 
 // startReplica starts a process that also reads Secrets, and lets a second pass.
 func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[corev1.ConfigMap]) *replica {
+	return startReplicaWith(t, w, shards, cut, hark.ManagerOptions{}, o)
+}
+
+func startReplicaWith(t *testing.T, w world, shards int, cut string, shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap]) *replica {
 	r := &replica{}
 	r.cut.Store(cut)
 	config := w.Config()
@@ -54,16 +58,16 @@ func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[
 	})
 	client, err := kube.New(config, kube.Options{})
 	must(t, err)
-	o.Logger = cmp.Or(o.Logger, quiet)
+	shared.Logger = cmp.Or(shared.Logger, quiet)
 	o.Watches = append(o.Watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false })) // a late event would cause a further reconcile
-	o.Replicas, err = replicas.New(client, replicas.Options{Name: "x", Shards: shards, Logger: o.Logger})
+	shared.Replicas, err = replicas.New(client, replicas.Options{Name: "x", Shards: shards, Logger: shared.Logger})
 	must(t, err)
 	work := o.Reconcile
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 		r.seen.add(describe(k, m))
 		return work(ctx, c, k, m)
 	}
-	r.Controller = hark.New(client, o)
+	r.Controller = hark.New(hark.NewManager(client, shared), o)
 	r.stop = start(t, r.Controller)
 	settle(time.Second)
 	return r
@@ -192,7 +196,7 @@ func TestHandOver_waitsOnlyForRunningReconciles(t *testing.T) {
 	for drain, want := range map[time.Duration]error{time.Minute: nil, time.Second: hark.ErrUnfinished} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
-			first := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{DrainTimeout: drain, Workers: 1,
+			first := startReplicaWith(t, w, 1, "", hark.ManagerOptions{DrainTimeout: drain}, hark.Options[corev1.ConfigMap]{Workers: 1,
 				Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					select {
 					case <-time.After(10 * time.Second):
@@ -249,7 +253,7 @@ func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 			if hook == "Started" {
 				blocked, want = hooks{Started: func(ctx context.Context, _ *observe.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
 			}
-			leader := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: nothing, Observers: []observe.Observer{blocked}})
+			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []observe.Observer{blocked}}, idle)
 			standby := startReplica(t, w, 1, "", idle)
 			go func() { _ = leader.stop() }()
 			settle(time.Second)

@@ -60,12 +60,12 @@ func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
 				w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Times: 2})
 				var seen lines
 				logger := logr.New(sink{seen: &seen})
-				o := hark.Options[corev1.ConfigMap]{Reconcile: logAndFail}
+				var o hark.ManagerOptions
 				if way == "option" {
 					o.Logger = slog.New(logr.ToSlogHandler(logger))
 					logger = logr.Discard()
 				}
-				c := hark.New(w.client, o)
+				c := hark.New(hark.NewManager(w.client, o), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail})
 				stop := startFunc(t, func(ctx context.Context) error { return c.Run(klog.NewContext(ctx, logger)) })
 				settle(time.Minute)
 				must(t, stop())
@@ -89,7 +89,7 @@ func TestLogr_writesToTheSlogLoggerOfTheOptions(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var log strings.Builder
-		stop := start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Reconcile: logAndFail, Logger: slog.New(slog.NewTextHandler(&log, nil))}))
+		stop := start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail}))
 		settle(time.Minute)
 		must(t, stop())
 		for _, want := range []string{`INFO msg="by klog"`, `ERROR msg="by logr"`, `ERROR msg="reconcile failed"`} {

@@ -16,10 +16,7 @@ import (
 
 func TestGet_reportsAMissingObjectUnderASelector(t *testing.T) {
 	secrets := func(selector string, namespaces ...string) hark.Watch {
-		w := hark.Reads[corev1.Secret]()
-		w.LabelSelector = selector
-		w.Namespaces = namespaces
-		return w
+		return hark.Reads[corev1.Secret]().WithLabelSelector(selector).InNamespaces(namespaces...)
 	}
 	for name, test := range map[string]struct {
 		watches               []hark.Watch
@@ -34,10 +31,10 @@ func TestGet_reportsAMissingObjectUnderASelector(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			w.Inject(harktest.Fault{Resource: "secrets", Namespace: "shop", Code: http.StatusForbidden})
-			c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: test.watches, Reconcile: nothing})
+			c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: test.watches, Reconcile: nothing})
 			start(t, c)
 			settle(time.Second)
-			_, err := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: "shop", Name: "child"})
+			_, err := hark.Get[corev1.Secret](t.Context(), c.Cache(), hark.Key{Namespace: "shop", Name: "child"})
 			if err == nil || apierrors.IsNotFound(err) != test.isNotFound || errors.Is(err, hark.ErrOutsideSelection) != test.isOutside {
 				t.Errorf("%s: %v; want not found %t, and outside %t", name, err, test.isNotFound, test.isOutside)
 			}

@@ -33,11 +33,10 @@ func widgetDefinition(scope string) *unstructured.Unstructured {
 
 // readingWidgets returns options for a controller that says what it reads of an optional kind, and then parks the key.
 func readingWidgets(seen *lines) hark.Options[corev1.ConfigMap] {
-	widgets := hark.Reads[widget]().Optional()
-	widgets.GVK = widgetGVK
-	return hark.Options[corev1.ConfigMap]{Logger: quiet, Namespaces: []string{"default"}, Watches: []hark.Watch{widgets},
-		Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			found, err := hark.Get[widget](c, k)
+	widgets := hark.Reads[widget]().Optional().OfKind(widgetGVK)
+	return hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{widgets},
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			found, err := hark.Get[widget](ctx, c, k)
 			switch {
 			case apierrors.IsNotFound(err):
 				seen.add("not found")
@@ -60,7 +59,7 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 			w := newWorld(t)
 			must(t, w.Create(t.Context(), configMap("a")))
 			var seen lines
-			start(t, hark.New(w.client, readingWidgets(&seen)))
+			start(t, hark.New(w.manager("default"), readingWidgets(&seen)))
 			settle(time.Second)
 			seen.want(t, "missing")
 			for range 2 {
@@ -93,7 +92,7 @@ func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var seen lines
-		start(t, hark.New(w.client, readingWidgets(&seen)))
+		start(t, hark.New(w.manager("default"), readingWidgets(&seen)))
 		settle(time.Second)
 		seen.want(t, "missing")
 		for range 4 {
@@ -117,7 +116,7 @@ func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "customresourcedefinitions", Code: 403})
 		grant := w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
 		var seen lines
-		start(t, hark.New(w.client, readingWidgets(&seen)))
+		start(t, hark.New(w.manager("default"), readingWidgets(&seen)))
 		settle(time.Hour)
 		seen.want(t, "missing")
 
@@ -145,7 +144,7 @@ func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) 
 		must(t, w.Create(t.Context(), newWidget("a", int64(1))))
 		w.Inject(harktest.Fault{Resource: "widgetry", Delay: 3 * time.Second})
 		var seen lines
-		c := hark.New(w.client, readingWidgets(&seen))
+		c := hark.New(w.manager("default"), readingWidgets(&seen))
 		start(t, c)
 		settle(time.Minute)
 		seen.want(t, "size 1")
@@ -155,7 +154,7 @@ func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) 
 		must(t, err)
 		resource := schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "widgetry"}
 		must(t, api.Resource(resource).Namespace("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
-		if _, err := hark.Get[widget](c.Cache(), keyA); !apierrors.IsNotFound(err) {
+		if _, err := hark.Get[widget](t.Context(), c.Cache(), keyA); !apierrors.IsNotFound(err) {
 			t.Errorf("Get after the deletion: %v", err)
 		}
 	})
@@ -182,9 +181,8 @@ func TestWatches_beginsSoonAfterTheDefinitionOfARequiredKind(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a")))
 		var seen lines
 		o := readingWidgets(&seen)
-		o.Watches[0] = hark.Reads[widget]()
-		o.Watches[0].GVK = widgetGVK
-		start(t, hark.New(w.client, o))
+		o.Watches[0] = hark.Reads[widget]().OfKind(widgetGVK)
+		start(t, hark.New(w.manager("default"), o))
 		settle(time.Hour)
 		seen.want(t, "")
 		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))

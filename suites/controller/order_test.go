@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
 )
 
 // starts records the reconciles of a controller. It is also its log.
@@ -88,12 +89,12 @@ func TestOrder_changesGoBeforeTheFirstList(t *testing.T) {
 			must(t, w.Update(t.Context(), configMap("o50", "changed", "while down")))
 
 			var s starts
-			o := hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Workers: 1, Logger: quiet, Reconcile: s.taking(2*time.Second, nil)}
+			o := hark.Options[corev1.ConfigMap]{Workers: 1, Reconcile: s.taking(2*time.Second, nil)}
 			if shards == 0 {
-				start(t, hark.New(w.client, o))
+				start(t, hark.New(w.manager("default"), o))
 				settle(time.Second)
 			} else {
-				startReplica(t, w, shards, "", o)
+				startReplicaWith(t, w, shards, "", hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default")}, o)
 			}
 			settle(4 * time.Second)
 			must(t, w.Create(t.Context(), configMap("new")))
@@ -113,13 +114,13 @@ func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
 		"resync":  {Resync: time.Minute},
 		"polling": {},
 		"requeue all": {Watches: []hark.Watch{
-			hark.Watches(func(*hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errMapping }),
+			hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errMapping }),
 		}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			var s starts
-			o.Workers, o.Logger = 1, quiet
+			o.Workers = 1
 			o.Reconcile = func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				s.add(k)
 				time.Sleep(time.Second)
@@ -128,7 +129,7 @@ func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}
-			c := hark.New(w.client, o)
+			c := hark.New(w.manager(), o)
 			start(t, c)
 			settle(time.Second)
 			createMany(t, w, "default", "o", 100) // each is a change once
@@ -148,8 +149,8 @@ func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
 }
 
 func TestOrder_lanesShareTheWorkers(t *testing.T) {
-	byTenant := func(c *hark.Cache, k hark.Key) string {
-		m, err := hark.Get[corev1.ConfigMap](c, k)
+	byTenant := func(ctx context.Context, c *hark.Cache, k hark.Key) string {
+		m, err := hark.Get[corev1.ConfigMap](ctx, c, k)
 		if err != nil {
 			return ""
 		}
@@ -157,16 +158,16 @@ func TestOrder_lanesShareTheWorkers(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		namespace string
-		lane      func(*hark.Cache, hark.Key) string
+		lane      func(context.Context, *hark.Cache, hark.Key) string
 	}{
 		"by namespace":       {"kube-public", nil},
 		"by tenant":          {"default", byTenant},
-		"a lane that panics": {"kube-public", func(*hark.Cache, hark.Key) string { panic("no") }},
+		"a lane that panics": {"kube-public", func(context.Context, *hark.Cache, hark.Key) string { panic("no") }},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			var quick starts
-			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Lane: c.lane,
+			start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Lane: c.lane},
 				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					if strings.HasPrefix(k.Name, "slow") {
 						time.Sleep(10 * time.Second)
@@ -193,7 +194,7 @@ func TestResync_keepsTheIntervalOfEachKeyAtItsOwnPhase(t *testing.T) {
 		w := newWorld(t)
 		createMany(t, w, "default", "o", 300)
 		var s starts
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Resync: time.Minute, Reconcile: s.taking(0, nil)}))
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Resync: time.Minute, Reconcile: s.taking(0, nil)}))
 		settle(5 * time.Minute)
 		names, times := s.take()
 		last, perSecond := map[string]time.Time{}, map[int64]int{}
@@ -217,7 +218,7 @@ func TestRetryLimit_boundsRetriesAndDelaysNoChange(t *testing.T) {
 		w := newWorld(t)
 		createMany(t, w, "default", "o", 300)
 		var s starts
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, RetryLimit: rate.NewLimiter(10, 1), Reconcile: s.taking(0, errors.New("throttled"))})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{RetryLimit: rate.NewLimiter(10, 1)}, Reconcile: s.taking(0, errors.New("throttled"))})
 		start(t, c)
 		settle(20 * time.Second)
 		if names, _ := s.take(); len(names) < 490 || len(names) > 501 || c.Status().Queue.Failing != 300 {
@@ -238,7 +239,7 @@ func TestRetryAfter_setsThePauseOfOneFailure(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var s starts
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: s.taking(0, hark.RetryAfter(errors.New("429"), time.Minute))}))
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: s.taking(0, hark.RetryAfter(errors.New("429"), time.Minute))}))
 		settle(90 * time.Second)
 		if _, times := s.take(); len(times) != 2 || times[1].Sub(times[0]) < time.Minute {
 			t.Errorf("reconciles at %v; want a second one after a minute", times)
@@ -251,7 +252,7 @@ func TestDebounce_mergesABurstOfChanges(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var s starts
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Debounce: time.Second, Reconcile: s.taking(0, nil)}))
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Debounce: time.Second}, Reconcile: s.taking(0, nil)}))
 		settle(time.Millisecond)
 		first, _ := s.take()
 		for i := range 100 {
@@ -283,8 +284,8 @@ func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T)
 		release := make(chan struct{})
 		defer close(release)
 		var s, standby starts
-		first := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{
-			Logger: s.logger(), Timeout: 2 * time.Second, DrainTimeout: 3 * time.Second, Reconcile: s.hangUntil(release)})
+		first := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Logger: s.logger(), DrainTimeout: 3 * time.Second},
+			hark.Options[corev1.ConfigMap]{Timeout: 2 * time.Second, Reconcile: s.hangUntil(release)})
 		startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: standby.taking(0, nil)})
 		settle(5 * time.Second)
 		lines := s.logged("reconcile is stuck")
@@ -338,7 +339,7 @@ func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
 		var s, second starts
-		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Workers: 20, DrainTimeout: 5 * time.Second,
+		startReplicaWith(t, w, 2, "", hark.ManagerOptions{DrainTimeout: 5 * time.Second}, hark.Options[corev1.ConfigMap]{Workers: 20,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				s.add(k)
 				if strings.HasPrefix(k.Name, "o") { // both shards have such keys
@@ -365,7 +366,7 @@ func TestHandOver_waitsForAReconcileWithinItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		createMany(t, w, "default", "o", 10)
-		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Workers: 10, DrainTimeout: 5 * time.Second, Timeout: 2 * time.Minute,
+		startReplicaWith(t, w, 2, "", hark.ManagerOptions{DrainTimeout: 5 * time.Second}, hark.Options[corev1.ConfigMap]{Workers: 10, Timeout: 2 * time.Minute,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				select {
 				case <-ctx.Done():

@@ -135,7 +135,7 @@ func testWriteThatChangesNothing[T any](t *testing.T, w world, own, other deploy
 	must(t, own(t.Context(), api, d, 1))
 	var seen lines
 	var n int32
-	start(t, hark.New(w.client, hark.Options[T]{Logger: quiet, GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
+	start(t, hark.New(w.manager(), hark.Options[T]{GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
 		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
 			d, err := foreign.Get(ctx, k.Name, metav1.GetOptions{})
 			must(t, err)
@@ -224,7 +224,7 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 }
 
 func runDeployments[T any](t *testing.T, w world, watches []hark.Watch, reconcile func(context.Context) error) {
-	start(t, hark.New(w.client, hark.Options[T]{Logger: quiet, GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"), Watches: watches,
+	start(t, hark.New(w.manager(), hark.Options[T]{GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"), Watches: watches,
 		Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *T) (hark.Result, error) {
 			return hark.Result{}, reconcile(ctx)
 		}}))
@@ -268,7 +268,7 @@ func parkKeysThatPatch[T any](resource string, watches ...hark.Watch) func(*test
 		api, err := kubernetes.NewForConfigAndClient(config, w.client.HTTP())
 		must(t, err)
 		var runs atomic.Int32
-		start(t, hark.New(w.client, hark.Options[T]{Logger: quiet, Watches: watches,
+		start(t, hark.New(w.manager(), hark.Options[T]{Watches: watches,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
 				patch := fmt.Appendf(nil, `{"data":{"failed":"%08d"}}`, runs.Add(1)) // also valid as base64
 				request := api.CoreV1().RESTClient().Patch(types.MergePatchType).Namespace(k.Namespace).Resource(resource).Name(k.Name)

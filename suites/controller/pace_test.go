@@ -31,7 +31,7 @@ func TestRequeueAfter_isExact(t *testing.T) {
 		w := newWorld(t)
 		createMany(t, w, "default", "job", 10)
 		var s starts
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				s.add(k)
 				return hark.Result{RequeueAfter: time.Until(time.Now().Truncate(time.Hour).Add(time.Hour))}, nil
@@ -67,7 +67,7 @@ func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
 				toKey := watches(func(*hark.Cache, *corev1.ConfigMap) []hark.Key {
 					return []hark.Key{{Namespace: "default", Name: c.key}}
 				})
-				start(t, hark.New(w.client, hark.Options[corev1.Secret]{Logger: s.logger(), Watches: []hark.Watch{toKey}, Pace: workqueue.Pace{Burst: 100},
+				start(t, hark.New(w.loggingManager(s.logger()), hark.Options[corev1.Secret]{Watches: []hark.Watch{toKey}, Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 100, Rest: time.Second}},
 					Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
 						if k.Name != c.key {
 							return hark.Result{}, nil
@@ -136,7 +136,8 @@ func TestPace_slowsNoHonestWork(t *testing.T) {
 				must(t, w.Create(t.Context(), configMap("a")))
 				api := w.clientset().CoreV1()
 				var s starts
-				controller := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(),
+				manager := w.loggingManager(s.logger())
+				controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
 					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 						if number(m, "done") == steps {
 							return hark.Result{}, nil
@@ -145,7 +146,7 @@ func TestPace_slowsNoHonestWork(t *testing.T) {
 					}})
 				start(t, controller)
 				if c.foreign != nil {
-					start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(),
+					start(t, hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{
 						Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 							return hark.Result{}, c.foreign(ctx, api, m)
 						}}))
@@ -168,7 +169,7 @@ func TestFight_isNamedOnceAndNotSlowed(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a", "size", "1")))
 		api := w.clientset().CoreV1()
 		var s starts
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: s.logger(), Pace: workqueue.Pace{Burst: 10},
+		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 10, Rest: time.Second}},
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, setData(ctx, api, "operator", "size", 3)
 			}})
@@ -190,7 +191,7 @@ func TestFight_isNamedOnceAndNotSlowed(t *testing.T) {
 func TestOrder_manyKeysOfOneEventDelayNoChange(t *testing.T) {
 	const readers = 200
 	everyKey := watches(func(c *hark.Cache, _ *corev1.Secret) (keys []hark.Key) {
-		maps, _ := hark.List[corev1.ConfigMap](c)
+		maps, _ := hark.List[corev1.ConfigMap](t.Context(), c)
 		for _, m := range maps {
 			keys = append(keys, hark.Key{Namespace: m.Namespace, Name: m.Name})
 		}
@@ -202,11 +203,11 @@ func TestOrder_manyKeysOfOneEventDelayNoChange(t *testing.T) {
 				w := newWorld(t)
 				createMany(t, w, "default", "reader", readers)
 				var s starts
-				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Workers: 1, Watches: []hark.Watch{secrets},
-					Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Workers: 1, Watches: []hark.Watch{secrets},
+					Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 						s.add(k)
 						time.Sleep(time.Second)
-						return hark.Result{}, errorOf(hark.List[corev1.Secret](c))
+						return hark.Result{}, errorOf(hark.List[corev1.Secret](ctx, c))
 					}}))
 				settle(time.Hour)
 				must(t, w.Create(t.Context(), secret("default", "shared", "")))

@@ -26,22 +26,23 @@ func TestProbes_showWhyAControllerIsNotReady(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		controller := hark.New(client, hark.Options[corev1.Pod]{Name: "example",
+		manager := hark.NewManager(client, hark.ManagerOptions{})
+		controller := hark.New(manager, hark.Options[corev1.Pod]{Name: "example",
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
 		get := func(path string, code int, text string) {
 			t.Helper()
 			answer := httptest.NewRecorder()
-			hark.Probes(controller).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, path, nil))
+			manager.Probes().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, path, nil))
 			if answer.Code != code || !strings.Contains(answer.Body.String(), text) {
 				t.Errorf("%s: %d %s; want %d %s", path, answer.Code, answer.Body, code, text)
 			}
 		}
-		get("/readyz", http.StatusServiceUnavailable, "example: waiting for the kinds that it watches")
+		get("/readyz", http.StatusServiceUnavailable, "example: waiting for the call of Run")
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() { done <- hark.Run(ctx, controller) }()
+		go func() { done <- manager.Run(ctx) }()
 		time.Sleep(time.Second)
 		get("/readyz", http.StatusServiceUnavailable, "example: waiting for the first list of pods in all namespaces (v1): ")
 		get("/readyz", http.StatusServiceUnavailable, "pods is forbidden")
@@ -61,17 +62,18 @@ func TestProbes_showWhichKindIsMissing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		controller := hark.New(client, hark.Options[unstructured.Unstructured]{
+		manager := hark.NewManager(client, hark.ManagerOptions{})
+		hark.New(manager, hark.Options[unstructured.Unstructured]{
 			Name: "example", GVK: schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() { done <- hark.Run(ctx, controller) }()
+		go func() { done <- manager.Run(ctx) }()
 		time.Sleep(time.Minute)
 		answer := httptest.NewRecorder()
-		hark.Probes(controller).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+		manager.Probes().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 		if want := `example: waiting for the first list of Widget.example.com: `; !strings.HasPrefix(answer.Body.String(), want) || !strings.Contains(answer.Body.String(), "the server doesn't have") {
 			t.Errorf("/readyz: %s; want %s and the reason", answer.Body, want)
 		}
@@ -91,16 +93,17 @@ func TestProbes_showThatExistingObjectsAreHandled(t *testing.T) {
 			time.Sleep(time.Minute)
 			return nil
 		}
-		controller := hark.New(client, hark.Options[corev1.Pod]{Name: "example", Watches: []hark.Watch{watches(slow)},
+		manager := hark.NewManager(client, hark.ManagerOptions{})
+		controller := hark.New(manager, hark.Options[corev1.Pod]{Name: "example", Watches: []hark.Watch{watches(slow)},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() { done <- hark.Run(ctx, controller) }()
+		go func() { done <- manager.Run(ctx) }()
 		time.Sleep(30 * time.Second)
 		answer := httptest.NewRecorder()
-		hark.Probes(controller).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+		manager.Probes().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 		if got, want := answer.Body.String(), "example: handling the existing objects\n"; got != want {
 			t.Errorf("/readyz: %q; want %q", got, want)
 		}

@@ -47,7 +47,8 @@ func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) r
 	client, err := kube.New(config, kube.Options{})
 	must(t, err)
 	t.Cleanup(client.CloseIdle)
-	c := hark.New(client, hark.Options[T]{GVK: configMapGVK, Logger: quiet,
+	manager := hark.NewManager(client, hark.ManagerOptions{Logger: quiet})
+	c := hark.New(manager, hark.Options[T]{GVK: configMapGVK,
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *T) (hark.Result, error) { return hark.Result{}, nil }})
 	start(t, c)
 	kind, err := client.KindFor(t.Context(), configMapGVK)
@@ -62,7 +63,7 @@ func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) r
 func (r reader[T]) read(t *testing.T) (object *T, size int) {
 	t.Helper()
 	settle(2 * time.Minute)
-	object, err := hark.Get[T](r.cache, defaultA)
+	object, err := hark.Get[T](t.Context(), r.cache, defaultA)
 	must(t, err)
 	raw, _ := r.plain.Store().Get(defaultA)
 	other := new(T)
@@ -193,16 +194,14 @@ func TestOfKind_readsOneTypeAsSeveralKinds(t *testing.T) {
 		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
 		must(t, errors.Join(w.Create(t.Context(), s), w.Create(t.Context(), configMap("a", "x", "1")), w.Create(t.Context(), newWidget("a", "large"))))
 		kinds := []schema.GroupVersionKind{corev1.SchemeGroupVersion.WithKind("Secret"), configMapGVK, widgetGVK}
-		o := hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Indexes: []hark.Index{
+		o := hark.Options[corev1.ConfigMap]{Reconcile: nothing, Indexes: []hark.Index{
 			hark.IndexField("name", func(m *partial) []string { return []string{m.Name} }),
 			hark.IndexField("x", func(m *corev1.ConfigMap) []string { wantEqual(t, m.Data["x"], "1"); return nil }),
 		}}
 		for _, gvk := range kinds {
-			watch := hark.Reads[partial]()
-			watch.GVK = gvk
-			o.Watches = append(o.Watches, watch)
+			o.Watches = append(o.Watches, hark.Reads[partial]().OfKind(gvk))
 		}
-		c := hark.New(w.client, o)
+		c := hark.New(w.manager(), o)
 		start(t, c)
 		<-c.Synced()
 		for _, gvk := range kinds {
@@ -210,11 +209,11 @@ func TestOfKind_readsOneTypeAsSeveralKinds(t *testing.T) {
 				t.Errorf("%s: %v", gvk, got)
 			}
 		}
-		_, err := hark.Get[partial](c.Cache(), defaultA)
+		_, err := hark.Get[partial](t.Context(), c.Cache(), defaultA)
 		if err == nil || !strings.Contains(err.Error(), "OfKind") {
 			t.Errorf("without a kind: %v", err)
 		}
-		if _, err := hark.Get[corev1.ConfigMap](c.Cache().OfKind(widgetGVK), defaultA); !errors.Is(err, hark.ErrNotWatched) {
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache().OfKind(widgetGVK), defaultA); !errors.Is(err, hark.ErrNotWatched) {
 			t.Errorf("with another kind: %v", err)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
@@ -64,9 +65,10 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		t.Cleanup(client.CloseIdle)
 		elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: quiet})
 		must(t, err)
-		return process{elector, network, start(t, hark.New(client, hark.Options[corev1.ConfigMap]{
-			Namespaces: []string{"default"}, Reconcile: r.reconcile, Workers: 4, Logger: quiet, Replicas: elector,
-			Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: 10 * time.Second},
+		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector, Logger: quiet})
+		return process{elector, network, start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Reconcile: r.reconcile, Workers: 4,
+			Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: 10 * time.Second}},
 		}))}
 	}
 	processes := make([]process, 2+rng.IntN(1+rng.IntN(maxProcesses-1))) // more often few
@@ -144,8 +146,8 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 		launch := func(name string) (stop func() error) {
 			elector, err := replicas.New(w.client, replicas.Options{Namespace: "default", Name: "x", Identity: name, Logger: quiet})
 			must(t, err)
-			return start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Namespaces: []string{"default"}, Logger: quiet, Replicas: elector,
+			manager := w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
+			return start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 					seen.add(fmt.Sprintf("%s %s %t", name, k.Name, m != nil))
 					return hark.Result{}, nil
@@ -181,14 +183,14 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 		launch := func(name string) (stop context.CancelFunc) {
 			elector, err := replicas.New(w.client, replicas.Options{Name: "x", Identity: name, Logger: quiet})
 			must(t, err)
-			maps := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Logger: quiet, Replicas: elector, FieldSelector: "metadata.name=m",
+			manager := w.managerWith(hark.ManagerOptions{Replicas: elector})
+			hark.New(manager, hark.Options[corev1.ConfigMap]{
+				FieldSelector: "metadata.name=m",
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					seen.add(name + " ConfigMap")
 					return hark.Result{}, nil
 				}})
-			secrets := hark.New(w.client, hark.Options[corev1.Secret]{
-				Logger: quiet, Replicas: elector,
+			hark.New(manager, hark.Options[corev1.Secret]{
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
 					time.Sleep(10 * time.Second)
 					seen.add(name + " Secret")
@@ -198,7 +200,7 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
-				if err := hark.Run(ctx, maps, secrets); err != nil {
+				if err := manager.Run(ctx); err != nil {
 					t.Error(err)
 				}
 			}()
@@ -229,8 +231,9 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 		elector, err := replicas.New(w.client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
 		must(t, err)
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Namespaces: []string{"default"}, Logger: quiet, Replicas: elector, Workers: 1,
+		manager := w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
+		start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Workers: 1,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				if k.Name == "slow" && len(m.Data) == 0 {
@@ -274,8 +277,9 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 		for _, name := range []string{"a", "b"} {
 			elector, err := replicas.New(w.client, replicas.Options{Name: "x", Identity: name, Shards: 6, Logger: quiet})
 			must(t, err)
-			start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Namespaces: []string{"default"}, Logger: quiet, Replicas: elector, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+			manager := w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
+			start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+				Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					mu.Lock()
 					defer mu.Unlock()
@@ -308,8 +312,8 @@ func TestReplicas_endBeforeTheServerOfATest(t *testing.T) {
 			for range 2 {
 				elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
 				must(t, err)
-				c := hark.New(client, hark.Options[corev1.Namespace]{
-					Replicas: elector, Logger: quiet,
+				manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Logger: quiet})
+				c := hark.New(manager, hark.Options[corev1.Namespace]{
 					Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Namespace) (hark.Result, error) {
 						return hark.Result{}, nil
 					},

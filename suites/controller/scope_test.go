@@ -25,6 +25,26 @@ import (
 
 const teamWeb = "team=web"
 
+var webTeam = informer.LabeledNamespaces(teamWeb)
+
+func (w world) managerIn(namespaces informer.Namespaces) *hark.Manager {
+	return w.managerWith(hark.ManagerOptions{Namespaces: namespaces})
+}
+
+// electedManager returns the Manager of one of several replicas, which have one Lease.
+func (w world) electedManager(t *testing.T, namespaces informer.Namespaces) *hark.Manager {
+	elector, err := replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
+	must(t, err)
+	return w.managerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: elector})
+}
+
+// dividingElector returns an Elector that divides the cache.
+func (w world) dividingElector(t *testing.T, shards int) *replicas.Elector {
+	elector, err := replicas.New(w.client, replicas.Options{Name: "test", Shards: shards, ByNamespace: true, DivideCache: true, Logger: quiet})
+	must(t, err)
+	return elector
+}
+
 // tenant creates a namespace with the ConfigMap a.
 func (w world) tenant(t *testing.T, name string, labelled bool) {
 	t.Helper()
@@ -94,9 +114,9 @@ func (w world) forbidding(t *testing.T, isForbidden func(*http.Request) bool) wo
 	return w
 }
 
-// inTenants returns options for a controller that notes the namespace and the value of each reconcile.
-func inTenants(seen *lines) hark.Options[corev1.ConfigMap] {
-	return hark.Options[corev1.ConfigMap]{Logger: quiet, NamespaceSelector: teamWeb,
+// notingValues returns options for a controller that notes the namespace and the value of each reconcile.
+func notingValues(seen *lines) hark.Options[corev1.ConfigMap] {
+	return hark.Options[corev1.ConfigMap]{
 		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			if m == nil {
 				seen.add(k.Namespace + " gone")
@@ -126,14 +146,14 @@ func inEachPlacement(t *testing.T, test func(*testing.T, world)) {
 	}
 }
 
-func objectsOf(c hark.Runnable) int { return c.Status().Informers[0].Objects }
+func objectsOf(c *hark.Controller[corev1.ConfigMap]) int { return c.Status().Informers[0].Objects }
 
 func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w world) {
 		w.tenant(t, "stays", true)
 		w.tenant(t, "comes", false)
 		var seen lines
-		c := hark.New(w.client, inTenants(&seen))
+		c := hark.New(w.managerIn(webTeam), notingValues(&seen))
 		start(t, c)
 		settle(time.Second)
 		seen.want(t, "stays")
@@ -151,8 +171,8 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 			w.setValue(t, "comes", "")
 			settle(time.Minute)
 			seen.want(t, "")
-			_, err := hark.Get[corev1.ConfigMap](c.Cache(), hark.Key{Namespace: "comes", Name: "a"})
-			_, listErr := hark.List[corev1.ConfigMap](c.Cache(), hark.InNamespace("comes"))
+			_, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "comes", Name: "a"})
+			_, listErr := hark.List[corev1.ConfigMap](t.Context(), c.Cache(), hark.InNamespace("comes"))
 			for _, err := range []error{err, listErr, c.Enqueue(hark.Key{Namespace: "comes", Name: "a"}, 0)} {
 				if !errors.Is(err, hark.ErrOutsideSelection) || apierrors.IsNotFound(err) {
 					t.Errorf("outside of the scope: %v; want only ErrOutsideSelection", err)
@@ -170,14 +190,14 @@ func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w world) {
 		w.tenant(t, "goes", true)
 		var seen lines
-		o := inTenants(&seen)
-		o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		o := notingValues(&seen)
+		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			time.Sleep(time.Minute)
-			_, err := hark.Get[corev1.ConfigMap](c, k)
+			_, err := hark.Get[corev1.ConfigMap](ctx, c, k)
 			seen.add(fmt.Sprint(err, " ", len(list[corev1.ConfigMap](t, c, hark.InNamespace(k.Namespace)))))
 			return hark.Result{}, hark.Permanent(errors.New("no"))
 		}
-		c := hark.New(w.client, o)
+		c := hark.New(w.managerIn(webTeam), o)
 		start(t, c)
 		settle(time.Second)
 		w.label(t, "goes", false)
@@ -193,13 +213,13 @@ func TestScope_losesNoChangeOfANamespaceThatLeavesAndReturnsDuringAReconcile(t *
 	inEachPlacement(t, func(t *testing.T, w world) {
 		w.tenant(t, "flaps", true)
 		var seen lines
-		o := inTenants(&seen)
+		o := notingValues(&seen)
 		note := o.Reconcile
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			time.Sleep(time.Minute)
 			return note(ctx, c, k, m)
 		}
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(w.managerIn(webTeam), o))
 		settle(time.Second)
 		w.label(t, "flaps", false)
 		settle(time.Second)
@@ -221,19 +241,16 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 		}
 		grant := forbid()
 		var seen lines
-		o := inTenants(&seen)
+		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 		note := o.Reconcile
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-			if _, err := hark.List[corev1.Secret](c, hark.InNamespace(k.Namespace)); err != nil {
+			if _, err := hark.List[corev1.Secret](ctx, c, hark.InNamespace(k.Namespace)); err != nil {
 				return hark.Result{}, err
 			}
 			return note(ctx, c, k, m)
 		}
-		var err error
-		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
-		must(t, err)
-		c := hark.New(w.client, o)
+		c := hark.New(w.electedManager(t, webTeam), o)
 		start(t, c)
 		for round, want := range []string{"allowed", ""} {
 			settle(time.Minute)
@@ -245,7 +262,7 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 			if reason := c.Status().Informers[1].Reflector.Reason; reason == nil || !strings.Contains(reason.Message, `"late"`) {
 				t.Errorf("the status has the reason %v; want the namespace", reason)
 			}
-			if _, err := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: "late", Name: "s"}); !errors.Is(err, hark.ErrNotSynced) {
+			if _, err := hark.Get[corev1.Secret](t.Context(), c.Cache(), hark.Key{Namespace: "late", Name: "s"}); !errors.Is(err, hark.ErrNotSynced) {
 				t.Errorf("Get: %v; want ErrNotSynced", err)
 			}
 			grant()
@@ -263,7 +280,7 @@ func TestScope_aThousandNamespacesShareAWatch(t *testing.T) {
 		w := newWorld(t)
 		var reconciles atomic.Int32
 		set := informer.NewNamespaceSet()
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, NamespaceSet: set,
+		start(t, hark.New(w.managerIn(set.Namespaces()), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				reconciles.Add(1)
 				return hark.Result{}, nil
@@ -295,9 +312,7 @@ func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
 				w := newWorld(t)
 				set := informer.NewNamespaceSet()
 				var seen lines
-				o := inTenants(&seen)
-				o.NamespaceSelector, o.NamespaceSet = "", set
-				start(t, hark.New(w.client, o))
+				start(t, hark.New(w.managerIn(set.Namespaces()), notingValues(&seen)))
 				for _, name := range []string{"changed", "deleted", "others"} {
 					w.tenant(t, name, false)
 				}
@@ -331,16 +346,16 @@ func TestScope_runsTheReadersInOtherNamespaces(t *testing.T) {
 		must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "read"}}))
 		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "read", Name: "s"}}))
 		var seen lines
-		o := inTenants(&seen)
+		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
-		o.Reconcile = func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			secrets, err := hark.List[corev1.Secret](c)
+		o.Reconcile = func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			secrets, err := hark.List[corev1.Secret](ctx, c)
 			if err == nil {
 				seen.add(fmt.Sprint(len(secrets)))
 			}
 			return hark.Result{}, err
 		}
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(w.managerIn(webTeam), o))
 		for _, want := range []string{"0", "1", "0"} {
 			w.label(t, "read", want == "1")
 			settle(time.Minute)
@@ -355,15 +370,13 @@ func TestScope_worksWithAnOptionalKind(t *testing.T) {
 			w := newWorld(t)
 			w.tenant(t, "a", true)
 			var seen lines
-			o := readingWidgets(&seen)
-			o.Namespaces, o.NamespaceSelector = nil, teamWeb
-			c := hark.New(w.client, o)
+			c := hark.New(w.managerIn(webTeam), readingWidgets(&seen))
 			start(t, c)
 			settle(time.Second)
 			seen.want(t, "missing")
 			must(t, w.Create(t.Context(), widgetDefinition(scope)))
 			settle(time.Minute)
-			if _, err := hark.Get[widget](c.Cache(), hark.Key{Namespace: namespace, Name: "a"}); !apierrors.IsNotFound(err) {
+			if _, err := hark.Get[widget](t.Context(), c.Cache(), hark.Key{Namespace: namespace, Name: "a"}); !apierrors.IsNotFound(err) {
 				t.Errorf("%s: %v; want not found", scope, err)
 			}
 			seen.mu.Lock()
@@ -397,14 +410,14 @@ func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T
 	inEachPlacement(t, func(t *testing.T, w world) {
 		w.tenant(t, "goes", true)
 		var seen, logged lines
-		o := inTenants(&seen)
-		o.Logger = slog.New(warnings{slog.DiscardHandler, &logged})
-		o.Finalizer = "example.com/dns"
-		o.Cleanup = func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+		o := notingValues(&seen)
+		o.Finalizer.Name = "example.com/dns"
+		o.Finalizer.Cleanup = func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 			seen.add("clean-up")
 			return hark.Result{}, nil
 		}
-		stop := start(t, hark.New(w.client, o))
+		manager := w.managerWith(hark.ManagerOptions{Namespaces: webTeam, Logger: slog.New(warnings{slog.DiscardHandler, &logged})})
+		stop := start(t, hark.New(manager, o))
 		settle(time.Second)
 		seen.want(t, "goes")
 		w.label(t, "goes", false)
@@ -424,30 +437,22 @@ func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T
 	})
 }
 
-func TestScope_refusesTwoWaysToChooseNamespaces(t *testing.T) {
+func TestScope_refusesAnInvalidSelector(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		for want, change := range map[string]func(*hark.Options[corev1.ConfigMap]){
-			"in one way":         func(o *hark.Options[corev1.ConfigMap]) { o.Namespaces = []string{"a"} },
-			"namespace selector": func(o *hark.Options[corev1.ConfigMap]) { o.NamespaceSelector = "a b" },
-		} {
-			o := inTenants(nil)
-			change(&o)
-			if err := hark.New(w.client, o).Run(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("Run: %v; want %q", err, want)
-			}
+		c := hark.New(newWorld(t).managerIn(informer.LabeledNamespaces("a b")), idle)
+		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "namespace selector") {
+			t.Errorf("Run: %v; want an error about the namespace selector", err)
 		}
 	})
 }
 
 // startShardedReplica starts a process that divides the cache.
-func startShardedReplica(t *testing.T, w world, shards int, o hark.Options[corev1.ConfigMap]) (*hark.Controller[corev1.ConfigMap], func() error) {
+func startShardedReplica(t *testing.T, w world, shards int, namespaces informer.Namespaces, o hark.Options[corev1.ConfigMap]) (*hark.Controller[corev1.ConfigMap], func() error) {
 	client, err := kube.New(w.Config(), kube.Options{})
 	must(t, err)
 	t.Cleanup(client.CloseIdle)
-	o.Replicas, err = replicas.New(client, replicas.Options{Name: "test", Shards: shards, ByNamespace: true, DivideCache: true, Logger: quiet})
-	must(t, err)
-	c := hark.New(client, o)
+	w.client = client
+	c := hark.New(w.managerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: w.dividingElector(t, shards)}), o)
 	return c, start(t, c)
 }
 
@@ -461,9 +466,9 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 					for n := range tenants {
 						w.tenant(t, fmt.Sprint("ns-", n), true)
 					}
-					o := hark.Options[corev1.ConfigMap]{Logger: quiet, NamespaceSelector: selector,
-						Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-							if _, err := hark.List[corev1.ConfigMap](c); m == nil || !errors.Is(err, hark.ErrOutsideSelection) {
+					o := hark.Options[corev1.ConfigMap]{
+						Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+							if _, err := hark.List[corev1.ConfigMap](ctx, c); m == nil || !errors.Is(err, hark.ErrOutsideSelection) {
 								t.Errorf("%s: got %v, and a List of all %v; want the object and ErrOutsideSelection", k, m, err)
 							}
 							return hark.Result{}, nil
@@ -474,7 +479,7 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 						if n == 3 {
 							w.ForgetRequests()
 						}
-						c, stop := startShardedReplica(t, w, shards, o)
+						c, stop := startShardedReplica(t, w, shards, informer.LabeledNamespaces(selector), o)
 						live, stops = append(live, c), append(stops, stop)
 						settle(10 * time.Second)
 						if n >= 3 {
@@ -506,13 +511,9 @@ func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 		w.tenant(t, "a", false)
 		w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
 		var seen lines
-		o := inTenants(&seen)
-		o.NamespaceSelector = ""
-		var err error
-		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Shards: 2, ByNamespace: true, DivideCache: true, Logger: quiet})
-		must(t, err)
-		start(t, hark.New(w.client, o))
-		o.Replicas.Join(func(_ context.Context, term *replicas.Term) { <-term.Ending() }).SetReady(nil)
+		elector := w.dividingElector(t, 2)
+		start(t, hark.New(w.managerWith(hark.ManagerOptions{Replicas: elector}), notingValues(&seen)))
+		elector.Join(func(_ context.Context, term *replicas.Term) { <-term.Ending() }).SetReady(nil)
 		settle(time.Minute)
 		seen.want(t, "a")
 	})
@@ -524,11 +525,7 @@ func TestScope_aReplicaWithoutAnyRoleLeavesTheLeaseToAnother(t *testing.T) {
 		w.tenant(t, "a", true)
 		var seen lines
 		for _, account := range []world{w.forbidding(t, isForConfigMaps), w} {
-			o := inTenants(&seen)
-			var err error
-			o.Replicas, err = replicas.New(account.client, replicas.Options{Name: "test", Logger: quiet})
-			must(t, err)
-			start(t, hark.New(account.client, o))
+			start(t, hark.New(account.electedManager(t, webTeam), notingValues(&seen)))
 			settle(time.Minute)
 		}
 		seen.want(t, "a")
@@ -544,11 +541,7 @@ func TestScope_aFailingNamespaceDoesNotKeepAReplicaFromWork(t *testing.T) {
 		w.tenant(t, "sound", true)
 		repair := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "broken", Code: http.StatusInternalServerError})
 		var seen lines
-		o := inTenants(&seen)
-		var err error
-		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
-		must(t, err)
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(w.electedManager(t, webTeam), notingValues(&seen)))
 		settle(time.Minute)
 		seen.want(t, "sound")
 		repair()
@@ -562,7 +555,7 @@ func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		var seen lines
-		start(t, hark.New(w.client, inTenants(&seen)))
+		start(t, hark.New(w.managerIn(webTeam), notingValues(&seen)))
 		settle(time.Second)
 		w.Inject(harktest.Fault{Resource: "configmaps", Code: http.StatusInternalServerError, Times: 2})
 		w.tenant(t, "late", true)
@@ -580,11 +573,8 @@ func TestDivideCache_replicasWithoutARoleDoNotPassAShardBackAndForth(t *testing.
 		w := newWorld(t)
 		var controllers []*hark.Controller[corev1.ConfigMap]
 		for _, account := range []world{w, w.forbidding(t, isForConfigMaps), w.forbidding(t, isForConfigMaps)} {
-			o := inTenants(new(lines))
-			var err error
-			o.Replicas, err = replicas.New(account.client, replicas.Options{Name: "test", Shards: 2, ByNamespace: true, DivideCache: true, Logger: quiet})
-			must(t, err)
-			controllers = append(controllers, hark.New(account.client, o))
+			manager := account.managerWith(hark.ManagerOptions{Namespaces: webTeam, Replicas: account.dividingElector(t, 2)})
+			controllers = append(controllers, hark.New(manager, notingValues(new(lines))))
 			start(t, controllers[len(controllers)-1])
 			settle(10 * time.Second)
 		}
@@ -602,7 +592,7 @@ func TestDivideCache_takesOneListForTheOnlyShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := world{Server: harktest.StartWith(t, harktest.Options{InMemory: true})}
 		w.tenant(t, "shop", true)
-		c, stop := startShardedReplica(t, w, 1, hark.Options[corev1.ConfigMap]{Logger: quiet,
+		c, stop := startShardedReplica(t, w, 1, informer.Namespaces{}, hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
@@ -627,7 +617,8 @@ func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
 		startReplica := func(handlerTime time.Duration) (*hark.Controller[corev1.ConfigMap], func() error) {
 			elector, err := replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
 			must(t, err)
-			c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Replicas: elector,
+			manager := w.managerWith(hark.ManagerOptions{Replicas: elector})
+			c := hark.New(manager, hark.Options[corev1.ConfigMap]{
 				Filter: func(_, m *corev1.ConfigMap) bool {
 					if m.Data["v"] == "slow" {
 						time.Sleep(handlerTime)
@@ -674,9 +665,8 @@ func TestScope_followsAnOptionalKindInEachNamespaceAtOnce(t *testing.T) {
 		})
 		var seen lines
 		o := readingWidgets(&seen)
-		o.Namespaces, o.NamespaceSelector = nil, teamWeb
 		o.FieldSelector = "metadata.namespace=slow"
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(w.managerIn(webTeam), o))
 		settle(time.Second)
 		seen.want(t, "missing")
 
@@ -709,7 +699,7 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 			w.tenant(t, fmt.Sprint("early-", n), true)
 		}
 		var seen lines
-		startShardedReplica(t, w, 4, inTenants(&seen))
+		startShardedReplica(t, w, 4, webTeam, notingValues(&seen))
 		settle(time.Minute)
 		seen = lines{}
 		w.ForgetRequests()
@@ -731,7 +721,7 @@ func TestScope_keepsItsNamespacesAndWatchesIfTheServerForbidsAllForAMoment(t *te
 	inEachPlacement(t, func(t *testing.T, w world) {
 		w.tenant(t, "a", true)
 		var seen lines
-		start(t, hark.New(w.client, inTenants(&seen)))
+		start(t, hark.New(w.managerIn(webTeam), notingValues(&seen)))
 		settle(time.Minute)
 		seen.want(t, "a")
 		before := w.requests(isOpenWatch)
@@ -756,9 +746,7 @@ func TestScope_waitsForAMissingKindWithOneWatchOfDefinitions(t *testing.T) {
 			w.tenant(t, name, true)
 		}
 		var seen lines
-		o := readingWidgets(&seen)
-		o.Namespaces, o.NamespaceSelector = nil, teamWeb
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(w.managerIn(webTeam), readingWidgets(&seen)))
 		settle(time.Hour)
 		seen.want(t, "missing, missing, missing")
 		watches := 0
@@ -788,9 +776,8 @@ func TestScope_tellsAStartingServerFromAnOptionalKindWithRolesOnly(t *testing.T)
 		})
 		var seen lines
 		o := readingWidgets(&seen)
-		o.Namespaces, o.NamespaceSelector = nil, teamWeb
 		o.FieldSelector = "metadata.namespace=ns-0"
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(w.managerIn(webTeam), o))
 		settle(100 * time.Millisecond)
 		seen.want(t, "missing")
 

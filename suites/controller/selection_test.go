@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/replicas"
 )
 
@@ -34,8 +35,8 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 					must(t, w.Create(t.Context(), m))
 				}
 				var seen lines
-				c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-					Logger: quiet, Namespaces: []string{"shop"}, Replicas: elector,
+				manager := w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("shop"), Replicas: elector})
+				c := hark.New(manager, hark.Options[corev1.ConfigMap]{
 					Watches: []hark.Watch{watches(func(_ *hark.Cache, n *corev1.Namespace) []hark.Key {
 						return []hark.Key{{Namespace: n.Name, Name: "m"}}
 					})},
@@ -70,8 +71,8 @@ func TestOwns_runsOnlySelectedOwners(t *testing.T) {
 			secrets = append(secrets, s)
 		}
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{
-			Logger: quiet, Namespaces: []string{"default"}, LabelSelector: "team=red", Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		start(t, hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+			LabelSelector: "team=red", Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				return hark.Result{}, nil

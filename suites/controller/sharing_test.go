@@ -25,6 +25,10 @@ func counting(calls *atomic.Int32) hark.Reconcile[corev1.ConfigMap] {
 	}
 }
 
+func (w world) managerSharing(f *informer.Factory) *hark.Manager {
+	return w.managerWith(hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
+}
+
 // startFactory runs a factory with an informer of ConfigMaps. stop waits for the end of Run.
 func startFactory(t *testing.T, w world) (f *informer.Factory, maps *informer.Informer[corev1.ConfigMap], stop func() error) {
 	f = informer.NewFactory(w.client, informer.Options{Logger: quiet})
@@ -35,9 +39,9 @@ func startFactory(t *testing.T, w world) (f *informer.Factory, maps *informer.In
 	return f, maps, stop
 }
 
-func readyz(c hark.Runnable) int {
+func readyz(m *hark.Manager) int {
 	response := httptest.NewRecorder()
-	hark.Probes(c).ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+	m.Probes().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 	return response.Code
 }
 
@@ -46,8 +50,10 @@ func TestFactory_outlivesItsFirstController(t *testing.T) {
 		w := newWorld(t)
 		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
 		var calls atomic.Int32
-		first := hark.New(w.client, hark.Options[corev1.ConfigMap]{Factory: f, Reconcile: nothing, Logger: quiet})
-		second := hark.New(w.client, hark.Options[corev1.ConfigMap]{Factory: f, Reconcile: counting(&calls), Logger: quiet})
+		firstManager := w.managerSharing(f)
+		first := hark.New(firstManager, hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		secondManager := w.managerSharing(f)
+		second := hark.New(secondManager, hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)})
 		stopFirst := start(t, first)
 		settle(time.Second)
 		start(t, second)
@@ -56,11 +62,11 @@ func TestFactory_outlivesItsFirstController(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a")))
 		settle(time.Second)
 
-		if _, err := hark.Get[corev1.ConfigMap](second.Cache(), keyA); err != nil || calls.Load() != 1 || readyz(second) != http.StatusOK {
-			t.Errorf("the second controller: Get = %v, %d reconciles, /readyz %d", err, calls.Load(), readyz(second))
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), second.Cache(), keyA); err != nil || calls.Load() != 1 || readyz(secondManager) != http.StatusOK {
+			t.Errorf("the second controller: Get = %v, %d reconciles, /readyz %d", err, calls.Load(), readyz(secondManager))
 		}
-		if _, err := hark.Get[corev1.ConfigMap](first.Cache(), keyA); !errors.Is(err, hark.ErrStopped) || readyz(first) == http.StatusOK {
-			t.Errorf("the stopped controller: Get = %v, /readyz %d", err, readyz(first))
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), first.Cache(), keyA); !errors.Is(err, hark.ErrStopped) || readyz(firstManager) == http.StatusOK {
+			t.Errorf("the stopped controller: Get = %v, /readyz %d", err, readyz(firstManager))
 		}
 	})
 }
@@ -72,12 +78,12 @@ func TestFactory_endsBeforeItsController(t *testing.T) {
 		var calls, events atomic.Int32
 		_, err := maps.AddHandler(informer.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { events.Add(1) }})
 		must(t, err)
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Factory: f, Reconcile: counting(&calls), Logger: quiet}))
+		start(t, hark.New(w.managerSharing(f), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)}))
 		settle(time.Second)
 		must(t, stopFactory())
 		must(t, w.Create(t.Context(), configMap("a")))
 		settle(time.Second)
-		if _, err := maps.Get(keyA); !errors.Is(err, informer.ErrStopped) || calls.Load() != 1 || events.Load() != 0 {
+		if _, err := maps.Get(t.Context(), keyA); !errors.Is(err, informer.ErrStopped) || calls.Load() != 1 || events.Load() != 0 {
 			t.Errorf("Get = %v, %d reconciles, %d events; want ErrStopped, 1 and 0", err, calls.Load(), events.Load())
 		}
 	})
@@ -90,12 +96,12 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 		f, maps, _ := startFactory(t, w)
 		var calls atomic.Int32
 		options := hark.Options[corev1.ConfigMap]{
-			Factory: f, Reconcile: nothing, Logger: quiet,
-			Filter:  func(_, _ *corev1.ConfigMap) bool { return calls.Add(1) > 0 },
-			Indexes: []hark.Index{hark.IndexField("v", func(*corev1.ConfigMap) []string { calls.Add(1); return nil })},
+			Reconcile: nothing,
+			Filter:    func(_, _ *corev1.ConfigMap) bool { return calls.Add(1) > 0 },
+			Indexes:   []hark.Index{hark.IndexField("v", func(*corev1.ConfigMap) []string { calls.Add(1); return nil })},
 		}
 		for range 5 {
-			stop := start(t, hark.New(w.client, options))
+			stop := start(t, hark.New(w.managerSharing(f), options))
 			settle(time.Second)
 			must(t, stop())
 		}
@@ -111,15 +117,16 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 func TestRun_endsAllControllersIfOneCannotWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		options := hark.Options[corev1.ConfigMap]{Finalizer: "example.com/x", Reconcile: nothing, Cleanup: nothing, Logger: quiet}
-		start(t, hark.New(w.client, options))
+		options := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}, Reconcile: nothing}
+		start(t, hark.New(w.manager(), options))
 		settle(time.Second)
-		healthy := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "healthy", Reconcile: nothing, Logger: quiet})
-		broken := hark.New(w.client, options)
+		manager := w.manager()
+		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "healthy", Reconcile: nothing})
+		hark.New(manager, options)
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if err := hark.Run(ctx, healthy, broken); ctx.Err() != nil || err == nil || !strings.Contains(err.Error(), "finalizers") {
+		if err := manager.Run(ctx); ctx.Err() != nil || err == nil || !strings.Contains(err.Error(), "finalizers") {
 			t.Errorf("Run = %v, and its context has %v", err, ctx.Err())
 		}
 	})
@@ -128,7 +135,8 @@ func TestRun_endsAllControllersIfOneCannotWork(t *testing.T) {
 func TestRun_rejectsAFactoryOfAnotherClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := informer.NewFactory(newWorld(t).client, informer.Options{})
-		c := hark.New(newWorld(t).client, hark.Options[corev1.ConfigMap]{Factory: f, Reconcile: nothing})
+		manager := hark.NewManager(newWorld(t).client, hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
+		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "another client") {
 			t.Errorf("Run = %v", err)
 		}

@@ -36,10 +36,10 @@ func (w world) breakWatches(f harktest.Fault) (mend func()) {
 }
 
 // readingSecret returns options whose Reconcile reads the Secret with its key, and reports the answer.
-func readingSecret(s *starts, seen *lines) hark.Options[corev1.ConfigMap] {
-	return hark.Options[corev1.ConfigMap]{Logger: s.logger(), MaxTries: 1, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-		Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			_, err := hark.Get[corev1.Secret](c, k)
+func readingSecret(seen *lines) hark.Options[corev1.ConfigMap] {
+	return hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			_, err := hark.Get[corev1.Secret](ctx, c, k)
 			if err != nil && !apierrors.IsNotFound(err) {
 				return hark.Result{}, err
 			}
@@ -49,13 +49,15 @@ func readingSecret(s *starts, seen *lines) hark.Options[corev1.ConfigMap] {
 }
 
 func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
-	for name, selectNamespaces := range map[string]func(*hark.Options[corev1.ConfigMap]){
-		"all namespaces": func(*hark.Options[corev1.ConfigMap]) {},
-		"named ones":     func(o *hark.Options[corev1.ConfigMap]) { o.Namespaces = []string{"default"} },
-		"a set": func(o *hark.Options[corev1.ConfigMap]) {
-			o.NamespaceSet = informer.NewNamespaceSet()
-			must(t, o.NamespaceSet.Set("default"))
-		},
+	inSet := func() informer.Namespaces {
+		set := informer.NewNamespaceSet()
+		must(t, set.Set("default"))
+		return set.Namespaces()
+	}
+	for name, namespaces := range map[string]func() informer.Namespaces{
+		"all namespaces": func() informer.Namespaces { return informer.Namespaces{} },
+		"named ones":     func() informer.Namespaces { return informer.NamedNamespaces("default") },
+		"a set":          inSet,
 	} {
 		for _, code := range []int{401, 429, 500, 403} {
 			t.Run(fmt.Sprint(name, ", ", code), func(t *testing.T) {
@@ -63,9 +65,8 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 					w := newWorld(t)
 					var s starts
 					var seen lines
-					o := readingSecret(&s, &seen)
-					selectNamespaces(&o)
-					c := hark.New(w.client, o)
+					manager := w.managerWith(hark.ManagerOptions{Namespaces: namespaces(), Logger: s.logger()})
+					c := hark.New(manager, readingSecret(&seen))
 					start(t, c)
 					settle(time.Minute)
 					mend := w.breakWatches(harktest.Fault{Resource: "secrets", Code: code})
@@ -74,19 +75,19 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 					must(t, w.Create(t.Context(), configMap("a")))
 					settle(time.Minute)
 					seen.want(t, "")
-					if _, err := hark.List[corev1.Secret](c.Cache(), hark.InNamespace("default")); !errors.Is(err, hark.ErrNotSynced) {
+					if _, err := hark.List[corev1.Secret](t.Context(), c.Cache(), hark.InNamespace("default")); !errors.Is(err, hark.ErrNotSynced) {
 						t.Errorf("List returned %v; want ErrNotSynced", err)
 					}
 					status := c.Status()
-					if !strings.Contains(status.Waiting, "secrets") || readyz(c) != http.StatusServiceUnavailable {
-						t.Errorf("the status says %q, and /readyz %d", status.Waiting, readyz(c))
+					if !strings.Contains(status.Waiting, "secrets") || readyz(manager) != http.StatusServiceUnavailable {
+						t.Errorf("the status says %q, and /readyz %d", status.Waiting, readyz(manager))
 					}
 					mend()
 					settle(40 * time.Second) // the longest pause of a watch
 					seen.dropRepeats()
 					seen.want(t, "default/a found true")
-					if len(s.logged("ERROR")) > 0 || c.Status().Counts.Failures > 0 || readyz(c) != http.StatusOK {
-						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", c.Status().Counts, readyz(c), s.logged(""))
+					if len(s.logged("ERROR")) > 0 || c.Status().Counts.Failures > 0 || readyz(manager) != http.StatusOK {
+						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", c.Status().Counts, readyz(manager), s.logged(""))
 					}
 				})
 			})
@@ -99,9 +100,8 @@ func TestStaleCache_ofOneNamespaceStopsNoOther(t *testing.T) {
 		w := newWorld(t)
 		var s starts
 		var seen lines
-		o := readingSecret(&s, &seen)
-		o.Namespaces = []string{"default", "kube-system"}
-		c := hark.New(w.client, o)
+		manager := w.loggingManager(s.logger(), "default", "kube-system")
+		c := hark.New(manager, readingSecret(&seen))
 		start(t, c)
 		settle(time.Minute)
 		w.breakWatches(harktest.Fault{Resource: "secrets", Namespace: "kube-system", Code: 403})
@@ -110,8 +110,8 @@ func TestStaleCache_ofOneNamespaceStopsNoOther(t *testing.T) {
 		createMany(t, w, "kube-system", "m", 1)
 		settle(time.Second)
 		seen.want(t, "default/m0 found false")
-		if readyz(c) != http.StatusOK || len(s.logged("cache is stale")) != 1 {
-			t.Errorf("/readyz says %d, and the log %q; want 200, and one line", readyz(c), s.logged(""))
+		if readyz(manager) != http.StatusOK || len(s.logged("cache is stale")) != 1 {
+			t.Errorf("/readyz says %d, and the log %q; want 200, and one line", readyz(manager), s.logged(""))
 		}
 	})
 }
@@ -121,7 +121,7 @@ func TestStaleCache_ofTheOwnKindKeepsItsKeysFromRunning(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var calls atomic.Int32
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: counting(&calls)})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)})
 		start(t, c)
 		settle(time.Minute)
 		mend := w.breakWatches(harktest.Fault{Code: 503})
@@ -141,7 +141,7 @@ func TestStaleCache_isNotOneThatFollowsByLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.Inject(harktest.Fault{Verb: "watch", Code: 403})
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		start(t, c)
 		for i := range 600 {
 			settle(time.Second)
@@ -174,7 +174,7 @@ func newWorldWithoutEtcd(t *testing.T) world {
 
 func TestController_neverStartsFromAListThatMayBeOld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := hark.New(newWorldWithoutEtcd(t).client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		c := hark.New(newWorldWithoutEtcd(t).manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		if err := c.Run(ctx); err == nil || chans.IsClosed(c.Synced()) {
@@ -189,7 +189,7 @@ func TestRestore_hidesNoObjectThatTheProcessHadDeleted(t *testing.T) {
 		m := configMap("a", "v", "backup")
 		must(t, w.Create(t.Context(), m))
 		var last atomic.Value
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				last.Store(describe(k, m))
 				return hark.Result{}, nil
@@ -220,7 +220,7 @@ func TestRestore_thatOneInformerFindsMakesTheOthersList(t *testing.T) {
 		}
 		phantom := secret("default", "phantom", "")
 		must(t, w.Create(t.Context(), phantom))
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]()}})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]()}})
 		start(t, c)
 		settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true, Times: 1})
@@ -244,7 +244,7 @@ func TestRestore_isFoundWhenTheServerReturns(t *testing.T) {
 		for i := range 50 {
 			must(t, w.Put(configMap("phantom", "n", fmt.Sprint(i))))
 		}
-		c := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		start(t, c)
 		settle(time.Minute)
 		up := w.GoDown()
@@ -266,11 +266,9 @@ func TestRestore_isFoundWhenTheServerReturns(t *testing.T) {
 func TestAllowStale_goesOnWithAnOldCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorldWithoutEtcd(t)
-		var s starts
 		var seen lines
-		o := readingSecret(&s, &seen)
-		o.AllowStale = true
-		c := hark.New(w.client, o)
+		manager := w.managerWith(hark.ManagerOptions{Cache: hark.CacheOptions{AllowStale: true}})
+		c := hark.New(manager, readingSecret(&seen))
 		start(t, c)
 		settle(time.Minute)
 		w.breakWatches(harktest.Fault{Resource: "secrets", Code: 403})
@@ -278,8 +276,8 @@ func TestAllowStale_goesOnWithAnOldCache(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a")))
 		settle(time.Second)
 		seen.want(t, "default/a found false")
-		if readyz(c) != http.StatusOK || !c.Status().Informers[1].Reflector.Stale {
-			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", readyz(c), c.Status().Informers[1].Reflector)
+		if readyz(manager) != http.StatusOK || !c.Status().Informers[1].Reflector.Stale {
+			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", readyz(manager), c.Status().Informers[1].Reflector)
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/observe"
 )
 
@@ -32,20 +33,26 @@ func (r *reading) Attach(c observe.Controller) observe.Hooks {
 	return observe.Hooks{}
 }
 
+// readFunc makes the reads of a reconcile.
+type readFunc func(context.Context, *hark.Cache, *corev1.ConfigMap) error
+
 // startReading creates the ConfigMap "a", and waits for its reconcile. Without Watches it reads Secrets.
-func startReading(t *testing.T, w world, o hark.Options[corev1.ConfigMap], read func(*hark.Cache, *corev1.ConfigMap) error) *reading {
+func startReading(t *testing.T, w world, o hark.Options[corev1.ConfigMap], read readFunc) *reading {
+	return startReadingWith(t, w, hark.ManagerOptions{}, o, read)
+}
+
+func startReadingWith(t *testing.T, w world, shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap], read readFunc) *reading {
 	r := &reading{world: w, t: t}
 	if o.Watches == nil {
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 	}
-	o.Logger = quiet
-	o.Observers = append(o.Observers, r)
-	o.Reconcile = func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+	shared.Observers = append(shared.Observers, r)
+	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 		r.runs.add(k.Name)
-		return hark.Result{}, read(c, m)
+		return hark.Result{}, read(ctx, c, m)
 	}
 	must(t, w.Create(t.Context(), configMap("a")))
-	r.Controller = hark.New(w.client, o)
+	r.Controller = hark.New(w.managerWith(shared), o)
 	r.stop = start(t, r.Controller)
 	r.after(nil, "a")
 	return r
@@ -70,8 +77,8 @@ func (r *reading) wantReads(want string) {
 	}
 }
 
-func getSecret(c *hark.Cache, name string) (*corev1.Secret, error) {
-	return hark.Get[corev1.Secret](c, hark.Key{Namespace: "default", Name: name})
+func getSecret(ctx context.Context, c *hark.Cache, name string) (*corev1.Secret, error) {
+	return hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: "default", Name: name})
 }
 
 func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
@@ -81,8 +88,9 @@ func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 			causes.add(fmt.Sprint(r.Causes[0].Key.Name, " ", r.Causes[0].Read))
 			return ctx
 		}}
-		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Observers: []observe.Observer{started}}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
-			_, _ = getSecret(c, "x")
+		shared := hark.ManagerOptions{Observers: []observe.Observer{started}}
+		r := startReadingWith(t, newWorld(t), shared, hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+			_, _ = getSecret(ctx, c, "x")
 			return nil
 		})
 		r.wantReads("Secret default/x")
@@ -117,8 +125,8 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				index := hark.IndexField("team", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
-				r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
-					_, err := hark.List[corev1.Secret](c, options...)
+				r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+					_, err := hark.List[corev1.Secret](ctx, c, options...)
 					return err
 				})
 				of := func(team string) *corev1.Secret {
@@ -143,11 +151,11 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := startReading(t, w, hark.Options[corev1.ConfigMap]{}, func(c *hark.Cache, m *corev1.ConfigMap) (err error) {
+		r := startReading(t, w, hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) (err error) {
 			if m.Data["read"] == "" {
 				return nil
 			}
-			if _, missing := getSecret(c, "x"); missing != nil {
+			if _, missing := getSecret(ctx, c, "x"); missing != nil {
 				err = w.Create(t.Context(), secret("default", "x", "red"))
 				time.Sleep(time.Second) // the handler gets the event before the reconcile ends
 			}
@@ -160,14 +168,14 @@ func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
 func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caches := make(chan *hark.Cache, 10)
-		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{MaxTries: 1}, func(c *hark.Cache, m *corev1.ConfigMap) error {
+		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}}, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 			caches <- c
 			if m == nil {
-				_, err := getSecret(c, "gone")
+				_, err := getSecret(ctx, c, "gone")
 				return err
 			}
 			for name := range strings.FieldsSeq(m.Data["read"]) {
-				_, _ = getSecret(c, name)
+				_, _ = getSecret(ctx, c, name)
 			}
 			if m.Data["fail"] != "" {
 				return errors.New("it fails")
@@ -182,9 +190,9 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 		r.after(r.Update(t.Context(), configMap("a", "read", "z")), "a")
 		r.after(r.Delete(t.Context(), secret("default", "x", "red")))
 		for len(caches) > 0 {
-			_, _ = getSecret(<-caches, "late")
+			_, _ = getSecret(t.Context(), <-caches, "late")
 		}
-		_, _ = getSecret(r.Cache(), "outside")
+		_, _ = getSecret(t.Context(), r.Cache(), "outside")
 		r.wantReads("Secret default/z")
 		r.after(r.Delete(t.Context(), configMap("a")), "a") // and is parked without an object
 		r.wantReads("")
@@ -193,12 +201,12 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 
 func TestReads_wakeAParkedCleanupAndGoWithTheObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := hark.Options[corev1.ConfigMap]{Finalizer: "example.com/test", MaxTries: 1}
-		o.Cleanup = func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			_, err := getSecret(c, "x")
+		o := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/test"}, Queue: hark.QueueOptions{MaxTries: 1}}
+		o.Finalizer.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			_, err := getSecret(ctx, c, "x")
 			return hark.Result{}, err
 		}
-		r := startReading(t, newWorld(t), o, func(*hark.Cache, *corev1.ConfigMap) error { return nil })
+		r := startReading(t, newWorld(t), o, func(context.Context, *hark.Cache, *corev1.ConfigMap) error { return nil })
 		r.after(r.Delete(t.Context(), configMap("a")))
 		r.wantReads("Secret default/x")
 		r.after(r.Create(t.Context(), secret("default", "x", "red")))
@@ -213,12 +221,12 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changes lines
 		watch := hark.Reads(func(old, new *corev1.ConfigMap) bool { return old.Data["x"] != new.Data["x"] })
-		o := hark.Options[corev1.ConfigMap]{Namespaces: []string{"default"}, Watches: []hark.Watch{watch},
-			Observers: []observe.Observer{hooks{Changed: func(c observe.Cause) { changes.add(c.Key.Name) }}},
-			Filter:    func(_, _ *corev1.ConfigMap) bool { return false }}
-		r := startReading(t, newWorld(t), o, func(c *hark.Cache, m *corev1.ConfigMap) error {
+		shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"),
+			Observers: []observe.Observer{hooks{Changed: func(c observe.Cause) { changes.add(c.Key.Name) }}}}
+		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch}, Filter: func(_, _ *corev1.ConfigMap) bool { return false }}
+		r := startReadingWith(t, newWorld(t), shared, o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 			if m.Name == "a" {
-				_, _ = hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: "default", Name: "b"})
+				_, _ = hark.Get[corev1.ConfigMap](ctx, c, hark.Key{Namespace: "default", Name: "b"})
 			}
 			return nil
 		})
@@ -234,8 +242,8 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 func TestReads_hideTheValuesInAnIndexOfSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		index := hark.IndexField("token", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
-		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
-			_, err := hark.List[corev1.Secret](c, hark.InNamespace("default"), hark.MatchingLabels(map[string]string{"a": "b"}), hark.MatchingField("token", "swordfish"))
+		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+			_, err := hark.List[corev1.Secret](ctx, c, hark.InNamespace("default"), hark.MatchingLabels(map[string]string{"a": "b"}), hark.MatchingField("token", "swordfish"))
 			return err
 		})
 		r.wantReads("Secret default/ a=b, token=REDACTED")
@@ -244,8 +252,8 @@ func TestReads_hideTheValuesInAnIndexOfSecrets(t *testing.T) {
 
 func TestReads_goWithTheTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{}, func(c *hark.Cache, _ *corev1.ConfigMap) error {
-			_, _ = getSecret(c, "x")
+		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+			_, _ = getSecret(ctx, c, "x")
 			return nil
 		})
 		r.wantReads("Secret default/x")

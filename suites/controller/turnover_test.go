@@ -27,11 +27,11 @@ import (
 )
 
 // sharedOptions returns options with a Factory and an Elector.
-func sharedOptions(t *testing.T, client *kube.Client, reconcile hark.Reconcile[corev1.ConfigMap]) hark.Options[corev1.ConfigMap] {
+func sharedOptions(t *testing.T, client *kube.Client) hark.ManagerOptions {
 	elector, err := replicas.New(client, replicas.Options{Name: "x", Logger: quiet})
 	must(t, err)
 	f := informer.NewFactory(client, informer.Options{Logger: quiet})
-	return hark.Options[corev1.ConfigMap]{Factory: f, Replicas: elector, Reconcile: reconcile, Logger: quiet}
+	return hark.ManagerOptions{Replicas: elector, Logger: quiet, Cache: hark.CacheOptions{Factory: f}}
 }
 
 // usage is what a process holds at rest.
@@ -76,24 +76,22 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 		client, err := kube.New(config, kube.Options{})
 		must(t, err)
 		t.Cleanup(client.CloseIdle)
-		board, collector, registry := dash.New(dash.Options{}), metrics.New(), prometheus.NewRegistry()
-		registry.MustRegister(collector)
-		o := sharedOptions(t, client, nothing)
-		o.Observers = []observe.Observer{board, collector}
+		board, registry := dash.New(dash.Options{}), prometheus.NewRegistry()
+		collector, err := metrics.New(registry, metrics.Options{})
+		must(t, err)
+		shared := sharedOptions(t, client)
+		shared.Observers = []observe.Observer{board, collector}
+		manager := hark.NewManager(client, shared)
 
 		round := 0
 		run := func(rounds int) usage {
 			for range rounds {
 				round++
-				o := o
-				o.Name = fmt.Sprint("guest", round)
-				o.Reconcile = counting(&calls)
-				secrets := hark.Owns[corev1.Secret]()
-				secrets.Namespaces = []string{o.Name}
-				o.Watches = []hark.Watch{secrets}
+				name := fmt.Sprint("guest", round)
+				o := hark.Options[corev1.ConfigMap]{Name: name, Reconcile: counting(&calls), Watches: []hark.Watch{hark.Owns[corev1.Secret]().InNamespaces(name)}}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-				must(t, hark.New(client, o).Run(ctx))
-				if hark.New(client, hark.Options[corev1.ConfigMap]{Reconcile: nothing, Observers: o.Observers, LabelSelector: "!!"}).Run(ctx) == nil {
+				must(t, hark.New(manager, o).Run(ctx))
+				if hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: nothing, LabelSelector: "!!"}).Run(ctx) == nil {
 					t.Fatal("Run accepts an invalid selector")
 				}
 				cancel()
@@ -112,7 +110,7 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 			}
 		}
 
-		stop := start(t, hark.New(client, o))
+		stop := start(t, hark.New(manager, idle))
 		check(run(20), run(480))
 		must(t, stop())
 		check(run(20), run(480))
@@ -134,16 +132,17 @@ func TestRun_addsAControllerWithoutRightsAndTheOthersWorkOn(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var first, second atomic.Int32
-		o := sharedOptions(t, w.client, counting(&first))
-		hark.New(w.client, o) // it never runs
-		start(t, hark.New(w.client, o))
+		manager := hark.NewManager(w.client, sharedOptions(t, w.client))
+		o := hark.Options[corev1.ConfigMap]{Reconcile: counting(&first)}
+		hark.New(manager, o) // it never runs
+		start(t, hark.New(manager, o))
 		settle(time.Second)
 		standby := startReplica(t, w, 1, "", idle)
 
 		allow := w.Inject(harktest.Fault{Resource: "pods", Code: 403})
 		o.Reconcile = counting(&second)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Pod]()}
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(manager, o))
 		settle(time.Minute)
 		must(t, w.Create(t.Context(), configMap("b")))
 		settle(time.Second)
@@ -165,16 +164,18 @@ func TestTerm_goesToAControllerThatCanOnlyList(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a")))
 		var calls atomic.Int32
-		o := sharedOptions(t, w.client, nothing)
-		start(t, hark.New(w.client, o))
+		shared := sharedOptions(t, w.client)
+		manager := hark.NewManager(w.client, shared)
+		o := idle
+		start(t, hark.New(manager, o))
 		w.Inject(harktest.Fault{Resource: "pods", Verb: "watch", Code: 403})
-		_, err := informer.For[corev1.Pod](t.Context(), o.Factory)
+		_, err := informer.For[corev1.Pod](t.Context(), shared.Cache.Factory)
 		must(t, err)
-		startFunc(t, o.Factory.Run)
+		startFunc(t, shared.Cache.Factory.Run)
 		settle(time.Minute) // so the watch fails already when the controller starts
 		o.Reconcile = counting(&calls)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Pod]()}
-		start(t, hark.New(w.client, o))
+		start(t, hark.New(manager, o))
 		settle(10 * time.Second)
 		if calls.Load() != 1 {
 			t.Errorf("%d reconciles; want 1", calls.Load())
@@ -187,12 +188,14 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			must(t, w.Create(t.Context(), configMap("stuck")))
-			o := sharedOptions(t, w.client, nothing)
-			stopLast := start(t, hark.New(w.client, o))
+			shared := sharedOptions(t, w.client)
+			manager := hark.NewManager(w.client, shared)
+			o := idle
+			stopLast := start(t, hark.New(manager, o))
 			release := make(chan struct{})
 			var s starts
 			o.Reconcile = s.hangUntil(release)
-			stopStuck := start(t, hark.New(w.client, o))
+			stopStuck := start(t, hark.New(manager, o))
 			settle(time.Second)
 			if err := stopStuck(); !errors.Is(err, hark.ErrUnfinished) {
 				t.Errorf("Run returned %v", err)
@@ -204,7 +207,7 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 			}
 			settle(time.Minute)
 			err := stopLast()
-			released := o.Replicas.Status().Leases[0].Holder == ""
+			released := shared.Replicas.Status().Leases[0].Holder == ""
 			if released != returns || (err == nil) != returns {
 				t.Errorf("the reconcile has returned: %t; the Lease is released: %t; Run returned %v", returns, released, err)
 			}
@@ -219,10 +222,10 @@ func TestRun_letsOneControllerAtATimeUseAFinalizerOnAnObject(t *testing.T) {
 		var s starts
 		release := make(chan struct{})
 		in := func(namespaces ...string) *hark.Controller[corev1.ConfigMap] {
-			return hark.New(w.client, hark.Options[corev1.ConfigMap]{
-				Namespaces: namespaces, Finalizer: "example.com/x", Reconcile: s.hangUntil(release), Cleanup: nothing, Logger: quiet})
+			return hark.New(w.manager(namespaces...), hark.Options[corev1.ConfigMap]{
+				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}, Reconcile: s.hangUntil(release)})
 		}
-		synced := func(c hark.Runnable) bool {
+		synced := func(c *hark.Controller[corev1.ConfigMap]) bool {
 			settle(time.Second)
 			return c.Status().Synced
 		}
@@ -232,9 +235,9 @@ func TestRun_letsOneControllerAtATimeUseAFinalizerOnAnObject(t *testing.T) {
 		if !synced(first) || !synced(elsewhere) {
 			t.Error("controllers in different namespaces do not both run")
 		}
-		for _, c := range []hark.Runnable{in(), in("third", "default")} {
+		for _, c := range []*hark.Controller[corev1.ConfigMap]{in(), in("third", "default")} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			if err := hark.Run(ctx, c); err == nil || !strings.Contains(err.Error(), "example.com/x") {
+			if err := c.Run(ctx); err == nil || !strings.Contains(err.Error(), "example.com/x") {
 				t.Errorf("Run returned %v", err)
 			}
 			cancel()

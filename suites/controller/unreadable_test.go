@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
@@ -66,7 +67,7 @@ func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
 
 				var reconciles atomic.Int32
 				options := hark.Options[unstructured.Unstructured]{
-					GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"), Namespaces: []string{"default"}, Logger: quiet,
+					GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
 					Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *unstructured.Unstructured) (hark.Result, error) {
 						switch k.Name {
 						case "a":
@@ -77,11 +78,12 @@ func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
 						return hark.Result{}, nil
 					},
 				}
+				shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Logger: quiet}
 				if elected {
-					options.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
+					shared.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
 					must(t, err)
 				}
-				start(t, hark.New(client, options))
+				start(t, hark.New(hark.NewManager(client, shared), options))
 				settle(2 * time.Second)
 				if reconciles.Load() == 0 {
 					t.Error("the readable object was not reconciled")

@@ -73,16 +73,17 @@ func checkPrimaryView[K any](t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), podNamed("a")))
 		var seen lines
-		c := hark.New(w.client, hark.Options[placed[K]]{GVK: podGVK, Logger: quiet,
+		c := hark.New(w.manager(), hark.Options[placed[K]]{GVK: podGVK,
 			Indexes: []hark.Index{hark.IndexField("ip", func(p *placed[K]) []string { return []string{p.Status.PodIP} })},
-			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, p *placed[K]) (hark.Result, error) {
+			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, p *placed[K]) (hark.Result, error) {
 				if p == nil {
 					seen.add("gone")
 					return hark.Result{}, nil
 				}
 				seen.add(p.Metadata.Name + p.Status.PodIP)
-				if found := list[placed[K]](t, c, hark.MatchingField("ip", p.Status.PodIP)); len(found) != 1 || found[0] != p {
-					t.Errorf("the index finds %v; want the shared value", found)
+				shared, _ := hark.GetReadOnly[placed[K]](ctx, c, k)
+				if found, err := hark.ListReadOnly[placed[K]](ctx, c, hark.MatchingField("ip", p.Status.PodIP)); len(found) != 1 || found[0] != shared {
+					t.Errorf("the index finds %v, %v; want the shared value", found, err)
 				}
 				return hark.Result{}, nil
 			}})
@@ -112,7 +113,7 @@ func TestView_wakesTheReadersOfAListThatAnObjectEntersOrLeaves(t *testing.T) {
 				w := newWorld(t)
 				must(t, errors.Join(w.Create(t.Context(), podNamed("p")), w.Create(t.Context(), configMap("web"))))
 				var seen lines
-				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{watch},
+				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch},
 					Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 						line := k.Name
 						for _, p := range list[address](t, c, hark.MatchingLabels(map[string]string{"app": k.Name})) {
@@ -144,7 +145,7 @@ func TestView_wakesBothOwnersOfAnObjectThatIsAdopted(t *testing.T) {
 		a, b := configMap("a"), configMap("b")
 		must(t, errors.Join(w.Create(t.Context(), a), w.Create(t.Context(), b), w.Create(t.Context(), podNamed("p"))))
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Workers: 1, Watches: []hark.Watch{hark.Owns[address]()},
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Workers: 1, Watches: []hark.Watch{hark.Owns[address]()},
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprint(k.Name, len(list[address](t, c, hark.ControlledBy(m)))))
 				return hark.Result{}, nil
@@ -185,10 +186,10 @@ func TestView_showsOwnWritesAtOnce(t *testing.T) {
 			_, err = api.Patch(t.Context(), "a", types.MergePatchType, []byte(patch), metav1.PatchOptions{}, "status")
 			must(t, err)
 		}
-		first, err := pods.Get(defaultA)
+		first, err := pods.GetReadOnly(t.Context(), defaultA)
 		must(t, err)
-		if second, _ := pods.Get(defaultA); first.Status.PodIP != "10.0.0.1" || first != second {
-			t.Errorf("Get returns %+v, and then %+v; want the written address, shared", first, second)
+		if second, _ := pods.GetReadOnly(t.Context(), defaultA); first.Status.PodIP != "10.0.0.1" || first != second {
+			t.Errorf("GetReadOnly returns %+v, and then %+v; want the written address, shared", first, second)
 		}
 		settle(5 * time.Minute)
 		seen.want(t, ">10.0.0.1")
@@ -205,8 +206,8 @@ func TestView_getsItsFinalizerAndItsCleanUp(t *testing.T) {
 				return hark.Result{}, nil
 			}
 		}
-		start(t, hark.New(w.client, hark.Options[address]{
-			Logger: quiet, LabelSelector: "app=web", Finalizer: "example.com/dns", Reconcile: note("reconcile"), Cleanup: note("cleanup"),
+		start(t, hark.New(w.manager(), hark.Options[address]{
+			LabelSelector: "app=web", Finalizer: hark.Finalizer[address]{Name: "example.com/dns", Cleanup: note("cleanup")}, Reconcile: note("reconcile"),
 		}))
 		for _, name := range []string{"stays", "leaves"} {
 			must(t, w.Create(t.Context(), podNamed(name)))
@@ -238,9 +239,8 @@ type misspelled[K any] struct {
 func checkWrongView[K any](t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		watch := hark.Reads[misspelled[K]]()
-		watch.GVK = podGVK
-		controllerErr := hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Reconcile: nothing, Watches: []hark.Watch{watch}}).Run(t.Context())
+		watch := hark.Reads[misspelled[K]]().OfKind(podGVK)
+		controllerErr := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watch}}).Run(t.Context())
 		_, informerErr := informer.Select[misspelled[K]](t.Context(), informer.NewFactory(w.client, informer.Options{}), podGVK, kube.SourceOptions{})
 		for _, err := range []error{controllerErr, informerErr} {
 			if err == nil || !strings.Contains(err.Error(), `there is no field status.podIp: give it the tag `+"`json:\"podIP\"`") {
@@ -270,7 +270,7 @@ func TestView_wakesAKeyIfAListMayHideAChangeAndItsUndoing(t *testing.T) {
 		w := newWorld(t)
 		must(t, errors.Join(w.Create(t.Context(), podNamed("changed")), w.Create(t.Context(), podNamed("untouched"))))
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[address]{Logger: quiet,
+		start(t, hark.New(w.manager(), hark.Options[address]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *address) (hark.Result, error) {
 				seen.add(k.Name)
 				return hark.Result{}, nil
@@ -323,7 +323,7 @@ func TestView_doesNotCutTheObjectsOfAnotherTypeWithItsOptions(t *testing.T) {
 		must(t, err)
 		startFunc(t, f.Run)
 		must(t, f.WaitSync(t.Context()))
-		pod, err := pods.Get(defaultA)
+		pod, err := pods.Get(t.Context(), defaultA)
 		must(t, err)
 		if len(pod.Spec.Containers) != 1 {
 			t.Errorf("the pod has %d containers; want one", len(pod.Spec.Containers))
@@ -381,11 +381,10 @@ func checkOwnsBesideReads[K any](t *testing.T) {
 			pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, configMapGVK)}
 			must(t, w.Create(t.Context(), pod))
 		}
-		owns, reads := hark.Owns[scheduled[K]](), hark.Reads[scheduled[K]]()
-		owns.GVK, reads.GVK = podGVK, podGVK
-		owns.FieldSelector = "spec.nodeName=here"
+		owns := hark.Owns[scheduled[K]]().OfKind(podGVK).WithFieldSelector("spec.nodeName=here")
+		reads := hark.Reads[scheduled[K]]().OfKind(podGVK)
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Watches: []hark.Watch{owns, reads},
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{owns, reads},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(k.Name)
 				return hark.Result{}, nil
@@ -432,10 +431,9 @@ func TestReconcile_getsTheObjectThatIndexFilterAndMappingHaveDecoded(t *testing.
 			must(t, w.Put(object))
 			settle(time.Minute)
 		}
-		others := watches(func(*hark.Cache, *counted) []hark.Key { return nil })
-		others.GVK = gvk
+		others := watches(func(*hark.Cache, *counted) []hark.Key { return nil }).OfKind(gvk)
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[counted]{GVK: gvk, Logger: quiet, Debounce: time.Second,
+		start(t, hark.New(w.manager(), hark.Options[counted]{GVK: gvk, Queue: hark.QueueOptions{Debounce: time.Second},
 			Watches: []hark.Watch{others},
 			Indexes: []hark.Index{hark.IndexField("size", func(c *counted) []string { return []string{fmt.Sprint(c.Size)} })},
 			Filter: func(old, new *counted) bool {

@@ -131,8 +131,8 @@ func testOwnChanges(t *testing.T, w world, write ownWrite) {
 	must(t, w.Create(t.Context(), configMap("a", "n", "0")))
 	api := w.clientset().CoreV1()
 	var s starts
-	c := hark.New(w.client, hark.Options[corev1.ConfigMap]{
-		Logger: quiet, MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+	c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		Queue: hark.QueueOptions{MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}}, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			s.add(k)
 			if err := write(ctx, api, m, time.Now().String()); err != nil {
@@ -164,7 +164,7 @@ func TestOwnChanges_hideNoChangeOfAnotherWriter(t *testing.T) {
 				must(t, w.Create(t.Context(), m))
 				must(t, write(t.Context(), api, m, "constant"))
 				var seen lines
-				start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
 					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap) (hark.Result, error) {
 						seen.add("v=" + got.Data["v"])
 						if got.Data["v"] == "" {
@@ -191,7 +191,7 @@ func TestOwnChanges_hideNoChangeThatOvertakesAResponse(t *testing.T) {
 		must(t, w.Create(t.Context(), m))
 		api := w.clientset().CoreV1()
 		var seen lines
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet,
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap) (hark.Result, error) {
 				seen.add("v=" + got.Data["v"])
 				must(t, patches["merge patch"](ctx, api, got, "constant"))
@@ -210,17 +210,18 @@ func TestOwnChanges_areThoseOfOneControllerAndKey(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a", "n", "0")))
 		api := w.clientset().CoreV1()
 		var seen lines
-		waiting := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "waiting", Logger: quiet,
+		manager := w.manager()
+		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "waiting",
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(m.Data["n"])
 				return hark.Result{}, hark.Permanent(errors.New("not approved"))
 			}})
-		approving := hark.New(w.client, hark.Options[corev1.ConfigMap]{Name: "approving", Logger: quiet,
+		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "approving",
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				time.Sleep(time.Second)
 				return hark.Result{}, hark.Permanent(errors.Join(errors.New("done"), applyA(ctx, api, m, "approved")))
 			}})
-		startFunc(t, func(ctx context.Context) error { return hark.Run(ctx, waiting, approving) })
+		startFunc(t, manager.Run)
 		settle(time.Minute)
 		seen.want(t, "0, approved")
 	})
@@ -232,7 +233,7 @@ func TestOwnChanges_doNotKeepACleanupWaiting(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a")))
 		api := w.clientset().CoreV1()
 		var s starts
-		start(t, hark.New(w.client, hark.Options[corev1.ConfigMap]{Logger: quiet, Finalizer: "example.com/x", Cleanup: s.taking(0, nil),
+		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: s.taking(0, nil)},
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				must(t, api.ConfigMaps(k.Namespace).Delete(ctx, k.Name, metav1.DeleteOptions{}))
 				return hark.Result{}, hark.Permanent(errors.New("invalid, and so deleted"))
@@ -251,7 +252,7 @@ func TestOwnWrites_areReadUnderASelectorThatNamesAnObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
-		c := hark.New(w.client, hark.Options[corev1.Event]{Logger: quiet, FieldSelector: "source=kubelet",
+		c := hark.New(w.manager(), hark.Options[corev1.Event]{FieldSelector: "source=kubelet",
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Event) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
@@ -261,6 +262,6 @@ func TestOwnWrites_areReadUnderASelectorThatNamesAnObject(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Name: "a"}, InvolvedObject: corev1.ObjectReference{Namespace: "default"}, Source: corev1.EventSource{Component: "kubelet"},
 		}
 		must(t, errorOf(w.clientset().CoreV1().Events("default").Create(t.Context(), event, metav1.CreateOptions{})))
-		must(t, errorOf(hark.Get[corev1.Event](c.Cache(), keyA)))
+		must(t, errorOf(hark.Get[corev1.Event](t.Context(), c.Cache(), keyA)))
 	})
 }
