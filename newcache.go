@@ -33,7 +33,7 @@ import (
 func NewCache(objects []runtime.Object, indexes ...Index) (*Cache, error) {
 	given := &givenObjects{indexes: indexes}
 	type identity struct {
-		goType reflect.Type
+		goType reflect.Type // only if the kind is unknown
 		gvk    schema.GroupVersionKind
 		key    Key
 	}
@@ -45,7 +45,10 @@ func NewCache(objects []runtime.Object, indexes ...Index) (*Cache, error) {
 		}
 		goType := reflect.TypeOf(object).Elem()
 		gvk := cmp.Or(builtInKindOf(goType), object.GetObjectKind().GroupVersionKind())
-		id := identity{goType, gvk, raw.Key()}
+		id := identity{gvk: gvk, key: raw.Key()}
+		if gvk.Empty() {
+			id.goType = goType
+		}
 		if isGiven[id] {
 			return nil, fmt.Errorf("hark: NewCache: %s %s is given twice", goType, raw.Key())
 		}
