@@ -1,0 +1,86 @@
+package metrics_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/metrics"
+)
+
+// newRegistryOfAManager returns a registry with some metrics of controller-runtime. Its workqueue_depth has a further label.
+func newRegistryOfAManager() *prometheus.Registry {
+	registry := prometheus.NewPedanticRegistry()
+	depth := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "workqueue_depth", Help: "Depth"}, []string{"name", "controller", "priority"})
+	depth.WithLabelValues("stock", "stock", "0").Set(7)
+	requests := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "rest_client_requests_total", Help: "Requests"}, []string{"code", "method", "host"})
+	registry.MustRegister(depth, requests)
+	return registry
+}
+
+// observeController registers a collector, which observes a controller that does not run.
+func observeController(t *testing.T, registry *prometheus.Registry, o metrics.Options) {
+	t.Helper()
+	collector, err := metrics.New(registry, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	client, err := kube.New(&rest.Config{}, kube.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	newController(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}}), "x")
+}
+
+func TestNew_prefixesTheStandardNamesIfOneIsTaken(t *testing.T) {
+	registry := newRegistryOfAManager()
+	observeController(t, registry, metrics.Options{})
+	expect(t, registry, "workqueue_depth", `workqueue_depth{controller="stock",name="stock",priority="0"} 7`)
+	expect(t, registry, "hark_workqueue_depth", `hark_workqueue_depth{controller="x",name="x"} 0`)
+	expect(t, registry, "controller_runtime_active_workers")
+	expect(t, registry, "hark_controller_runtime_active_workers", `hark_controller_runtime_active_workers{controller="x"} 0`)
+	expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`)
+}
+
+func TestNew_refusesASecondCollectorAndKeepsTheFirst(t *testing.T) {
+	registry := prometheus.NewPedanticRegistry()
+	observeController(t, registry, metrics.Options{})
+	if _, err := metrics.New(registry, metrics.Options{}); err == nil {
+		t.Error("New accepts a second collector")
+	}
+	expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`)
+}
+
+func TestOmitStandard_exportsOnlyTheOwnMetrics(t *testing.T) {
+	registry := prometheus.NewPedanticRegistry()
+	observeController(t, registry, metrics.Options{OmitStandard: true})
+	expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`)
+	if text := gathered(t, registry); strings.Contains(text, "workqueue_") || strings.Contains(text, "controller_runtime_") {
+		t.Errorf("there are standard metrics in\n%s", text)
+	}
+}
+
+func TestCountRequests_prefixesItsNameIfItIsTaken(t *testing.T) {
+	registry := newRegistryOfAManager()
+	config, err := metrics.CountRequests(&rest.Config{}, registry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	transport := config.WrapTransport(http.NewFileTransport(http.Dir(t.TempDir())))
+	response, err := transport.RoundTrip(httptest.NewRequest(http.MethodGet, "http://server/missing", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	expect(t, registry, "hark_rest_client_requests_total", `hark_rest_client_requests_total{code="404",host="server",method="GET"} 1`)
+	if _, err := metrics.CountRequests(&rest.Config{}, registry); err == nil {
+		t.Error("CountRequests returns no error though both names are taken")
+	}
+}
