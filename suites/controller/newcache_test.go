@@ -1,0 +1,127 @@
+package controller_test
+
+import (
+	"fmt"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/gocampus/hark"
+)
+
+// gadget is a custom type that no scheme has.
+type gadget struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata"`
+	Size              int `json:"size"`
+}
+
+func (g *gadget) DeepCopyObject() runtime.Object {
+	return &gadget{g.TypeMeta, *g.DeepCopy(), g.Size}
+}
+
+// listed returns the keys that List finds, or its error.
+func listed[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) string {
+	objects, err := hark.List[T](t.Context(), c, options...)
+	if err != nil {
+		return err.Error()
+	}
+	return keysOf(objects)
+}
+
+// got returns a field of the object that Get finds, "not found", or the error.
+func got[T any](t *testing.T, c *hark.Cache, k hark.Key, field func(*T) any) string {
+	switch object, err := hark.Get[T](t.Context(), c, k); {
+	case apierrors.IsNotFound(err):
+		return "not found"
+	case err != nil:
+		return err.Error()
+	default:
+		return fmt.Sprint(field(object))
+	}
+}
+
+func TestNewCache_answersLikeTheCacheOfAController(t *testing.T) {
+	owner := configMap("owner")
+	owner.UID = "1"
+	team := func(s *corev1.Secret) any { return s.Labels["team"] }
+	c, err := hark.NewCache([]runtime.Object{
+		owner, secret("other", "a", "red"), childOf(owner, "child"), secret("default", "b", "blue"), secret("default", "a", "red"),
+		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}},
+		&gadget{ObjectMeta: configMap("a").ObjectMeta, Size: 3},
+		newWidget("a", int64(4)),
+	}, hark.IndexField("team", func(s *corev1.Secret) []string { return []string{s.Labels["team"]} }))
+	must(t, err)
+	const allSecrets = "default/a default/b default/child other/a"
+	for name, test := range map[string]struct{ got, want string }{
+		"an object":              {got(t, c, keyA, team), "red"},
+		"a missing object":       {got(t, c, hark.Key{Namespace: "other", Name: "b"}, team), "not found"},
+		"a kind that is absent":  {got(t, c, keyA, func(p *corev1.Pod) any { return p.Name }), "not found"},
+		"a kind without objects": {listed[corev1.Pod](t, c), ""},
+		"all":                    {listed[corev1.Secret](t, c), allSecrets},
+		"a namespace":            {listed[corev1.Secret](t, c, hark.InNamespace("other")), "other/a"},
+		"labels":                 {listed[corev1.Secret](t, c, hark.MatchingLabels(map[string]string{"team": "red"})), "default/a other/a"},
+		"an owner":               {listed[corev1.Secret](t, c, hark.ControlledBy(owner)), "default/child"},
+		"an index":               {listed[corev1.Secret](t, c, hark.MatchingField("team", "blue")), "default/b"},
+		"a view":                 {got(t, c, keyA, func(v *labeled) any { return v.Metadata.Labels["team"] }), "red"},
+		"as unstructured":        {listed[unstructured.Unstructured](t, c.OfKind(secretGVK)), allSecrets},
+		"as metadata":            {listed[metav1.PartialObjectMetadata](t, c.OfKind(secretGVK)), allSecrets},
+		"given as unstructured":  {got(t, c, keyA, func(u *unstructured.Unstructured) any { return u.GetKind() }), "Widget"},
+		"that as a Go type":      {got(t, c.OfKind(widgetGVK), keyA, func(w *widget) any { return w.Spec.Size }), "4"},
+		"a custom type":          {got(t, c, keyA, func(g *gadget) any { return g.Size }), "3"},
+		"cluster-scoped":         {got(t, c, keyA, func(n *corev1.Node) any { return n.Name }), "a"},
+		"that in a namespace":    {listed[corev1.Node](t, c, hark.InNamespace("default")), "a"},
+	} {
+		if test.got != test.want {
+			t.Errorf("%s: got %q; want %q", name, test.got, test.want)
+		}
+	}
+	for _, form := range secretForms() {
+		must(t, c.List(t.Context(), form.list, hark.InNamespace("other")))
+		wantEqual(t, teamsIn(t, form.list), "a=red")
+	}
+	wantError(t, errorOf(hark.List[corev1.Secret](t.Context(), c, hark.MatchingField("color", "red"))), "no index")
+}
+
+func TestNewCache_keepsKindsApart(t *testing.T) {
+	c, err := hark.NewCache([]runtime.Object{
+		secret("default", "a", "red"), configMap("a"), newWidget("a", int64(1)), &gadget{ObjectMeta: configMap("g").ObjectMeta},
+		ofKind(newWidget("b", int64(1)), podGVK),
+	})
+	must(t, err)
+	wantEqual(t, listed[corev1.Pod](t, c), "default/b")
+	wantEqual(t, listed[gadget](t, c), "default/g")
+	wantEqual(t, listed[unstructured.Unstructured](t, c.OfKind(widgetGVK)), "default/a")
+	wantError(t, errorOf(hark.List[unstructured.Unstructured](t.Context(), c)), "choose one with Cache.OfKind")
+}
+
+func TestNewCache_sharesNothingWithItsCaller(t *testing.T) {
+	given := configMap("a", "color", "red")
+	c, err := hark.NewCache([]runtime.Object{given})
+	must(t, err)
+	given.Data["color"] = "modified"
+	for range 3 {
+		m, err := hark.Get[corev1.ConfigMap](t.Context(), c, keyA)
+		must(t, err)
+		wantEqual(t, m.Data["color"], "red")
+		m.Data["color"] = "modified"
+	}
+}
+
+func TestNewCache_refusesDuplicatesAndObjectsWithoutAName(t *testing.T) {
+	wantError(t, errorOf(hark.NewCache([]runtime.Object{configMap("a"), configMap("a")})), "default/a is given twice")
+	wantError(t, errorOf(hark.NewCache([]runtime.Object{configMap("a"), ofKind(newWidget("a", nil), configMapGVK)})), "default/a is given twice")
+	wantError(t, errorOf(hark.NewCache([]runtime.Object{configMap("")})), "name")
+}
+
+func TestCache_zeroValueRefersToNewCache(t *testing.T) {
+	for _, c := range []*hark.Cache{nil, {}} {
+		for _, read := range readsOfPods(c) {
+			wantError(t, read(t.Context()), "hark.NewCache")
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark"
+)
+
+var secretGVK = corev1.SchemeGroupVersion.WithKind("Secret")
+
+// ofKind returns an object or a list, after it has set its kind.
+func ofKind[T runtime.Object](object T, gvk schema.GroupVersionKind) T {
+	object.GetObjectKind().SetGroupVersionKind(gvk)
+	return object
+}
+
+// secretForms returns a new empty Secret and list for each form that a kind can have at run time.
+func secretForms() map[string]struct{ object, list runtime.Object } {
+	listGVK := corev1.SchemeGroupVersion.WithKind("SecretList")
+	return map[string]struct{ object, list runtime.Object }{
+		"typed":        {&corev1.Secret{}, &corev1.SecretList{}},
+		"unstructured": {ofKind(&unstructured.Unstructured{}, secretGVK), ofKind(&unstructured.UnstructuredList{}, listGVK)},
+		"metadata":     {ofKind(&metav1.PartialObjectMetadata{}, secretGVK), ofKind(&metav1.PartialObjectMetadataList{}, listGVK)},
+	}
+}
+
+// teamsIn returns NAME=TEAM for each item of a list.
+func teamsIn(t *testing.T, list runtime.Object) string {
+	var teams []string
+	must(t, meta.EachListItem(list, func(item runtime.Object) error {
+		o := item.(metav1.Object)
+		teams = append(teams, o.GetName()+"="+o.GetLabels()["team"])
+		return nil
+	}))
+	return strings.Join(teams, " ")
+}
+
+func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
+	for name, form := range secretForms() {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, ctx := newWorld(t), t.Context()
+				must(t, w.Put(secret("default", "b", "blue"), secret("default", "a", "red"), configMap("a")))
+				controller := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{
+					hark.ReadsObject(form.object),
+					hark.ReadsObject(ofKind(&unstructured.Unstructured{}, configMapGVK)),
+					hark.ReadsObject(ofKind(&metav1.PartialObjectMetadata{}, configMapGVK)),
+				}})
+				c := controller.Cache()
+				if err := c.Get(ctx, keyA, form.object); !errors.Is(err, hark.ErrNotSynced) {
+					t.Errorf("Get before Run: %v; want ErrNotSynced", err)
+				}
+				start(t, controller)
+				<-controller.Synced()
+
+				for range 3 {
+					must(t, c.Get(ctx, keyA, form.object))
+					o := form.object.(metav1.Object)
+					wantEqual(t, o.GetLabels(), map[string]string{"team": "red"})
+					wantEqual(t, form.object.GetObjectKind().GroupVersionKind(), secretGVK)
+					modified := o.GetLabels()
+					modified["modified"] = "yes"
+					o.SetLabels(modified)
+				}
+				if err := c.Get(ctx, hark.Key{Namespace: "default", Name: "missing"}, form.object); !apierrors.IsNotFound(err) {
+					t.Errorf("Get: %v; want not found", err)
+				}
+				must(t, c.List(ctx, form.list))
+				wantEqual(t, teamsIn(t, form.list), "a=red b=blue")
+				must(t, c.List(ctx, form.list, hark.MatchingLabels(map[string]string{"team": "blue"})))
+				wantError(t, c.List(ctx, form.list, hark.MatchingField("color", "red")), "no index")
+				wantEqual(t, teamsIn(t, form.list), "b=blue")
+			})
+		})
+	}
+}
+
+func TestCache_refusesWhatItCannotFill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		controller := hark.New(newWorld(t).manager(), idle)
+		start(t, controller)
+		<-controller.Synced()
+		c, ctx := controller.Cache(), t.Context()
+		for name, form := range secretForms() {
+			if get, list := c.Get(ctx, keyA, form.object), c.List(ctx, form.list); !errors.Is(get, hark.ErrNotWatched) || !errors.Is(list, hark.ErrNotWatched) {
+				t.Errorf("%s: Get = %v, List = %v; want ErrNotWatched", name, get, list)
+			}
+		}
+		wantError(t, c.Get(ctx, keyA, nil), "a pointer to an object")
+		wantError(t, c.Get(ctx, keyA, (*corev1.ConfigMap)(nil)), "a pointer to an object")
+		wantError(t, c.List(ctx, &corev1.ConfigMap{}), "hark: list")
+		wantError(t, c.List(ctx, nil), "hark: list")
+	})
+}
+
+func TestOwnsObjectAndReadsObject_runTheOwnerAndTheReader(t *testing.T) {
+	for name, form := range secretForms() {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, owner := newWorld(t), configMap("owner")
+				must(t, errors.Join(w.Create(t.Context(), owner), w.Create(t.Context(), configMap("reader"))))
+				var seen lines
+				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+					Watches: []hark.Watch{hark.OwnsObject(form.object), hark.ReadsObject(form.object)},
+					Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+						if k.Name == "reader" {
+							k.Name += fmt.Sprint(" found ", c.Get(ctx, keyA, form.object.DeepCopyObject()) == nil)
+						}
+						seen.add(k.Name)
+						return hark.Result{}, nil
+					}}))
+				settle(time.Second)
+				seen.want(t, "owner, reader found false")
+				must(t, w.Create(t.Context(), childOf(owner, "child")))
+				settle(time.Second)
+				seen.want(t, "owner")
+				must(t, w.Create(t.Context(), secret("default", "a", "red")))
+				settle(time.Second)
+				seen.want(t, "reader found true")
+			})
+		})
+	}
+}
+
+func TestAnyOwner_runsEveryOwnerOfTheKind(t *testing.T) {
+	for name, form := range secretForms() {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				var all, controlling starts
+				manager := w.manager()
+				owns := hark.OwnsObject(form.object)
+				hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "all", Watches: []hark.Watch{owns.AnyOwner()}, Reconcile: all.taking(0, nil)})
+				hark.New(manager, hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{owns}, Reconcile: controlling.taking(0, nil)})
+				startFunc(t, manager.Run)
+				after := func(err error, wantAll, wantControlling string) {
+					t.Helper()
+					must(t, err)
+					settle(time.Second)
+					for s, want := range map[*starts]string{&all: wantAll, &controlling: wantControlling} {
+						names, _ := s.take()
+						slices.Sort(names)
+						wantEqual(t, strings.Join(names, " "), want)
+					}
+				}
+				after(nil, "", "")
+				s := secret("default", "s", "red")
+				s.OwnerReferences = []metav1.OwnerReference{
+					{APIVersion: "v1", Kind: "ConfigMap", Name: "a", UID: "1", Controller: new(true)},
+					{APIVersion: "v1", Kind: "Pod", Name: "other-kind", UID: "2"},
+					{APIVersion: "example.com/v1", Kind: "ConfigMap", Name: "other-group", UID: "3"},
+					{APIVersion: "v1", Kind: "ConfigMap", Name: "b", UID: "4"},
+				}
+				after(w.Create(t.Context(), s), "a b", "a")
+				after(w.Change(t.Context(), s, func() {
+					s.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: "c", UID: "5"}}
+				}), "a b c", "a")
+				after(w.Delete(t.Context(), s), "c", "")
+			})
+		})
+	}
+}
+
+func TestAnyOwner_panicsWhereItCannotWork(t *testing.T) {
+	manager, owns := newWorld(t).manager(), hark.Owns[corev1.Secret]()
+	for name, test := range map[string]struct {
+		watches []hark.Watch
+		want    string
+	}{
+		"Reads":                    {[]hark.Watch{hark.Reads[corev1.Secret]().AnyOwner()}, "not made by Owns"},
+		"Watches":                  {[]hark.Watch{watches(toTeam).AnyOwner()}, "not made by Owns"},
+		"a view":                   {[]hark.Watch{hark.Owns[address]().AnyOwner()}, "needs all owners"},
+		"on demand":                {[]hark.Watch{owns.AnyOwner().OnDemand()}, "needs all owners"},
+		"beside a Watch on demand": {[]hark.Watch{owns.AnyOwner(), hark.Reads[corev1.Secret]().OnDemand()}, "needs all owners"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer func() {
+				if got := fmt.Sprint(recover()); !strings.Contains(got, test.want) {
+					t.Errorf("New panics with %s; want %s", got, test.want)
+				}
+			}()
+			hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: test.watches})
+		})
+	}
+}

@@ -1,0 +1,183 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/kube"
+)
+
+// keysOf returns the keys of objects, in their order.
+func keysOf[T any](objects []*T) string {
+	var keys []string
+	for _, object := range objects {
+		o := any(object).(metav1.Object)
+		keys = append(keys, hark.Key{Namespace: o.GetNamespace(), Name: o.GetName()}.String())
+	}
+	return strings.Join(keys, " ")
+}
+
+// wantEndWithContext checks that each read waits until its context ends, and no longer.
+func wantEndWithContext(t *testing.T, want error, reads map[string]func(context.Context) error) {
+	t.Helper()
+	const timeout = 100 * time.Millisecond
+	for name, read := range reads {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		began := time.Now()
+		if err := read(ctx); !errors.Is(err, want) || time.Since(began) != timeout {
+			t.Errorf("%s returns %v after %v; want %q after %v", name, err, time.Since(began), want, timeout)
+		}
+		cancel()
+	}
+}
+
+func readsOfPods(c *hark.Cache) map[string]func(context.Context) error {
+	return map[string]func(context.Context) error{
+		"Get":        func(ctx context.Context) error { return errorOf(hark.Get[corev1.Pod](ctx, c, keyA)) },
+		"List":       func(ctx context.Context) error { return errorOf(hark.List[corev1.Pod](ctx, c)) },
+		"Cache.Get":  func(ctx context.Context) error { return c.Get(ctx, keyA, &corev1.Pod{}) },
+		"Cache.List": func(ctx context.Context) error { return c.List(ctx, &corev1.PodList{}) },
+	}
+}
+
+func TestRead_onDemandEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.createPod(t, "default", "a")
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Reads[corev1.Pod]().OnDemand()}})
+		start(t, c)
+		settle(time.Second)
+		lift := w.Inject(harktest.Fault{Resource: "pods", Delay: time.Minute})
+		wantEndWithContext(t, context.DeadlineExceeded, readsOfPods(c.Cache()))
+		lift()
+		must(t, errorOf(hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA)))
+	})
+}
+
+func TestRead_afterAnEvictionEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.createPod(t, "default", "a")
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
+		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		pods, err := informer.For[corev1.Pod](t.Context(), f)
+		must(t, err)
+		startFunc(t, f.Run)
+		c := hark.New(w.managerSharing(f), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		start(t, c)
+		<-c.Synced()
+		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Delay: time.Minute})
+		must(t, w.evict(t.Context(), "default", "a"))
+		reads := readsOfPods(c.Cache())
+		reads["Informer.Get"] = func(ctx context.Context) error { return errorOf(pods.Get(ctx, keyA)) }
+		reads["Informer.List"] = func(ctx context.Context) error { return errorOf(pods.List(ctx, "default", nil)) }
+		wantEndWithContext(t, hark.ErrNotSynced, reads)
+	})
+}
+
+// "a-b/x" is less than "a/x" as a text, but its namespace is greater.
+func TestList_sortsByNamespaceAndName(t *testing.T) {
+	const want = "a/1 a/10 a/2 a/x a-b/1 a-b/10 a-b/2 a-b/x b/1 b/10 b/2 b/x"
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		namespaces := []string{"b", "a-b", "a"}
+		for _, name := range []string{"x", "2", "10", "1"} {
+			for _, namespace := range namespaces {
+				must(t, w.Put(secret(namespace, name, "red")))
+			}
+		}
+		check := func(objects []*corev1.Secret, err error) {
+			t.Helper()
+			must(t, err)
+			wantEqual(t, keysOf(objects), want)
+		}
+		ctx, secrets, red := t.Context(), hark.Reads[corev1.Secret](), labels.Set{"team": "red"}
+		for _, watches := range [][]hark.Watch{
+			{secrets},
+			{secrets.InNamespaces(namespaces...)},
+			{secrets.InNamespaces("b", "a"), secrets.InNamespaces("a-b", "a")},
+			{secrets.OnDemand()},
+			{secrets.InNamespaces(namespaces...).OnDemand()},
+		} {
+			c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: watches})
+			start(t, c)
+			<-c.Synced()
+			check(hark.List[corev1.Secret](ctx, c.Cache()))
+			check(hark.ListReadOnly[corev1.Secret](ctx, c.Cache(), hark.MatchingLabels(red)))
+		}
+		for _, scope := range []informer.Namespaces{{}, informer.NamedNamespaces(namespaces...)} {
+			f := informer.NewFactory(w.client, informer.Options{Namespaces: scope, Logger: quiet})
+			i, err := informer.For[corev1.Secret](ctx, f)
+			must(t, err)
+			byTeam, err := i.AddIndex("team", func(s *corev1.Secret) []string { return []string{s.Labels["team"]} })
+			must(t, err)
+			startFunc(t, f.Run)
+			must(t, f.WaitSync(ctx))
+			check(i.List(ctx, "", nil))
+			check(i.ListReadOnly(ctx, "", red.AsSelector()))
+			check(byTeam.List(ctx, "red"))
+		}
+	})
+}
+
+// labeled is a view with a map, which a shallow copy would share.
+type labeled struct {
+	kube.View[corev1.Secret]
+	Metadata struct {
+		Labels map[string]string `json:"labels"`
+	} `json:"metadata"`
+}
+
+func TestView_isCopiedUnlessTheReadIsReadOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, ctx := newWorld(t), t.Context()
+		must(t, w.Create(ctx, secret("default", "a", "red")))
+		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		i, err := informer.For[labeled](ctx, f)
+		must(t, err)
+		startFunc(t, f.Run)
+		modify := func(v *labeled, err error) {
+			t.Helper()
+			must(t, err)
+			wantEqual(t, v.Metadata.Labels["team"], "red")
+			v.Metadata.Labels["team"] = "modified"
+		}
+		c := hark.New(w.managerSharing(f), hark.Options[labeled]{
+			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, v *labeled) (hark.Result, error) {
+				v.Metadata.Labels["team"] = "modified by Reconcile"
+				return hark.Result{}, nil
+			}})
+		start(t, c)
+		settle(time.Second)
+
+		shared, err := hark.GetReadOnly[labeled](ctx, c.Cache(), keyA)
+		must(t, err)
+		only := func(all []*labeled, err error) (*labeled, error) { return all[0], err }
+		modify(hark.Get[labeled](ctx, c.Cache(), keyA))
+		modify(only(hark.List[labeled](ctx, c.Cache())))
+		modify(i.Get(ctx, keyA))
+		modify(only(i.List(ctx, "", nil)))
+
+		wantShared := func(v *labeled, err error) {
+			t.Helper()
+			if err != nil || v != shared || v.Metadata.Labels["team"] != "red" {
+				t.Errorf("got %p %v, %v; want the unmodified value %p", v, v, err, shared)
+			}
+		}
+		wantShared(hark.GetReadOnly[labeled](ctx, c.Cache(), keyA))
+		wantShared(only(hark.ListReadOnly[labeled](ctx, c.Cache())))
+		wantShared(i.GetReadOnly(ctx, keyA))
+		wantShared(only(i.ListReadOnly(ctx, "", nil)))
+	})
+}
