@@ -50,7 +50,11 @@ func newSite(t *testing.T, fields string) *watch.Object {
 // readOften compares reads with kind.Decode, and returns how many of them have decoded the JSON.
 func readOften[T any](t *testing.T, c *Cache, object *watch.Object, change func(*T)) int64 {
 	t.Helper()
-	want, wantErr := decode[T](sites, object)
+	want := new(T)
+	wantErr := sites.Decode(object, want)
+	if wantErr != nil {
+		want = nil
+	}
 	before := decodings.Load()
 	for n := range 5 {
 		got, err := Decode[T](c, sites, object)
