@@ -44,7 +44,8 @@ func withFactory(t *testing.T, test func(*testing.T, *harktest.Server, *kube.Cli
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		must(0, server.Put(configMap("default", "a", "red"), configMap("kube-system", "a", "red")))
 		client := must(kube.New(server.Config(), kube.Options{}))
-		test(t, server, client, informer.NewFactory(client, informer.Options{Namespaces: informer.NamedNamespaces("default"), Resync: time.Hour, Logger: slog.New(slog.DiscardHandler)}))
+		o := informer.Options{Namespaces: informer.NamedNamespaces("default"), Resync: time.Hour, Logger: slog.New(slog.DiscardHandler)}
+		test(t, server, client, informer.NewFactory(client, o))
 	})
 }
 

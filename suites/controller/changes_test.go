@@ -296,7 +296,8 @@ func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 		}
 		var log strings.Builder
 		var observed lines
-		manager := w.managerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []observe.Observer{hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed.add(r.Err.Error()) }}}})
+		ended := hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed.add(r.Err.Error()) }}
+		manager := w.managerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []observe.Observer{ended}})
 		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 			Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {

@@ -76,7 +76,8 @@ func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 		w.createPod(t, "default", "b")
 		var s starts
 		var done lines
-		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}, Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
+			Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				s.add(k)
 				err := reads[k.Name](ctx, c)

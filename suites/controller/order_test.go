@@ -218,7 +218,8 @@ func TestRetryLimit_boundsRetriesAndDelaysNoChange(t *testing.T) {
 		w := newWorld(t)
 		createMany(t, w, "default", "o", 300)
 		var s starts
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{RetryLimit: rate.NewLimiter(10, 1)}, Reconcile: s.taking(0, errors.New("throttled"))})
+		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{RetryLimit: rate.NewLimiter(10, 1)},
+			Reconcile: s.taking(0, errors.New("throttled"))})
 		start(t, c)
 		settle(20 * time.Second)
 		if names, _ := s.take(); len(names) < 490 || len(names) > 501 || c.Status().Queue.Failing != 300 {

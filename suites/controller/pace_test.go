@@ -67,7 +67,8 @@ func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
 				toKey := watches(func(*hark.Cache, *corev1.ConfigMap) []hark.Key {
 					return []hark.Key{{Namespace: "default", Name: c.key}}
 				})
-				start(t, hark.New(w.loggingManager(s.logger()), hark.Options[corev1.Secret]{Watches: []hark.Watch{toKey}, Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 100, Rest: time.Second}},
+				start(t, hark.New(w.loggingManager(s.logger()), hark.Options[corev1.Secret]{Watches: []hark.Watch{toKey},
+					Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 100, Rest: time.Second}},
 					Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
 						if k.Name != c.key {
 							return hark.Result{}, nil
@@ -169,7 +170,8 @@ func TestFight_isNamedOnceAndNotSlowed(t *testing.T) {
 		must(t, w.Create(t.Context(), configMap("a", "size", "1")))
 		api := w.clientset().CoreV1()
 		var s starts
-		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 10, Rest: time.Second}},
+		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{
+			Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 10, Rest: time.Second}},
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, setData(ctx, api, "operator", "size", 3)
 			}})

@@ -125,7 +125,8 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				index := hark.IndexField("team", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
-				r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+				o := hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}
+				r := startReading(t, newWorld(t), o, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 					_, err := hark.List[corev1.Secret](ctx, c, options...)
 					return err
 				})
@@ -168,7 +169,8 @@ func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
 func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caches := make(chan *hark.Cache, 10)
-		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}}, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
+		o := hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}}
+		r := startReading(t, newWorld(t), o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 			caches <- c
 			if m == nil {
 				_, err := getSecret(ctx, c, "gone")
@@ -242,7 +244,8 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 func TestReads_hideTheValuesInAnIndexOfSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		index := hark.IndexField("token", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
-		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+		o := hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}
+		r := startReading(t, newWorld(t), o, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 			_, err := hark.List[corev1.Secret](ctx, c, hark.InNamespace("default"), hark.MatchingLabels(map[string]string{"a": "b"}), hark.MatchingField("token", "swordfish"))
 			return err
 		})
