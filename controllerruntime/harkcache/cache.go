@@ -12,8 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"reflect"
-	goruntime "runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -32,6 +30,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/gocampus/hark/controllerruntime/internal/stock"
 	"github.com/gocampus/hark/informer/compact"
 )
 
@@ -108,7 +107,7 @@ func NewInformerWithOptions(lw toolscache.ListerWatcher, example runtime.Object,
 
 // newInformer returns a compact informer where it can, and otherwise client-go's.
 func (k *kindState) newInformer(lw toolscache.ListerWatcher, example runtime.Object, o compact.Options) toolscache.SharedIndexInformer {
-	o.StripsManagedFields = stripsManagedFields
+	o.StripsManagedFields = stock.StripsManagedFields
 	o.OnKeptDecoded = k.logOnce
 	informer, err := compact.New(lw, example, o)
 	if k.noCopy {
@@ -119,16 +118,6 @@ func (k *kindState) newInformer(lw toolscache.ListerWatcher, example runtime.Obj
 		return toolscache.NewSharedIndexInformerWithOptions(lw, example, o.SharedIndexInformerOptions)
 	}
 	return informer
-}
-
-// stripsManagedFields recognizes cache.TransformStripManagedFields by its place in the source.
-// Inlining gives each use of it another address and name.
-func stripsManagedFields(transform toolscache.TransformFunc) bool {
-	position := func(f toolscache.TransformFunc) string {
-		pc := reflect.ValueOf(f).Pointer()
-		return fmt.Sprintln(goruntime.FuncForPC(pc).FileLine(pc))
-	}
-	return position(transform) == position(cache.TransformStripManagedFields())
 }
 
 const reasonNoCopy = "UnsafeDisableDeepCopy is set"

@@ -7,9 +7,9 @@ import (
 
 	"github.com/go-logr/logr"
 	clientqueue "k8s.io/client-go/util/workqueue"
-	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 
+	"github.com/gocampus/hark/controllerruntime/internal/stock"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -38,7 +38,7 @@ type depthMetric interface {
 }
 
 func newMetrics[T comparable](name string, logger logr.Logger) *metrics[T] {
-	provider := metricsProvider()
+	provider := stock.QueueMetrics()
 	m := &metrics[T]{
 		adds:       provider.NewAddsMetric(name),
 		retries:    provider.NewRetriesMetric(name),
@@ -57,14 +57,6 @@ func newMetrics[T comparable](name string, logger logr.Logger) *metrics[T] {
 		logger.Error(nil, "workqueue_depth is not reported with this version of controller-runtime")
 	}
 	return m
-}
-
-// metricsProvider returns controller-runtime's provider. That is internal, but it is the default of an option.
-// A queue without a name has no series.
-func metricsProvider() clientqueue.MetricsProvider {
-	var options *priorityqueue.Opts[int]
-	priorityqueue.New("", func(o *priorityqueue.Opts[int]) { options = o }).ShutDown()
-	return options.MetricProvider
 }
 
 func (m *metrics[T]) begin(run workqueue.Attempt[T]) {

@@ -103,8 +103,9 @@ func (c *Controller) ReportChange(cause observe.Cause) {
 	}
 }
 
-func (o *observers) filtered(k watch.Key) {
-	for _, hooks := range o.all() {
+// ReportFiltered calls the hooks Filtered.
+func (c *Controller) ReportFiltered(k watch.Key) {
+	for _, hooks := range c.observers.all() {
 		if hooks.Filtered != nil {
 			hooks.Filtered(k)
 		}

@@ -252,7 +252,7 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	}
 	keys, err := c.mapEvent(s, kind, e)
 	if s.Primary && len(keys) == 0 {
-		c.observers.filtered(e.Key)
+		c.ReportFiltered(e.Key)
 		if e.New == nil { // its part may be about to leave, and will have no event for it then
 			c.ForgetIfOutside(Key{s.resource, e.Key})
 		}

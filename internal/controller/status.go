@@ -43,6 +43,11 @@ func (c *Controller) Status() observe.Status {
 	return s
 }
 
+// WorkStats returns the part of Status that is about the queue and the workers. It asks no informer.
+func (c *Controller) WorkStats() (workqueue.Stats, workqueue.PoolStats[Key]) {
+	return c.queue.Stats(), c.pool.Stats()
+}
+
 // describeStaleKind names a required kind that has no watch which follows the server, or returns "". The failure of one
 // namespace stops only the keys that need it.
 func describeStaleKind(informers []observe.Informer) string {

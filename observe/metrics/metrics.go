@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -39,31 +40,41 @@ type controller struct {
 // New returns a collector without controllers, and registers its metrics. Add it to hark.ManagerOptions.Observers.
 //
 // If the registry has controller-runtime's metrics already, as that of a manager does, the collector's metrics with these
-// names get the prefix "hark_". New returns an error if the registry has another Collector.
+// names get the prefix "hark_". If it has a Collector already, New returns that one. The error is that of the registry.
 func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 	c := &Collector{}
-	if err := registry.Register(subset{c, ownMetrics}); err != nil {
+	err := registry.Register(subset{c, ownMetrics})
+	if existing := existingCollector(err); existing != nil {
+		c = existing
+	} else if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
 	if o.OmitStandard {
 		return c, nil
 	}
 	if err := registerStandard(registry, subset{c, standardMetrics}); err != nil {
-		registry.Unregister(subset{c, ownMetrics})
 		return nil, err
 	}
 	return c, nil
 }
 
+// existingCollector returns the Collector that a registration has failed for, or nil.
+func existingCollector(err error) *Collector {
+	taken, _ := errors.AsType[prometheus.AlreadyRegisteredError](err)
+	existing, _ := taken.ExistingCollector.(subset)
+	return existing.of
+}
+
 // registerStandard registers metrics that have the names of controller-runtime, with a prefix if these are taken.
 func registerStandard(registry prometheus.Registerer, metrics prometheus.Collector) error {
-	if registry.Register(metrics) == nil {
-		return nil
+	var err error
+	for _, r := range []prometheus.Registerer{registry, prometheus.WrapRegistererWithPrefix("hark_", registry)} {
+		err = r.Register(metrics)
+		if err == nil || existingCollector(err) != nil {
+			return nil
+		}
 	}
-	if err := prometheus.WrapRegistererWithPrefix("hark_", registry).Register(metrics); err != nil {
-		return fmt.Errorf("metrics: %w", err)
-	}
-	return nil
+	return fmt.Errorf("metrics: %w", err)
 }
 
 // Attach implements observe.Observer. The second controller of one name has the label NAME-2. The metrics of a

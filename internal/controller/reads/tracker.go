@@ -291,6 +291,14 @@ func (t *Tracker) keyOf(name watch.Key) controller.Key {
 	return controller.Key{Resource: t.resource, Key: name}
 }
 
+// HasReads reports whether a key depends on a read.
+func (t *Tracker) HasReads(k controller.Key) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.readers.At(k)
+	return r != nil && len(r.dependencies) > 0
+}
+
 // Of returns what a key reads, sorted.
 func (t *Tracker) Of(k watch.Key) []observe.Read {
 	var reads []*read
