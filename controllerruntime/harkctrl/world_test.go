@@ -1,0 +1,287 @@
+package harkctrl_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-logr/logr"
+	"github.com/go-logr/logr/funcr"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/observe"
+)
+
+func TestMain(m *testing.M) {
+	utilruntime.ErrorHandlers = nil // one of them mixes real and virtual time
+	klog.SetLogger(logr.Discard())
+	ctrl.SetLogger(logr.Discard())
+	m.Run()
+}
+
+func must[T any](v T, err error) T {
+	utilruntime.Must(err)
+	return v
+}
+
+// journal is a list of lines that several goroutines add to.
+type journal struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+func (j *journal) add(format string, args ...any) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.lines = append(j.lines, fmt.Sprintf(format, args...))
+}
+
+// take returns the lines since the last call.
+func (j *journal) take() []string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	lines := j.lines
+	j.lines = nil
+	return lines
+}
+
+// count returns the number of lines that contain a text.
+func (j *journal) count(text string) (n int) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, line := range j.lines {
+		if strings.Contains(line, text) {
+			n++
+		}
+	}
+	return n
+}
+
+// world is a server in virtual time.
+type world struct {
+	*testing.T
+	server *harktest.Server
+	began  time.Time
+	// isStock makes newManager and build use controller-runtime alone.
+	isStock bool
+	log     journal
+	seen    journal // by the test's reconcilers and handlers
+}
+
+func inWorld(t *testing.T, test func(w *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		test(&world{T: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}), began: time.Now()})
+	})
+}
+
+// likeStock runs a scenario on controller-runtime and on Hark. Both must leave the same lines in world.seen, and at least one.
+func likeStock(t *testing.T, scenario func(w *world)) {
+	t.Helper()
+	lines := map[bool][]string{}
+	for _, isStock := range []bool{true, false} {
+		inWorld(t, func(w *world) {
+			w.isStock = isStock
+			scenario(w)
+			lines[isStock] = w.seen.take()
+		})
+	}
+	stock, hark := lines[true], lines[false]
+	if len(stock) == 0 {
+		t.Fatal("the scenario has seen nothing")
+	}
+	for i := range max(len(stock), len(hark)) {
+		if i >= min(len(stock), len(hark)) || stock[i] != hark[i] {
+			t.Fatalf("line %d differs:\nstock %q\nHark  %q", i, stock[i:min(i+3, len(stock))], hark[i:min(i+3, len(hark))])
+		}
+	}
+}
+
+func (w *world) newManager(o ctrl.Options, observers ...observe.Observer) ctrl.Manager {
+	o.Metrics.BindAddress = "0"
+	o.Controller.SkipNameValidation = new(true)
+	o.Logger = funcr.New(func(_, line string) { w.log.add("%s", line) }, funcr.Options{})
+	if w.isStock {
+		o.Cache.NewInformer = newDrainingInformer
+		return must(ctrl.NewManager(w.server.Config(), o))
+	}
+	return must(harkctrl.NewManager(w.server.Config(), o, observers...))
+}
+
+// newDrainingInformer returns client-go's informer, with watches that are read to their end. Otherwise the stock cache's watch of
+// metadata may leave a goroutine behind, which fails a test in virtual time.
+func newDrainingInformer(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+	inner := toolscache.ToListerWatcherWithContext(lw)
+	return toolscache.NewSharedIndexInformer(&toolscache.ListWatch{
+		ListWithContextFunc: inner.ListWithContext,
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			w, err := inner.WatchWithContext(ctx, o)
+			if err != nil {
+				return nil, err
+			}
+			return drainedWatch{w}, nil
+		},
+	}, example, resync, indexers)
+}
+
+type drainedWatch struct{ watch.Interface }
+
+func (w drainedWatch) Stop() {
+	w.Interface.Stop()
+	for range w.ResultChan() {
+	}
+}
+
+// start runs a manager until the end of the test or a call of stop, and gives it a second to start.
+func (w *world) start(mgr ctrl.Manager) (stop func()) {
+	ctx, cancel := context.WithCancel(w.Context())
+	ended := make(chan error)
+	go func() { ended <- mgr.Start(ctx) }()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		w.check(<-ended)
+	})
+	w.Cleanup(stop)
+	w.pass(time.Second)
+	return stop
+}
+
+func (w *world) pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func (w *world) check(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+// expect checks the lines of world.seen since the last call, in any order.
+func (w *world) expect(want ...string) {
+	w.Helper()
+	w.pass(time.Second)
+	got := w.seen.take()
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
+		w.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// note is a Reconciler that adds the name of each request to world.seen.
+func (w *world) note(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
+	w.seen.add("%s", r.Name)
+	return ctrl.Result{}, nil
+}
+
+func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "default", Name: name} }
+
+func keyOf(name string) client.ObjectKey { return client.ObjectKey{Namespace: "default", Name: name} }
+
+func (w *world) createConfigMap(name string) *corev1.ConfigMap {
+	c := &corev1.ConfigMap{ObjectMeta: named(name)}
+	w.check(w.server.Create(w.Context(), c))
+	return c
+}
+
+func (w *world) createSecret(name string, owners ...metav1.OwnerReference) *corev1.Secret {
+	s := &corev1.Secret{ObjectMeta: named(name), Data: map[string][]byte{"password": []byte("swordfish")}}
+	s.OwnerReferences = owners
+	w.check(w.server.Create(w.Context(), s))
+	return s
+}
+
+func ownerReference(c *corev1.ConfigMap, controls bool) metav1.OwnerReference {
+	return metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: c.Name, UID: c.UID, Controller: &controls}
+}
+
+// label sets a label of an object, as another writer.
+func (w *world) label(object client.Object, name, value string) {
+	w.check(w.server.Change(w.Context(), object, func() { object.SetLabels(map[string]string{name: value}) }))
+}
+
+// requests counts the requests with a verb for a resource.
+func (w *world) requests(verb, resource string) (n int) {
+	for _, r := range w.server.Requests() {
+		if r.Verb == verb && r.Resource == resource {
+			n++
+		}
+	}
+	return n
+}
+
+// setup describes a controller for both builders.
+type setup struct {
+	without    bool // For(&corev1.ConfigMap{})
+	forOptions []builder.ForOption
+	// ownsOptions are for Secrets, which are owned unless it is nil.
+	ownsOptions []builder.OwnsOption
+	secrets     handler.EventHandler // for Watches; may be nil
+	source      source.Source        // may be nil
+	filter      predicate.Predicate  // may be nil
+	options     controller.Options
+}
+
+// anyBuilder is builder.Builder or harkctrl.Builder.
+type anyBuilder[B any] interface {
+	For(client.Object, ...builder.ForOption) B
+	Owns(client.Object, ...builder.OwnsOption) B
+	Watches(client.Object, handler.EventHandler, ...builder.WatchesOption) B
+	WatchesMetadata(client.Object, handler.EventHandler, ...builder.WatchesOption) B
+	WatchesRawSource(source.Source) B
+	WithEventFilter(predicate.Predicate) B
+	WithOptions(controller.Options) B
+	WithLogConstructor(func(*reconcile.Request) logr.Logger) B
+	Named(string) B
+	Build(reconcile.Reconciler) (controller.Controller, error)
+	Complete(reconcile.Reconciler) error
+}
+
+func (w *world) build(mgr ctrl.Manager, s setup, r reconcile.Func) controller.Controller {
+	if w.isStock {
+		return must(apply(ctrl.NewControllerManagedBy(mgr), s).Build(r))
+	}
+	return must(apply(harkctrl.NewControllerManagedBy(mgr), s).Build(r))
+}
+
+func apply[B anyBuilder[B]](b B, s setup) B {
+	if s.ownsOptions != nil { // before For, which the stock builder allows
+		b.Owns(&corev1.Secret{}, s.ownsOptions...)
+	}
+	if s.without {
+		b.Named("other")
+	} else {
+		b.For(&corev1.ConfigMap{}, s.forOptions...)
+	}
+	if s.secrets != nil {
+		b.Watches(&corev1.Secret{}, s.secrets)
+	}
+	if s.source != nil {
+		b.WatchesRawSource(s.source)
+	}
+	if s.filter != nil {
+		b.WithEventFilter(s.filter)
+	}
+	return b.WithOptions(s.options)
+}
