@@ -332,6 +332,17 @@ func TestManager_showsCausesReadsAndErrorsOnTheDashboard(t *testing.T) {
 	})
 }
 
+func TestManager_resyncsAtTheSyncPeriod(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.createConfigMap("a")
+		mgr := w.newManager(ctrl.Options{Cache: cache.Options{SyncPeriod: new(time.Minute)}})
+		w.build(mgr, setup{}, w.note)
+		w.start(mgr)
+		w.pass(150 * time.Second)
+		w.expect("a", "a", "a")
+	})
+}
+
 func TestUnwrap_takesWatchesOfOtherCode(t *testing.T) {
 	inWorld(t, func(w *world) {
 		a := w.createConfigMap("a")

@@ -205,16 +205,6 @@ func TestBuilder_takesSourcesBeforeAndAfterTheStart(t *testing.T) {
 	})
 }
 
-func TestBuilder_resyncsAsTheCacheSays(t *testing.T) {
-	likeStock(t, func(w *world) {
-		w.createConfigMap("a")
-		mgr := w.newManager(ctrl.Options{Cache: cache.Options{SyncPeriod: new(time.Minute)}})
-		w.build(mgr, setup{}, w.note)
-		w.start(mgr)
-		w.pass(150 * time.Second)
-	})
-}
-
 func TestBuilder_hasAsManyWorkers(t *testing.T) {
 	likeStock(t, func(w *world) {
 		for i := range 9 {
@@ -259,7 +249,8 @@ func TestManager_electsALeader(t *testing.T) {
 					LeaderElection: true, LeaderElectionNamespace: "default", LeaderElectionID: "lease", LeaderElectionReleaseOnCancel: true,
 				})
 				for _, elects := range []bool{true, false} {
-					options := controller.Options{NeedLeaderElection: &elects, EnableWarmup: &warmsUp}
+					standsBy := elects && replica == 1 // otherwise the start waits for the warm-up on a mutex, which stops virtual time
+					options := controller.Options{NeedLeaderElection: &elects, EnableWarmup: new(warmsUp && standsBy)}
 					w.build(mgr, setup{options: options}, func(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
 						w.seen.add("replica %d, elected %t: %s", replica, elects, r.Name)
 						return ctrl.Result{}, nil
