@@ -7,8 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -88,7 +86,6 @@ func buildController(config *rest.Config, s *scenario) (func(context.Context) er
 		return nil, err
 	}
 	options := hark.Options[Task]{
-		Logger: slog.New(warnings.handler()).With("side", "hark"),
 		Reconcile: func(ctx context.Context, cache *hark.Cache, _ hark.Key, task *Task) (hark.Result, error) {
 			if task == nil {
 				return hark.Result{}, nil
@@ -106,10 +103,12 @@ func buildController(config *rest.Config, s *scenario) (func(context.Context) er
 	for _, w := range s.watches {
 		options.Watches = append(options.Watches, w.hark)
 	}
-	return hark.New(kubeClient, options).Run, nil
+	manager := hark.NewManager(kubeClient, hark.ManagerOptions{Logger: slog.New(warnings.handler()).With("side", "hark")})
+	hark.New(manager, options)
+	return manager.Run, nil
 }
 
-// errCacheRead is wrapped by the errors of hark.Get and hark.List. A warning of one is false, because the
+// errCacheRead is wrapped by the errors of Cache.Get and Cache.List. A warning of one is false, because the
 // peer's cache answers.
 var errCacheRead = errors.New("read the cache")
 
@@ -119,50 +118,21 @@ type cachedClient struct {
 	cache *hark.Cache
 }
 
-func (c cachedClient) Get(_ context.Context, key client.ObjectKey, into client.Object, _ ...client.GetOption) error {
-	switch into := into.(type) {
-	case *corev1.ConfigMap:
-		return getInto(c.cache, key, into)
-	case *corev1.Secret:
-		return getInto(c.cache, key, into)
-	case *appsv1.Deployment:
-		return getInto(c.cache, key, into)
-	}
-	panic(fmt.Sprintf("cachedClient.Get lacks a case for %T", into))
-}
-
-func (c cachedClient) List(_ context.Context, into client.ObjectList, options ...client.ListOption) error {
-	o := new(client.ListOptions).ApplyOptions(options)
-	switch into := into.(type) {
-	case *corev1.ConfigMapList:
-		return listInto(c.cache, o, &into.Items)
-	case *corev1.PodList:
-		return listInto(c.cache, o, &into.Items)
-	}
-	panic(fmt.Sprintf("cachedClient.List lacks a case for %T", into))
-}
-
-func getInto[T any](cache *hark.Cache, key client.ObjectKey, into *T) error {
-	object, err := hark.Get[T](cache, hark.Key{Namespace: key.Namespace, Name: key.Name})
-	if err != nil {
+func (c cachedClient) Get(ctx context.Context, key client.ObjectKey, into client.Object, _ ...client.GetOption) error {
+	if err := c.cache.Get(ctx, hark.Key{Namespace: key.Namespace, Name: key.Name}, into); err != nil {
 		return fmt.Errorf("%w: %w", errCacheRead, err)
 	}
-	*into = *object
 	return nil
 }
 
-func listInto[T any](cache *hark.Cache, o *client.ListOptions, into *[]T) error {
-	options := []hark.ListOption{hark.InNamespace(o.Namespace)}
+func (c cachedClient) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
+	o := new(client.ListOptions).ApplyOptions(options)
+	terms := []hark.ListOption{hark.InNamespace(o.Namespace)}
 	if o.LabelSelector != nil {
-		options = append(options, hark.MatchingLabelsSelector(o.LabelSelector))
+		terms = append(terms, hark.MatchingLabelsSelector(o.LabelSelector))
 	}
-	objects, err := hark.List[T](cache, options...)
-	if err != nil {
+	if err := c.cache.List(ctx, into, terms...); err != nil {
 		return fmt.Errorf("%w: %w", errCacheRead, err)
-	}
-	*into = nil
-	for _, object := range objects {
-		*into = append(*into, *object)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func owns[T any]() watch {
 
 // mapsTo reconciles one Task for all objects.
 func mapsTo[T any](task *Task) watch {
-	harkKeys := func(*hark.Cache, *T) ([]hark.Key, error) {
+	harkKeys := func(context.Context, *hark.Cache, *T) ([]hark.Key, error) {
 		return []hark.Key{{Namespace: task.Namespace, Name: task.Name}}, nil
 	}
 	requests := func(context.Context, client.Object) []reconcile.Request {
