@@ -31,12 +31,12 @@ import (
 // controller is the subject of the test.
 type controller struct {
 	*hark.Controller[corev1.ConfigMap]
-	client   *kube.Client
-	writer   writer
-	factory  *informer.Factory // nil without combination.Shared
-	elector  *replicas.Elector // nil without shards
-	registry *prometheus.Registry
-	hasViews bool
+	client      *kube.Client
+	writer      writer
+	factory     *informer.Factory // nil without combination.Shared
+	elector     *replicas.Elector // nil without shards
+	registry    *prometheus.Registry
+	combination *combination
 }
 
 func newController(r *replica, config *rest.Config) (*controller, error) {
@@ -46,43 +46,89 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := hark.Options[corev1.ConfigMap]{
-		Namespaces: r.Namespaces, MaxPending: r.MaxPending,
-		LabelSelector: selector(r, parents), Watches: watches(r), Resync: r.Resync,
-		Workers: r.Workers, DrainTimeout: r.DrainTimeout, Backoff: workqueue.Backoff{Base: firstBackoff, Max: maxBackoff},
-		Debounce: r.Debounce, Pace: workqueue.Pace{Burst: r.PaceBurst, Rest: paceRest},
-		MaxTries: r.MaxTries, AllowStale: r.AllowStale, ReadOnly: r.ReadOnly, Logger: slog.New(logHandler{replica: r}),
-		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
-			if object == nil {
-				return r.reconcile(ctx, cache{c, r.Views}, &reconcile{presence: absent, parent: state{id: id{parents, k.Namespace, k.Name}}})
-			}
-			return r.reconcile(ctx, cache{c, r.Views}, callFor(object, present))
-		},
+	c := &controller{client: client, registry: prometheus.NewRegistry(), combination: &r.combination}
+	logger := slog.New(logHandler{replica: r})
+	if r.Shared {
+		c.factory = informer.NewFactory(client, informer.Options{Logger: logger})
 	}
-	setScope(&o, r)
-	if r.Finalizer {
-		o.Finalizer = finalizer
-		o.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
-			return r.reconcile(ctx, cache{c, r.Views}, callFor(object, cleanup))
+	if r.Shards > 0 {
+		c.elector, err = replicas.New(client, replicas.Options{Namespace: "default", Name: leaseName, RenewDeadline: renewDeadline,
+			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, DivideCache: r.DivideCache, RetryPeriod: r.RetryPeriod, Logger: logger})
+		if err != nil {
+			return nil, err
 		}
 	}
+	c.writer.objects, err = dynamic.NewForConfigAndClient(client.Config(), client.HTTP())
+	if err != nil {
+		return nil, err
+	}
+	c.writer.metadata, err = metadata.NewForConfigAndClient(client.Config(), client.HTTP())
+	if err != nil {
+		return nil, err
+	}
+
+	shared := c.managerOptions(r, logger)
+	shared.DrainTimeout = r.DrainTimeout
+	shared.Cache.MaxPending = r.MaxPending
+	if r.Dashboard {
+		shared.Observers = append(shared.Observers, dash.New(dash.Options{}))
+	}
+	if r.HookTime > 0 {
+		shared.Observers = append(shared.Observers, slowObserver{r})
+	}
+	if r.Metrics {
+		collector, err := metrics.New(c.registry, metrics.Options{})
+		if err != nil {
+			return nil, err
+		}
+		shared.Observers = append(shared.Observers, collector)
+	}
+	c.Controller = hark.New(hark.NewManager(client, shared), controllerOptions(r))
+	return c, nil
+}
+
+// managerOptions returns the options that the controller of a replica has in common with its guests.
+func (c *controller) managerOptions(r *replica, logger *slog.Logger) hark.ManagerOptions {
+	return hark.ManagerOptions{
+		Namespaces: namespacesOf(r), Replicas: c.elector, Logger: logger,
+		Cache: hark.CacheOptions{AllowStale: r.AllowStale, Factory: c.factory},
+	}
+}
+
+func controllerOptions(r *replica) hark.Options[corev1.ConfigMap] {
+	o := hark.Options[corev1.ConfigMap]{
+		LabelSelector: selector(r, parents), Watches: watches(r), Resync: r.Resync, Workers: r.Workers,
+		Queue: hark.QueueOptions{
+			Backoff: workqueue.Backoff{Base: firstBackoff, Max: maxBackoff}, MaxTries: r.MaxTries,
+			Debounce: r.Debounce, Pace: &workqueue.Pace{Burst: r.PaceBurst, Rest: paceRest},
+		},
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+			if object == nil {
+				return r.reconcile(ctx, r.cacheOf(ctx, c), &reconcile{presence: absent, parent: state{id: id{parents, k.Namespace, k.Name}}})
+			}
+			return r.reconcile(ctx, r.cacheOf(ctx, c), callFor(object, present))
+		},
+	}
+	if r.Finalizer {
+		o.Finalizer.Name = finalizer
+		o.Finalizer.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+			return r.reconcile(ctx, r.cacheOf(ctx, c), callFor(object, cleanup))
+		}
+	}
+	if r.FormerName {
+		o.Finalizer.FormerNames = []string{formerFinalizer}
+	}
 	if r.RetryLimit > 0 {
-		o.RetryLimit = rate.NewLimiter(rate.Limit(r.RetryLimit), 1)
+		o.Queue.RetryLimit = rate.NewLimiter(rate.Limit(r.RetryLimit), 1)
 	}
 	if r.Lanes {
-		o.Lane = func(c *hark.Cache, k hark.Key) string {
-			parent, err := hark.Get[corev1.ConfigMap](c, k)
+		o.Queue.Lane = func(ctx context.Context, c *hark.Cache, k hark.Key) string {
+			parent, err := get[corev1.ConfigMap](r.cacheOf(ctx, c), k)
 			if err != nil {
 				return ""
 			}
 			return parent.Labels["value"]
 		}
-	}
-	if r.FormerName {
-		o.FormerFinalizers = []string{formerFinalizer}
-	}
-	if r.Shared {
-		o.Factory = informer.NewFactory(client, informer.Options{Logger: o.Logger})
 	}
 	if f := filters[corev1.ConfigMap](r, parents); f != nil {
 		o.Filter = f[0]
@@ -93,43 +139,15 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 			o.Indexes[1] = targetIndex[inputView](inputs)
 		}
 	}
-	registry := prometheus.NewRegistry()
-	if r.Shards > 0 {
-		o.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: leaseName, RenewDeadline: renewDeadline,
-			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, DivideCache: r.DivideCache, RetryPeriod: r.RetryPeriod, Logger: o.Logger})
-		if err != nil {
-			return nil, err
-		}
-	}
-	if r.Dashboard {
-		o.Observers = append(o.Observers, dash.New(dash.Options{}))
-	}
-	if r.HookTime > 0 {
-		o.Observers = append(o.Observers, slowObserver{r})
-	}
-	if r.Metrics {
-		m := metrics.New()
-		registry.MustRegister(m)
-		o.Observers = append(o.Observers, m)
-	}
-	var writer writer
-	writer.objects, err = dynamic.NewForConfigAndClient(client.Config(), client.HTTP())
-	if err != nil {
-		return nil, err
-	}
-	writer.metadata, err = metadata.NewForConfigAndClient(client.Config(), client.HTTP())
-	if err != nil {
-		return nil, err
-	}
-	return &controller{hark.New(client, o), client, writer, o.Factory, o.Replicas, registry, r.Views}, nil
+	return o
 }
 
 // newGuestController returns a controller that shares the informers and the Elector of its host. Only guests watch Pods.
+// It has a Manager of its own, so that the log and the observers of the host do not see it.
 func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 	host := g.host
 	o := hark.Options[corev1.ConfigMap]{
-		Name: g.name, Factory: host.controller.factory, Replicas: host.controller.elector, Logger: slog.New(slog.DiscardHandler),
-		AllowStale: host.AllowStale, Namespaces: host.Namespaces, LabelSelector: selector(host, parents),
+		Name: g.name, LabelSelector: selector(host, parents),
 		Watches: []hark.Watch{hark.Reads[corev1.Pod]()},
 		Indexes: []hark.Index{hark.IndexField("target", func(object *corev1.ConfigMap) []string {
 			g.noteIndexCall()
@@ -143,21 +161,22 @@ func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 			return hark.Result{}, g.reconcile(ctx, parent)
 		},
 	}
-	setScope(&o, host)
-	return hark.New(host.controller.client, o)
+	shared := host.controller.managerOptions(host, slog.New(slog.DiscardHandler))
+	return hark.New(hark.NewManager(host.controller.client, shared), o)
 }
 
 type namespaceSet = informer.NamespaceSet
 
 func newNamespaceSet() *namespaceSet { return informer.NewNamespaceSet() }
 
-func setScope(o *hark.Options[corev1.ConfigMap], r *replica) {
+func namespacesOf(r *replica) informer.Namespaces {
 	switch r.Scope {
 	case bySelector:
-		o.NamespaceSelector = scopeLabel + "=true"
+		return informer.LabeledNamespaces(scopeLabel + "=true")
 	case bySet:
-		o.NamespaceSet = r.set
+		return r.set.Namespaces()
 	}
+	return informer.NamedNamespaces(r.Namespaces...)
 }
 
 // slowObserver takes HookTime in each hook, and stands still while its process is paused.
@@ -219,15 +238,14 @@ func watches(r *replica) []hark.Watch {
 
 func watchesAs[Child, Input any](r *replica) (all []hark.Watch) {
 	if r.Owns {
-		w := hark.Owns(filters[Child](r, children)...)
-		w.LabelSelector = selector(r, children)
+		w := hark.Owns(filters[Child](r, children)...).WithLabelSelector(selector(r, children))
 		all = append(all, w)
 	}
 	if r.Mapping == "" {
 		return all
 	}
-	w := hark.Watches(func(c *hark.Cache, input *Input) (keys []hark.Key, err error) {
-		mapped, err := r.mapInput(cache{c, r.Views}, stateOf(inputs, input))
+	w := hark.Watches(func(ctx context.Context, c *hark.Cache, input *Input) (keys []hark.Key, err error) {
+		mapped, err := r.mapInput(r.cacheOf(ctx, c), stateOf(inputs, input))
 		for _, parent := range mapped {
 			keys = append(keys, keyOf(parent.id))
 		}
@@ -242,11 +260,9 @@ func watchesAs[Child, Input any](r *replica) (all []hark.Watch) {
 	if r.Optional {
 		w = w.Optional()
 	}
-	w.LabelSelector = selector(r, inputs)
+	w = w.WithLabelSelector(selector(r, inputs))
 	if r.SplitWatch {
-		w.Namespaces = r.Namespaces[:1]
-		all = append(all, w)
-		w.Namespaces = r.Namespaces[1:]
+		return append(all, w.InNamespaces(r.Namespaces[:1]...), w.InNamespaces(r.Namespaces[1:]...))
 	}
 	return append(all, w)
 }
@@ -325,7 +341,7 @@ func (c *controller) handlerNames() (names []string) {
 	return names
 }
 
-func (c *controller) cache() cache { return cache{c.Cache(), c.hasViews} }
+func (c *controller) cache() cache { return c.combination.cacheOf(context.Background(), c.Cache()) }
 
 func (c *controller) status() figures {
 	s := c.Status()
@@ -368,10 +384,23 @@ func (c *controller) metrics() (figures, error) {
 	}, err
 }
 
-// cache reads objects as states.
+// cache reads objects as states, for one call of a user's function.
 type cache struct {
 	*hark.Cache
+	ctx      context.Context
 	hasViews bool
+	readOnly bool
+}
+
+func (c *combination) cacheOf(ctx context.Context, objects *hark.Cache) cache {
+	return cache{objects, ctx, c.Views, c.ReadOnly}
+}
+
+func get[T any](c cache, k hark.Key) (*T, error) {
+	if c.readOnly {
+		return hark.GetReadOnly[T](c.ctx, c.Cache, k)
+	}
+	return hark.Get[T](c.ctx, c.Cache, k)
 }
 
 func (c cache) controlledBy(parent state) ([]state, error) {
@@ -395,7 +424,7 @@ func (c cache) input(namespace, name string) ([]state, error) {
 }
 
 func inputAs[T any](c cache, k hark.Key) ([]state, error) {
-	object, err := hark.Get[T](c.Cache, k)
+	object, err := get[T](c, k)
 	switch {
 	case apierrors.IsNotFound(err), errors.Is(err, hark.ErrOutsideSelection):
 		return nil, nil
@@ -407,7 +436,7 @@ func inputAs[T any](c cache, k hark.Key) ([]state, error) {
 
 // isNotFound reports whether the cache says that a parent does not exist.
 func (c cache) isNotFound(parent id) bool {
-	_, err := hark.Get[corev1.ConfigMap](c.Cache, keyOf(parent))
+	_, err := get[corev1.ConfigMap](c, keyOf(parent))
 	return apierrors.IsNotFound(err)
 }
 
@@ -438,7 +467,11 @@ func (c cache) list(kind string, options ...hark.ListOption) ([]state, error) {
 }
 
 func listAs[T any](c cache, kind string, options []hark.ListOption) (states []state, err error) {
-	objects, err := hark.List[T](c.Cache, options...)
+	list := hark.List[T]
+	if c.readOnly {
+		list = hark.ListReadOnly[T]
+	}
+	objects, err := list(c.ctx, c.Cache, options...)
 	for _, object := range objects {
 		states = append(states, stateOf(kind, object))
 		err = errors.Join(err, checkWhole(object))
