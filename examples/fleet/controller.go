@@ -10,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark"
@@ -19,34 +18,31 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 )
 
-func run(ctx context.Context, config *rest.Config, registry prometheus.Registerer) error {
-	client, err := kube.New(config, kube.Options{})
+func run(ctx context.Context, client *kube.Client, registry prometheus.Registerer) error {
+	api := kubernetes.NewForConfigOrDie(client.Config()).CoreV1()
+	collector, err := metrics.New(registry, metrics.Options{})
 	if err != nil {
 		return err
 	}
-	api := kubernetes.NewForConfigOrDie(client.Config()).CoreV1()
-	collector := metrics.New()
-	registry.MustRegister(collector)
-	limits := hark.Reads[Limit]().Optional()
-	limits.GVK = limitKind
-	return hark.New(client, hark.Options[Fleet]{
-		GVK:       fleetKind,
-		Watches:   []hark.Watch{hark.Owns[corev1.Pod](), hark.Reads[corev1.Node](), limits},
-		Observers: []observe.Observer{collector},
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}})
+	limits := hark.Reads[Limit]().OfKind(limitKind).Optional()
+	hark.New(manager, hark.Options[Fleet]{
+		GVK:     fleetKind,
+		Watches: []hark.Watch{hark.Owns[corev1.Pod](), hark.Reads[corev1.Node](), limits},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, f *Fleet) (hark.Result, error) {
 			if f == nil { // it is deleted, and Kubernetes deletes its pods
 				return hark.Result{}, nil
 			}
 			want := f.Spec.Replicas
-			if limit, err := hark.Get[Limit](c, k); err == nil {
+			if limit, err := hark.Get[Limit](ctx, c, k); err == nil {
 				want = min(want, limit.Spec.Replicas)
 			} else if !apierrors.IsNotFound(err) && !errors.Is(err, hark.ErrKindMissing) {
 				return hark.Result{}, err
 			}
-			pods, err := hark.List[corev1.Pod](c, hark.ControlledBy(f)) // with our own writes
+			pods, err := hark.List[corev1.Pod](ctx, c, hark.ControlledBy(f)) // with our own writes
 			pods = slices.DeleteFunc(pods, isTerminating)
 			for _, pod := range pods { // a change of a node that we read runs this key again
-				if node, _ := hark.Get[corev1.Node](c, hark.Key{Name: pod.Spec.NodeName}); node != nil {
+				if node, _ := hark.Get[corev1.Node](ctx, c, hark.Key{Name: pod.Spec.NodeName}); node != nil {
 					klog.FromContext(ctx).Info("placed", "pod", pod.Name, "cordoned", node.Spec.Unschedulable)
 				}
 			}
@@ -58,5 +54,6 @@ func run(ctx context.Context, config *rest.Config, registry prometheus.Registere
 			}
 			return hark.Result{}, err
 		},
-	}).Run(ctx)
+	})
+	return manager.Run(ctx)
 }

@@ -19,6 +19,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
 )
 
 // cluster is a server with the running controller.
@@ -37,8 +38,10 @@ func withCluster(t *testing.T, test func(*cluster)) {
 		c := &cluster{Server: harktest.StartWith(t, harktest.Options{InMemory: true}), t: t, registry: prometheus.NewRegistry()}
 		c.must(c.Register(harktest.Kind{GroupVersionKind: fleetKind}))
 		ctx, stop := context.WithCancel(klog.NewContext(t.Context(), funcr.New(c.note, funcr.Options{})))
+		client, err := kube.New(c.Config(), kube.Options{})
+		c.must(err)
 		done := make(chan error)
-		go func() { done <- run(ctx, c.Config(), c.registry) }()
+		go func() { done <- run(ctx, client, c.registry) }()
 		time.Sleep(time.Minute)
 		test(c)
 		stop()

@@ -18,14 +18,14 @@ import (
 )
 
 func main() {
-	config, _, err := kube.LoadConfig(kube.ConfigOptions{})
+	client, err := kube.Connect(kube.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	ctx = klog.NewContext(ctx, klog.Background()) // Hark's own lines go there too
-	if err := run(ctx, config, prometheus.DefaultRegisterer); err != nil {
+	if err := run(ctx, client, prometheus.DefaultRegisterer); err != nil {
 		log.Fatal(err)
 	}
 }

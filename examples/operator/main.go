@@ -24,14 +24,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/scheme"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -67,9 +66,17 @@ func serve(address string) *http.ServeMux {
 
 // run joins the parts, and works until ctx ends.
 func run(ctx context.Context, config *rest.Config, namespaces []string, zone string, public, admin *http.ServeMux) error {
-	registry, collector, board := prometheus.NewRegistry(), metrics.New(), dash.New(dash.Options{})
-	registry.MustRegister(collector, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	client, err := kube.New(metrics.CountRequests(config, registry), kube.Options{})
+	registry, board := prometheus.NewRegistry(), dash.New(dash.Options{})
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	collector, err := metrics.New(registry, metrics.Options{})
+	if err != nil {
+		return err
+	}
+	config, err = metrics.CountRequests(config, registry)
+	if err != nil {
+		return err
+	}
+	client, err := kube.New(config, kube.Options{Scheme: scheme})
 	if err != nil {
 		return err
 	}
@@ -77,17 +84,26 @@ func run(ctx context.Context, config *rest.Config, namespaces []string, zone str
 	if err != nil {
 		return err
 	}
+	sites, err := newSiteClient(client.Config())
+	if err != nil {
+		return err
+	}
 	api, events := kubernetes.NewForConfigOrDie(client.Config()), record.NewBroadcaster(record.WithContext(ctx))
 	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: api.CoreV1().Events("")})
-	r := reconciler{api, dynamic.NewForConfigOrDie(client.Config()), events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: operatorName}), zone}
+	r := reconciler{api, sites, events.NewRecorder(scheme, corev1.EventSource{Component: operatorName}), zone}
 
-	controller := hark.New(client, hark.Options[Site]{
-		GVK: groupVersion.WithKind("Site"), Namespaces: namespaces, Replicas: elector, Observers: []observe.Observer{collector, board},
-		Reconcile: r.reconcile, Finalizer: "example.com/dns", Cleanup: r.cleanup,
-		Watches: []hark.Watch{hark.Owns[appsv1.Deployment](), hark.Owns[corev1.Service](), hark.Reads[corev1.Secret]()},
+	manager := hark.NewManager(client, hark.ManagerOptions{
+		Namespaces: informer.NamedNamespaces(namespaces...),
+		Replicas:   elector,
+		Observers:  []observe.Observer{collector, board},
+	})
+	controller := hark.New(manager, hark.Options[Site]{
+		Reconcile: r.reconcile,
+		Finalizer: hark.Finalizer[Site]{Name: "example.com/dns", Cleanup: r.cleanup},
+		Watches:   []hark.Watch{hark.Owns[appsv1.Deployment](), hark.Owns[corev1.Service](), hark.Reads[corev1.Secret]()},
 	})
 
-	public.Handle("/", hark.Probes(controller))
+	public.Handle("/", manager.Probes())
 	public.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	admin.Handle("/", board)
 	admin.HandleFunc("POST /refresh/{namespace}/{name}", func(w http.ResponseWriter, r *http.Request) {
@@ -95,5 +111,5 @@ func run(ctx context.Context, config *rest.Config, namespaces []string, zone str
 			http.Error(w, err.Error(), http.StatusServiceUnavailable) // for example on a standby
 		}
 	})
-	return controller.Run(ctx)
+	return manager.Run(ctx)
 }

@@ -11,12 +11,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	applyapps "k8s.io/client-go/applyconfigurations/apps/v1"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 	applymeta "k8s.io/client-go/applyconfigurations/meta/v1"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/record"
 
@@ -25,14 +22,14 @@ import (
 
 // reconciler reads from Hark's cache, and writes with client-go.
 type reconciler struct {
-	api     kubernetes.Interface
-	dynamic dynamic.Interface
-	events  record.EventRecorder
-	zone    string
+	api    kubernetes.Interface
+	sites  siteClient
+	events record.EventRecorder
+	zone   string
 }
 
 func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, site *Site) (hark.Result, error) {
-	secret, err := hark.Get[corev1.Secret](c, hark.Key{Namespace: k.Namespace, Name: site.Spec.Secret})
+	secret, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: k.Namespace, Name: site.Spec.Secret})
 	if apierrors.IsNotFound(err) { // its creation leads to the next reconcile
 		return hark.Result{}, r.setReady(ctx, site, metav1.ConditionFalse, "SecretMissing", err.Error())
 	} else if err != nil {
@@ -66,7 +63,7 @@ func (r reconciler) recordPath(k hark.Key) string {
 // apply writes the owned objects by server-side apply.
 func (r reconciler) apply(ctx context.Context, site *Site, secret *corev1.Secret) (*appsv1.Deployment, *corev1.Service, error) {
 	options, labels := metav1.ApplyOptions{FieldManager: operatorName, Force: true}, map[string]string{"example.com/site": site.Name}
-	owner := applymeta.OwnerReference().WithController(true).WithAPIVersion(site.APIVersion).WithKind(site.Kind).WithName(site.Name).WithUID(site.UID)
+	owner := applymeta.OwnerReference().WithController(true).WithAPIVersion(groupVersion.String()).WithKind("Site").WithName(site.Name).WithUID(site.UID)
 	server := applycore.Container().WithName("server").WithImage(site.Spec.Image).
 		WithEnvFrom(applycore.EnvFromSource().WithSecretRef(applycore.SecretEnvSource().WithName(secret.Name)))
 	pod := applycore.PodTemplateSpec().WithLabels(labels).WithSpec(applycore.PodSpec().WithContainers(server)).
@@ -89,13 +86,7 @@ func (r reconciler) setReady(ctx context.Context, site *Site, status metav1.Cond
 	if !meta.SetStatusCondition(&site.Status.Conditions, ready) {
 		return nil
 	}
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(site)
-	if err != nil {
-		return err
-	}
-	_, err = r.dynamic.Resource(groupVersion.WithResource("sites")).Namespace(site.Namespace).
-		UpdateStatus(ctx, &unstructured.Unstructured{Object: fields}, metav1.UpdateOptions{})
-	if err != nil {
+	if _, err := r.sites.in(site.Namespace).UpdateStatus(ctx, site, metav1.UpdateOptions{}); err != nil {
 		return err
 	}
 	r.events.Event(site, corev1.EventTypeNormal, reason, message)

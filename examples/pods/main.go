@@ -18,11 +18,7 @@ import (
 )
 
 func main() {
-	config, _, err := kube.LoadConfig(kube.ConfigOptions{})
-	if err != nil {
-		log.Fatal(err)
-	}
-	client, err := kube.New(config, kube.Options{})
+	client, err := kube.Connect(kube.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -34,7 +30,8 @@ func main() {
 }
 
 func run(ctx context.Context, client *kube.Client) error {
-	f := informer.NewFactory(client, informer.Options{Namespaces: []string{"default"}})
+	namespaces := informer.NamedNamespaces("default")
+	f := informer.NewFactory(client, informer.Options{Namespaces: namespaces})
 	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err
@@ -45,8 +42,8 @@ func run(ctx context.Context, client *kube.Client) error {
 	if err := f.WaitSync(ctx); err != nil {
 		return err
 	}
-	work := func(_ context.Context, key watch.Key) (workqueue.Result, error) {
-		switch pod, err := pods.Get(key); {
+	work := func(ctx context.Context, key watch.Key) (workqueue.Result, error) {
+		switch pod, err := pods.Get(ctx, key); {
 		case apierrors.IsNotFound(err):
 			fmt.Println(key, "is gone")
 		case err != nil:

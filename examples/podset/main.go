@@ -20,35 +20,32 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/kube"
 )
 
 func main() {
-	config, _, err := kube.LoadConfig(kube.ConfigOptions{})
+	client, err := kube.Connect(kube.Options{})
 	if err != nil {
 		log.Fatal(err)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, config); err != nil {
+	if err := run(ctx, client); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, config *rest.Config) error {
-	client, err := kube.New(config, kube.Options{})
-	if err != nil {
-		return err
-	}
+func run(ctx context.Context, client *kube.Client) error {
 	r := reconciler{api: kubernetes.NewForConfigOrDie(client.Config())}
-	return hark.New(client, hark.Options[corev1.ConfigMap]{
+	manager := hark.NewManager(client, hark.ManagerOptions{})
+	hark.New(manager, hark.Options[corev1.ConfigMap]{
 		LabelSelector: "podset",
 		Watches:       []hark.Watch{hark.Owns[corev1.Pod]()},
 		Reconcile:     r.reconcile,
-	}).Run(ctx)
+	})
+	return manager.Run(ctx)
 }
 
 type reconciler struct{ api kubernetes.Interface }
@@ -62,7 +59,7 @@ func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, ow
 		return hark.Result{}, hark.Permanent(fmt.Errorf("replicas: %w", err))
 	}
 	want := int(replicas)
-	pods, err := hark.List[corev1.Pod](c, hark.ControlledBy(owner))
+	pods, err := hark.List[corev1.Pod](ctx, c, hark.ControlledBy(owner))
 	if err != nil {
 		return hark.Result{}, err
 	}

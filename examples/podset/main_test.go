@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
 )
 
 // counter counts the requests that create or delete.
@@ -37,9 +38,11 @@ func TestRun_sendsOnlyTheNeededWritesUnderALateWatch(t *testing.T) {
 		var creates, deletes atomic.Int32
 		config := server.Config()
 		config.Wrap(func(next http.RoundTripper) http.RoundTripper { return counter{next, &creates, &deletes} })
+		client, err := kube.New(config, kube.Options{})
+		must(t, err)
 		ctx := t.Context()
 		go func() {
-			if err := run(ctx, config); err != nil {
+			if err := run(ctx, client); err != nil {
 				t.Error(err)
 			}
 		}()

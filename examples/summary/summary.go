@@ -13,21 +13,18 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 )
 
 const name = "summary"
 
-// New returns the controller. It writes with api.
-func New(client *kube.Client, api kubernetes.Interface, observers ...observe.Observer) *hark.Controller[corev1.ConfigMap] {
-	return hark.New(client, hark.Options[corev1.ConfigMap]{
+// New adds the controller to a manager. It writes with api.
+func New(manager *hark.Manager, api kubernetes.Interface) *hark.Controller[corev1.ConfigMap] {
+	return hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Name:          name,
-		Observers:     observers,
 		FieldSelector: "metadata.name=" + name,
 		Watches:       []hark.Watch{hark.Watches[corev1.Service](toSummary), hark.Watches[corev1.Pod](toSummary)},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, summary *corev1.ConfigMap) (hark.Result, error) {
-			data, err := readyPods(c, k.Namespace)
+			data, err := readyPods(ctx, c, k.Namespace)
 			if err != nil {
 				return hark.Result{}, err
 			}
@@ -44,19 +41,19 @@ func New(client *kube.Client, api kubernetes.Interface, observers ...observe.Obs
 }
 
 // toSummary returns the key of the ConfigMap for an object.
-func toSummary[O metav1.Object](_ *hark.Cache, object O) ([]hark.Key, error) {
+func toSummary[O metav1.Object](_ context.Context, _ *hark.Cache, object O) ([]hark.Key, error) {
 	return []hark.Key{{Namespace: object.GetNamespace(), Name: name}}, nil
 }
 
 // readyPods returns the number of ready Pods of each Service that selects Pods.
-func readyPods(c *hark.Cache, namespace string) (map[string]string, error) {
+func readyPods(ctx context.Context, c *hark.Cache, namespace string) (map[string]string, error) {
 	data := map[string]string{}
-	services, err := hark.List[corev1.Service](c, hark.InNamespace(namespace))
+	services, err := hark.List[corev1.Service](ctx, c, hark.InNamespace(namespace))
 	for _, service := range services {
 		if len(service.Spec.Selector) == 0 {
 			continue
 		}
-		pods, err := hark.List[corev1.Pod](c, hark.InNamespace(namespace), hark.MatchingLabels(service.Spec.Selector))
+		pods, err := hark.List[corev1.Pod](ctx, c, hark.InNamespace(namespace), hark.MatchingLabels(service.Spec.Selector))
 		if err != nil {
 			return nil, err
 		}

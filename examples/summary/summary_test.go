@@ -7,6 +7,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/examples/summary"
 	"github.com/gocampus/hark/examples/summary/summarytest"
 	"github.com/gocampus/hark/kube"
@@ -19,6 +20,8 @@ func TestSummary(t *testing.T) {
 			return err
 		}
 		defer client.CloseIdle()
-		return summary.New(client, kubernetes.NewForConfigOrDie(cfg)).Run(ctx)
+		manager := hark.NewManager(client, hark.ManagerOptions{})
+		summary.New(manager, kubernetes.NewForConfigOrDie(client.Config()))
+		return manager.Run(ctx)
 	})
 }

@@ -1,0 +1,37 @@
+package main
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/gentype"
+	builtin "k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
+)
+
+// scheme has the built-in kinds and Site. Hark, the client for Sites and the event recorder use it.
+var scheme = runtime.NewScheme()
+
+func init() {
+	utilruntime.Must(builtin.AddToScheme(scheme))
+	scheme.AddKnownTypes(groupVersion, &Site{})
+	metav1.AddToGroupVersion(scheme, groupVersion)
+}
+
+// siteClient is a typed client for Sites, like one from client-gen.
+type siteClient struct{ rest rest.Interface }
+
+func newSiteClient(config *rest.Config) (siteClient, error) {
+	config = rest.CopyConfig(config)
+	config.APIPath = "/apis"
+	config.GroupVersion = &groupVersion
+	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+	client, err := rest.RESTClientFor(config)
+	return siteClient{client}, err
+}
+
+// in returns the client for one namespace.
+func (c siteClient) in(namespace string) *gentype.Client[*Site] {
+	return gentype.NewClient("sites", c.rest, runtime.NewParameterCodec(scheme), namespace, func() *Site { return &Site{} })
+}
