@@ -102,7 +102,7 @@ func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
 // watchPods gets changes from an informer.
 // watchPods 从 informer 接收变化。
 func (o *observer) watchPods(ctx context.Context) error {
-	f := informer.NewFactory(o.client, informer.Options{Namespaces: []string{namespace}})
+	f := informer.NewFactory(o.client, informer.Options{Namespaces: informer.NamedNamespaces(namespace)})
 	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err

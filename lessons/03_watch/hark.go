@@ -20,7 +20,7 @@ func watchWithHark(ctx context.Context, cfg *rest.Config, namespace string, prin
 		return err
 	}
 	defer client.CloseIdle()
-	f := informer.NewFactory(client, informer.Options{Namespaces: []string{namespace}, Resync: resyncPeriod})
+	f := informer.NewFactory(client, informer.Options{Namespaces: informer.NamedNamespaces(namespace), Resync: resyncPeriod})
 	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err

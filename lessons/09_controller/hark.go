@@ -8,6 +8,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
 	"k8s.io/client-go/rest"
@@ -85,8 +86,8 @@ type controller struct {
 //
 // reconcile 让一个 Deployment 达到期望状态，不关心是哪个事件触发的。
 func (c *controller) reconcile(ctx context.Context, k watch.Key) (workqueue.Result, error) {
-	d, err := c.deployments.Get(k)
-	if errors.Is(err, informer.ErrOutsideSelection) {
+	d, err := c.deployments.Get(ctx, k)
+	if apierrors.IsNotFound(err) {
 		return workqueue.Result{}, nil // deleted, or without the label now / 已删除，或标签已去掉
 	} else if err != nil {
 		return workqueue.Result{}, err
