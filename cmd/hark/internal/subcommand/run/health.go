@@ -21,7 +21,7 @@ import (
 // on a nil pointer.
 type health struct {
 	initialReason string // the reason before the first line
-	metrics       *prometheus.Registry
+	collector     *metrics.Collector
 
 	mu          sync.Mutex     // guards what follows
 	engine      *engine.Engine // nil before it runs
@@ -33,15 +33,20 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 	if c.flags.health == "" {
 		return func() {}, nil
 	}
+	registry := prometheus.NewRegistry()
+	collector, err := metrics.New(registry, metrics.Options{})
+	if err != nil {
+		return nil, err
+	}
 	listener, err := net.Listen("tcp", c.flags.health)
 	if err != nil {
 		return nil, cmdutil.UsageError(c.env.Say(text.BadHealth, "reason", err.Error()), c.env.Say(text.TryHealth))
 	}
-	c.health = &health{initialReason: c.env.Say(text.NoAnswerYet), metrics: prometheus.NewRegistry()}
-	c.flags.Selection.Connection.Metrics = c.health.metrics
+	c.health = &health{initialReason: c.env.Say(text.NoAnswerYet), collector: collector}
+	c.flags.Selection.Connection.Metrics = registry
 	mux := http.NewServeMux()
 	mux.Handle("/", probes.Handler(c.health.unreadyReason))
-	mux.Handle("GET /metrics", promhttp.HandlerFor(c.health.metrics, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	return c.env.Serve(listener, mux), nil
 }
 
@@ -60,9 +65,7 @@ func (h *health) setEngine(e *engine.Engine) {
 	if h == nil {
 		return
 	}
-	collector := metrics.New()
-	e.Attach(collector, "")
-	h.metrics.MustRegister(collector)
+	e.Attach(h.collector, "")
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.engine = e

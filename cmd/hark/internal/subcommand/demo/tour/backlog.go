@@ -2,7 +2,6 @@ package tour
 
 import (
 	"context"
-	"log/slog"
 	"strconv"
 	"time"
 
@@ -36,10 +35,9 @@ func (p *player) playBacklog(ctx context.Context, tasks *taskGroup) error {
 		return err
 	}
 	w := &backlogWorker{busy: make(chan struct{}), reached: make(chan struct{})}
-	tasks.start(ctx, hark.New(p.client, hark.Options[corev1.ConfigMap]{
-		Name: "backlog", Namespaces: []string{backlogNamespace}, Workers: 1, Reconcile: w.reconcile,
-		Logger: slog.New(slog.DiscardHandler),
-	}).Run)
+	manager := p.newManager(backlogNamespace)
+	hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "backlog", Workers: 1, Reconcile: w.reconcile})
+	tasks.start(ctx, manager.Run)
 	if err := p.await(ctx, w.busy); err != nil {
 		return err
 	}

@@ -93,7 +93,7 @@ type burstWorker struct {
 
 func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
 	b.runs.Add(1)
-	configMap, err := b.pipeline.informer.Get(k)
+	configMap, err := b.pipeline.informer.Get(ctx, k)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package tour
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"strconv"
 	"sync"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 )
 
 const (
@@ -55,12 +53,9 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	ready = haveReady(wantedReplicas)
 	p.screen.printExplanationWithTime(text.DemoControllerStarts)
 	s := &scaler{player: p, kind: kind}
-	scaling := hark.New(p.client, hark.Options[appsv1.Deployment]{
-		Name: "three-replicas", Namespaces: []string{namespace}, Reconcile: s.reconcile,
-		Observers: []observe.Observer{p.options.Dash},
-		Logger:    slog.New(slog.DiscardHandler), // the screen shows the runs
-	})
-	tasks.start(ctx, scaling.Run)
+	manager := p.newManager(namespace, p.options.Dash)
+	hark.New(manager, hark.Options[appsv1.Deployment]{Name: "three-replicas", Reconcile: s.reconcile})
+	tasks.start(ctx, manager.Run)
 	return p.await(ctx, ready)
 }
 

@@ -3,7 +3,6 @@ package tour
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"strconv"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -35,20 +33,20 @@ func (p *player) runFailingController(ctx context.Context) error {
 			return err
 		}
 	}
-	return hark.New(p.client, hark.Options[corev1.ConfigMap]{
-		Name: "check-settings", Namespaces: []string{namespace}, Reconcile: p.reconcileSettings,
-		Backoff:   workqueue.Backoff{Base: time.Second, Max: time.Minute},
-		Observers: []observe.Observer{p.options.Dash},
-		Logger:    slog.New(slog.DiscardHandler), // the dashboard shows the errors
-	}).Run(ctx)
+	manager := p.newManager(namespace, p.options.Dash)
+	hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Name: "check-settings", Reconcile: p.reconcileSettings,
+		Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: time.Second, Max: time.Minute}},
+	})
+	return manager.Run(ctx)
 }
 
-func (p *player) reconcileSettings(_ context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap) (hark.Result, error) {
+func (p *player) reconcileSettings(ctx context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap) (hark.Result, error) {
 	if settings == nil {
 		return hark.Result{}, nil
 	}
 	if needed := settings.Data[needsField]; needed != "" {
-		if _, err := hark.Get[corev1.ConfigMap](c, hark.Key{Namespace: k.Namespace, Name: needed}); apierrors.IsNotFound(err) {
+		if _, err := hark.Get[corev1.ConfigMap](ctx, c, hark.Key{Namespace: k.Namespace, Name: needed}); apierrors.IsNotFound(err) {
 			return hark.Result{}, errors.New(p.options.Lang.Say(text.DemoMissingConfigMap, "key", k.String(), "name", strconv.Quote(needed)))
 		} else if err != nil {
 			return hark.Result{}, err
