@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -41,10 +42,10 @@ func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 	client, err := kube.New(server.Config(), kube.Options{})
 	check(err)
 	board := dash.New(dash.Options{Program: "site-operator"})
-	controller := hark.New(client, hark.Options[corev1.ConfigMap]{
-		Name: "sites", Namespaces: []string{"default"}, Reconcile: publishSite,
-		Observers: []observe.Observer{board}, Logger: slog.New(slog.DiscardHandler),
+	manager := hark.NewManager(client, hark.ManagerOptions{
+		Namespaces: informer.NamedNamespaces("default"), Observers: []observe.Observer{board}, Logger: slog.New(slog.DiscardHandler),
 	})
+	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "sites", Reconcile: publishSite})
 	var running sync.WaitGroup
 	running.Go(func() { _ = controller.Run(t.Context()) })
 	t.Cleanup(running.Wait)

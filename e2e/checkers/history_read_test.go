@@ -71,8 +71,8 @@ type (
 // startReaders starts caches with different Go types, selectors and scopes, and waits until they are synced.
 func (h *historyChecker) startReaders(client *kube.Client) {
 	cluster := informer.NewFactory(client, informer.Options{Logger: h.logger})
-	smallSet := informer.NewFactory(client, informer.Options{Logger: h.logger, NamespaceSet: h.smallSet})
-	largeSet := informer.NewFactory(client, informer.Options{Logger: h.logger, NamespaceSet: h.largeSet})
+	smallSet := informer.NewFactory(client, informer.Options{Logger: h.logger, Namespaces: h.smallSet.Namespaces()})
+	largeSet := informer.NewFactory(client, informer.Options{Logger: h.logger, Namespaces: h.largeSet.Namespaces()})
 	all := kube.SourceOptions{}
 	byLabel := kube.SourceOptions{LabelSelector: selectedOnly}
 	byField := kube.SourceOptions{FieldSelector: "spec.nodeName=" + nodeName}
@@ -104,28 +104,27 @@ func addInformer[T any](h *historyChecker, name string, factory *informer.Factor
 		name:          fmt.Sprintf("%s (%s)", r.Resource, name),
 		resource:      r,
 		options:       options,
-		read:          readFunc(cache.Get, cache.List),
+		read:          readFunc(h.t.Context(), cache.Get, cache.List),
 		keptResponses: func() int { return cache.Status().Assumed },
 	})
 }
 
 // startReaderOnDemand needs a controller. There is no LimitRange, so it never reconciles.
 func (h *historyChecker) startReaderOnDemand(client *kube.Client) {
-	controller := hark.New(client, hark.Options[corev1.LimitRange]{
-		Logger:            h.logger,
-		NamespaceSelector: inScope,
-		Watches:           []hark.Watch{hark.Reads[corev1.ConfigMap]().OnDemand()},
+	manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.LabeledNamespaces(inScope), Logger: h.logger})
+	controller := hark.New(manager, hark.Options[corev1.LimitRange]{
+		Watches: []hark.Watch{hark.Reads[corev1.ConfigMap]().OnDemand()},
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.LimitRange) (hark.Result, error) {
 			return hark.Result{}, nil
 		},
 	})
 	h.runUntilCleanup(controller.Run)
 	h.awaitSync(controller.Synced())
-	get := func(key hark.Key) (*corev1.ConfigMap, error) {
-		return hark.Get[corev1.ConfigMap](controller.Cache(), key)
+	get := func(ctx context.Context, key hark.Key) (*corev1.ConfigMap, error) {
+		return hark.Get[corev1.ConfigMap](ctx, controller.Cache(), key)
 	}
-	list := func(namespace string, selector labels.Selector) ([]*corev1.ConfigMap, error) {
-		return hark.List[corev1.ConfigMap](controller.Cache(), hark.InNamespace(namespace), hark.MatchingLabelsSelector(selector))
+	list := func(ctx context.Context, namespace string, selector labels.Selector) ([]*corev1.ConfigMap, error) {
+		return hark.List[corev1.ConfigMap](ctx, controller.Cache(), hark.InNamespace(namespace), hark.MatchingLabelsSelector(selector))
 	}
 	keptResponses := func() int {
 		sum := 0
@@ -134,21 +133,23 @@ func (h *historyChecker) startReaderOnDemand(client *kube.Client) {
 		}
 		return sum
 	}
-	h.readers = append(h.readers, &reader{name: "configmaps (on demand)", resource: configMaps, read: readFunc(get, list), keptResponses: keptResponses})
+	h.readers = append(h.readers, &reader{name: "configmaps (on demand)", resource: configMaps, read: readFunc(h.t.Context(), get, list), keptResponses: keptResponses})
 }
 
 // readFunc returns reader.read for the functions of a cache.
-func readFunc[T any](get func(hark.Key) (*T, error), list func(string, labels.Selector) ([]*T, error)) func(readMethod, hark.Key) (map[string]*state, error) {
+func readFunc[T any](
+	ctx context.Context, get func(context.Context, hark.Key) (*T, error), list func(context.Context, string, labels.Selector) ([]*T, error),
+) func(readMethod, hark.Key) (map[string]*state, error) {
 	return func(method readMethod, key hark.Key) (map[string]*state, error) {
 		var objects []*T
 		var err error
 		switch method {
 		case getByName:
-			objects, err = getAsList(get(key))
+			objects, err = getAsList(get(ctx, key))
 		case listAll:
-			objects, err = list(key.Namespace, labels.Everything())
+			objects, err = list(ctx, key.Namespace, labels.Everything())
 		case listSelected:
-			objects, err = list(key.Namespace, labels.SelectorFromSet(labels.Set{"selected": "true"}))
+			objects, err = list(ctx, key.Namespace, labels.SelectorFromSet(labels.Set{"selected": "true"}))
 		}
 		found := map[string]*state{}
 		for _, object := range objects {

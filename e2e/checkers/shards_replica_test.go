@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
@@ -88,10 +89,8 @@ func (r *replica) run(ctx context.Context, settings string) error {
 		return err
 	}
 	shared := hark.Options[corev1.ConfigMap]{
-		Replicas:          elector,
-		NamespaceSelector: inScope,
-		Workers:           4,
-		Backoff:           workqueue.Backoff{Base: 50 * time.Millisecond, Max: 2 * time.Second},
+		Workers: 4,
+		Queue:   hark.QueueOptions{Backoff: workqueue.Backoff{Base: 50 * time.Millisecond, Max: 2 * time.Second}},
 	}
 	reading := shared
 	reading.Name = "reading"
@@ -101,10 +100,13 @@ func (r *replica) run(ctx context.Context, settings string) error {
 	finalizing := shared
 	finalizing.Name = "finalizing"
 	finalizing.LabelSelector = selectedOnly
-	finalizing.Finalizer = finalizer
+	finalizing.Finalizer = hark.Finalizer[corev1.ConfigMap]{Name: finalizer, Cleanup: r.recordCall(cleanedUp)}
 	finalizing.Reconcile = r.recordCall(finalizerSeen)
-	finalizing.Cleanup = r.recordCall(cleanedUp)
-	return hark.Run(ctx, hark.New(client, reading), hark.New(client, finalizing))
+
+	manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.LabeledNamespaces(inScope), Replicas: elector})
+	hark.New(manager, reading)
+	hark.New(manager, finalizing)
+	return manager.Run(ctx)
 }
 
 func (r *replica) random(purpose string) *random {
@@ -150,7 +152,7 @@ func (r *replica) reconcile(ctx context.Context, cache *hark.Cache, key hark.Key
 	}
 	r.work(ctx)
 
-	secret, err := r.readPermanentSecret(cache, key)
+	secret, err := r.readPermanentSecret(ctx, cache, key)
 	if err != nil {
 		return hark.Result{}, err
 	}
@@ -178,15 +180,15 @@ func describeInputs(configMap, secret metav1.Object) string {
 		configMap.GetUID(), configMap.GetAnnotations()[valueField], secret.GetAnnotations()[valueField])
 }
 
-func (r *replica) readPermanentSecret(cache *hark.Cache, key hark.Key) (*corev1.Secret, error) {
-	all, err := hark.List[corev1.Secret](cache, hark.InNamespace(key.Namespace))
+func (r *replica) readPermanentSecret(ctx context.Context, cache *hark.Cache, key hark.Key) (*corev1.Secret, error) {
+	all, err := hark.List[corev1.Secret](ctx, cache, hark.InNamespace(key.Namespace))
 	if err != nil {
 		return nil, err
 	}
 	if len(all) == 0 {
 		r.record(entry{Type: falselyAbsent, Key: key, Text: "the list of Secrets is empty"})
 	}
-	secret, err := hark.Get[corev1.Secret](cache, hark.Key{Namespace: key.Namespace, Name: permanent})
+	secret, err := hark.Get[corev1.Secret](ctx, cache, hark.Key{Namespace: key.Namespace, Name: permanent})
 	if apierrors.IsNotFound(err) {
 		r.record(entry{Type: falselyAbsent, Key: key, Text: "the Secret is not found"})
 	}
@@ -197,7 +199,7 @@ func (r *replica) readPermanentSecret(cache *hark.Cache, key hark.Key) (*corev1.
 func (r *replica) ensureChild(ctx context.Context, cache *hark.Cache, parent *corev1.ConfigMap) error {
 	value := parent.Annotations[valueField]
 	labels := map[string]string{valueField: value}
-	children, err := hark.List[corev1.Secret](cache, hark.InNamespace(parent.Namespace), hark.MatchingLabels(labels))
+	children, err := hark.List[corev1.Secret](ctx, cache, hark.InNamespace(parent.Namespace), hark.MatchingLabels(labels))
 	if err != nil || len(children) > 0 {
 		return err
 	}

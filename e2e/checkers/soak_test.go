@@ -24,6 +24,7 @@ import (
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/workqueue"
@@ -95,13 +96,14 @@ func newSoakChecker(t *testing.T) *soakChecker {
 	client, network := s.connect(s.config())
 	s.network = network
 	s.own = newAPI(client.Config())
-	controller := hark.New(client, hark.Options[unstructured.Unstructured]{
-		Name:              soakController,
-		GVK:               widgets.gvk(),
-		NamespaceSelector: inScope,
-		Reconcile:         s.reconcile,
-		Finalizer:         finalizer,
-		Cleanup:           s.cleanUp,
+	manager := hark.NewManager(client, hark.ManagerOptions{
+		Namespaces: informer.LabeledNamespaces(inScope), Observers: []observe.Observer{s.dashboard}, Logger: s.logger,
+	})
+	controller := hark.New(manager, hark.Options[unstructured.Unstructured]{
+		Name:      soakController,
+		GVK:       widgets.gvk(),
+		Reconcile: s.reconcile,
+		Finalizer: hark.Finalizer[unstructured.Unstructured]{Name: finalizer, Cleanup: s.cleanUp},
 		Watches: []hark.Watch{
 			hark.Reads[corev1.ConfigMap](),
 			hark.Reads[corev1.Secret]().OnDemand(),
@@ -110,10 +112,8 @@ func newSoakChecker(t *testing.T) *soakChecker {
 		Indexes: []hark.Index{
 			hark.IndexField(groupField, func(m *corev1.ConfigMap) []string { return []string{m.Annotations[groupField]} }),
 		},
-		Workers:   8,
-		Backoff:   workqueue.Backoff{Base: 10 * time.Millisecond, Max: time.Second},
-		Observers: []observe.Observer{s.dashboard},
-		Logger:    s.logger,
+		Workers: 8,
+		Queue:   hark.QueueOptions{Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: time.Second}},
 	})
 	s.runUntilCleanup(controller.Run)
 	s.awaitSync(controller.Synced())
@@ -133,7 +133,7 @@ func (s *soakChecker) reconcile(ctx context.Context, cache *hark.Cache, key hark
 			return hark.Result{}, err
 		}
 	}
-	inputs, err := dependencies[w.Spec.Dependency].read(cache, w)
+	inputs, err := dependencies[w.Spec.Dependency].read(ctx, cache, w)
 	if err != nil {
 		return hark.Result{}, err
 	}

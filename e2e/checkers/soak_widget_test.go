@@ -3,6 +3,7 @@
 package checkers
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -96,7 +97,7 @@ func (w *widget) describe(inputs []input) string {
 type dependency struct {
 	resource resource
 	// read asks Hark.
-	read func(*hark.Cache, *widget) ([]input, error)
+	read func(context.Context, *hark.Cache, *widget) ([]input, error)
 	// selects is the model: it reports whether read must return an object of the Widget's namespace.
 	selects func(*widget, metav1.Object) bool
 }
@@ -132,20 +133,20 @@ func hasGroupAnnotation(w *widget, o metav1.Object) bool {
 	return o.GetAnnotations()[groupField] == w.Spec.Group
 }
 
-func getTarget[T any](c *hark.Cache, w *widget) ([]input, error) {
-	return inputsOf(getAsList(hark.Get[T](c, hark.Key{Namespace: w.Namespace, Name: w.Spec.Target})))
+func getTarget[T any](ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
+	return inputsOf(getAsList(hark.Get[T](ctx, c, hark.Key{Namespace: w.Namespace, Name: w.Spec.Target})))
 }
 
-func listByLabel[T any](c *hark.Cache, w *widget) ([]input, error) {
-	return inputsOf(hark.List[T](c, hark.InNamespace(w.Namespace), hark.MatchingLabels(map[string]string{groupField: w.Spec.Group})))
+func listByLabel[T any](ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
+	return inputsOf(hark.List[T](ctx, c, hark.InNamespace(w.Namespace), hark.MatchingLabels(map[string]string{groupField: w.Spec.Group})))
 }
 
-func listByIndex(c *hark.Cache, w *widget) ([]input, error) {
-	return inputsOf(hark.List[corev1.ConfigMap](c, hark.InNamespace(w.Namespace), hark.MatchingField(groupField, w.Spec.Group)))
+func listByIndex(ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
+	return inputsOf(hark.List[corev1.ConfigMap](ctx, c, hark.InNamespace(w.Namespace), hark.MatchingField(groupField, w.Spec.Group)))
 }
 
-func listByOwner(c *hark.Cache, w *widget) ([]input, error) {
-	return inputsOf(hark.List[corev1.ConfigMap](c, hark.InNamespace(w.Namespace), hark.ControlledBy(w)))
+func listByOwner(ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
+	return inputsOf(hark.List[corev1.ConfigMap](ctx, c, hark.InNamespace(w.Namespace), hark.ControlledBy(w)))
 }
 
 func inputsOf[T any](objects []*T, err error) ([]input, error) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/e2e/cluster"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -61,7 +62,7 @@ func (s tenants) allow(user, resource, namespace string) {
 }
 
 // run runs a controller for the namespaces of a user. await waits for the reconcile of one.
-func (s tenants) run(c *cluster.Cluster, user string) (controller hark.Runnable, await func(namespace string)) {
+func (s tenants) run(c *cluster.Cluster, user string) (controller *hark.Controller[corev1.ConfigMap], await func(namespace string)) {
 	kubeconfig, err := c.Kubeconfig(user)
 	s.check(nil, err)
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
@@ -69,8 +70,9 @@ func (s tenants) run(c *cluster.Cluster, user string) (controller hark.Runnable,
 	client, err := kube.New(config, kube.Options{})
 	s.check(nil, err)
 	var reconciled sync.Map
-	controller = hark.New(client, hark.Options[corev1.ConfigMap]{
-		NamespaceSelector: "for=" + user, FieldSelector: "metadata.name=a", Logger: slog.New(slog.DiscardHandler),
+	manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.LabeledNamespaces("for=" + user), Logger: slog.New(slog.DiscardHandler)})
+	controller = hark.New(manager, hark.Options[corev1.ConfigMap]{
+		FieldSelector: "metadata.name=a",
 		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			if m == nil {
 				s.t.Errorf("%s is given as gone", k)
@@ -80,7 +82,7 @@ func (s tenants) run(c *cluster.Cluster, user string) (controller hark.Runnable,
 		},
 	})
 	var running sync.WaitGroup
-	running.Go(func() { _ = hark.Run(s.t.Context(), controller) })
+	running.Go(func() { _ = manager.Run(s.t.Context()) })
 	s.t.Cleanup(running.Wait)
 	return controller, func(namespace string) {
 		s.t.Helper()

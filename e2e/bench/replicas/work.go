@@ -127,12 +127,11 @@ func (r *replica) newController(j job) (*hark.Controller[corev1.Pod], error) {
 	if err != nil {
 		return nil, err
 	}
-	return hark.New(client, hark.Options[corev1.Pod]{
+	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Logger: log})
+	return hark.New(manager, hark.Options[corev1.Pod]{
 		Watches:   []hark.Watch{hark.Owns[corev1.ConfigMap]()}, // a second kind, whose lists are quick
 		Workers:   workers,
-		Pace:      workqueue.Pace{Burst: -1}, // the probes are hot loops
-		Replicas:  elector,
-		Logger:    log,
+		Queue:     hark.QueueOptions{Pace: &workqueue.Pace{}}, // the probes are hot loops
 		Reconcile: r.reconcile,
 	}), nil
 }

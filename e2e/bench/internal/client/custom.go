@@ -102,8 +102,9 @@ func startAppController(_ *Job, config *rest.Config, record func(hark.Key)) (get
 	ctx, api, quiet := context.Background(), input.Must(kube.New(config, kube.Options{})), slog.New(slog.DiscardHandler)
 	shared := informer.NewFactory(api, informer.Options{Logger: quiet})
 	apps, err := informer.For[App](ctx, shared)
-	controller := hark.New(api, hark.Options[App]{
-		Workers: 1, Logger: quiet, Factory: shared,
+	manager := hark.NewManager(api, hark.ManagerOptions{Logger: quiet, Cache: hark.CacheOptions{Factory: shared}})
+	controller := hark.New(manager, hark.Options[App]{
+		Workers: 1,
 		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *App) (hark.Result, error) {
 			record(k)
 			return hark.Result{}, nil
@@ -112,7 +113,7 @@ func startAppController(_ *Job, config *rest.Config, record func(hark.Key)) (get
 	go func() { panic(shared.Run(ctx)) }() // they end with the process
 	go func() { panic(controller.Run(ctx)) }()
 	return func(k hark.Key) error {
-		_, err := apps.Get(k)
+		_, err := apps.Get(ctx, k)
 		return err
 	}, err
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -101,9 +102,9 @@ type readers struct {
 	stop    func()
 }
 
-type readFunc func(*hark.Cache, *corev1.ConfigMap)
+type readFunc func(context.Context, *hark.Cache, *corev1.ConfigMap)
 
-func readNothing(*hark.Cache, *corev1.ConfigMap) {}
+func readNothing(context.Context, *hark.Cache, *corev1.ConfigMap) {}
 
 // startReaders returns when each of count keys has been reconciled, without a read.
 func startReaders(config *rest.Config, namespace string, count int, secrets hark.Watch) *readers {
@@ -111,10 +112,13 @@ func startReaders(config *rest.Config, namespace string, count int, secrets hark
 	for n := range count {
 		r.keys = append(r.keys, hark.Key{Namespace: namespace, Name: fmt.Sprint("site-", n)})
 	}
-	r.Controller = hark.New(input.Must(kube.New(config, kube.Options{})), hark.Options[corev1.ConfigMap]{
-		Namespaces: []string{namespace}, Watches: []hark.Watch{secrets}, Pace: workqueue.Pace{Burst: -1}, Logger: slog.New(slog.DiscardHandler),
-		Reconcile: func(_ context.Context, c *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-			r.read(c, m)
+	manager := hark.NewManager(input.Must(kube.New(config, kube.Options{})), hark.ManagerOptions{
+		Namespaces: informer.NamedNamespaces(namespace), Logger: slog.New(slog.DiscardHandler),
+	})
+	r.Controller = hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Watches: []hark.Watch{secrets}, Queue: hark.QueueOptions{Pace: &workqueue.Pace{}},
+		Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			r.read(ctx, c, m)
 			r.pending.Done()
 			return hark.Result{}, nil
 		},
@@ -171,8 +175,8 @@ func (j *Job) measureOnDemand(config *rest.Config) Result {
 	defer r.stop()
 	requests.Store(0)
 	for range 10 {
-		r.reconcileAll(func(c *hark.Cache, m *corev1.ConfigMap) {
-			mustRead(hark.Get[corev1.Secret](c, hark.Key{Namespace: m.Namespace, Name: m.Data["0"]}))
+		r.reconcileAll(func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) {
+			mustRead(hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: m.Namespace, Name: m.Data["0"]}))
 		})
 	}
 	return Result{ReadsHeap: liveHeap() - empty, ReadRequests: float64(requests.Load())}
@@ -180,14 +184,14 @@ func (j *Job) measureOnDemand(config *rest.Config) Result {
 
 // measureTracking runs two controllers in turn, because CPU times vary more between processes than they differ.
 func (j *Job) measureTracking(config *rest.Config, result Result) {
-	get := func(c *hark.Cache, m *corev1.ConfigMap) {
+	get := func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) {
 		for _, name := range m.Data {
-			mustRead(hark.Get[corev1.Secret](c, hark.Key{Namespace: m.Namespace, Name: name}))
+			mustRead(hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: m.Namespace, Name: name}))
 		}
 	}
-	list := func(c *hark.Cache, m *corev1.ConfigMap) {
+	list := func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) {
 		for _, name := range m.Data { // the namespace is empty, so that the lists take no time
-			mustRead(hark.List[corev1.Secret](c, hark.InNamespace("kube-system"), hark.MatchingLabels(map[string]string{"site": name})))
+			mustRead(hark.List[corev1.Secret](ctx, c, hark.InNamespace("kube-system"), hark.MatchingLabels(map[string]string{"site": name})))
 		}
 	}
 	keys := j.Reads / readsOfAKey
@@ -200,8 +204,7 @@ func (j *Job) measureTracking(config *rest.Config, result Result) {
 		return (liveHeap() - before) / float64(keys*readsOfAKey)
 	}
 
-	empty := hark.Reads[corev1.Secret]()
-	empty.Namespaces = []string{"kube-system"}
+	empty := hark.Reads[corev1.Secret]().InNamespaces("kube-system")
 	listing := startReaders(config, smallSecrets, keys, empty)
 	result[ListRecordHeap] = heapOfADependency(listing, list)
 	listing.stop()
@@ -209,7 +212,7 @@ func (j *Job) measureTracking(config *rest.Config, result Result) {
 	tracked := startReaders(config, smallSecrets, keys, hark.Reads[corev1.Secret]())
 	defer tracked.stop()
 	result[GetRecordHeap] = heapOfADependency(tracked, get)
-	untracked := startReaders(config, smallSecrets, keys, hark.Watches(func(*hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, nil }))
+	untracked := startReaders(config, smallSecrets, keys, hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, nil }))
 	defer untracked.stop()
 	var with, without []float64
 	for range 40 {

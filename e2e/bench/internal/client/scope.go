@@ -71,14 +71,13 @@ func (j *Job) measureEntries(config *rest.Config) (Result, error) {
 		return nil, err
 	}
 	reconciled := make(chan struct{}, enteringObjects)
-	c := hark.New(client, hark.Options[corev1.ConfigMap]{
-		NamespaceSet: set,
-		Logger:       slog.New(slog.DiscardHandler),
-		Watches: []hark.Watch{hark.Reads[corev1.Secret](), hark.Watches(func(_ *hark.Cache, s *corev1.Secret) ([]hark.Key, error) {
+	manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: set.Namespaces(), Logger: slog.New(slog.DiscardHandler)})
+	c := hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Watches: []hark.Watch{hark.Reads[corev1.Secret](), hark.Watches(func(_ context.Context, _ *hark.Cache, s *corev1.Secret) ([]hark.Key, error) {
 			return []hark.Key{{Namespace: s.Namespace, Name: s.Name}}, nil
 		})},
-		Reconcile: func(_ context.Context, cache *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			_, err := hark.Get[corev1.Secret](cache, k)
+		Reconcile: func(ctx context.Context, cache *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			_, err := hark.Get[corev1.Secret](ctx, cache, k)
 			if k.Namespace == enteringNamespace {
 				reconciled <- struct{}{}
 			}
@@ -95,8 +94,8 @@ func (j *Job) measureEntries(config *rest.Config) (Result, error) {
 	}
 
 	hasLeft := func() bool {
-		_, err := hark.Get[corev1.Secret](c.Cache(), hark.Key{Namespace: enteringNamespace, Name: "object-0"})
-		_, ownErr := hark.Get[corev1.ConfigMap](c.Cache(), hark.Key{Namespace: enteringNamespace, Name: "object-0"})
+		_, err := hark.Get[corev1.Secret](ctx, c.Cache(), hark.Key{Namespace: enteringNamespace, Name: "object-0"})
+		_, ownErr := hark.Get[corev1.ConfigMap](ctx, c.Cache(), hark.Key{Namespace: enteringNamespace, Name: "object-0"})
 		return err != nil && ownErr != nil
 	}
 	runtime.GC()

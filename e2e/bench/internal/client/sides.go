@@ -127,9 +127,9 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 	}
 	switch {
 	case f.job.has("+view+siblings"):
-		startSiblingsController(f, client, func(pod *podView) string { return pod.Metadata.Labels.App })
+		startSiblingsController(f, client, controller.ListReadOnly, func(pod *podView) string { return pod.Metadata.Labels.App })
 	case f.job.has("+siblings"):
-		startSiblingsController(f, client, func(pod *corev1.Pod) string { return pod.Labels["app"] })
+		startSiblingsController(f, client, controller.List, func(pod *corev1.Pod) string { return pod.Labels["app"] })
 	case f.job.has("+view"):
 		startViewPipeline[podView](f, client)
 	case f.job.has("+replica"):
@@ -154,8 +154,8 @@ func startWholePipeline(f *callRecorder, client *kube.Client) {
 	if f.job.ReadFor > 0 {
 		pods := input.Must(informer.For[corev1.Pod](ctx, shared))
 		f.reads = map[string]func() error{
-			ListCPU:  func() error { return expectSome(pods.List("", nil)) },
-			LabelCPU: func() error { return expectSome(pods.List("", input.FewPods.AsSelector())) },
+			ListCPU:  func() error { return expectSome(pods.List(ctx, "", nil)) },
+			LabelCPU: func() error { return expectSome(pods.List(ctx, "", input.FewPods.AsSelector())) },
 		}
 	}
 	go work(f, q, f.job.Server.Last, func(k watch.Key) error {
@@ -183,11 +183,11 @@ func startController(f *callRecorder, client *kube.Client) {
 	input.Must(pods.Handle(func(untyped.Event) { f.recordHandlerCall() }, untyped.HandlerOptions{}))
 	listsSiblings := f.job.has("+list")
 	o := controller.Options[corev1.Pod]{
-		Workers: 1, Logger: quiet, Factory: shared,
-		Reconcile: func(_ context.Context, c *controller.Cache, k watch.Key, pod *corev1.Pod) (controller.Result, error) {
+		Workers: 1,
+		Reconcile: func(ctx context.Context, c *controller.Cache, k watch.Key, pod *corev1.Pod) (controller.Result, error) {
 			if listsSiblings {
 				ofApp := controller.MatchingLabels(labels.Set{"app": pod.Labels["app"]})
-				input.Must(k, expectSome(controller.List[corev1.Pod](c, controller.InNamespace(k.Namespace), ofApp)))
+				input.Must(k, expectSome(controller.List[corev1.Pod](ctx, c, controller.InNamespace(k.Namespace), ofApp)))
 			}
 			f.recordWorkerCall(k == f.job.Server.Last)
 			return controller.Result{}, nil
@@ -200,12 +200,15 @@ func startController(f *callRecorder, client *kube.Client) {
 		o.Filter = func(old, new *corev1.Pod) bool { return old.ResourceVersion != new.ResourceVersion }
 	}
 	if f.job.has("+mapping") { // without keys, so that each update has one reconcile
-		o.Watches = append(o.Watches, controller.Watches(func(*controller.Cache, *corev1.Pod) ([]watch.Key, error) { return nil, nil }))
+		o.Watches = append(o.Watches, controller.Watches(func(context.Context, *controller.Cache, *corev1.Pod) ([]watch.Key, error) { return nil, nil }))
 	}
+	managerOptions := controller.ManagerOptions{Logger: quiet, Cache: controller.CacheOptions{Factory: shared}}
 	if f.job.has("+dash") {
-		o.Observers = append(o.Observers, dash.New(dash.Options{}))
+		managerOptions.Observers = append(managerOptions.Observers, dash.New(dash.Options{}))
 	}
-	go func() { panic(controller.New(client, o).Run(context.Background())) }() // it returns only if it cannot start
+	manager := controller.NewManager(client, managerOptions)
+	controller.New(manager, o)
+	go func() { panic(manager.Run(context.Background())) }() // it returns only if it cannot start
 }
 
 func startIdleHarkInformer(config *rest.Config) error {

@@ -103,23 +103,27 @@ func startViewPipeline[T any](f *callRecorder, client *kube.Client) {
 		f.recordHandlerCall()
 		q.Add(k)
 	}}))
-	f.reads = map[string]func() error{ListCPU: func() error { return expectSome(pods.List("", nil)) }}
+	f.reads = map[string]func() error{ListCPU: func() error { return expectSome(pods.ListReadOnly(ctx, "", nil)) }}
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 	go func() {
 		input.Must(ctx, shared.WaitSync(ctx))
 		work(f, q, f.job.Server.Last, func(k hark.Key) error {
-			_, err := pods.Get(k)
+			_, err := pods.GetReadOnly(ctx, k)
 			return err
 		})
 	}()
 }
 
+// listFunc is hark.List, or hark.ListReadOnly for a view.
+type listFunc[T any] func(context.Context, *hark.Cache, ...hark.ListOption) ([]*T, error)
+
 // startSiblingsController starts a controller of pods. Each reconcile lists the pods of the same application.
-func startSiblingsController[T any](f *callRecorder, client *kube.Client, appOf func(*T) string) {
-	c := hark.New(client, hark.Options[T]{
-		Workers: 1, Logger: slog.New(slog.DiscardHandler),
-		Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
-			input.Must(k, expectSome(hark.List[T](c, hark.InNamespace(k.Namespace), hark.MatchingLabels(labels.Set{"app": appOf(pod)}))))
+func startSiblingsController[T any](f *callRecorder, client *kube.Client, list listFunc[T], appOf func(*T) string) {
+	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
+	c := hark.New(manager, hark.Options[T]{
+		Workers: 1,
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
+			input.Must(k, expectSome(list(ctx, c, hark.InNamespace(k.Namespace), hark.MatchingLabels(labels.Set{"app": appOf(pod)}))))
 			f.recordWorkerCall(k == f.job.Server.Last)
 			return hark.Result{}, nil
 		},

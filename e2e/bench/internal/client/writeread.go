@@ -23,7 +23,7 @@ import (
 const WriteThenRead = "write then read"
 
 // configMapGetter reads a ConfigMap from a cache.
-type configMapGetter func(watch.Key) (*corev1.ConfigMap, error)
+type configMapGetter func(context.Context, watch.Key) (*corev1.ConfigMap, error)
 
 // measureWriteThenRead updates and reads one ConfigMap again and again. Both sides write with controller-runtime's client.
 func (j *Job) measureWriteThenRead(config *rest.Config) (Result, error) {
@@ -49,7 +49,7 @@ func (j *Job) measureWriteThenRead(config *rest.Config) (Result, error) {
 		if err := api.Update(ctx, object); err != nil {
 			return nil, err
 		}
-		object, err = read(watch.Key{Namespace: object.Namespace, Name: object.Name})
+		object, err = read(ctx, watch.Key{Namespace: object.Namespace, Name: object.Name})
 		if err != nil {
 			return nil, err
 		}
@@ -95,7 +95,7 @@ func startConsistentManager(ctx context.Context, config *rest.Config) (client.Wr
 		return nil, nil, errors.New("client: the manager's cache has not synced")
 	}
 	api := manager.GetClient()
-	return api, func(k watch.Key) (*corev1.ConfigMap, error) {
+	return api, func(ctx context.Context, k watch.Key) (*corev1.ConfigMap, error) {
 		var object corev1.ConfigMap
 		return &object, api.Get(ctx, client.ObjectKey(k), &object)
 	}, nil

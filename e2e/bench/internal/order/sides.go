@@ -63,9 +63,9 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 	if err != nil {
 		tr.t.Fatal(err)
 	}
-	controller := hark.New(client, hark.Options[corev1.Pod]{
+	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
+	controller := hark.New(manager, hark.Options[corev1.Pod]{
 		Workers: tr.workers,
-		Logger:  slog.New(slog.DiscardHandler),
 		Reconcile: func(ctx context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Pod) (hark.Result, error) {
 			return hark.Result{}, tr.reconcile(key, func(key watch.Key) {
 				patch := fmt.Appendf(nil, `{"status":{"message":"failed at %s"}}`, time.Now())
