@@ -9,8 +9,9 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
+	"k8s.io/utils/ptr"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
@@ -31,19 +32,54 @@ type (
 	}
 )
 
-var _ = []any{connect, withFinalizer, withSecret, withPods, withSecretOnDemand, inNamespaces, withOptionalKind, withShards, withNodes}
+var _ = []any{
+	connect, withFinalizer, withFinalizerIfNeeded, withFinalizerOnANode, withGivenCache, withSecret, withPods, withSecretOnDemand,
+	inNamespaces, withOptionalKind, withShards, withNodes,
+}
 
-func connect(config *rest.Config) (kubernetes.Interface, error) {
-	client, err := kube.New(config, kube.Options{})
+func connect() (kubernetes.Interface, error) {
+	client, err := kube.Connect(kube.Options{})
 	if err != nil {
 		return nil, err
 	}
-	api := kubernetes.NewForConfigOrDie(client.Config()) // not from config
+	api := kubernetes.NewForConfigOrDie(client.Config()) // its writes show in the cache
 	return api, nil
 }
 
 func withFinalizer(publish, unpublish hark.Reconcile[Site]) hark.Options[Site] {
-	return hark.Options[Site]{Reconcile: publish, Finalizer: "example.com/dns", Cleanup: unpublish}
+	return hark.Options[Site]{
+		Reconcile: publish,
+		Finalizer: hark.Finalizer[Site]{Name: "example.com/dns", Cleanup: unpublish},
+	}
+}
+
+func withFinalizerIfNeeded(releaseAddress hark.Reconcile[corev1.Service]) hark.Options[corev1.Service] {
+	return hark.Options[corev1.Service]{
+		Finalizer: hark.Finalizer[corev1.Service]{
+			Name:    "example.com/address",
+			Cleanup: releaseAddress,
+			Needed: func(s *corev1.Service) bool {
+				return ptr.Deref(s.Spec.LoadBalancerClass, "") == "example.com/balancer"
+			},
+		},
+	}
+}
+
+func withFinalizerOnANode(node string, attach, detach hark.Reconcile[corev1.Pod]) hark.Options[corev1.Pod] {
+	return hark.Options[corev1.Pod]{
+		FieldSelector: "spec.nodeName=" + node,
+		Reconcile:     attach,
+		Finalizer:     hark.Finalizer[corev1.Pod]{Name: "example.com/device", Cleanup: detach, SelectedOnly: true},
+	}
+}
+
+func withGivenCache(ctx context.Context, reconcile hark.Reconcile[Site], site *Site, secret *corev1.Secret) (hark.Result, error) {
+	cache, err := hark.NewCache([]runtime.Object{secret})
+	if err != nil {
+		return hark.Result{}, err
+	}
+	result, err := reconcile(ctx, cache, hark.Key{Namespace: site.Namespace, Name: site.Name}, site)
+	return result, err
 }
 
 func withSecret(use func(*corev1.Secret, error) error) hark.Options[Site] {
@@ -53,15 +89,15 @@ func withSecret(use func(*corev1.Secret, error) error) hark.Options[Site] {
 			if site == nil {
 				return hark.Result{}, nil
 			}
-			secret, err := hark.Get[corev1.Secret](c, hark.Key{Namespace: k.Namespace, Name: site.Spec.Secret})
+			secret, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: k.Namespace, Name: site.Spec.Secret})
 			return hark.Result{}, use(secret, err)
 		},
 	}
 }
 
 func withPods(use func([]*corev1.Pod) error) hark.Reconcile[Site] {
-	return func(_ context.Context, c *hark.Cache, _ hark.Key, site *Site) (hark.Result, error) {
-		pods, err := hark.List[corev1.Pod](c, hark.ControlledBy(site))
+	return func(ctx context.Context, c *hark.Cache, _ hark.Key, site *Site) (hark.Result, error) {
+		pods, err := hark.List[corev1.Pod](ctx, c, hark.ControlledBy(site))
 		if err != nil {
 			return hark.Result{}, err
 		}
@@ -75,21 +111,21 @@ func withSecretOnDemand() hark.Options[Site] {
 	}
 }
 
-func inNamespaces() ([]hark.Options[Site], error) {
-	byName := hark.Options[Site]{Namespaces: []string{"shop", "blog"}}
-	byLabel := hark.Options[Site]{NamespaceSelector: "team=web"} // those with these labels, at each moment
+func inNamespaces() ([]hark.ManagerOptions, error) {
+	byName := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("shop", "blog")}
+	byLabel := hark.ManagerOptions{Namespaces: informer.LabeledNamespaces("team=web")} // those with these labels, at each moment
 
 	tenants := informer.NewNamespaceSet() // or those that the program sets
-	byProgram := hark.Options[Site]{NamespaceSet: tenants}
+	byProgram := hark.ManagerOptions{Namespaces: tenants.Namespaces()}
 	err := tenants.Set("shop", "blog")
-	return []hark.Options[Site]{byName, byLabel, byProgram}, err
+	return []hark.ManagerOptions{byName, byLabel, byProgram}, err
 }
 
 func withOptionalKind(use func(*PodMonitor, error) error) hark.Options[Site] {
 	return hark.Options[Site]{
 		Watches: []hark.Watch{hark.Owns[PodMonitor]().Optional()},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, site *Site) (hark.Result, error) {
-			monitor, err := hark.Get[PodMonitor](c, k)
+			monitor, err := hark.Get[PodMonitor](ctx, c, k)
 			if errors.Is(err, hark.ErrKindMissing) {
 				return hark.Result{}, nil // the key runs again when the definition is installed
 			}
@@ -103,13 +139,15 @@ func withShards(ctx context.Context, client *kube.Client, reconcile hark.Reconci
 	if err != nil {
 		return err
 	}
-	return hark.New(client, hark.Options[appsv1.Deployment]{Reconcile: reconcile, Replicas: elector}).Run(ctx)
+	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector})
+	hark.New(manager, hark.Options[appsv1.Deployment]{Reconcile: reconcile})
+	return manager.Run(ctx)
 }
 
 func withNodes() hark.Options[Site] {
 	byNode := hark.IndexField("node", func(pod *corev1.Pod) []string { return []string{pod.Spec.NodeName} })
-	nodes := hark.Watches(func(c *hark.Cache, node *corev1.Node) (keys []hark.Key, err error) {
-		pods, err := hark.List[corev1.Pod](c, hark.MatchingField("node", node.Name))
+	nodes := hark.Watches(func(ctx context.Context, c *hark.Cache, node *corev1.Node) (keys []hark.Key, err error) {
+		pods, err := hark.List[corev1.Pod](ctx, c, hark.MatchingField("node", node.Name))
 		for _, pod := range pods {
 			if owner := metav1.GetControllerOf(pod); owner != nil && owner.Kind == "Site" {
 				keys = append(keys, hark.Key{Namespace: pod.Namespace, Name: owner.Name})

@@ -8,21 +8,17 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 )
 
 // atLeastThree is a complete controller. It gives each Deployment of a namespace at least three
 // replicas.
-func atLeastThree(ctx context.Context, cfg *rest.Config, namespace string) error {
-	client, err := kube.New(cfg, kube.Options{})
-	if err != nil {
-		return err
-	}
+func atLeastThree(ctx context.Context, client *kube.Client, namespace string) error {
 	api := kubernetes.NewForConfigOrDie(client.Config()).AppsV1()
 	reconcile := func(
 		ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment,
@@ -34,14 +30,15 @@ func atLeastThree(ctx context.Context, cfg *rest.Config, namespace string) error
 		_, err := api.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{})
 		return hark.Result{}, err // an error is retried
 	}
-	return hark.New(client, hark.Options[appsv1.Deployment]{
-		Namespaces: []string{namespace},
-		Reconcile:  reconcile,
-	}).Run(ctx)
+	manager := hark.NewManager(client, hark.ManagerOptions{
+		Namespaces: informer.NamedNamespaces(namespace),
+	})
+	hark.New(manager, hark.Options[appsv1.Deployment]{Reconcile: reconcile})
+	return manager.Run(ctx)
 }
 
 // The controller scales a Deployment from one replica to three. With a real cluster, get the
-// configuration from kube.LoadConfig.
+// client from kube.Connect.
 func Example() {
 	server, err := harktest.New(harktest.Options{})
 	if err != nil {
@@ -49,10 +46,15 @@ func Example() {
 		return
 	}
 	defer server.Close()
+	client, err := kube.New(server.Config(), kube.Options{})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	done := make(chan error)
-	go func() { done <- atLeastThree(ctx, server.Config(), "default") }()
+	go func() { done <- atLeastThree(ctx, client, "default") }()
 
 	labels := map[string]string{"app": "web"}
 	web := &appsv1.Deployment{

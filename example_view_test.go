@@ -24,11 +24,11 @@ type Endpoint struct {
 func ExampleReads_view() {
 	_ = hark.Options[corev1.Service]{
 		Watches: []hark.Watch{hark.Reads[Endpoint]()},
-		Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, service *corev1.Service) (hark.Result, error) {
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, service *corev1.Service) (hark.Result, error) {
 			if service == nil {
 				return hark.Result{}, nil
 			}
-			pods, err := hark.List[Endpoint](c, hark.InNamespace(k.Namespace), hark.MatchingLabels(service.Spec.Selector))
+			pods, err := hark.ListReadOnly[Endpoint](ctx, c, hark.InNamespace(k.Namespace), hark.MatchingLabels(service.Spec.Selector))
 			for _, pod := range pods {
 				fmt.Println(k, pod.Metadata.Name, pod.Status.PodIP)
 			}

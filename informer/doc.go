@@ -7,7 +7,7 @@
 //	err = f.Run(ctx)
 //
 // All users of one kind and selection share one list, one watch and one store. A hark.Controller is such
-// a user too: see hark.Options.Factory.
+// a user too: see hark.CacheOptions.Factory.
 //
 // # Events
 //
