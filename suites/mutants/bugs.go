@@ -37,8 +37,10 @@ var bugs = []bug{
 	{"deletion-ignored", core + "source.go", "e.Cause == watch.CauseInitial", "RIGHT || BUG && s.Primary && e.New == nil"},
 	{"change-in-backoff-dropped", core + "source.go", "e.Cause != watch.CauseResync", never},
 	{"handler-left-behind", core + "controller.go", "c.closeHandlers()", omit},
+	{"any-owner-wakes-only-first", "watches.go", "keys = c.appendOwner(keys, raw, owner)", "RIGHT\nif BUG { break }"},
 
 	// Terms.
+	{"every-replica-is-elected", "controller.go", "!o.EveryReplica", always},
 	{"term-without-catch-up", core + "term.go", "if g.lease != nil {\n\t\tselect {", "if !BUG && g.lease != nil {\nselect {"},
 	{"late-watch-trusted", informer + "reflector/proof.go", "version == m.resume", always},
 	{"proof-ends-at-first-event", informer + "reflector/proof.go", "!m.resume.Older(m.proof.target)", always},
@@ -58,9 +60,13 @@ var bugs = []bug{
 	{"vanished-without-cleanup", finalizer + "finalizer.go", "if rec.cleanup != done {", "if !BUG && rec.cleanup != done {"},
 	{"unselected-deletion-missed", finalizer + "source.go", "!concerned", always},
 	{"stop-skips-cleanups", finalizer + "term.go", "t.Finish(ctx, keys, f.isUnprotected)", omit},
+	{"needed-ignored", finalizer + "names.go", "f.options.Needed == nil", always},
+	{"filter-hides-need", finalizer + "names.go", "return isNeeded || err != nil", "if BUG && f.options.Needed != nil { return false }\nRIGHT"},
+	{"selected-only-watches-all", finalizer + "source.go", "!f.options.SelectedOnly", always},
+	{"selected-only-cleans-leaver", finalizer + "finalizer.go", "s.selection.SelectsByContent()", "RIGHT && !(BUG && f.options.SelectedOnly)"},
 
 	// Tracked reads.
-	{"missing-object-not-tracked", "cache.go", "record := kind.reads.RecordGet(c.run, k)", "if _, err := kind.newestObject(k); BUG && err != nil { return nil, err }\nRIGHT"},
+	{"missing-object-not-tracked", core + "cached/cached.go", "record := k.Reads.RecordGet(r.Run, name)", "if _, err := Newest(k.Informers, name); BUG && err != nil { return nil, err }\nRIGHT"},
 	{"list-left-unnoticed", reads + "kind.go", "reads := slices.Concat(oldLists, newLists)", "if BUG { oldLists = nil }\nRIGHT"},
 	{"running-reader-not-woken", reads + "kind.go", "keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})", "if !BUG || d.reader.seen == nil { RIGHT }"},
 	{"reads-outlive-key", reads + "tracker.go", "isLast(ended)", never},

@@ -111,9 +111,13 @@ func controllerOptions(r *replica) hark.Options[corev1.ConfigMap] {
 	}
 	if r.Finalizer {
 		o.Finalizer.Name = finalizer
+		o.Finalizer.SelectedOnly = r.SelectedOnly
 		o.Finalizer.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
 			return r.reconcile(ctx, r.cacheOf(ctx, c), callFor(object, cleanup))
 		}
+	}
+	if r.Needed {
+		o.Finalizer.Needed = func(object *corev1.ConfigMap) bool { return r.needsFinalizer(stateOf(parents, object)) }
 	}
 	if r.FormerName {
 		o.Finalizer.FormerNames = []string{formerFinalizer}
@@ -147,7 +151,7 @@ func controllerOptions(r *replica) hark.Options[corev1.ConfigMap] {
 func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 	host := g.host
 	o := hark.Options[corev1.ConfigMap]{
-		Name: g.name, LabelSelector: selector(host, parents),
+		Name: g.name, EveryReplica: g.EveryReplica, LabelSelector: selector(host, parents),
 		Watches: []hark.Watch{hark.Reads[corev1.Pod]()},
 		Indexes: []hark.Index{hark.IndexField("target", func(object *corev1.ConfigMap) []string {
 			g.noteIndexCall()
@@ -239,6 +243,9 @@ func watches(r *replica) []hark.Watch {
 func watchesAs[Child, Input any](r *replica) (all []hark.Watch) {
 	if r.Owns {
 		w := hark.Owns(filters[Child](r, children)...).WithLabelSelector(selector(r, children))
+		if r.AnyOwner {
+			w = w.AnyOwner()
+		}
 		all = append(all, w)
 	}
 	if r.Mapping == "" {

@@ -35,8 +35,12 @@ type combination struct {
 
 	Finalizer      bool
 	FormerName     bool // some parents are created with a former name of the finalizer
+	Needed         bool // only some states of a parent need the finalizer: see needsFinalizer
+	SelectedOnly   bool // the finalizer leaves the parents outside of the selector alone
 	Shared         bool // further controllers use the informers and the Elector of a replica
+	EveryReplica   bool // these take no part in the election
 	Owns           bool
+	AnyOwner       bool   // a child also belongs to the parent of its own name, which is not its controller
 	Writes         bool   // reconciles create children, and write what they read
 	Mapping        string // "", byTarget or byLookup
 	SplitWatch     bool   // inputs have one Watch for each namespace
@@ -167,6 +171,14 @@ func (c *combination) drawScope(r random) {
 	}
 }
 
+// drawVariants adds the options that refine the finalizer, Owns and the guests. It needs the scope.
+func (c *combination) drawVariants(r random) {
+	c.Needed = c.Finalizer && r.oneIn(3)
+	c.SelectedOnly = c.Finalizer && slices.Contains(c.Selectors, parents) && r.oneIn(3)
+	c.AnyOwner = c.Owns && !c.Views && r.oneIn(2)
+	c.EveryReplica = c.Shared && !c.DivideCache && r.oneIn(3)
+}
+
 func (c *combination) isScoped() bool { return c.Scope != "" || c.DivideCache }
 
 // kinds returns the kinds that the controller watches.
@@ -208,7 +220,7 @@ func (c *combination) reads(parent, s state) bool {
 	case s.kind == parents:
 		return s.name == parent.name
 	case s.kind == children:
-		return s.owner == parent.uid
+		return s.isOwnedBy(parent)
 	case c.Mapping == byLookup:
 		return s.name == parent.target
 	}

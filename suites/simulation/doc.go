@@ -36,6 +36,10 @@
 //   - With a finalizer, each reconciled object gets its clean-up, whatever happens. No living object gets
 //     one, none stays terminating, and the finalizers of others stay (finalizer_test.go). The clean-ups of a
 //     namespace that has left wait for its return.
+//   - With Needed, only an object that has needed the finalizer gets it, and keeps it. With SelectedOnly, nothing is
+//     watched or cleaned up outside of the selector.
+//   - With AnyOwner, the change of a child also reconciles an owner that is not its controller.
+//   - With EveryReplica, a controller sees all changes in each process, whoever has the Leases.
 //   - An object that vanishes despite its finalizer gets its clean-up from the term that has reconciled it.
 //     A clean stop runs it too, or reports it in the log and with ErrUnfinished.
 //   - A controller that stops blinds no other one. It leaves no handler, index or watch behind.

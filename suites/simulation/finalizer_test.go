@@ -23,6 +23,17 @@ func ownFinalizers(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isOwnFinalizer(name) })
 }
 
+// needsFinalizer is Finalizer.Needed. It depends on the serial, so a change that filters ignore can change it too.
+func (c *combination) needsFinalizer(s state) bool { return !c.Needed || s.serial%3 == 0 }
+
+// isAbandoned reports whether SelectedOnly keeps the controller from a state.
+func (c *combination) isAbandoned(s state) bool {
+	return c.SelectedOnly && s.kind == parents && s.excluded
+}
+
+// hasFinalizer reports whether the object of a call had the finalizer.
+func (r *reconcile) hasFinalizer() bool { return slices.ContainsFunc(r.finalizers, isOwnFinalizer) }
+
 // finalizerHistory is what the checker knows about the finalizers of one UID.
 type finalizerHistory struct {
 	inherited bool // it was created with the former name
@@ -236,6 +247,15 @@ func (h *history) strip(s state) {
 	}
 }
 
+// releaseAbandoned lets the objects go whose deletion waits for nobody, so that their names can be used again.
+func (h *history) releaseAbandoned() {
+	for _, i := range h.ids {
+		if s := h.newest(i); s.deleted && h.isAbandoned(s) {
+			h.strip(s)
+		}
+	}
+}
+
 // isTerminating reports whether the server still has a deleted object.
 func (h *history) isTerminating(i id) bool {
 	s := h.newest(i)
@@ -244,7 +264,7 @@ func (h *history) isTerminating(i id) bool {
 
 // isWatchedForFinalizer reports whether the additional informer of a finalizer under a selector has a state.
 func (c *combination) isWatchedForFinalizer(s state) bool {
-	exists := c.Finalizer && slices.Contains(c.Selectors, parents)
+	exists := c.Finalizer && !c.SelectedOnly && slices.Contains(c.Selectors, parents)
 	return exists && s.kind == parents && c.watchesNamespace(s.namespace)
 }
 
@@ -309,6 +329,14 @@ func (h *history) checkFinalizer(r *reconcile) {
 			h.violations.add("call for a replaced object", "%v; after %v", r, earlier)
 		}
 	}
+	if r.presence == present && !r.hasFinalizer() && !h.needsFinalizer(p) {
+		h.checkNeverHadFinalizer(h.violations, p)
+		return
+	}
+	h.checkWasNeeded(h.violations, p)
+	if r.presence == cleanup && !h.finalizerHistories[p.uid].tampered && h.anyState(p, func(s state) bool { return s.deleted && h.isAbandoned(s) }) {
+		h.violations.add("clean-up despite SelectedOnly", "%v", r)
+	}
 	mayLack := cleanedUp || h.finalizerHistories[p.uid].tampered
 	if !mayLack && !h.hasFinalizer(p) {
 		h.violations.add("call without the finalizer", "%v", r)
@@ -321,17 +349,37 @@ func (h *history) checkFinalizer(r *reconcile) {
 	}
 }
 
+// anyState reports whether the object with the UID of a state has had a state that matches.
+func (h *history) anyState(of state, matches func(state) bool) bool {
+	return slices.ContainsFunc(h.writes[of.id], func(w write) bool { return w.uid == of.uid && matches(w.state) })
+}
+
+// checkWasNeeded checks an object that has got the finalizer.
+func (h *history) checkWasNeeded(v violations, s state) {
+	if !h.finalizerHistories[s.uid].inherited && !h.anyState(s, h.needsFinalizer) {
+		v.add("needless finalizer", "%v", s)
+	}
+}
+
+// checkNeverHadFinalizer checks a living object without the finalizer. Only an administrator may have removed it.
+func (h *history) checkNeverHadFinalizer(v violations, s state) {
+	l := h.finalizerHistories[s.uid]
+	if !l.tampered && (l.inherited || h.lastProtectedCall(s) != nil) {
+		v.add("living object loses the finalizer", "%v", s)
+	}
+}
+
 // checkCleanups checks the finalizers of the living parents at rest, and the clean-ups of the deleted ones.
 func (h *history) checkCleanups(v violations) {
 	for _, i := range h.ids {
 		if i.kind != parents {
 			continue
 		}
-		if h.isTerminating(i) && h.inScope(i.namespace) {
+		if h.isTerminating(i) && h.inScope(i.namespace) && !h.isAbandoned(h.newest(i)) {
 			v.add("object stays terminating", "%v", i)
 		}
 		for _, w := range h.writes[i] {
-			if w.deleted && h.inScope(i.namespace) {
+			if w.deleted && h.inScope(i.namespace) && !h.isAbandoned(w.state) {
 				h.checkCleanup(v, w.state)
 			}
 		}
@@ -342,24 +390,30 @@ func (h *history) checkCleanups(v violations) {
 }
 
 func (h *history) checkLivingFinalizers(v violations, s state) {
-	own, l := ownFinalizers(h.finalizersOf(s)), h.finalizerHistories[s.uid]
-	switch {
-	case h.selects(s) && h.inScope(s.namespace):
-		if !slices.Equal(own, []string{finalizer}) {
-			v.add("wrong finalizers", "%v has %v", s, own)
-		}
-	case l.tampered, len(own) > 0:
-	case l.inherited, h.lastCallFor(s, present) != nil:
-		v.add("unselected object loses the finalizer", "%v", s)
+	own := ownFinalizers(h.finalizersOf(s))
+	if len(own) == 0 {
+		h.checkNeverHadFinalizer(v, s)
+	} else {
+		h.checkWasNeeded(v, s)
+	}
+	isReconciled := h.selects(s) && h.inScope(s.namespace)
+	isNeeded := len(own) > 0 || h.needsFinalizer(s)
+	if isReconciled && isNeeded && !slices.Equal(own, []string{finalizer}) {
+		v.add("wrong finalizers", "%v has %v", s, own)
 	}
 }
 
-// lastCallFor returns the last reconcile or clean-up of the object with the UID of a state, or nil.
-func (h *history) lastCallFor(s state, presence string) *reconcile {
+// lastProtectedCall returns the last reconcile of the object with the UID of a state, if the object had the finalizer
+// then. Otherwise it returns nil.
+func (h *history) lastProtectedCall(s state) *reconcile {
 	for _, r := range slices.Backward(h.reconciles[s.id]) {
-		if r.parent.uid == s.uid && r.presence == presence {
-			return r
+		if r.parent.uid != s.uid || r.presence != present {
+			continue
 		}
+		if !r.hasFinalizer() {
+			return nil
+		}
+		return r
 	}
 	return nil
 }
@@ -371,7 +425,7 @@ func (h *history) checkCleanup(v violations, s state) {
 	}) {
 		return
 	}
-	l, last := h.finalizerHistories[s.uid], h.lastCallFor(s, present)
+	l, last := h.finalizerHistories[s.uid], h.lastProtectedCall(s)
 	switch e := l.exposed; {
 	case e == nil:
 		if last != nil || l.inherited {
@@ -379,6 +433,7 @@ func (h *history) checkCleanup(v violations, s state) {
 		}
 	case last == nil, e.givenUp:
 	case last.parent.serial < l.released, h.mayHaveLeft(s.namespace, last.at):
+	case h.anyState(s, func(later state) bool { return later.serial > last.parent.serial && h.isAbandoned(later) }):
 	case h.lasts(last.term), h.endedCleanly(last.term, e):
 		v.add("clean-up of a vanished object lost", "%v at %v, after %v", s, e.at, last)
 	}

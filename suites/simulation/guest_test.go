@@ -114,9 +114,11 @@ func (g *guest) reconcile(ctx context.Context, parent state) error {
 	return err
 }
 
+func (g *guest) needsLease() bool { return g.Shards > 0 && !g.EveryReplica }
+
 // checkRightToWork checks that the host has the Lease, and that no guest of another replica works on the key.
 func (g *guest) checkRightToWork(call *reconcile) {
-	if g.Shards == 0 || g.host.dead {
+	if !g.needsLease() || g.host.dead {
 		return
 	}
 	g.checkLease(call)
@@ -159,7 +161,7 @@ func (g *guest) checkSeen(v violations) {
 	}
 	for _, i := range g.ids {
 		holder := g.termOf(i).holder
-		elsewhere := g.Shards > 0 && holder != g.host.name
+		elsewhere := g.needsLease() && holder != g.host.name
 		if i.kind != parents || elsewhere || !g.inScope(i.namespace) {
 			continue
 		}
@@ -167,7 +169,7 @@ func (g *guest) checkSeen(v violations) {
 		sameTerm := true // a new term passes no deletion on
 		if last := g.seen[i]; last != nil {
 			got = last.parent
-			sameTerm = (g.Shards == 0 || g.lasts(last.term)) && !g.mayHaveLeft(i.namespace, last.at)
+			sameTerm = (!g.needsLease() || g.lasts(last.term)) && !g.mayHaveLeft(i.namespace, last.at)
 		}
 		switch want := g.newest(i); {
 		case g.selects(want) && got != want, !g.selects(want) && got.exists() && sameTerm:

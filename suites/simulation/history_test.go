@@ -23,10 +23,11 @@ func (i id) String() string { return i.kind + "/" + i.namespace + "/" + i.name }
 
 // content is the part of an object that filters look at.
 type content struct {
-	uid    types.UID
-	value  bool      // a or b
-	target string    // the name of a related object
-	owner  types.UID // of a child
+	uid     types.UID
+	value   bool      // a or b
+	target  string    // the name of a related object
+	owner   types.UID // the controller of a child
+	coOwner types.UID // a further owner of a child, which has the child's name
 }
 
 // state is one version of an object.
@@ -40,6 +41,8 @@ type state struct {
 
 func (s state) exists() bool { return s.serial > 0 && !s.deleted }
 
+func (s state) isOwnedBy(parent state) bool { return s.owner == parent.uid || s.coOwner == parent.uid }
+
 func (s state) String() string { return fmt.Sprintf("%v#%d", s.id, s.serial) }
 
 func (s state) object() harktest.Object {
@@ -49,6 +52,9 @@ func (s state) object() harktest.Object {
 	}}
 	if s.owner != "" {
 		meta.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: s.target, UID: s.owner, Controller: new(true)}}
+	}
+	if s.coOwner != "" {
+		meta.OwnerReferences = append(meta.OwnerReferences, metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: s.name, UID: s.coOwner})
 	}
 	switch s.kind {
 	case parents:
@@ -65,8 +71,12 @@ func stateOf(kind string, object any) state {
 	s := state{id: id{kind, o.GetNamespace(), o.GetName()}, excluded: labels["excluded"] == "true"}
 	s.uid, s.value, s.target = o.GetUID(), labels["value"] == "true", labels["target"]
 	s.serial, _ = strconv.Atoi(labels["serial"]) // the checker rejects 0
-	if owner := metav1.GetControllerOf(o); owner != nil {
-		s.owner = owner.UID
+	for _, owner := range o.GetOwnerReferences() {
+		if owner.Controller != nil {
+			s.owner = owner.UID
+		} else {
+			s.coOwner = owner.UID
+		}
 	}
 	return s
 }
@@ -281,5 +291,5 @@ func (h *history) recordWrite(verb string, s state) {
 		h.ids = append(h.ids, s.id)
 	}
 	h.writes[s.id] = append(h.writes[s.id], write{s, h.now()})
-	h.logf("%s %v uid=%.8s value=%t target=%s owner=%.8s excluded=%t", verb, s, s.uid, s.value, s.target, s.owner, s.excluded)
+	h.logf("%s %v uid=%.8s value=%t target=%s owner=%.8s coOwner=%.8s excluded=%t", verb, s, s.uid, s.value, s.target, s.owner, s.coOwner, s.excluded)
 }

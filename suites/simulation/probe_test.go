@@ -74,6 +74,9 @@ func (s *scenario) probe() {
 	if s.hasFailed() {
 		return
 	}
+	if s.Needed && !(s.hasFinalizerNow(probed) && s.hasFinalizerNow(bystander)) { // its patch would be a further request
+		return
+	}
 	p := &probe{scenario: s, latency: s.Debounce + 2*s.HookTime}
 	if slices.Contains(s.Filters, parents) {
 		p.latency += 2 * s.MappingTime
@@ -91,6 +94,12 @@ func (s *scenario) probe() {
 		s.script = nil
 		p.checkSent(s.sent[sent:])
 	})
+}
+
+func (s *scenario) hasFinalizerNow(i id) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.hasFinalizer(s.newest(i))
 }
 
 func (p *probe) checkSent(sent []sentRequest) {

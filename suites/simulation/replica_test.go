@@ -226,7 +226,11 @@ func (r *replica) readRelated(c cache, parent state) ([]state, error) {
 	written := r.confirmedWrites()
 	var owned, mapped []state
 	var ownedErr, mappedErr error
-	if r.Owns {
+	switch {
+	case r.AnyOwner:
+		owned, ownedErr = c.listIn(children, parent.namespace)
+		owned = slices.DeleteFunc(owned, func(child state) bool { return !child.isOwnedBy(parent) })
+	case r.Owns:
 		owned, ownedErr = c.controlledBy(parent)
 	}
 	switch r.Mapping {

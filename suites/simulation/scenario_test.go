@@ -56,6 +56,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	r := newRandom(seed, 0)
 	c := drawCombination(r)
 	c.drawScope(newRandom(seed, 2))
+	c.drawVariants(newRandom(seed, 4))
 	c.Large = c.Shards > 0 && newRandom(seed, 3).oneIn(5)
 	s := &scenario{random: r, history: &history{
 		combination: c, t: t, start: time.Now(),
@@ -187,7 +188,7 @@ func (s *scenario) edit(i id, changes ...func(*state)) {
 			}
 			change(&next)
 			if i.kind == children {
-				next.owner = s.newest(id{parents, i.namespace, next.target}).uid
+				s.setOwners(&next)
 			}
 			switch {
 			case existed:
@@ -196,6 +197,15 @@ func (s *scenario) edit(i id, changes ...func(*state)) {
 				s.store(next, s.drawFinalizers(i)...)
 			}
 		})
+	}
+}
+
+// setOwners gives a child the newest parents with the names that it refers to.
+func (s *scenario) setOwners(child *state) {
+	child.owner = s.newest(id{parents, child.namespace, child.target}).uid
+	child.coOwner = ""
+	if s.AnyOwner && child.name != child.target {
+		child.coOwner = s.newest(id{parents, child.namespace, child.name}).uid
 	}
 }
 
@@ -631,7 +641,10 @@ func (s *scenario) rest() {
 		s.checkReplicas(v)
 		s.checkGuests(v)
 	})
-	s.locked(func() { s.logf("checked at rest") })
+	s.locked(func() {
+		s.logf("checked at rest")
+		s.releaseAbandoned()
+	})
 }
 
 func (s *scenario) checkReplicas(v violations) {
