@@ -72,6 +72,8 @@ func TestImports_followTheLayers(t *testing.T) {
 			switch {
 			case isOwn && (other >= line && otherEntry != entry || slices.Contains(plain, dir) && otherEntry == "workqueue"):
 				t.Errorf("%s imports %s, which is not below it", dir, imported)
+			case strings.HasPrefix(imported, "sigs.k8s.io/structured-merge-diff/"):
+				t.Errorf("%s imports %s, whose major version differs between the supported versions of Kubernetes", dir, imported)
 			case isOwn, strings.HasSuffix(imported, "/protowire"):
 			case dir == "internal/logs" && imported == "github.com/go-logr/logr": // client-go links it anyway
 			case slices.Contains(plain, dir) && (strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):

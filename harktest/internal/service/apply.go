@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/managedfields"
 	"k8s.io/client-go/applyconfigurations"
 	"k8s.io/client-go/kubernetes/scheme"
-	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 	"sigs.k8s.io/yaml"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
@@ -46,11 +45,11 @@ func (s *Service) fieldManager(t Target) (*fieldManager, error) {
 
 func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 	c := fieldManagerScheme{kind: t.Kind}
-	ignored := map[fieldpath.APIVersion]*fieldpath.Set{}
+	ignored := map[string][]string{}
 	for _, k := range kinds.VersionsOf(t.Kind) {
 		// The main endpoint of a custom resource knows only its own version, as in the API.
 		if k.GVK == t.Kind.GVK || !k.Custom || t.Subresource != "" {
-			ignored[fieldpath.APIVersion(k.GVK.GroupVersion().String())] = ignoredFields(k, t.Subresource)
+			ignored[k.GVK.GroupVersion().String()] = ignoredFields(k, t.Subresource)
 		}
 	}
 	create, types := managedfields.NewDefaultCRDFieldManager, managedfields.NewDeducedTypeConverter()
@@ -58,7 +57,7 @@ func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 		create = managedfields.NewDefaultFieldManager
 		types = applyconfigurations.NewTypeConverter(scheme.Scheme)
 	}
-	return create(types, c, c, c, t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource, fieldpath.NewExcludeFilterSetMap(ignored))
+	return create(types, c, c, c, t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource, excludeFilters(create, rootPath, ignored))
 }
 
 // fieldManagerScheme is the part of a scheme that the field manager of a kind needs.

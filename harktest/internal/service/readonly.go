@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
@@ -87,23 +86,22 @@ func restoreStatusMetadata(k *kind.Kind, next, old runtime.Object) {
 
 // ignoredFields returns the fields that restoreReadOnlyFields restores. A manager does not become
 // their owner by sending them.
-func ignoredFields(k *kind.Kind, subresource string) *fieldpath.Set {
-	path := fieldpath.MakePathOrDie
+func ignoredFields(k *kind.Kind, subresource string) []string {
 	switch {
 	case !k.Status:
-		return fieldpath.NewSet()
+		return nil
 	case subresource == "approval":
-		return fieldpath.NewSet(path("spec"))
+		return []string{"spec"}
 	case subresource != "status":
-		return fieldpath.NewSet(path("status"))
+		return []string{"status"}
 	case statusKeepsMetadata(k):
-		return fieldpath.NewSet(path("spec"), path("metadata"))
+		return []string{"spec", "metadata"}
 	case k.StorageName() == "deployments.apps":
-		return fieldpath.NewSet(path("spec"), path("metadata", "labels"))
+		return []string{"spec", "metadata.labels"}
 	case k.StorageName() == "pods":
-		return fieldpath.NewSet(path("spec"), path("metadata", "deletionTimestamp"), path("metadata", "ownerReferences"))
+		return []string{"spec", "metadata.deletionTimestamp", "metadata.ownerReferences"}
 	}
-	return fieldpath.NewSet(path("spec"))
+	return []string{"spec"}
 }
 
 func restoreField(next, old runtime.Object, part string) {

@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/managedfields"
-	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -202,11 +201,9 @@ func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform,
 func (s *Service) replicasPaths(k *kind.Kind) managedfields.ResourcePathMappings {
 	paths := managedfields.ResourcePathMappings{}
 	for _, version := range append(s.kinds.VersionsOf(k), k) { // k may have been replaced meanwhile
-		var path fieldpath.Path
+		path := rootPath
 		if version.Scale != nil {
-			for name := range strings.SplitSeq(version.Scale.Spec, ".") {
-				path = append(path, fieldpath.PathElement{FieldName: &name})
-			}
+			path = appendPath(rootPath, version.Scale.Spec)
 		}
 		paths[version.GVK.GroupVersion().String()] = path
 	}
