@@ -239,7 +239,7 @@ func New[T any](client *kube.Client, o Options[T]) *Controller[T] {
 	return c
 }
 
-func queueOptions[T any](o *Options[T]) workqueue.Options[controller.Key] {
+func queueOptions[T any](o *Options[T]) controller.Queue {
 	q := controller.QueueOptions()
 	q.Backoff = o.Backoff
 	q.RetryLimit = o.RetryLimit

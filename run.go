@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -307,15 +308,15 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 }
 
 // authorOf is controller.Options.AuthorOf. The finalizer's work never waits for a backoff.
-func (r *untypedController) authorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
+func (r *untypedController) authorOf(k controller.Key, cause observe.Cause) (author queueing.Author, isDecided bool) {
 	isOfTheKey := r.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
 	if isOfTheKey && r.finalizer.Needs(informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}) {
-		return workqueue.Other, true
+		return queueing.Other, true
 	}
 	return r.authorship.AuthorOf(k, cause)
 }
 
-func (r *untypedController) enqueueChange(k controller.Key, cause observe.Cause, author workqueue.Author) {
+func (r *untypedController) enqueueChange(k controller.Key, cause observe.Cause, author queueing.Author) {
 	r.core.EnqueueChange(k, cause, author, "")
 }
 
@@ -365,7 +366,7 @@ func (r *untypedController) reportLostCleanups(keys []controller.Key, reason err
 
 // logReconcile logs a failed reconcile, with the stack of a panic.
 func (r *untypedController) logReconcile(ended *controller.Reconcile) {
-	if ended.Err == nil || !ended.Outcome.Counts() {
+	if ended.Err == nil || !ended.IsCounted() {
 		return
 	}
 	log := r.log().With("key", ended.Item)

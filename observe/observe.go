@@ -10,6 +10,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -39,8 +40,7 @@ type Hooks struct {
 	// Started is called before a reconcile. It returns ctx, or a context derived from it.
 	Started func(ctx context.Context, r *Reconcile) context.Context
 	// Ended is called once for each Started, with the reconcile's context. The calls for one
-	// key are in order. The Outcome is workqueue.Skipped if the reconcile did not take place, and Waiting if a cache
-	// could not answer. Neither is a failure.
+	// key are in order. The Outcome may also be OutcomeSkipped or OutcomeWaiting, and neither is a failure.
 	Ended func(ctx context.Context, r *Reconcile)
 }
 
@@ -89,6 +89,19 @@ type Reconcile struct {
 	// into the last.
 	Causes []Cause
 }
+
+// A Reconcile can have these outcomes beside those of package workqueue.
+const (
+	// OutcomeSkipped: the controller had nothing to do for the key.
+	OutcomeSkipped workqueue.Outcome = outcome.Skipped
+	// OutcomeWaiting: the cache could not answer a read. The key keeps its tries, and runs again when the cache
+	// can answer, or after 5 minutes.
+	OutcomeWaiting workqueue.Outcome = outcome.Waiting
+)
+
+// IsCounted reports whether a reconcile that has ended is in Status.Counts. It is false for OutcomeSkipped and
+// OutcomeWaiting, whose errors are no failures.
+func (r *Reconcile) IsCounted() bool { return outcome.IsCounted(r.Outcome) }
 
 // Absence says why a key has no object.
 type Absence uint8

@@ -35,13 +35,13 @@ type Attempt[T comparable] struct {
 	Result   Result
 	Err      error
 	Outcome  Outcome
-	// Next is the pause before the next run, for Requeued, Retried and Waiting. The queue's RetryLimit may add to it.
+	// Next is the pause before the next run, for Requeued and Retried. The queue's RetryLimit may add to it.
 	Next time.Duration
 	// Loop has the runs in a row that the item has caused itself, with this one.
 	Loop Loop
 }
 
-// Outcome says what happens to an item after a run.
+// Outcome says what happens to an item after a run. Observers of a controller get two more: see package observe.
 type Outcome uint8
 
 const (
@@ -56,11 +56,6 @@ const (
 	// Interrupted: failed after ErrDrainTimeout, or after a controller lost its Lease. The item is queued
 	// again, and the try does not count.
 	Interrupted
-	// Skipped: a controller had nothing to do for the item. The run is not counted.
-	Skipped
-	// Waiting: a controller's cache could not answer a read. The run is not counted, and the item keeps its tries. The
-	// controller adds it again when the cache can answer. It runs after 5 minutes in any case.
-	Waiting
 )
 
 var outcomeNames = [...]string{"unknown", "succeeded", "requeued", "retried", "parked", "interrupted", "skipped", "waiting"}
@@ -72,10 +67,6 @@ func (o Outcome) String() string {
 	}
 	return outcomeNames[o]
 }
-
-// Counts reports whether a run with this outcome is counted. It is false for Skipped and Waiting, whose errors are no
-// failures.
-func (o Outcome) Counts() bool { return o != Skipped && o != Waiting }
 
 // MarshalText implements encoding.TextMarshaler. It never fails.
 func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
@@ -154,10 +145,10 @@ func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 // logAttempt logs a run that has ended with an error, and the first run of a loop that is slowed down.
 func (p *Pool[T]) logAttempt(r *Attempt[T]) {
 	log := p.options.Logger
-	if pace := p.queue.options.Pace; r.Loop.Runs == pace.Burst+1 {
+	if pace := p.queue.pace; r.Loop.Runs == pace.Burst+1 {
 		log.Warn("item keeps waking itself, slowing it down", "item", r.Item, "runs", r.Loop.Runs, "rest", pace.Rest)
 	}
-	if r.Err == nil || !r.Outcome.Counts() {
+	if r.Err == nil || !outcome.IsCounted(r.Outcome) {
 		return
 	}
 	attributes := []any{"item", r.Item, "tries", r.Tries, "outcome", r.Outcome, "error", r.Err}
@@ -182,7 +173,7 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	delete(p.running, r.Item)
 	s := &p.counts
 	switch r.Outcome {
-	case Skipped, Waiting:
+	case outcome.Skipped, outcome.Waiting:
 		return run.again
 	case Succeeded:
 		s.Succeeded++

@@ -19,7 +19,7 @@ type engine struct {
 var engines = []engine{
 	{"hark", func() clientgo.TypedRateLimitingInterface[string] { return workqueue.New(workqueue.Options[string]{}) }},
 	{"hark-times", func() clientgo.TypedRateLimitingInterface[string] {
-		return workqueue.New(workqueue.Options[string]{Times: true})
+		return workqueue.New(workqueue.Timed(workqueue.Options[string]{}))
 	}},
 	{"clientgo", newClientgo},
 }

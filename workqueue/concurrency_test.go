@@ -49,7 +49,7 @@ func (l *ledger) check(t *testing.T) {
 func TestQueue_losesNoChangeAndRunsNoItemTwiceAtOnce(t *testing.T) {
 	for name, options := range map[string]workqueue.Options[int]{
 		"plain":           {Backoff: workqueue.Backoff{Base: time.Microsecond, Max: time.Millisecond}},
-		"times and lanes": {Times: true, Lane: func(item int) string { return fmt.Sprint(item % 5) }, Backoff: workqueue.Backoff{Base: time.Microsecond, Max: time.Millisecond}},
+		"times and lanes": {Lane: func(item int) string { return fmt.Sprint(item % 5) }, Backoff: workqueue.Backoff{Base: time.Microsecond, Max: time.Millisecond}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := workqueue.New(options)

@@ -10,8 +10,7 @@
 // set, and the higher [Class]. [Queue.Remove] withdraws it.
 //
 // With zero [Options] the queue is first in, first out, and its pauses are exact.
-// [ControllerOptions] adds what a controller needs under load: the order below, jitter for the
-// backoff, and a [Pace] against hot loops.
+// Under load a controller also needs [Options].Fair for the order below, and Jitter for the backoff.
 //
 // # Order
 //
@@ -21,7 +20,6 @@
 //     changes then get three quarters of the time, and routine work one quarter. So neither starves.
 //   - Within a class, the lanes that have items share the time equally. A lane earns no credit while it is
 //     empty. A lane is first in, first out.
-//   - The items of an [AddOptions].Batch have a lane of their own.
 //   - [Urgent] items go before all others.
 //
 // The queue interrupts no run, so an item always waits for one worker to become free. It learns from a lane's first
@@ -51,7 +49,7 @@
 //	Permanent(err)              it is parked
 //	an error, MaxTries reached  it is parked
 //
-// The pool logs each failure, each hot loop, and each run that is stuck, with its stack. It calls Done after
+// The pool logs each failure, and each run that is stuck, with its stack. It calls Done after
 // each run, also after a panic or runtime.Goexit. An item never runs twice at the same time. A failing item
 // waits in the queue, and delays no other item.
 //
@@ -68,6 +66,9 @@
 //
 // The memory is bounded by the number of different items. The queue starts no
 // goroutine: one timer serves all delays, and ShutDown stops it.
+//
+// Reading the clock takes as long as the rest of Add and Get. So the queue keeps the times for [Queue.Snapshot]
+// and [Queue.Stats] only if it has a Pool, or one of the options Fair, Lane, Debounce and RetryLimit.
 //
 // # Differences from client-go 0.37
 //

@@ -30,9 +30,9 @@ func Example() {
 	// shutdown: true
 }
 
-// With the options of a controller, a change goes before the first list.
+// In a fair queue, a change goes before the first list.
 func ExampleQueue_AddWith() {
-	q := workqueue.New(workqueue.ControllerOptions[string](nil))
+	q := workqueue.New(workqueue.Options[string]{Fair: true})
 	q.AddWith("default/web", workqueue.AddOptions{Class: workqueue.Routine})
 	q.Add("default/db")
 	q.AddWith("default/cache", workqueue.AddOptions{After: time.Hour})

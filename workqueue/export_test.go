@@ -6,3 +6,9 @@ func (q *Queue[T]) Remembered() (items, lanes int) {
 	defer q.mu.Unlock()
 	return len(q.entries), len(q.queued.routine.lanes) + len(q.queued.changes.lanes) + len(q.queued.urgent.lanes)
 }
+
+// Timed returns options with which the queue keeps times.
+func Timed[T comparable](o Options[T]) Options[T] {
+	o.timed = true
+	return o
+}

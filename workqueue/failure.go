@@ -148,9 +148,8 @@ func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 	return a
 }
 
-// Attempt returns the beginning of the current run of an item, for workers that use no Pool: Item, Started, Class,
-// Lane, Waited and Loop. It returns false if the item is not being processed, and without Options.Times.
-func (q *Queue[T]) Attempt(item T) (Attempt[T], bool) {
+// currentAttempt is what queueing.Attempt calls.
+func (q *Queue[T]) currentAttempt(item T) (Attempt[T], bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[item]
@@ -183,9 +182,9 @@ func judge(result Result, err error, drained bool) verdict {
 	case err == nil:
 		return verdict{outcome: Succeeded}
 	case errors.Is(err, outcome.ErrSkipped):
-		return verdict{outcome: Skipped, restored: restored}
+		return verdict{outcome: outcome.Skipped, restored: restored}
 	case errors.Is(err, outcome.ErrWaiting):
-		return verdict{outcome: Waiting}
+		return verdict{outcome: outcome.Waiting}
 	case drained && !permanent, errors.Is(err, outcome.ErrInterrupted):
 		return verdict{outcome: Interrupted}
 	case permanent:
@@ -225,11 +224,11 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 		q.setFailure(e, nil)
 		a.Next = limitDelay(a.Result.RequeueAfter)
 		next = &request{due: now + a.Next}
-	case Skipped:
+	case outcome.Skipped:
 		next = q.restore(e, v.restored)
 	case Interrupted:
 		next = &request{class: a.Class}
-	case Waiting:
+	case outcome.Waiting:
 		a.Next = maxWait
 		next = &request{due: now + maxWait}
 		q.setWaiting(e, !q.closed)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -130,7 +131,9 @@ func (m *windowModel) step(random *rand.Rand) error {
 	case 0, 1:
 		m.add(item, workqueue.AddOptions{Class: class})
 	case 2:
-		m.add(item, workqueue.AddOptions{Class: class, Batch: fmt.Sprint(random.IntN(2))})
+		o := workqueue.AddOptions{Class: class}
+		queueing.OriginOf(&o).Batch = fmt.Sprint(random.IntN(2))
+		m.add(item, o)
 	case 3:
 		m.add(item, workqueue.AddOptions{Class: class, After: delay})
 	case 4:
@@ -185,9 +188,9 @@ func (m *windowModel) finish() error {
 
 func TestQueue_losesNoItemWithAnyOptions(t *testing.T) {
 	forSeeds(t, 300, func(random *rand.Rand) error {
-		o := workqueue.ControllerOptions(namespaceOf)
+		o := controllerOptions(namespaceOf)
 		o.Backoff.Max = 2 * time.Second
-		o.Pace.Burst = random.IntN(3)
+		queueing.PaceOf(&o).Burst = random.IntN(3)
 		o.Debounce = time.Duration(random.IntN(2)) * 100 * time.Millisecond
 		if random.IntN(2) == 0 {
 			o.RetryLimit = rate.NewLimiter(1, 2)
@@ -215,7 +218,7 @@ type load struct {
 }
 
 func newLoad() *load {
-	return &load{queue: workqueue.New(workqueue.ControllerOptions(namespaceOf)), running: map[string]time.Time{}, used: map[string]time.Duration{}}
+	return &load{queue: workqueue.New(controllerOptions(namespaceOf)), running: map[string]time.Time{}, used: map[string]time.Duration{}}
 }
 
 func (l *load) add(lane string, class workqueue.Class, takes time.Duration) string {
@@ -379,7 +382,7 @@ func TestJitter_lengthensOnlyTheBackoff(t *testing.T) {
 
 func TestSpread_givesEachItemItsOwnPhase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.ControllerOptions[int](nil))
+		q := workqueue.New(controllerOptions[int](nil))
 		defer q.ShutDown()
 		var rounds [2]map[int]time.Duration
 		for i := range rounds {

@@ -164,7 +164,7 @@ func TestQueue_agreesWithAModel(t *testing.T) {
 func walk(random *rand.Rand) (trace []string, err error) {
 	backoff := workqueue.Backoff{Base: 3 * time.Millisecond, Max: 40 * time.Millisecond}
 	start := time.Now()
-	q := workqueue.New(workqueue.Options[string]{Backoff: backoff, Times: true})
+	q := workqueue.New(workqueue.Timed(workqueue.Options[string]{Backoff: backoff}))
 	defer q.ShutDown()
 	m := &model{failed: backoff}
 	for range 300 {

@@ -4,10 +4,12 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/gocampus/hark/internal/queueing"
 )
 
 // Options of a queue. With the zero value the queue is first in, first out, and its pauses are exact.
-// ControllerOptions returns the options that a controller should have.
+// A controller should set Jitter, and Fair or Lane.
 type Options[T comparable] struct {
 	// Backoff of AddRateLimited; the zero value is 10 ms, doubled up to 1000 s.
 	Backoff Backoff
@@ -20,8 +22,6 @@ type Options[T comparable] struct {
 	// Jitter makes each pause of the Backoff longer by a random time of up to 10 %, and of 1 minute at most. A time
 	// that the caller names is always exact.
 	Jitter bool
-	// Pace slows down an item that keeps waking itself. The zero value slows down none.
-	Pace Pace
 	// Debounce delays a change until its item has had no further change for this time, but at most ten
 	// times as long. It delays neither retries nor routine work. 0 or less means no delay.
 	Debounce time.Duration
@@ -29,16 +29,19 @@ type Options[T comparable] struct {
 	// classes and lanes take turns for the tokens. A change needs none, also if its item has failed.
 	// Queues may share a limiter. Nil means no limit.
 	RetryLimit *rate.Limiter
-	// Times records when items are queued and handed out, for Snapshot and Stats. Reading the clock takes as
-	// long as the rest of Add and Get. Fair, Pace, Debounce, RetryLimit and a Pool turn Times on.
-	Times bool
+
+	paceHolder // only Hark's controller sets a Pace
+	// timed records when items are queued and handed out. Reading the clock takes as long as the rest of Add and
+	// Get, so normalize sets it only for the options that need it.
+	timed bool
 }
 
-// ControllerOptions returns the options of hark.Controller's queue: Fair, Jitter and DefaultPace, with these
-// lanes. lane may be nil.
-func ControllerOptions[T comparable](lane func(item T) string) Options[T] {
-	return Options[T]{Fair: true, Lane: lane, Jitter: true, Pace: DefaultPace()}
-}
+// These aliases make embedded fields private.
+type (
+	paceHolder                   = queueing.PaceHolder
+	originHolder                 = queueing.OriginHolder
+	attemptsHolder[T comparable] = queueing.AttemptsHolder[T, Attempt[T]]
+)
 
 // normalize turns on what other options imply. It panics for a limiter that would never allow a retry.
 func (o Options[T]) normalize() Options[T] {
@@ -46,26 +49,29 @@ func (o Options[T]) normalize() Options[T] {
 		if limit.Burst() < 1 && limit.Limit() != rate.Inf {
 			panic("workqueue: Options.RetryLimit allows no retry: give it a burst of 1 or more")
 		}
-		o.Times = true
+		o.timed = true
 	}
 	if o.Lane != nil {
 		o.Fair = true
 	}
-	if o.Pace.Burst <= 0 || o.Pace.Rest <= 0 {
-		o.Pace = Pace{}
+	pace := queueing.PaceOf(&o)
+	if pace.Burst <= 0 || pace.Rest <= 0 {
+		*pace = queueing.Pace{}
 	}
-	delaysChanges := o.Pace.Burst > 0 || o.Debounce > 0
+	delaysChanges := pace.Burst > 0 || o.Debounce > 0
 	if o.Fair || delaysChanges {
-		o.Times = true
+		o.timed = true
 	}
 	o.Debounce = min(o.Debounce, forever/maxDebounces)
-	o.Pace.Rest = min(o.Pace.Rest, forever)
+	pace.Rest = min(pace.Rest, forever)
 	return o
 }
 
-// Pace is the cure for hot loops: items whose every run makes a change that causes the next one. It counts the runs in
-// a row for which only such changes have asked, during the previous run or less than Rest after it: see
-// AddOptions.Author. After Burst of them, a further one waits until Rest after the previous run.
+// Pace is the type of hark.Options.Pace, the cure for hot loops: items whose every run makes a change that causes the
+// next one. Only a controller knows who has made a change, so other queues have no Pace.
+//
+// The queue counts the runs in a row for which only such changes have asked, during the previous run or less than Rest
+// after it. After Burst of them, a further one waits until Rest after the previous run.
 //
 // No other request is ever delayed, and a run for it ends the count. So does a delay that is shorter than Rest,
 // because the item has then asked for that speed. A Pace has no effect unless both fields are positive.
@@ -76,21 +82,6 @@ type Pace struct {
 
 // DefaultPace returns a Burst of 1,000 and a Rest of 1 s. So 500 steps with two writes each are not slowed down.
 func DefaultPace() Pace { return Pace{Burst: 1000, Rest: time.Second} }
-
-// Author says whether the runs of an item have themselves made the change that asks for a further one. After a
-// success every change runs the item again, and only the Pace tells them apart. After a failure they differ.
-type Author int8
-
-const (
-	// Other is the default. Its change ends a backoff, and wakes a parked item.
-	Other Author = iota
-	// PerhapsSelf is for a change that may also be another writer's, so it is never dropped. It runs a failed item
-	// at once, unless the run before had such a change too. Then the item waits for its backoff. A parked item
-	// waits for at least a minute, and twice as long each further time, up to 1000 s.
-	PerhapsSelf
-	// Self is for a change that is certain to be the item's own. It ends no backoff, and wakes no parked item.
-	Self
-)
 
 // Class says why an item needs work. If requests are merged, the higher class counts.
 type Class int8
@@ -126,9 +117,6 @@ type AddOptions struct {
 	Class Class
 	// Lane takes the place of Options.Lane, unless it is "". It counts from the next time the item is queued.
 	Lane string
-	// Batch names a lane for this delivery alone. Give the same name to the many items that one event has made dirty,
-	// so that they do not fill their own lanes. A change without a Batch moves the item back to its own lane.
-	Batch string
 	// After is the delay; 0 or less means now.
 	After time.Duration
 	// Spread adds a delay of up to this time, which is always the same for one item. So items that are added
@@ -139,7 +127,6 @@ type AddOptions struct {
 	RateLimited bool
 	// Replace postpones a pending delivery. Without it the earlier one counts.
 	Replace bool
-	// Author is that of the change. Unless it is Other, the request is a change without a delay, and only Lane counts
-	// of the other options, with PerhapsSelf also Batch.
-	Author Author
+
+	originHolder // only Hark's controller sets it
 }

@@ -30,7 +30,7 @@ type PoolOptions[T comparable] struct {
 	// StuckGrace is how long a run may take to return after its context has ended. Then it is stuck.
 	// 0 or less means 1 s.
 	StuckGrace time.Duration
-	// Logger gets a line for each failure, hot loop and stuck run; nil means slog.Default().
+	// Logger gets a line for each failure and stuck run; nil means slog.Default().
 	Logger *slog.Logger
 	// OnEnd is called by the worker after each run, before the item can run again.
 	// It must be safe for concurrent use and not panic. It may be nil.

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -36,7 +37,7 @@ func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(
 
 func TestPool_slowsAndNamesOnlyALoopOfOwnChanges(t *testing.T) {
 	const quick, slowed = 6000, 1 + 1000 + 49 // runs of 10 ms in a minute
-	own := workqueue.AddOptions{Author: workqueue.PerhapsSelf}
+	own := changeBy(queueing.PerhapsSelf)
 	for name, c := range map[string]struct {
 		add    *workqueue.AddOptions
 		result workqueue.Result
@@ -52,7 +53,7 @@ func TestPool_slowsAndNamesOnlyALoopOfOwnChanges(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var log logBuffer
 				var b *bench
-				b = newBenchOf(t, workqueue.ControllerOptions[string](nil), func(context.Context, string) (workqueue.Result, error) {
+				b = newBenchOf(t, controllerOptions[string](nil), func(context.Context, string) (workqueue.Result, error) {
 					if c.add != nil {
 						b.queue.AddWith("a", *c.add)
 					}
@@ -75,7 +76,7 @@ func TestPool_slowsAndNamesOnlyALoopOfOwnChanges(t *testing.T) {
 
 func TestPool_keepsTheTimesThatARunNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBenchOf(t, workqueue.ControllerOptions[string](nil), func(_ context.Context, item string) (workqueue.Result, error) {
+		b := newBenchOf(t, controllerOptions[string](nil), func(_ context.Context, item string) (workqueue.Result, error) {
 			if item == "fails" {
 				return workqueue.Result{}, workqueue.RetryAfter(errors.New("no"), time.Hour)
 			}
@@ -111,7 +112,7 @@ func TestPool_keepsTheBackoffOfAnItemThatPerhapsWakesItself(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var b *bench
 				b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
-					time.AfterFunc(lag, func() { b.queue.AddWith("a", workqueue.AddOptions{Author: workqueue.PerhapsSelf}) })
+					time.AfterFunc(lag, func() { b.queue.AddWith("a", changeBy(queueing.PerhapsSelf)) })
 					time.Sleep(time.Microsecond)
 					return workqueue.Result{}, c.err
 				}, workqueue.PoolOptions[string]{MaxTries: c.maxTries})
@@ -130,7 +131,7 @@ func TestPool_endsTheLongPauseOfAParkedItemForAnotherWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *bench
 		b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
-			b.queue.AddWith("a", workqueue.AddOptions{Author: workqueue.PerhapsSelf})
+			b.queue.AddWith("a", changeBy(queueing.PerhapsSelf))
 			return workqueue.Result{}, workqueue.Permanent(errors.New("no"))
 		}, workqueue.PoolOptions[string]{})
 		for round, wantAtOnce := range []int{2, 1} { // the pauses begin anew after another writer's change
@@ -149,7 +150,7 @@ func TestPool_endsTheLongPauseOfAParkedItemForAnotherWriter(t *testing.T) {
 
 func TestPool_takesNoPlainBackoffForALoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBenchOf(t, workqueue.ControllerOptions[string](nil), func(context.Context, string) (workqueue.Result, error) {
+		b := newBenchOf(t, controllerOptions[string](nil), func(context.Context, string) (workqueue.Result, error) {
 			return workqueue.Result{}, errors.New("no")
 		}, workqueue.PoolOptions[string]{})
 		b.queue.Add("a")
@@ -193,7 +194,7 @@ func TestPool_isNotWokenByOwnChangesAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *bench
 		b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
-			own := func() { b.queue.AddWith("a", workqueue.AddOptions{Author: workqueue.Self}) }
+			own := func() { b.queue.AddWith("a", changeBy(queueing.Self)) }
 			own()
 			time.AfterFunc(time.Millisecond, own)
 			return workqueue.Result{}, errors.New("no")

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 	clientgo "k8s.io/client-go/util/workqueue"
 
+	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -210,7 +211,7 @@ func (s *scenario) make(args []string) {
 	if s.ours != nil {
 		s.ours.ShutDown()
 	}
-	options := workqueue.Options[string]{Times: true}
+	options := workqueue.Timed(workqueue.Options[string]{})
 	for _, arg := range args {
 		name, value, _ := strings.Cut(arg, "=")
 		switch name {
@@ -219,7 +220,7 @@ func (s *scenario) make(args []string) {
 		case "debounce":
 			options.Debounce = duration(value)
 		case "pace":
-			options.Pace = workqueue.Pace{Burst: number(value), Rest: time.Second}
+			*queueing.PaceOf(&options) = queueing.Pace{Burst: number(value), Rest: time.Second}
 		case "limit":
 			options.RetryLimit = rate.NewLimiter(rate.Every(duration(value)), 1)
 		case "base":
@@ -335,11 +336,11 @@ func addOptions(args []string) workqueue.AddOptions {
 		case "urgent":
 			options.Class = workqueue.Urgent
 		case "own":
-			options.Author = workqueue.Self
+			queueing.OriginOf(&options).Author = queueing.Self
 		case "perhaps-own":
-			options.Author = workqueue.PerhapsSelf
+			queueing.OriginOf(&options).Author = queueing.PerhapsSelf
 		case "batch":
-			options.Batch = value
+			queueing.OriginOf(&options).Batch = value
 		case "lane":
 			options.Lane = value
 		case "replace":

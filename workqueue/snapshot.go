@@ -28,10 +28,10 @@ type Stats struct {
 	Failing int
 	// Parked is the number of items that a Pool has parked. An item stays parked until its next run has ended.
 	Parked int
-	// Waiting is the number of items whose last run had the outcome Waiting. They are also delayed or queued.
+	// Waiting is the number of items of a controller that wait for its cache. They are also delayed or queued.
 	Waiting int
 	// OldestQueued is when the item that has waited longest was queued. It is zero if no item
-	// is queued, and without Options.Times.
+	// is queued, or the queue keeps no times.
 	OldestQueued time.Time
 }
 
@@ -51,7 +51,7 @@ type Entry[T comparable] struct {
 	Class Class
 	// Lane is the result of Options.Lane, or the last AddOptions.Lane.
 	Lane string
-	// Queued is when the item was queued. It is zero if the item is not queued, and without Options.Times.
+	// Queued is when the item was queued. It is zero if the item is not queued, or the queue keeps no times.
 	Queued time.Time
 	// WorkAhead is the worker time that the items before a queued one are expected to take, by the durations of
 	// recent runs. Divide it by the number of workers to get the wait. It is 0 until a run has ended.
@@ -60,10 +60,10 @@ type Entry[T comparable] struct {
 	Due time.Time
 	// Limited: Due has passed, and the retry waits for Options.RetryLimit.
 	Limited bool
-	// Waiting: the last run had the outcome Waiting.
+	// Waiting: the item waits for a controller's cache.
 	Waiting bool
 	// Started is when the item was handed out. It is zero if the item is not being
-	// processed, and without Options.Times.
+	// processed, or the queue keeps no times.
 	Started time.Time
 	// Again: the item is being processed, and is due after Done.
 	Again bool
@@ -173,7 +173,7 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 // loopOf returns the Loop that the current or the next run of an entry belongs to.
 func (q *Queue[T]) loopOf(e *entry[T]) Loop {
 	h := e.history
-	pace := q.options.Pace
+	pace := q.pace
 	continues := e.processing || e.nextContinuesLoop()
 	if h.loopRuns == 0 || !continues {
 		return Loop{}

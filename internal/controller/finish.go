@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -50,7 +51,7 @@ func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
-	if last.Outcome == workqueue.Waiting { // most waits end within a moment
+	if last.Outcome == observe.OutcomeWaiting { // most waits end within a moment
 		return
 	}
 	keepsFailing := last.Outcome == workqueue.Parked || last.Err != nil && last.Tries >= finishTries

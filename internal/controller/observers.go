@@ -272,15 +272,15 @@ func (o *observers) ended(r *Reconcile) {
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
 		again = MarkTried(r.Causes)
-	case workqueue.Waiting:
+	case observe.OutcomeWaiting:
 		again = r.Causes
-	case workqueue.Skipped:
+	case observe.OutcomeSkipped:
 		if r.Object != nil || r.term == nil {
 			again = r.Causes
 		}
 	}
 	o.addCauses(n, slices.Concat(again, o.takeCauses(n))...)
-	if r.Outcome != workqueue.Skipped && shown.Err != nil {
+	if r.Outcome != observe.OutcomeSkipped && shown.Err != nil {
 		n.error = shown.Err.Error()
 	}
 	if len(n.causes) == 0 && n.error == "" {

@@ -177,7 +177,7 @@ func (c *Controller) forgetLocked(k Key) {
 // endReconcile reports a reconcile. The pool has decided what happens to the key.
 func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	k := attempt.Item
-	isFinished := attempt.Outcome == workqueue.Skipped || attempt.Err == nil && attempt.Result.RequeueAfter <= 0
+	isFinished := attempt.Outcome == observe.OutcomeSkipped || attempt.Err == nil && attempt.Result.RequeueAfter <= 0
 	isUnfinishedAbsent := !isFinished && c.Object(k) == nil
 	c.mu.Lock()
 	r := c.running[k]
@@ -198,7 +198,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		r.allowRelease()
 	}
 	r.Attempt = withPlainKey(attempt)
-	if attempt.Outcome != workqueue.Waiting {
+	if attempt.Outcome != observe.OutcomeWaiting {
 		c.outages.failures.Delete(k)
 		c.waited.Delete(k)
 	}

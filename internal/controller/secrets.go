@@ -7,8 +7,8 @@ import (
 
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Secrets remembers the Secrets that a function of the user has read. A nil *Secrets remembers none.
@@ -58,7 +58,7 @@ func (s *Secrets) Hide(err error) error {
 
 // hiddenError returns the error of a reconcile without the values of the Secrets that it has got or read.
 func (r *Reconcile) hiddenError() error {
-	if r.Err == nil || r.Outcome == workqueue.Skipped {
+	if r.Err == nil || r.Outcome == observe.OutcomeSkipped {
 		return r.Err
 	}
 	r.Secrets.Add(r.Kind, r.Object, r.Last)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -83,7 +84,8 @@ func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
 	if len(refusals) == 0 {
 		return err
 	}
-	o := workqueue.AddOptions{Author: workqueue.PerhapsSelf, Lane: r.Lane} // a reconcile that ignores a refusal must not escape its backoff
+	o := workqueue.AddOptions{Lane: r.Lane}
+	queueing.OriginOf(&o).Author = queueing.PerhapsSelf // a reconcile that ignores a refusal must not escape its backoff
 	switch {
 	case err != nil && isOnlyDueTo(err, refusals):
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}

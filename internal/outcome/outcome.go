@@ -18,6 +18,15 @@ var (
 	ErrAgain = errors.New("the run asked for a retry")
 )
 
+// These are the values of workqueue.Outcome for ErrSkipped and ErrWaiting. They follow its public constants.
+const (
+	Skipped = 6
+	Waiting = 7
+)
+
+// IsCounted reports whether a run with a workqueue.Outcome is counted. The errors of the others are no failures.
+func IsCounted[Outcome ~uint8](o Outcome) bool { return o != Skipped && o != Waiting }
+
 // Restored is like ErrSkipped, but gives the item the failures that an earlier process has saved. An item
 // that is not parked runs again at once.
 type Restored struct {

@@ -79,7 +79,7 @@ func TestClaim_changesFirst(t *testing.T) {
 		want    time.Duration
 	}{
 		{"先进先出", workqueue.Options[string]{}, 200 * time.Second},
-		{"变化优先", workqueue.ControllerOptions[string](nil), 0},
+		{"变化优先", workqueue.Options[string]{Fair: true}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			q := workqueue.New(c.options)

@@ -100,8 +100,8 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.noteWait(this.key, ended.Outcome == workqueue.Waiting, this.Ended)
-	if !ended.Outcome.Counts() {
+	r.noteWait(this.key, ended.Outcome == observe.OutcomeWaiting, this.Ended)
+	if !ended.IsCounted() {
 		r.started--
 		return
 	}

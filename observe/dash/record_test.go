@@ -67,7 +67,7 @@ func TestDashboard_keepsLittleOfErrors(t *testing.T) {
 
 func TestDashboard_ignoresSkippedRuns(t *testing.T) {
 	d := New(Options{})
-	hooks, r := d.Attach(&many{}), reconcileOf("a", workqueue.Skipped, outcome.ErrSkipped)
+	hooks, r := d.Attach(&many{}), reconcileOf("a", observe.OutcomeSkipped, outcome.ErrSkipped)
 	hooks.Ended(hooks.Started(t.Context(), r), r)
 	s := d.stateDocument()
 	if c := s.Controllers[0].Counts; len(s.Runs) > 0 || c.Queued+c.Runs+c.Failures > 0 {

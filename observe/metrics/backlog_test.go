@@ -23,7 +23,7 @@ func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		collector, registry := metrics.New(), prometheus.NewPedanticRegistry()
 		registry.MustRegister(collector)
-		queue := workqueue.New(workqueue.ControllerOptions(func(k watch.Key) string { return k.Namespace }))
+		queue := workqueue.New(workqueue.Options[watch.Key]{Lane: func(k watch.Key) string { return k.Namespace }})
 		release := make(chan struct{})
 		defer close(release)
 		work := func(_ context.Context, k watch.Key) (workqueue.Result, error) {

@@ -84,7 +84,7 @@ func (o *Observer) startSpan(ctx context.Context, name string, r *observe.Reconc
 
 func (o *Observer) endSpan(ctx context.Context, r *observe.Reconcile) {
 	span := ctx.Value(spanKey{o}).(trace.Span)
-	if !r.Outcome.Counts() {
+	if !r.IsCounted() {
 		return // a span that does not end is not exported
 	}
 	defer span.End()

@@ -208,7 +208,7 @@ func isLast(r *controller.Reconcile) bool {
 	switch {
 	case r.Object != nil: // its deletion causes one
 		return false
-	case r.Outcome == workqueue.Skipped:
+	case r.Outcome == observe.OutcomeSkipped:
 		return true
 	case r.Outcome == workqueue.Parked:
 		return r.Last == nil // a parked clean-up still has its object

@@ -263,7 +263,7 @@ func (e *Engine) endReconcile(r *controller.Reconcile) {
 
 // report passes a reconcile on, unless the mailbox had no work.
 func (e *Engine) report(r *controller.Reconcile) {
-	if r.Outcome.Counts() {
+	if r.IsCounted() {
 		e.failAfterPanic(r.Err)
 		e.options.AfterEnd(r)
 	}
@@ -299,7 +299,7 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 			inst.causes = controller.AppendCauses(controller.MarkTried(ended.causes), inst.causes...)
 			inst.requeue = len(inst.causes) == 0
 		}
-	case workqueue.Waiting:
+	case observe.OutcomeWaiting:
 		box.lastRun = ended.before.lastRun
 		if !isDropped {
 			inst.causes = controller.AppendCauses(ended.causes, inst.causes...)
@@ -330,10 +330,10 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 // recordFinalizerStep records a reconcile in which the finalizer has not run the program.
 func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	inst := box.present
-	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored || r.Outcome == workqueue.Waiting {
+	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored || r.Outcome == observe.OutcomeWaiting {
 		return
 	}
-	if r.Outcome != workqueue.Skipped { // a request has failed
+	if r.Outcome != observe.OutcomeSkipped { // a request has failed
 		if inst == nil {
 			e.uncount(r.Key)
 			inst = box.instanceWithoutObject()
@@ -362,7 +362,7 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	hasOnlyRepeats := box.present == nil && !box.hasRemovals()
 	mayHaveWork := box.hasWork() || e.finalizer != nil
 	switch {
-	case r.Outcome == workqueue.Waiting: // the end of the wait queues the key
+	case r.Outcome == observe.OutcomeWaiting: // the end of the wait queues the key
 	case isRetried && ended.removal:
 		if waited, ok := box.newObjectWaited(); ok {
 			e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 
 	"github.com/gocampus/hark/e2e/bench/internal/order"
+	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -54,7 +55,9 @@ var queueSides = map[string]struct {
 }
 
 func newControllerQueue() keyQueue {
-	return workqueue.New(workqueue.ControllerOptions(func(k watch.Key) string { return k.Namespace }))
+	o := workqueue.Options[watch.Key]{Lane: func(k watch.Key) string { return k.Namespace }, Jitter: true}
+	*queueing.PaceOf(&o) = queueing.Pace(workqueue.DefaultPace())
+	return workqueue.New(o)
 }
 
 // measureWorkQueue measures a work queue with two producers and four workers. Each key goes through a queue
