@@ -9,6 +9,7 @@ import (
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -40,7 +41,7 @@ func (r *untypedController) endReconcile(ended *controller.Reconcile) {
 // connectReads lets the changes in all informers of a kind reconcile their readers. own has the informer of each Watch.
 func (r *untypedController) connectReads(k *cachedKind, own []*factory.Informer) {
 	k.reads = r.tracker.AddKind(reads.KindOptions{
-		Kind: &k.kind, Informers: k.informers, MetadataOnly: kube.SourceOptions{}.For(k.goType).MetadataOnly,
+		Kind: &k.kind, Informers: k.informers, MetadataOnly: listwatch.OptionsFor(kube.SourceOptions{}, k.goType).MetadataOnly,
 	})
 	for _, shared := range k.informers {
 		var all, selecting []Watch

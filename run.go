@@ -273,7 +273,7 @@ func (r *untypedController) connect(ctx context.Context) error {
 		return err
 	}
 	for _, k := range r.cache.kinds {
-		if err := r.factory.CheckView(ctx, k.kind, kube.SourceOptions{}.For(k.goType)); err != nil {
+		if err := r.factory.CheckView(ctx, k.kind, listwatch.OptionsFor(kube.SourceOptions{}, k.goType)); err != nil {
 			return err
 		}
 	}

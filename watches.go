@@ -96,10 +96,12 @@ func keepsView(e informer.Event) bool { return mayBeFiltered(e) && factory.Keeps
 
 // sourceOptions returns the options of its informer, without the namespaces.
 func (w *Watch) sourceOptions() kube.SourceOptions {
-	return kube.SourceOptions{
+	o := kube.SourceOptions{
 		LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector, DropManagedFields: w.dropManagedFields,
-		IdentityOnly: w.onDemand, Optional: w.optional, AllowStale: w.allowStale,
-	}.For(w.goType)
+		Optional: w.optional, AllowStale: w.allowStale,
+	}
+	view.SetIdentityOnly(&o, w.onDemand)
+	return listwatch.OptionsFor(o, w.goType)
 }
 
 // connectKind gives a kind its informers, and adds their sources to the core.

@@ -67,12 +67,9 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 	if o.Namespace != "" {
 		rule = factory.Rule{}
 	}
-	o = o.For(reflect.TypeFor[T]())
+	o = listwatch.OptionsFor(o, reflect.TypeFor[T]())
 	if err := o.Validate(); err != nil {
 		return nil, err
-	}
-	if o.IdentityOnly && view.Of(o) != nil {
-		return nil, fmt.Errorf("the view %s needs more than IdentityOnly gives it", view.Of(o))
 	}
 	if gvk.Empty() {
 		gvk, err = factory.Of(f).Client().GVKFor(new(T))

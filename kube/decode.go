@@ -21,7 +21,7 @@ import (
 // cannot be decoded into T. The error names the object.
 //
 // For an object in JSON, T may be any struct with JSON tags. For one in protobuf, types without
-// generated code are an error. SourceOptions.For chooses the right format.
+// generated code are an error. An informer chooses the right format for its own type.
 func As[T any](obj *watch.Object) (*T, error) {
 	into := new(T)
 	if err := decode((*wire.Object)(obj), schema.GroupVersionKind{}, into); err != nil {
@@ -35,7 +35,7 @@ func As[T any](obj *watch.Object) (*T, error) {
 // JSON to any struct with JSON tags. Decode replaces its content, and sets apiVersion and kind.
 //
 // An Unstructured of a built-in kind has only the fields that this program's client-go knows,
-// unless the informer reads JSON: see SourceOptions.For.
+// unless the informer reads JSON: see SourceOptions.JSON.
 func (k Kind) Decode(obj *watch.Object, into any) error {
 	return decode((*wire.Object)(obj), k.GVK, into)
 }

@@ -152,7 +152,7 @@ func (c *Client) DiscoverKind(ctx context.Context, gvk schema.GroupVersionKind) 
 // protobuf.
 func hasProtobuf(gvk schema.GroupVersionKind) bool {
 	object, err := scheme.Scheme.New(gvk)
-	return err == nil && hasOwnUnmarshal(reflect.TypeOf(object).Elem())
+	return err == nil && view.HasOwnUnmarshal(reflect.TypeOf(object).Elem())
 }
 
 // resolveResourceOrKind finds a kind as kubectl does: by resource, version and group, by resource and

@@ -2,9 +2,6 @@ package kube
 
 import (
 	"fmt"
-	"reflect"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/fields"
@@ -37,54 +34,24 @@ type SourceOptions struct {
 	// AllowStale is for a program that must go on with an old cache. Reads then also succeed while the watch has been
 	// failing for a long time, and the first list may come from the API server's cache if etcd does not answer.
 	AllowStale bool
-	// JSON asks for JSON instead of protobuf. Go types without generated code need it for
-	// built-in kinds. Custom resources are always in JSON.
+	// JSON asks for JSON instead of protobuf. informer.Select sets it for a Go type without generated
+	// code. Custom resources are always in JSON.
 	JSON bool
 	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that cannot
 	// do that sends whole objects.
 	MetadataOnly bool
-	// IdentityOnly is like MetadataOnly, but keeps only the namespace, name, UID, resourceVersion, labels,
-	// controlling owner, and the state of a deletion. Annotations can be as large as the object.
-	IdentityOnly bool
 
-	viewHolder // For sets it
+	viewHolder // informer.Select and controllers set it
 }
 
-// For returns o with the wire format for objects that are decoded into t, which is not a pointer
-// type. Generated API types get protobuf, and metav1.PartialObjectMetadata gets only metadata. All
-// other types, such as unstructured.Unstructured, get JSON, which has all fields of the server. For a View,
-// the informer keeps only its fields.
-func (o SourceOptions) For(t reflect.Type) SourceOptions {
-	if kindType := view.KindType(t); kindType != nil {
-		return o.forWhole(kindType).forView(t)
-	}
-	return o.forWhole(t)
-}
-
-func (o SourceOptions) forWhole(t reflect.Type) SourceOptions {
-	o.viewHolder = view.Holder{}
-	o.JSON = o.JSON || !hasOwnUnmarshal(t)
-	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
-	return o
-}
-
-func (o SourceOptions) forView(t reflect.Type) SourceOptions {
-	o.viewHolder = view.Hold(t)
-	if plan, err := view.New(t); err == nil { // Validate returns the error
-		o.JSON = o.JSON || !plan.ReadsProtobuf
-		o.MetadataOnly = o.MetadataOnly || plan.MetadataOnly
-	}
-	return o
-}
-
-// Validate returns an error if the namespace or a selector is malformed, or if For got a View with a wrong field.
+// Validate returns an error if the namespace or a selector is malformed. informer.Select calls it.
 func (o SourceOptions) Validate() error {
 	if t := view.Of(o); t != nil {
 		plan, err := view.New(t)
 		if err != nil {
 			return err
 		}
-		if o.MetadataOnly && !o.IdentityOnly && !plan.MetadataOnly {
+		if o.MetadataOnly && !view.IsIdentityOnly(o) && !plan.MetadataOnly {
 			return fmt.Errorf("the view %s needs more than MetadataOnly gives it", t)
 		}
 	}

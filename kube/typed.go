@@ -5,9 +5,9 @@ import (
 	"reflect"
 	"sync"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 )
 
@@ -19,26 +19,10 @@ func decodeTyped(obj *wire.Object, into any) error {
 	if obj.Encoding() == wire.JSON {
 		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
 	}
-	if !hasOwnUnmarshal(reflect.TypeOf(into).Elem()) {
-		return errors.New("this type cannot be decoded from protobuf; use SourceOptions.For or set SourceOptions.JSON")
+	if !view.HasOwnUnmarshal(reflect.TypeOf(into).Elem()) {
+		return errors.New("this type cannot be decoded from protobuf; set SourceOptions.JSON")
 	}
 	return decodeFromCopy(obj, into.(protobufDecoder).Unmarshal)
-}
-
-// hasOwnUnmarshal reports whether t is a whole API object with its own Unmarshal. A method that is
-// promoted from an embedded field would read the wrong message, or fill only that field. TypeMeta
-// and ObjectMeta both have the method, so a struct that embeds both inherits none.
-func hasOwnUnmarshal(t reflect.Type) bool {
-	if _, ok := reflect.Zero(reflect.PointerTo(t)).Interface().(protobufDecoder); !ok || t.Kind() != reflect.Struct {
-		return false
-	}
-	embedded := 0
-	for f := range t.Fields() {
-		if f.Anonymous && (f.Type == reflect.TypeFor[metav1.TypeMeta]() || f.Type == reflect.TypeFor[metav1.ObjectMeta]()) {
-			embedded++
-		}
-	}
-	return embedded == 2
 }
 
 // decodeBuffers are for decodeFromCopy.

@@ -3,7 +3,6 @@ package kube
 import (
 	"bytes"
 	"fmt"
-	"reflect"
 	"runtime"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -144,15 +144,15 @@ func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
 		new(struct{ metav1.PartialObjectMetadata }), new(ownPod), new(metav1.ObjectMeta), new(corev1.PodSpec), new(map[string]any),
 	} {
 		err := podKind.Decode(object(t, wire.Protobuf, pod("a", "7")), into)
-		if err == nil || !strings.Contains(err.Error(), "SourceOptions.For") || !(SourceOptions{}).For(reflect.TypeOf(into).Elem()).JSON {
-			t.Errorf("%T: %v; want an error, and JSON from For", into, err)
+		if err == nil || !strings.Contains(err.Error(), "SourceOptions.JSON") {
+			t.Errorf("%T: %v; want an error that names the option", into, err)
 		}
 	}
 }
 
-func TestSourceOptionsFor_keepsProtobufForAllBuiltInKinds(t *testing.T) {
+func TestDecode_acceptsProtobufForAllBuiltInKinds(t *testing.T) {
 	for gvk, goType := range scheme.Scheme.AllKnownTypes() {
-		if _, isObject := goType.FieldByName("ObjectMeta"); isObject && strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && (SourceOptions{}).For(goType).JSON {
+		if _, isObject := goType.FieldByName("ObjectMeta"); isObject && strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && !view.HasOwnUnmarshal(goType) {
 			t.Errorf("%s is read in JSON", gvk)
 		}
 	}

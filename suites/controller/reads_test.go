@@ -52,7 +52,7 @@ func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) r
 	start(t, c)
 	kind, err := client.KindFor(t.Context(), configMapGVK)
 	must(t, err)
-	source := listwatch.New(client, kind, kube.SourceOptions{}.For(reflect.TypeFor[T]()))
+	source := listwatch.New(client, kind, listwatch.OptionsFor(kube.SourceOptions{}, reflect.TypeFor[T]()))
 	plain := informer.New(source, o)
 	go func() { _ = plain.Run(t.Context()) }()
 	return reader[T]{c.Cache(), source, plain}

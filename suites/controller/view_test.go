@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -255,8 +256,7 @@ func TestView_failsAtTheStartIfItsInformerCannotFillIt(t *testing.T) {
 		f := informer.NewFactory(newWorld(t).client, informer.Options{})
 		_, otherKind := informer.Select[address](t.Context(), f, configMapGVK, kube.SourceOptions{})
 		_, metadata := informer.Select[address](t.Context(), f, podGVK, kube.SourceOptions{MetadataOnly: true})
-		_, identity := informer.Select[address](t.Context(), f, podGVK, kube.SourceOptions{IdentityOnly: true})
-		for want, err := range map[string]error{"Kind=ConfigMap": otherKind, "MetadataOnly": metadata, "IdentityOnly": identity} {
+		for want, err := range map[string]error{"Kind=ConfigMap": otherKind, "MetadataOnly": metadata} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("Select: %v; want an error about %s", err, want)
 			}
@@ -319,7 +319,7 @@ func TestView_doesNotCutTheObjectsOfAnotherTypeWithItsOptions(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), podNamed("a")))
 		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
-		pods, err := informer.Select[corev1.Pod](t.Context(), f, podGVK, kube.SourceOptions{}.For(reflect.TypeFor[address]()))
+		pods, err := informer.Select[corev1.Pod](t.Context(), f, podGVK, listwatch.OptionsFor(kube.SourceOptions{}, reflect.TypeFor[address]()))
 		must(t, err)
 		startFunc(t, f.Run)
 		must(t, f.WaitSync(t.Context()))

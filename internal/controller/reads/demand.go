@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
 
-// An informer with kube.SourceOptions.IdentityOnly says which objects exist, and in which versions. Complete
+// An informer with view.SetIdentityOnly says which objects exist, and in which versions. Complete
 // fetches their content, and keeps it for the reads that have asked for it.
 
 // state is the newest state of an object in the informers of a kind.
@@ -20,7 +21,7 @@ type state struct {
 }
 
 // needsFetch goes by the informer, because its store may also have the whole response of a write.
-func (s state) needsFetch() bool { return s.informer.Source.Options().IdentityOnly }
+func (s state) needsFetch() bool { return view.IsIdentityOnly(s.informer.Source.Options()) }
 
 func versionOf(o *watch.Object) wire.Version { return (*wire.Object)(o).Version() }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -181,7 +182,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 	}
 	watched := p.informer.Source
 	o := listwatch.Narrow(watched.Options(), p.target, p.labelSelector)
-	o.IdentityOnly = false
+	view.SetIdentityOnly(&o, false)
 	o.MetadataOnly = k.options.MetadataOnly
 	version, err := listwatch.New(watched.Client(), watched.Kind(), o).Fetch(ctx, func(object *watch.Object) {
 		if _, isWanted := objects[object.Key()]; isWanted {

@@ -117,7 +117,7 @@ func TestLookup_believesA404OnlyIfDiscoveryAgrees(t *testing.T) {
 
 func TestDecode_setsTheKindOfAnOwnStruct(t *testing.T) {
 	var own struct{ metav1.TypeMeta }
-	o := kube.SourceOptions{MetadataOnly: true}.For(reflect.TypeOf(own))
+	o := OptionsFor(kube.SourceOptions{MetadataOnly: true}, reflect.TypeOf(own))
 	if !o.MetadataOnly {
 		t.Error("For has cleared MetadataOnly")
 	}

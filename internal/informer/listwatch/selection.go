@@ -80,7 +80,7 @@ func (s *Source) Name() string {
 // DescribeContent says which part of each object a Source keeps: "metadata only". It returns "" for whole objects.
 func DescribeContent(o kube.SourceOptions) string {
 	switch {
-	case o.IdentityOnly:
+	case view.IsIdentityOnly(o):
 		return "identity only"
 	case view.Of(o) != nil:
 		return "view " + view.Of(o).String()

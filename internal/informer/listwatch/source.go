@@ -44,7 +44,7 @@ var _ protocol.Source = (*Source)(nil)
 
 // New returns the Source of a kind. It sends nothing.
 func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
-	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly
+	o.MetadataOnly = o.MetadataOnly || view.IsIdentityOnly(o)
 	s := &Source{
 		client:     c,
 		kind:       new(atomic.Pointer[kube.Kind]),
@@ -58,7 +58,7 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 	if kind.Protobuf && !o.MetadataOnly {
 		s.reading.Kind = kind.GVK.Kind
 	}
-	if t := view.Of(o); t != nil && !o.IdentityOnly {
+	if t := view.Of(o); t != nil && !view.IsIdentityOnly(o) {
 		s.view, _ = view.New(t) // kube.SourceOptions.Validate returns the error, and so does each read
 	}
 	s.kind.Store(&kind)

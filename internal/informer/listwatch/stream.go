@@ -10,6 +10,7 @@ import (
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -86,7 +87,7 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 // acceptObject notes that an object was read, and returns what is kept of it. It marks Secrets and ConfigMaps.
 func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	s.readable.Store(true)
-	if s.options.IdentityOnly {
+	if view.IsIdentityOnly(s.options) {
 		identity, err := IdentityOf((*watch.Object)(object))
 		if err != nil {
 			return nil, err

@@ -42,7 +42,7 @@ type copyFunc func(view, object reflect.Value)
 
 type protobufDecoder interface{ Unmarshal([]byte) error }
 
-var errNoProtobuf = errors.New("this view cannot be decoded from protobuf; use SourceOptions.For")
+var errNoProtobuf = errors.New("this view cannot be decoded from protobuf; set SourceOptions.JSON")
 
 // New returns the plan of a view type. The error names a field that the kind lacks, or has with another type.
 func New(viewType reflect.Type) (*Plan, error) {

@@ -47,17 +47,6 @@ func KindType(t reflect.Type) reflect.Type {
 	return nil
 }
 
-// Holder is embedded by kube.SourceOptions. It is comparable, and its zero value stands for whole objects.
-type Holder struct{ viewType reflect.Type }
-
-// Hold returns the Holder of a view type.
-func Hold(t reflect.Type) Holder { return Holder{t} }
-
-func (h Holder) heldView() reflect.Type { return h.viewType }
-
-// Of returns the view type of a value that embeds Holder, or nil.
-func Of(holder interface{ heldView() reflect.Type }) reflect.Type { return holder.heldView() }
-
 // Apply returns the part of an object that the view needs, with the decoded view: see Kept. The result shares no
 // memory with the object. If the bytes are malformed or have wrong types, it has no view, and Decode tells why.
 func (p *Plan) Apply(object *wire.Object) *wire.Object {

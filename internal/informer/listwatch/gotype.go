@@ -1,0 +1,37 @@
+package listwatch
+
+import (
+	"reflect"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/informer/view"
+	"github.com/gocampus/hark/kube"
+)
+
+// OptionsFor returns o with the wire format for objects that are decoded into t, which is not a pointer
+// type. Generated API types get protobuf, and metav1.PartialObjectMetadata gets only metadata. All
+// other types, such as unstructured.Unstructured, get JSON, which has all fields of the server. For a kube.View,
+// the informer keeps only its fields.
+func OptionsFor(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
+	if kindType := view.KindType(t); kindType != nil {
+		return optionsForView(optionsForWhole(o, kindType), t)
+	}
+	return optionsForWhole(o, t)
+}
+
+func optionsForWhole(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
+	view.Set(&o, nil)
+	o.JSON = o.JSON || !view.HasOwnUnmarshal(t)
+	o.MetadataOnly = o.MetadataOnly || view.IsIdentityOnly(o) || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
+	return o
+}
+
+func optionsForView(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
+	view.Set(&o, t)
+	if plan, err := view.New(t); err == nil { // Validate returns the error
+		o.JSON = o.JSON || !plan.ReadsProtobuf
+		o.MetadataOnly = o.MetadataOnly || plan.MetadataOnly
+	}
+	return o
+}
