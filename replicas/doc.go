@@ -5,5 +5,5 @@
 //	elector, err := replicas.New(client, replicas.Options{Name: "my-operator"})
 //	controller := hark.New(client, hark.Options[appsv1.Deployment]{Replicas: elector, …})
 //
-// Other work can use the same Leases: see Elector.Join. docs/scale.md has the promises and the rights.
+// Other work can use the same Leases: see [Elector.Lead]. docs/scale.md has the promises and the rights.
 package replicas

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/kube"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
@@ -60,7 +61,7 @@ type Options struct {
 
 const maxShards = 100
 
-// ErrLeaseLost is the cause of a term's context when the process has lost the right
+// ErrLeaseLost is the cause of the context of a reconcile, or of the work of Lead, when the process has lost the right
 // to work on the shard.
 var ErrLeaseLost = errors.New("replicas: the lease was not renewed in time")
 
@@ -72,6 +73,7 @@ var ErrLeaseLost = errors.New("replicas: the lease was not renewed in time")
 // A process that cannot renew a Lease stops working on its keys before another one may
 // start. It resumes when it has the Lease again.
 type Elector struct {
+	membershipHolder
 	client  *leaseClient
 	options Options
 	times   lease.Times
@@ -83,7 +85,7 @@ type Elector struct {
 	// election is the current or the last one, and nil before the first Run.
 	election *election
 	// members has those that have not left, the oldest first.
-	members []*Member
+	members []*member
 	// stopping is set from the end of the last context of Run until the next election. All machines drain then.
 	stopping bool
 	// active is the number of shards whose run has not returned.
@@ -91,6 +93,9 @@ type Elector struct {
 	// changed is closed and replaced when the status changes.
 	changed chan struct{}
 }
+
+// membershipHolder makes the embedded field of Elector private.
+type membershipHolder = membership.Holder
 
 // withDefaults returns o with the default of each option that is not set, except for Identity.
 func (o Options) withDefaults() Options {
@@ -162,14 +167,12 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 		times:   o.times(),
 		changed: make(chan struct{}),
 	}
+	e.membershipHolder = membership.Hold(e.join, o.DivideCache)
 	for i := range o.Shards {
 		e.shards = append(e.shards, newShard(e, i))
 	}
 	return e, nil
 }
-
-// DividesCache returns Options.DivideCache.
-func (e *Elector) DividesCache() bool { return e.options.DivideCache }
 
 // shardLayout says how the keys are divided. Processes with different layouts do not work at the
 // same time.

@@ -24,6 +24,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
@@ -34,7 +35,7 @@ import (
 // replica is one process: a Replicas, its network, and workers that always have work.
 type replica struct {
 	*replicas.Elector
-	*replicas.Member
+	membership.Member
 	name    string
 	network *flaky.Network
 	stop    func() error // begins the end of the process and waits for it
@@ -54,7 +55,7 @@ type fleet struct {
 	mu          sync.Mutex
 	working     map[watch.Key]map[string]int
 	runs        map[string]int // that have begun
-	terms       map[string][]*replicas.Term
+	terms       map[string][]*membership.Term
 	interrupted int // runs whose context ended
 }
 
@@ -69,7 +70,7 @@ var someKeys = func() (keys []watch.Key) {
 func newFleet(t *testing.T) *fleet {
 	return &fleet{
 		t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}),
-		working: map[watch.Key]map[string]int{}, runs: map[string]int{}, terms: map[string][]*replicas.Term{},
+		working: map[watch.Key]map[string]int{}, runs: map[string]int{}, terms: map[string][]*membership.Term{},
 	}
 }
 
@@ -117,7 +118,7 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 		f.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	r.Member = r.Join(func(ctx context.Context, term *replicas.Term) { f.lead(ctx, term, r, run) })
+	r.Member = membership.Join(r.Elector, func(ctx context.Context, term *membership.Term) { f.lead(ctx, term, r, run) })
 	r.SetReady(f.problem)
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
@@ -130,7 +131,7 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 }
 
 // lead notes a term, and works in it.
-func (f *fleet) lead(ctx context.Context, term *replicas.Term, r *replica, lasts time.Duration) {
+func (f *fleet) lead(ctx context.Context, term *membership.Term, r *replica, lasts time.Duration) {
 	f.mu.Lock()
 	f.terms[r.name] = append(f.terms[r.name], term)
 	f.mu.Unlock()
@@ -138,7 +139,7 @@ func (f *fleet) lead(ctx context.Context, term *replicas.Term, r *replica, lasts
 }
 
 // work runs all keys of the shard again and again, until the term ends.
-func (f *fleet) work(ctx context.Context, term *replicas.Term, r *replica, lasts time.Duration) {
+func (f *fleet) work(ctx context.Context, term *membership.Term, r *replica, lasts time.Duration) {
 	for term.Valid() {
 		select {
 		case <-term.Ending():
@@ -168,7 +169,7 @@ func (f *fleet) work(ctx context.Context, term *replicas.Term, r *replica, lasts
 	}
 }
 
-func (f *fleet) termsOf(name string) []*replicas.Term {
+func (f *fleet) termsOf(name string) []*membership.Term {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.terms[name])
@@ -575,7 +576,7 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Join(func(context.Context, *replicas.Term) {}).SetReady(nil)
+		membership.Join(r, func(context.Context, *membership.Term) {}).SetReady(nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(ctx) }()

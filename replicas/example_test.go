@@ -27,18 +27,13 @@ func Example() {
 	if err != nil {
 		panic(err)
 	}
-	member := elector.Join(func(ctx context.Context, term *replicas.Term) {
+	err = elector.Lead(ctx, func(ctx context.Context, _ int) {
 		fmt.Println("leading")
 		stop() // ends the example
-		select {
-		case <-term.Ending():
-			fmt.Println("handing over")
-		case <-ctx.Done():
-			fmt.Println("lost the Lease")
-		}
+		<-ctx.Done()
+		fmt.Println("handing over")
 	})
-	member.SetReady(nil)
-	if err := elector.Run(ctx); err != nil {
+	if err != nil {
 		panic(err)
 	}
 	// Output:

@@ -9,12 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/internal/membership"
 )
 
 // guest is a further member of a replica.
 type guest struct {
-	*replicas.Member
+	membership.Member
 	name string
 }
 
@@ -22,7 +22,7 @@ type guest struct {
 func (f *fleet) join(r *replica, run time.Duration) guest {
 	as := &replica{Elector: r.Elector, name: r.name}
 	g := guest{name: r.name + "'s guest"}
-	g.Member = r.Join(func(ctx context.Context, term *replicas.Term) {
+	g.Member = membership.Join(r.Elector, func(ctx context.Context, term *membership.Term) {
 		f.mu.Lock()
 		f.terms[g.name] = append(f.terms[g.name], term)
 		f.mu.Unlock()
@@ -190,7 +190,7 @@ func TestLetExpire_outlastsItsMember(t *testing.T) {
 			f := newFleet(t)
 			a := f.add("a", nil)
 			var finished func()
-			m := a.Join(func(_ context.Context, term *replicas.Term) {
+			m := membership.Join(a.Elector, func(_ context.Context, term *membership.Term) {
 				<-term.Ending()
 				finished = term.LetExpire()
 			})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -25,8 +26,8 @@ func TestTerm_isInvalidRightAfterAPause(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		terms, causes := make(chan *Term, 1), make(chan error, 1)
-		e.Join(func(ctx context.Context, term *Term) {
+		terms, causes := make(chan *membership.Term, 1), make(chan error, 1)
+		e.join(func(ctx context.Context, term *membership.Term) {
 			terms <- term
 			select {
 			case <-ctx.Done():

@@ -22,10 +22,10 @@ type election struct {
 	err   error         // set before done is closed
 }
 
-// Run acquires and renews Leases for the members until ctx ends. It may be called at any time, and by
+// Run acquires and renews Leases for the controllers of the Elector until ctx ends. It may be called at any time, and by
 // several goroutines. The Elector works until the contexts of all calls have ended.
 //
-// The last call hands over all terms, and releases each Lease when its lead calls have returned: see Join. It
+// The last call releases each Lease when the work on its shard has ended. It
 // returns an error if a Lease could not be released. Other processes must then wait until the Lease expires.
 // The other calls return nil when their contexts end. A call that comes during the hand-over waits for its
 // end, and then starts again.

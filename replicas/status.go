@@ -62,7 +62,7 @@ func (e *Elector) Status() Status {
 
 // StatusChanged returns a channel that is closed at the next change of Status. Get
 // the channel before the status, so that no change is missed. Another problem of a
-// Member that is already not ready does not count as a change.
+// controller that is already not ready does not count as a change.
 func (e *Elector) StatusChanged() <-chan struct{} {
 	e.mu.Lock()
 	defer e.mu.Unlock()

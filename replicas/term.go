@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/membership"
 )
 
 // sharedTerm is one uninterrupted right of the process to work on one shard. Elector.mu guards it.
@@ -19,34 +20,25 @@ type sharedTerm struct {
 	transitions int32 // of the first Lease, when the term was last valid
 }
 
-// Term is one uninterrupted right of a Member to work on one shard. Do not modify it. Its methods do not block.
-type Term struct {
-	// Shard is the result of Elector.ShardOf for the keys of the term.
-	Shard int
-	// Resumed is set if this member had the previous term, and the process has kept the Lease but
-	// renewed it late. No other process can have worked on the shard since.
-	Resumed bool
-
+// memberTerm is the part that one member has in a sharedTerm. It implements membership.Lease.
+type memberTerm struct {
 	shard  *shard
 	shared *sharedTerm
 	ending chan struct{}
 }
 
-// Ending is closed when a clean hand-over begins: the Elector stops, the shard moves, or the member
-// leaves. A hand-over always ends the term. The loss of the Lease does not close Ending.
-func (t *Term) Ending() <-chan struct{} { return t.ending }
+// Ending implements membership.Lease.
+func (t *memberTerm) Ending() <-chan struct{} { return t.ending }
 
 // end closes Ending. The caller holds Elector.mu.
-func (t *Term) end() {
+func (t *memberTerm) end() {
 	if !chans.IsClosed(t.ending) {
 		close(t.ending)
 	}
 }
 
-// Valid reports whether the right to work still exists, as it does during a hand-over. It
-// reads the clock, so it is correct just after the process was paused. If it returns
-// false, the term's context has ended.
-func (t *Term) Valid() bool {
+// Valid implements membership.Lease.
+func (t *memberTerm) Valid() bool {
 	s := t.shard
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,11 +48,8 @@ func (t *Term) Valid() bool {
 	return s.term == t.shared
 }
 
-// LetExpire says that work of the term still runs although its lead call is about to return. Call finished when
-// that work has ended. If the Elector stops before that, it neither renews nor releases the Lease. So other
-// processes wait until the Lease has expired, and this process has that time to exit. This also holds if the
-// member has left long before. LetExpire has no effect on a shard that moves while the Elector runs.
-func (t *Term) LetExpire() (finished func()) {
+// LetExpire implements membership.Lease.
+func (t *memberTerm) LetExpire() (finished func()) {
 	s := t.shard
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,17 +147,17 @@ func (s *shard) shareTerm(now time.Time) {
 		if allowed := s.machine.BeginWork(now); !allowed { // the hand-over has begun
 			return
 		}
-		t := &Term{Shard: s.index, Resumed: resumed, shard: s, shared: shared, ending: make(chan struct{})}
+		t := &memberTerm{shard: s, shared: shared, ending: make(chan struct{})}
 		m.terms[s.index] = t
 		m.leads.Go(func() {
 			defer s.updateMachine(func(time.Time) { s.machine.EndWork() })
-			m.lead(shared.ctx, t)
+			m.lead(shared.ctx, &membership.Term{Shard: s.index, Resumed: resumed, Lease: t})
 		})
 	}
 }
 
 // gave reports whether a term is the last one that a member got from the shard.
-func (s *shard) gave(t *sharedTerm, m *Member) bool {
+func (s *shard) gave(t *sharedTerm, m *member) bool {
 	last := m.terms[s.index]
 	return last != nil && last.shared == t
 }

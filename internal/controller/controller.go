@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -187,9 +188,9 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 		c.queue.ShutDown()
 	}()
 
-	var member *replicas.Member
+	var member membership.Member
 	if c.options.Replicas != nil {
-		member = c.options.Replicas.Join(c.lead)
+		member = membership.Join(c.options.Replicas, c.lead)
 		c.background.Go(func() {
 			select {
 			case <-c.stopping:

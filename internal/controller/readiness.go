@@ -10,8 +10,8 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -105,7 +105,7 @@ func (c *Controller) distinctSources() []*Source {
 }
 
 // reportReadiness tells the Elector each second whether the caches follow the server, until ctx ends.
-func (c *Controller) reportReadiness(ctx context.Context, member *replicas.Member) {
+func (c *Controller) reportReadiness(ctx context.Context, member membership.Member) {
 	var (
 		wasBlocked bool
 		vacantFor  time.Duration

@@ -39,7 +39,7 @@ type Reconcile struct {
 	// Both are set under Controller.mu. leaveTerm may be called several times.
 	term      *Term
 	leaveTerm func()
-	// allowRelease is the result of replicas.Term.LetExpire. It is set under Controller.mu if the reconcile is
+	// allowRelease is the result of membership.Term.LetExpire. It is set under Controller.mu if the reconcile is
 	// still in Controller.running when its term has stopped waiting.
 	allowRelease func()
 	observation  observation

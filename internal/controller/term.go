@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -95,9 +95,9 @@ func (c *Controller) WorksOn(k Key) bool {
 // grant is the Lease of a shard, from its taking or late renewal until its loss or release. Without
 // Options.Replicas there is one grant, which is never lost.
 type grant struct {
-	lease *replicas.Term  // nil without Options.Replicas
-	ctx   context.Context // ends when the Lease is lost, or by giveUp
-	done  chan struct{}   // closed when nothing runs under the grant any more
+	lease *membership.Term // nil without Options.Replicas
+	ctx   context.Context  // ends when the Lease is lost, or by giveUp
+	done  chan struct{}    // closed when nothing runs under the grant any more
 	// giveUp ends the right to work as if the Lease were lost. It is nil without a lease.
 	giveUp context.CancelFunc
 }
@@ -118,7 +118,7 @@ func (g *grant) ending() <-chan struct{} {
 }
 
 // lead passes a Lease from the Elector to runShard. The Elector releases the Lease when lead returns.
-func (c *Controller) lead(ctx context.Context, lease *replicas.Term) {
+func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
 	ctx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	g := &grant{lease: lease, ctx: ctx, giveUp: giveUp, done: make(chan struct{})}

@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
@@ -512,7 +513,7 @@ func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 		o.Replicas, err = replicas.New(w.client, replicas.Options{Name: "test", Shards: 2, ByNamespace: true, DivideCache: true, Logger: quiet})
 		must(t, err)
 		start(t, hark.New(w.client, o))
-		o.Replicas.Join(func(_ context.Context, term *replicas.Term) { <-term.Ending() }).SetReady(nil)
+		membership.Join(o.Replicas, func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
 		settle(time.Minute)
 		seen.want(t, "a")
 	})

@@ -14,7 +14,7 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"internal/outcome", "internal/queueing", "internal/chans", "internal/logs", "internal/informer/restore", "internal/informer/dedup", "internal/informer/placement", "internal/controller/expiring"},
+	{"internal/outcome", "internal/queueing", "internal/membership", "internal/chans", "internal/logs", "internal/informer/restore", "internal/informer/dedup", "internal/informer/placement", "internal/controller/expiring"},
 	{"workqueue", "internal/key", "replicas/internal/lease", "internal/program/atomicfile", "kube/internal/bounded", "internal/display/diff",
 		"internal/display/podstatus", "internal/probes", "internal/display/redact", "internal/client/renew", "internal/sleep", "internal/display/dashapi", "internal/program/console"},
 	{"internal/informer/wire", "internal/testserver/mvcc", "internal/testserver/story"},
