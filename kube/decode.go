@@ -46,7 +46,7 @@ func decode(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 		return errors.New("decode: there is no object")
 	}
 	if err := decodeInto(obj, gvk, into); err != nil {
-		return fmt.Errorf("decode %s at version %s into %T: %w", obj.Key(), obj.ResourceVersion(), into, err)
+		return fmt.Errorf("decode %s at version %s into %T: %w", watch.Key(obj.Key()), obj.ResourceVersion(), into, err)
 	}
 	return nil
 }

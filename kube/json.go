@@ -24,7 +24,7 @@ func (k Kind) JSON(object *watch.Object) ([]byte, error) {
 		document, err = protobufToJSON(obj, k.GVK)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s %s at version %s as JSON: %w", k.Singular, obj.Key(), obj.ResourceVersion(), err)
+		return nil, fmt.Errorf("%s %s at version %s as JSON: %w", k.Singular, object.Key(), obj.ResourceVersion(), err)
 	}
 	return document, nil
 }

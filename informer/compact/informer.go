@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
 )
 
 // Options of an Informer. The zero value is ready to use.
@@ -152,7 +153,7 @@ func (i *Informer) noteKeptDecoded(reason string) {
 func (i *Informer) compact(h *handle) *handle {
 	bytes := h.bytes.Load()
 	var previous *wire.Object
-	stored, _, _ := i.SharedIndexInformer.GetStore().GetByKey(bytes.Key().String())
+	stored, _, _ := i.SharedIndexInformer.GetStore().GetByKey((*watch.Object)(bytes).Key().String())
 	if old, ok := stored.(*handle); ok {
 		previous = old.bytes.Load()
 		isUnchanged := previous != nil && old.empty == h.empty && previous.Equal(bytes)

@@ -306,7 +306,7 @@ func (s *partSet) perform(e placement.Effect, w *watcher) {
 // show passes objects to the handlers: the newest first, as for the keys of a first list.
 func (s *partSet) show(objects []*wire.Object) {
 	slices.SortFunc(objects, func(a, b *wire.Object) int {
-		return cmp.Or(cmp.Compare(b.Version().Number(), a.Version().Number()), a.Key().Compare(b.Key()))
+		return cmp.Or(cmp.Compare(b.Version().Number(), a.Version().Number()), watch.Key(a.Key()).Compare(b.Key()))
 	})
 	cause := watch.CauseInitial
 	if chans.IsClosed(s.informer.synced) {

@@ -152,7 +152,7 @@ func TestExportedNames_hideInternalTypes(t *testing.T) {
 		check := func(name string, decl ast.Node) {
 			ast.Inspect(decl, func(n ast.Node) bool {
 				if selector, ok := n.(*ast.SelectorExpr); ok {
-					if from, ok := selector.X.(*ast.Ident); ok && internal[from.Name] && name != "Object" && name != "Key" {
+					if from, ok := selector.X.(*ast.Ident); ok && internal[from.Name] && name != "Object" {
 						t.Errorf("%s: %s shows %s.%s", dir, name, from.Name, selector.Sel)
 					}
 				}

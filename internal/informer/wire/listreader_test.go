@@ -15,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/gocampus/hark/internal/key"
 )
 
 // readList returns all items and the final error. For an invalid item it adds the text of its error.
@@ -28,7 +30,7 @@ func readList(r *ListReader) (items []string, err error) {
 		if err != nil {
 			return items, err
 		}
-		items = append(items, fmt.Sprintf("%s %+v %q", o.Key(), o.Owner(), o.AppendBytes(nil)))
+		items = append(items, fmt.Sprintf("%s %+v %q", key.Key(o.Key()), o.Owner(), o.AppendBytes(nil)))
 	}
 }
 

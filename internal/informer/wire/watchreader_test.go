@@ -14,6 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/key"
 )
 
 func bookmark(resourceVersion string, annotations map[string]string) *corev1.Pod {
@@ -216,7 +218,7 @@ func readAll(r *WatchReader) (events []string, err error) {
 		}
 		text := fmt.Sprintf("%s rv=%s end=%v", e.Type, e.ResourceVersion, e.InitialEventsEnd)
 		if e.Object != nil {
-			text += fmt.Sprintf(" %s %+v %q", e.Object.Key(), e.Object.Owner(), e.Object.AppendBytes(nil))
+			text += fmt.Sprintf(" %s %+v %q", key.Key(e.Object.Key()), e.Object.Owner(), e.Object.AppendBytes(nil))
 		}
 		text += string(e.Status)
 		events = append(events, text)

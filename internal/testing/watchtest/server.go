@@ -161,7 +161,7 @@ func (s *Server) sortedObjects() []*wire.Object {
 	for _, o := range s.objects {
 		out = append(out, o)
 	}
-	slices.SortFunc(out, func(a, b *wire.Object) int { return a.Key().Compare(b.Key()) })
+	slices.SortFunc(out, func(a, b *wire.Object) int { return watch.Key(a.Key()).Compare(b.Key()) })
 	return out
 }
 
