@@ -4,6 +4,8 @@
 //	hark.Options[appsv1.Deployment]{Observers: []observe.Observer{board, collector}, …}
 //
 // Package standalone shows informers and a workqueue.Pool to the same observers, without a controller.
+//
+// This package is not stable: its API may change in any minor release. See docs/compatibility.md.
 package observe
 
 import (

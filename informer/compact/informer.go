@@ -6,6 +6,8 @@
 // client-go. The store then holds a handle, and the garbage collector frees the decoded object.
 // Later reads decode it again. That is too slow for client-go's listers: see
 // docs/decisions/0020-handles-in-client-go.md.
+//
+// This package is not stable: its API may change in any minor release. See docs/compatibility.md.
 package compact
 
 import (

@@ -5,6 +5,8 @@
 //	return standalone.NewPool(queue, work, workqueue.PoolOptions[watch.Key]{}, shown).Run(ctx)
 //
 // A pool needs no informer, and its items may be of any type. For informers without a pool, use RunInformers.
+//
+// This package is not stable: its API may change in any minor release. See docs/compatibility.md.
 package standalone
 
 import (
