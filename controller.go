@@ -120,7 +120,7 @@ type QueueOptions struct {
 	Lane func(ctx context.Context, c *Cache, k Key) string
 }
 
-func (o *QueueOptions) forCore() workqueue.Options[controller.Key] {
+func (o *QueueOptions) forCore() controller.Queue {
 	q := controller.QueueOptions()
 	q.Backoff = o.Backoff
 	q.RetryLimit = o.RetryLimit

@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -73,7 +74,7 @@ func newHarkController(b *Builder, r reconcile.Reconciler, workers int) *harkCon
 		handOver:   make(chan *run),
 	}
 	c.noteHasWorkers = sync.OnceFunc(func() { close(c.hasWorkers) })
-	c.authorship = authorship.New(func(k controller.Key, cause observe.Cause, author workqueue.Author) {
+	c.authorship = authorship.New(func(k controller.Key, cause observe.Cause, author queueing.Author) {
 		c.core.EnqueueChange(k, cause, author, "")
 	})
 	client := b.cache.client

@@ -27,6 +27,8 @@ import (
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/informer/decoded"
 	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -144,7 +146,8 @@ func firstSet(configs ...cache.Config) (first cache.Config) {
 // selectionIn returns the selection for a key of configs.
 func (k *kind) selectionIn(namespace string) selection {
 	config := k.configs[namespace]
-	o := kube.SourceOptions{DropManagedFields: stock.StripsManagedFields(config.Transform), IdentityOnly: k.objects.OnDemand}
+	o := kube.SourceOptions{DropManagedFields: stock.StripsManagedFields(config.Transform)}
+	view.SetIdentityOnly(&o, k.objects.OnDemand)
 	if config.LabelSelector != nil {
 		o.LabelSelector = config.LabelSelector.String()
 	}
@@ -158,7 +161,7 @@ func (k *kind) selectionIn(namespace string) selection {
 		}
 	}
 	o.FieldSelector = fields.AndSelectors(terms...).String()
-	return selection{o.For(k.id.pointer.Elem()), ptr.Deref(config.SyncPeriod, defaultResync)}
+	return selection{listwatch.OptionsFor(o, k.id.pointer.Elem()), ptr.Deref(config.SyncPeriod, defaultResync)}
 }
 
 // configIn returns the options of a namespace, and whether the cache has it. "" stands for all namespaces.
@@ -172,7 +175,7 @@ func (k *kind) configIn(namespace string) (config cache.Config, isWatched bool) 
 
 // trackIn adds the kind to a tracker.
 func (k *kind) trackIn(tracker *reads.Tracker) *reads.Kind {
-	isMetadata := kube.SourceOptions{}.For(k.id.pointer.Elem()).MetadataOnly
+	isMetadata := listwatch.OptionsFor(kube.SourceOptions{}, k.id.pointer.Elem()).MetadataOnly
 	return tracker.AddKind(reads.KindOptions{Kind: k.objects.Kind, Informers: k.objects.Informers, MetadataOnly: isMetadata})
 }
 

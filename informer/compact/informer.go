@@ -6,6 +6,8 @@
 // client-go. The store then holds a handle, and the garbage collector frees the decoded object.
 // Later reads decode it again. That is too slow for client-go's listers: see
 // docs/decisions/0020-handles-in-client-go.md.
+//
+// This package is not stable: its API may change in any minor release. See docs/compatibility.md.
 package compact
 
 import (
@@ -23,6 +25,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
 )
 
 // Options of an Informer. The zero value is ready to use.
@@ -152,7 +155,7 @@ func (i *Informer) noteKeptDecoded(reason string) {
 func (i *Informer) compact(h *handle) *handle {
 	bytes := h.bytes.Load()
 	var previous *wire.Object
-	stored, _, _ := i.SharedIndexInformer.GetStore().GetByKey(bytes.Key().String())
+	stored, _, _ := i.SharedIndexInformer.GetStore().GetByKey((*watch.Object)(bytes).Key().String())
 	if old, ok := stored.(*handle); ok {
 		previous = old.bytes.Load()
 		isUnchanged := previous != nil && old.empty == h.empty && previous.Equal(bytes)

@@ -14,7 +14,7 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"internal/outcome", "internal/chans", "internal/logs", "internal/informer/restore", "internal/informer/dedup", "internal/informer/placement", "internal/controller/expiring"},
+	{"internal/outcome", "internal/queueing", "internal/membership", "internal/chans", "internal/logs", "internal/informer/restore", "internal/informer/dedup", "internal/informer/placement", "internal/controller/expiring"},
 	{"workqueue", "internal/key", "replicas/internal/lease", "internal/program/atomicfile", "kube/internal/bounded", "internal/display/diff",
 		"internal/display/podstatus", "internal/probes", "internal/display/redact", "internal/client/renew", "internal/sleep", "internal/display/dashapi", "internal/program/console"},
 	{"internal/informer/wire", "internal/testserver/mvcc", "internal/testserver/story"},
@@ -73,6 +73,8 @@ func TestImports_followTheLayers(t *testing.T) {
 			switch {
 			case isOwn && (other >= line && otherEntry != entry || slices.Contains(plain, dir) && otherEntry == "workqueue"):
 				t.Errorf("%s imports %s, which is not below it", dir, imported)
+			case strings.HasPrefix(imported, "sigs.k8s.io/structured-merge-diff/"):
+				t.Errorf("%s imports %s, whose major version differs between the supported versions of Kubernetes", dir, imported)
 			case isOwn, strings.HasSuffix(imported, "/protowire"):
 			case dir == "internal/logs" && imported == "github.com/go-logr/logr": // client-go links it anyway
 			case slices.Contains(plain, dir) && (strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):

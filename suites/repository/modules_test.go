@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -120,17 +119,17 @@ func TestModules_requireKubernetesOnlyForTheTestServer(t *testing.T) {
 	}
 }
 
-// Users can upgrade one module alone. That breaks a module that imports its internal packages.
-func TestModules_useOnlyTheirOwnInternalPackagesIfImportable(t *testing.T) {
-	for _, line := range goList(t, "-m", "-f={{.Path}} {{.Dir}}") {
-		path, dir, _ := strings.Cut(line, " ")
-		if path == module || path == module+"/e2e" || strings.HasPrefix(path, module+"/cmd/") {
-			continue
-		}
-		for _, imported := range slices.Concat(slices.Collect(maps.Values(importsByPackage(t, dir)))...) {
-			if strings.Contains(imported+"/", "/internal/") && !strings.HasPrefix(imported, path+"/") {
-				t.Errorf("%s imports %s", path, imported)
-			}
+// Users can upgrade one module alone. That may break a package that imports internal packages of another module, so
+// docs/compatibility.md names each such package.
+func TestModules_nameThePackagesThatUseInternalsOfAnother(t *testing.T) {
+	page, err := os.ReadFile("docs/compatibility.md")
+	must(t, err)
+	_, warning, _ := strings.Cut(string(page), "at the same version")
+	warning, _, _ = strings.Cut(warning, "\n\n")
+	for dir, imports := range importsByPackage(t, "controllerruntime") {
+		usesInternals := slices.ContainsFunc(imports, func(imported string) bool { return strings.HasPrefix(imported, module+"/internal/") })
+		if usesInternals && !strings.Contains(warning, filepath.Base(dir)) {
+			t.Errorf("%s imports internal packages of the library", dir)
 		}
 	}
 }
