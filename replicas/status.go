@@ -62,7 +62,7 @@ func (e *Elector) Status() Status {
 
 // StatusChanged returns a channel that is closed at the next change of Status. Get
 // the channel before the status, so that no change is missed. Another problem of a
-// Member that is already not ready does not count as a change.
+// controller that is already not ready does not count as a change.
 func (e *Elector) StatusChanged() <-chan struct{} {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -170,13 +170,13 @@ const maxWaitingLogs = 1000
 
 // startLogging passes queued lines to the Logger. stop waits for the last line, but
 // for a second at most. The caller holds mu, but not for stop.
-func (e *Elector) startLogging() (stop func()) {
+func (e *Elector) startLogging(logger *slog.Logger) (stop func()) {
 	lines := e.logs
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		ctx := context.Background()
-		handler := e.options.Logger.Handler()
+		handler := logger.Handler()
 		for line := range lines {
 			if handler.Enabled(ctx, line.Level) {
 				_ = handler.Handle(ctx, line) // as slog.Logger does

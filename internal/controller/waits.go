@@ -13,6 +13,7 @@ import (
 
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -39,6 +40,9 @@ func (r *Refusals) Add(err error) {
 		r.all = append(r.all, unknown)
 	}
 }
+
+// Any reports whether a read was refused. The key will then be queued again.
+func (r *Refusals) Any() bool { return len(r.list()) > 0 }
 
 func (r *Refusals) list() []*informer.UnknownError {
 	r.mu.Lock()
@@ -76,6 +80,15 @@ func IsWait(err error) bool {
 	return isUnknown || errors.Is(err, outcome.ErrWaiting)
 }
 
+// Waits reports whether a reconcile that returns an error will have the outcome Waiting. err may be nil.
+func (r *Reconcile) Waits(err error) bool {
+	if err == nil {
+		return false
+	}
+	r.Refusals.Add(err)
+	return errors.Is(err, outcome.ErrWaiting) || isOnlyDueTo(err, r.Refusals.list())
+}
+
 // awaitRefusedReads lets the key of a reconcile wait for the reads that were refused. It returns the error for the pool.
 func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
 	r.Refusals.Add(err)
@@ -83,7 +96,8 @@ func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
 	if len(refusals) == 0 {
 		return err
 	}
-	o := workqueue.AddOptions{Author: workqueue.PerhapsSelf, Lane: r.Lane} // a reconcile that ignores a refusal must not escape its backoff
+	o := workqueue.AddOptions{Lane: r.Lane}
+	queueing.OriginOf(&o).Author = queueing.PerhapsSelf // a reconcile that ignores a refusal must not escape its backoff
 	switch {
 	case err != nil && isOnlyDueTo(err, refusals):
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}

@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
@@ -513,7 +514,7 @@ func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 		var seen lines
 		elector := w.dividingElector(t, 2)
 		start(t, hark.New(w.managerWith(hark.ManagerOptions{Replicas: elector}), notingValues(&seen)))
-		elector.Join(func(_ context.Context, term *replicas.Term) { <-term.Ending() }).SetReady(nil)
+		membership.Join(elector, func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
 		settle(time.Minute)
 		seen.want(t, "a")
 	})

@@ -37,8 +37,10 @@ var bugs = []bug{
 	{"deletion-ignored", core + "source.go", "e.Cause == watch.CauseInitial", "RIGHT || BUG && s.Primary && e.New == nil"},
 	{"change-in-backoff-dropped", core + "source.go", "e.Cause != watch.CauseResync", never},
 	{"handler-left-behind", core + "controller.go", "c.closeHandlers()", omit},
+	{"any-owner-wakes-only-first", "watches.go", "keys = c.appendOwner(keys, raw, owner)", "RIGHT\nif BUG { break }"},
 
 	// Terms.
+	{"every-replica-is-elected", "controller.go", "!o.EveryReplica", always},
 	{"term-without-catch-up", core + "term.go", "if g.lease != nil {\n\t\tselect {", "if !BUG && g.lease != nil {\nselect {"},
 	{"late-watch-trusted", informer + "reflector/proof.go", "version == m.resume", always},
 	{"proof-ends-at-first-event", informer + "reflector/proof.go", "!m.resume.Older(m.proof.target)", always},
@@ -58,9 +60,13 @@ var bugs = []bug{
 	{"vanished-without-cleanup", finalizer + "finalizer.go", "if rec.cleanup != done {", "if !BUG && rec.cleanup != done {"},
 	{"unselected-deletion-missed", finalizer + "source.go", "!concerned", always},
 	{"stop-skips-cleanups", finalizer + "term.go", "t.Finish(ctx, keys, f.isUnprotected)", omit},
+	{"needed-ignored", finalizer + "names.go", "f.options.Needed == nil", always},
+	{"filter-hides-need", finalizer + "names.go", "return isNeeded || err != nil", "if BUG && f.options.Needed != nil { return false }\nRIGHT"},
+	{"selected-only-watches-all", finalizer + "source.go", "!f.options.SelectedOnly", always},
+	{"selected-only-cleans-leaver", finalizer + "finalizer.go", "s.selection.SelectsByContent()", "RIGHT && !(BUG && f.options.SelectedOnly)"},
 
 	// Tracked reads.
-	{"missing-object-not-tracked", "cache.go", "record := kind.reads.RecordGet(c.run, k)", "if _, err := kind.newestObject(k); BUG && err != nil { return nil, err }\nRIGHT"},
+	{"missing-object-not-tracked", core + "cached/cached.go", "record := k.Reads.RecordGet(r.Run, name)", "if _, err := Newest(k.Informers, name); BUG && err != nil { return nil, err }\nRIGHT"},
 	{"list-left-unnoticed", reads + "kind.go", "reads := slices.Concat(oldLists, newLists)", "if BUG { oldLists = nil }\nRIGHT"},
 	{"running-reader-not-woken", reads + "kind.go", "keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})", "if !BUG || d.reader.seen == nil { RIGHT }"},
 	{"reads-outlive-key", reads + "tracker.go", "isLast(ended)", never},
@@ -97,13 +103,13 @@ var bugs = []bug{
 
 	// The work queue.
 	{"requeue-after-has-jitter", "workqueue/failure.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
-	{"pace-counts-other-writers", "workqueue/queue.go", "q.request(e, q.newRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
-	{"parked-key-drops-own-patch", "workqueue/own.go", "case author == Self:", "case author == Self, BUG && e.isParked():"},
+	{"pace-counts-other-writers", "workqueue/queue.go", "q.request(e, q.newRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, queueing.Self, now); return }\nRIGHT"},
+	{"parked-key-drops-own-patch", "workqueue/own.go", "case author == queueing.Self:", "case author == queueing.Self, BUG && e.isParked():"},
 	{"batch-ignored", core + "source.go", "keys <= maxDirectKeys", always},
 	{"timer-not-moved", "workqueue/schedule.go", "q.timerDue <= due", always},
 	{"add-while-running-lost", "workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},
 	{"limit-has-no-timer", "workqueue/schedule.go", "due = min(due, max(q.token.due, 1))", omit},
-	{"pace-forgets-idle-key", "workqueue/queue.go", "q.options.Pace.Burst > 0 && !q.closed", never},
+	{"pace-forgets-idle-key", "workqueue/queue.go", "q.pace.Burst > 0 && !q.closed", never},
 	{"routine-work-starves", "workqueue/order.go", "routine > 0 && changeLead >= changeBurst", never},
 
 	// Leases.

@@ -205,7 +205,7 @@ func isLast(r *controller.Reconcile) bool {
 	switch {
 	case r.Object != nil: // its deletion causes one
 		return false
-	case r.Outcome == workqueue.Skipped:
+	case r.Outcome == observe.OutcomeSkipped:
 		return true
 	case r.Outcome == workqueue.Parked:
 		return r.Last == nil // a parked clean-up still has its object
@@ -289,6 +289,14 @@ func (t *Tracker) PartLeft(p controller.Part) {
 // keyOf returns the controller's key of a name. The caller holds mu.
 func (t *Tracker) keyOf(name watch.Key) controller.Key {
 	return controller.Key{Resource: t.resource, Key: name}
+}
+
+// HasReads reports whether a key depends on a read.
+func (t *Tracker) HasReads(k controller.Key) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.readers.At(k)
+	return r != nil && len(r.dependencies) > 0
 }
 
 // Of returns what a key reads, sorted.
