@@ -3,7 +3,7 @@
 //	mgr, err := ctrl.NewManager(cfg, ctrl.Options{NewCache: harkcache.New})
 //
 // The cache is still controller-runtime's, with client-go's informers. They store compact bytes, and a
-// read decodes an object instead of copying it. docs/adopt.md has the gains and the differences.
+// read decodes an object instead of copying it. docs/harkcache.md has the gains and the differences.
 package harkcache
 
 import (

@@ -33,8 +33,8 @@ type Collector struct {
 }
 
 type controller struct {
-	observe.Controller
-	name string
+	name   string
+	status func() observe.Status
 }
 
 // New returns a collector without controllers, and registers its metrics. Add it to hark.ManagerOptions.Observers.
@@ -81,7 +81,7 @@ func registerStandard(registry prometheus.Registerer, metrics prometheus.Collect
 // controller end when it stops. Those of the last controller stay until another one is attached.
 func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	name := sanitizeLabel(to.Status().Name)
-	added := &controller{Controller: to, name: name}
+	added := &controller{name: name, status: to.Status}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
@@ -99,11 +99,17 @@ func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	}}
 }
 
+// remove drops a controller. Of the last one it keeps the status, but not the caches.
 func (c *Collector) remove(stopped *controller) {
+	last := stopped.status()
+	for i := range last.Informers {
+		last.Informers[i].All = nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.controllers) == 1 {
 		c.stopped = true
+		c.controllers = []*controller{{name: stopped.name, status: func() observe.Status { return last }}}
 		return
 	}
 	c.controllers = slices.DeleteFunc(c.controllers, func(other *controller) bool { return other == stopped })
@@ -211,7 +217,7 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 	informers := map[string]watch.InformerStatus{} // controllers share them, and Leases too
 	leases := map[string]replicas.LeaseStatus{}
 	for _, controller := range controllers {
-		status := controller.Status()
+		status := controller.status()
 		if !status.InformersOnly {
 			collectController(out, controller.name, &status)
 		}

@@ -144,7 +144,9 @@ func TestExportedNames_hideInternalTypes(t *testing.T) {
 		p := parsePackage(t, dir)
 		internal := map[string]bool{}
 		for _, path := range p.Imports {
-			isAlsoPublic := slices.Contains(p.Imports, module+"/"+filepath.Base(path)) // in another file
+			isAlsoPublic := slices.ContainsFunc(p.Imports, func(other string) bool { // in another file
+				return filepath.Base(other) == filepath.Base(path) && !strings.Contains(other, "/internal/")
+			})
 			if strings.Contains(path, "/internal/") && !isAlsoPublic {
 				internal[filepath.Base(path)] = true
 			}

@@ -1,0 +1,64 @@
+package harkctrl_test
+
+import (
+	"log"
+	"net/http"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/observe/dash"
+)
+
+// reconciler stands for your Reconciler.
+var reconciler reconcile.Reconciler
+
+func Example() {
+	r := reconciler
+	setupWithManager := func(mgr ctrl.Manager) error {
+		return harkctrl.NewControllerManagedBy(mgr).
+			For(&appsv1.Deployment{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+			Owns(&corev1.Service{}).
+			Complete(r)
+	}
+
+	cfg := ctrl.GetConfigOrDie()
+	mgr, err := harkctrl.NewManager(cfg, ctrl.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := setupWithManager(mgr); err != nil {
+		log.Fatal(err)
+	}
+	if err := mgr.Start(ctrl.SetupSignalHandler()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// A Deployment is reconciled again when a Secret changes that its last reconcile has read.
+func ExampleBuilder_Reads() {
+	r := reconciler
+	setupWithManager := func(mgr ctrl.Manager) error {
+		return harkctrl.NewControllerManagedBy(mgr).For(&appsv1.Deployment{}).Reads(&corev1.Secret{}).Complete(r)
+	}
+	_ = setupWithManager
+}
+
+func ExampleNewManager_dashboard() {
+	cfg := ctrl.GetConfigOrDie()
+	board := dash.New(dash.Options{})
+	mgr, err := harkctrl.NewManager(cfg, ctrl.Options{}, board)
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = mgr.Add(&manager.Server{Name: "dashboard", Server: &http.Server{Addr: "127.0.0.1:8088", Handler: board}})
+	if err != nil {
+		log.Fatal(err)
+	}
+}
