@@ -29,8 +29,8 @@
 // Semantics: generated names, conflicts, preconditions, finalizers, grace periods,
 // generations, the status and scale subresources, label and field selectors, the API's own
 // Status errors, and all types of patches, also server-side apply. Pods, Deployments,
-// ReplicaSets, Secrets, namespaces and nodes get their defaults. Services get only
-// the common ones, and most other kinds none.
+// ReplicaSets, StatefulSets, Jobs, PersistentVolumeClaims, Secrets, namespaces and nodes get
+// their defaults. Services get only the common ones, and most other kinds none.
 //
 // Faults: [Server.Inject] makes requests and watches fail as in a real cluster.
 // [Server.Compact], [Server.Restart] and [Server.GoDown] do the same for the whole server.

@@ -25,6 +25,8 @@ type StoryOptions struct {
 	// StopDelay is the time that a deleted pod takes to end, or its grace period if
 	// that is shorter. Default 500 ms.
 	StopDelay time.Duration
+	// JobDuration is the time that the pod of a Job runs until it succeeds. Default 2 s.
+	JobDuration time.Duration
 	// BeforeReaction is called with each change before the story reacts to it. The
 	// story waits until it returns, so a demonstration can show a cause before its
 	// effects. ctx ends with the story. The object is shared and must not be
@@ -36,6 +38,7 @@ func (o StoryOptions) validate() error {
 	err := cmp.Or(
 		validateNonNegative("Nodes", o.Nodes), validateNonNegative("ScheduleDelay", o.ScheduleDelay),
 		validateNonNegative("StartDelay", o.StartDelay), validateNonNegative("StopDelay", o.StopDelay),
+		validateNonNegative("JobDuration", o.JobDuration),
 	)
 	if err != nil {
 		return fmt.Errorf("StoryOptions: %w", err)
@@ -48,13 +51,25 @@ func (o StoryOptions) validate() error {
 // containers, and end within their grace period. Deployments get replica sets, and
 // these get pods. Disruption budgets count their pods. Ready nodes lose their
 // taint. Owned objects are deleted with their owners, and deleted namespaces are
-// emptied. StatefulSets, DaemonSets and Jobs get no pods. Watches see a new pod as ADDED, MODIFIED (scheduled, Pending) and
+// emptied. Watches see a new pod as ADDED, MODIFIED (scheduled, Pending) and
 // MODIFIED (Running), and a deleted one as MODIFIED (twice) and DELETED. RunStory fails at
 // once if an option is negative.
+//
+// A StatefulSet gets its pods and their PersistentVolumeClaims, and adopts orphaned pods. It follows
+// its podManagementPolicy, its updateStrategy and its retention policy for claims. It updates one pod
+// at a time, ignores minReadySeconds, and has no ControllerRevisions. Every claim becomes Bound at
+// once, with the capacity that it requests, but without a PersistentVolume. A claim can be deleted
+// while a pod uses it.
+//
+// A Job follows parallelism, completions, completionMode and suspend. Its pods succeed after
+// JobDuration. To make it fail, set the phase of more pods than its backoffLimit to Failed. Deadlines,
+// ttlSecondsAfterFinished, and success and failure policies are ignored.
+//
+// DaemonSets get no pods, and CronJobs no Jobs.
 func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {
 	if err := o.validate(); err != nil {
 		return fmt.Errorf("harktest: %w", err)
 	}
-	played := story.Options{Nodes: o.Nodes, Schedule: o.ScheduleDelay, Start: o.StartDelay, Stop: o.StopDelay, Before: o.BeforeReaction}
+	played := story.Options{Nodes: o.Nodes, Schedule: o.ScheduleDelay, Start: o.StartDelay, Stop: o.StopDelay, Job: o.JobDuration, Before: o.BeforeReaction}
 	return story.New(service.NewStoryCluster(s.service), played).Run(ctx)
 }

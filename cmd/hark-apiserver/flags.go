@@ -117,9 +117,9 @@ if it is empty or was written by hark.
 
 Without --story, pods stay Pending and Deployments have no pods, as with a real API
 server that runs alone. --story schedules and starts pods, and simulates the controllers
-of Deployments, ReplicaSets, disruption budgets and namespaces, and the garbage collector.
-It does not simulate StatefulSets, DaemonSets, Jobs, CronJobs, endpoints, volumes, quotas
-or autoscalers. No container runs, so there are no logs.
+of Deployments, ReplicaSets, StatefulSets, Jobs, disruption budgets and namespaces, and the
+garbage collector. Claims become Bound. It does not simulate DaemonSets, CronJobs, endpoints,
+volumes, quotas or autoscalers. No container runs, so there are no logs.
 
 Examples:
   # Until Ctrl+C, with a simulated scheduler and kubelets
@@ -144,8 +144,9 @@ stdout 是管道时，读取方结束，API server 随之结束。
 
 不加 --story 时不会自动发生任何事，与单独运行的真实 API server 相同：
 Pod 一直是 Pending，Deployment 没有 Pod。
---story 会调度并启动 Pod，模拟 Deployment、ReplicaSet、PodDisruptionBudget、Namespace 的控制器
-和垃圾回收。它不模拟 StatefulSet、DaemonSet、Job、CronJob、Endpoints、存储卷、配额和自动扩缩容。
+--story 会调度并启动 Pod，模拟 Deployment、ReplicaSet、StatefulSet、Job、PodDisruptionBudget、
+Namespace 的控制器和垃圾回收。PVC 会变为 Bound。
+它不模拟 DaemonSet、CronJob、Endpoints、存储卷、配额和自动扩缩容。
 容器不会真正运行，所以没有日志。
 
 示例：

@@ -170,6 +170,28 @@ func TestStory_collectsGarbageAndEmptiesNamespaces(t *testing.T) {
 	}
 }
 
+func TestStory_runsStatefulSetsAndJobs(t *testing.T) {
+	_, ready := serves(t, "--story")
+	api := clientOf(t, ready.Kubeconfig)
+	mustPost(t, api, "/apis/apps/v1/namespaces/default/statefulsets", `{metadata: {name: a}, spec: {selector: {matchLabels: {app: a}},
+  template: {metadata: {labels: {app: a}}, spec: {containers: [{name: c, image: i}]}},
+  volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}`)
+	mustPost(t, api, "/apis/batch/v1/namespaces/default/jobs", `{metadata: {name: b}, spec: {completionMode: Indexed, completions: 1,
+  template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}}`)
+	eventually(t, "the set is ready", func() bool {
+		set, err := api.AppsV1().StatefulSets("default").Get(t.Context(), "a", metav1.GetOptions{})
+		return err == nil && set.Status.ReadyReplicas == 1
+	})
+	eventually(t, "the claim is bound", func() bool {
+		claim, err := api.CoreV1().PersistentVolumeClaims("default").Get(t.Context(), "data-a-0", metav1.GetOptions{})
+		return err == nil && claim.Status.Phase == corev1.ClaimBound
+	})
+	eventually(t, "the job is complete", func() bool {
+		job, err := api.BatchV1().Jobs("default").Get(t.Context(), "b", metav1.GetOptions{})
+		return err == nil && job.Status.CompletionTime != nil
+	})
+}
+
 func TestStory_retriesWritesThatAdmissionHasRejected(t *testing.T) {
 	_, ready := serves(t, "--story")
 	api := clientOf(t, ready.Kubeconfig)

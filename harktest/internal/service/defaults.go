@@ -1,7 +1,11 @@
 package service
 
 import (
+	"maps"
+	"math"
+
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -61,7 +65,11 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 		setDefaultPointer(&o.Spec.Replicas, 1)
 		defaultPodSpec(&o.Spec.Template.Spec)
 	case *appsv1.StatefulSet:
-		setDefaultPointer(&o.Spec.Replicas, 1) // for the scale subresource
+		defaultStatefulSet(o)
+	case *corev1.PersistentVolumeClaim:
+		defaultClaim(o)
+	case *batchv1.Job:
+		defaultJob(o)
 	case *corev1.ReplicationController:
 		setDefaultPointer(&o.Spec.Replicas, 1) // for the scale subresource
 	}
@@ -85,6 +93,54 @@ func defaultDeployment(d *appsv1.Deployment) {
 	setDefaultPointer(&d.Spec.RevisionHistoryLimit, 10)
 	setDefaultPointer(&d.Spec.ProgressDeadlineSeconds, 600)
 	defaultPodSpec(&d.Spec.Template.Spec)
+}
+
+func defaultStatefulSet(s *appsv1.StatefulSet) {
+	setDefaultPointer(&s.Spec.Replicas, 1)
+	setDefaultPointer(&s.Spec.RevisionHistoryLimit, 10)
+	setDefault(&s.Spec.PodManagementPolicy, appsv1.OrderedReadyPodManagement)
+	strategy := &s.Spec.UpdateStrategy
+	if strategy.Type == "" {
+		strategy.Type = appsv1.RollingUpdateStatefulSetStrategyType
+		setDefaultPointer(&strategy.RollingUpdate, appsv1.RollingUpdateStatefulSetStrategy{})
+	}
+	if strategy.RollingUpdate != nil {
+		setDefaultPointer(&strategy.RollingUpdate.Partition, 0)
+	}
+	setDefaultPointer(&s.Spec.PersistentVolumeClaimRetentionPolicy, appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{})
+	setDefault(&s.Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted, appsv1.RetainPersistentVolumeClaimRetentionPolicyType)
+	setDefault(&s.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled, appsv1.RetainPersistentVolumeClaimRetentionPolicyType)
+	for i := range s.Spec.VolumeClaimTemplates {
+		defaultClaim(&s.Spec.VolumeClaimTemplates[i])
+	}
+	defaultPodSpec(&s.Spec.Template.Spec)
+}
+
+func defaultClaim(c *corev1.PersistentVolumeClaim) {
+	setDefaultPointer(&c.Spec.VolumeMode, corev1.PersistentVolumeFilesystem)
+	setDefault(&c.Status.Phase, corev1.ClaimPending)
+}
+
+func defaultJob(j *batchv1.Job) {
+	if j.Spec.Parallelism == nil {
+		setDefaultPointer(&j.Spec.Completions, 1)
+	}
+	setDefaultPointer(&j.Spec.Parallelism, 1)
+	if j.Spec.BackoffLimitPerIndex != nil {
+		setDefaultPointer(&j.Spec.BackoffLimit, math.MaxInt32)
+	}
+	setDefaultPointer(&j.Spec.BackoffLimit, 6)
+	setDefaultPointer(&j.Spec.CompletionMode, batchv1.NonIndexedCompletion)
+	setDefaultPointer(&j.Spec.Suspend, false)
+	setDefaultPointer(&j.Spec.ManualSelector, false)
+	if j.Spec.PodFailurePolicy != nil {
+		setDefaultPointer(&j.Spec.PodReplacementPolicy, batchv1.Failed)
+	}
+	setDefaultPointer(&j.Spec.PodReplacementPolicy, batchv1.TerminatingOrFailed)
+	if len(j.Labels) == 0 {
+		j.Labels = maps.Clone(j.Spec.Template.Labels)
+	}
+	defaultPodSpec(&j.Spec.Template.Spec)
 }
 
 func defaultService(s *corev1.Service) {

@@ -1,9 +1,13 @@
 package service
 
 import (
+	"maps"
 	"slices"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
@@ -16,6 +20,10 @@ func prepareForCreate(t Target, obj runtime.Object) error {
 		setDefaultPointer(&o.Spec.Priority, 0)
 		setDefaultPointer(&o.Spec.PreemptionPolicy, corev1.PreemptLowerPriority)
 		addDefaultTolerations(o)
+	case *corev1.PersistentVolumeClaim:
+		o.Status.Phase = corev1.ClaimPending
+	case *batchv1.Job:
+		generateJobSelector(o)
 	case *corev1.Namespace:
 		setNamespaceNameLabel(o) // its name may have been generated
 		o.Status.Phase = corev1.NamespaceActive
@@ -27,6 +35,21 @@ func prepareForCreate(t Target, obj runtime.Object) error {
 		return initDefinitionStatus(obj)
 	}
 	return nil
+}
+
+// generateJobSelector labels the pods of a job with its name and UID, and selects them by the UID.
+func generateJobSelector(j *batchv1.Job) {
+	if *j.Spec.ManualSelector {
+		return
+	}
+	uid := string(j.UID)
+	generated := labels.Set{batchv1.JobNameLabel: j.Name, "job-name": j.Name, batchv1.ControllerUidLabel: uid, "controller-uid": uid}
+	j.Spec.Template.Labels = labels.Merge(generated, j.Spec.Template.Labels)
+	setDefaultPointer(&j.Spec.Selector, metav1.LabelSelector{})
+	j.Spec.Selector.MatchLabels = labels.Merge(labels.Set{batchv1.ControllerUidLabel: uid}, j.Spec.Selector.MatchLabels)
+	if len(j.Labels) == 0 {
+		j.Labels = maps.Clone(j.Spec.Template.Labels)
+	}
 }
 
 func prepareKindForUpdate(t Target, next, old runtime.Object) error {

@@ -2,6 +2,7 @@ package story
 
 import (
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -55,13 +56,16 @@ type Event struct {
 
 // The resources that the story knows.
 var (
-	podResource        = corev1.Resource("pods")
-	nodeResource       = corev1.Resource("nodes")
-	eventResource      = corev1.Resource("events")
-	namespaceResource  = corev1.Resource("namespaces")
-	deploymentResource = appsv1.Resource("deployments")
-	replicaSetResource = appsv1.Resource("replicasets")
-	budgetResource     = policyv1.Resource("poddisruptionbudgets")
+	podResource         = corev1.Resource("pods")
+	nodeResource        = corev1.Resource("nodes")
+	eventResource       = corev1.Resource("events")
+	namespaceResource   = corev1.Resource("namespaces")
+	deploymentResource  = appsv1.Resource("deployments")
+	replicaSetResource  = appsv1.Resource("replicasets")
+	statefulSetResource = appsv1.Resource("statefulsets")
+	claimResource       = corev1.Resource("persistentvolumeclaims")
+	jobResource         = batchv1.Resource("jobs")
+	budgetResource      = policyv1.Resource("poddisruptionbudgets")
 )
 
 func refTo(resource schema.GroupResource, m metav1.Object) Ref {

@@ -23,6 +23,8 @@ func (s *Story) indexOwnersAndEnqueue(it Ref, e Event) {
 	if e.Deleted {
 		s.enqueueDependents(m.GetUID())
 		delete(s.pods, m.GetUID())
+		delete(s.templates, m.GetUID())
+		delete(s.ended, m.GetUID())
 		return
 	}
 	refs := m.GetOwnerReferences()

@@ -1,12 +1,14 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -21,6 +23,7 @@ type podStage uint8
 const (
 	stageNew podStage = iota
 	stageScheduled
+	stageRunning
 	stageStopping
 )
 
@@ -51,6 +54,8 @@ func (s *Story) reconcilePod(it Ref) time.Duration {
 		return s.stopPod(it, pod)
 	case pod.Status.Phase == corev1.PodPending || pod.Status.Phase == "":
 		return s.startPod(it, pod)
+	case pod.Status.Phase == corev1.PodRunning && belongsToJob(pod):
+		return s.completePod(it, pod)
 	}
 	return 0
 }
@@ -129,6 +134,38 @@ func containerStatuses(p *corev1.Pod, containers []corev1.Container, state corev
 	return list
 }
 
+func belongsToJob(pod *corev1.Pod) bool {
+	owner := metav1.GetControllerOf(pod)
+	return owner != nil && schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind) == jobKind
+}
+
+// completePod lets the pod of a job succeed when it has run for long enough.
+func (s *Story) completePod(it Ref, pod *corev1.Pod) time.Duration {
+	if left := s.timeLeftInStage(pod.UID, stageRunning, s.options.Job); left > 0 {
+		return left
+	}
+	update(s, it, "status", setSucceededStatus)
+	return 0
+}
+
+func setSucceededStatus(p *corev1.Pod) {
+	at := now()
+	p.Status.Phase = corev1.PodSucceeded
+	for i := range p.Status.Conditions {
+		if c := &p.Status.Conditions[i]; c.Type == corev1.PodReady || c.Type == corev1.ContainersReady {
+			c.Status = corev1.ConditionFalse
+			c.Reason = "PodCompleted"
+			c.LastTransitionTime = at
+		}
+	}
+	p.Status.ContainerStatuses = containerStatuses(p, p.Spec.Containers, corev1.ContainerState{
+		Terminated: &corev1.ContainerStateTerminated{Reason: "Completed", StartedAt: *cmp.Or(p.Status.StartTime, &at), FinishedAt: at},
+	})
+	for i := range p.Status.ContainerStatuses {
+		p.Status.ContainerStatuses[i].Ready = false
+	}
+}
+
 // stopPod ends a pod that is being deleted, within its grace period.
 func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 	grace := s.options.Stop
@@ -147,6 +184,32 @@ func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 	}
 	s.checkWrite(s.cluster.Delete(it, metav1.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: metav1.NewUIDPreconditions(string(pod.UID))}))
 	return 0
+}
+
+// podFromTemplate returns a new pod of an owner, with generateName and without a name.
+func podFromTemplate(template *corev1.PodTemplateSpec, owner metav1.Object, kind schema.GroupVersionKind) *corev1.Pod {
+	pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: *template.Spec.DeepCopy()}
+	pod.GenerateName = owner.GetName() + "-"
+	pod.Name = ""
+	pod.Namespace = owner.GetNamespace()
+	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, kind)}
+	return pod
+}
+
+// deletePod deletes a pod, unless it is being deleted already.
+func (s *Story) deletePod(pod *corev1.Pod) {
+	if pod.DeletionTimestamp == nil {
+		s.checkWrite(s.cluster.Delete(refTo(podResource, pod), metav1.DeleteOptions{}))
+	}
+}
+
+func hasEnded(pod *corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+}
+
+// isActive reports whether a pod has not ended, and is not being deleted.
+func isActive(pod *corev1.Pod) bool {
+	return pod.DeletionTimestamp == nil && !hasEnded(pod)
 }
 
 // recordPodEvent records an Event about a pod. kubectl describe shows it.

@@ -40,7 +40,7 @@ func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 			continue
 		}
 		pod := getObject[corev1.Pod](s, dependent)
-		if pod == nil || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded {
+		if pod == nil || !isActive(pod) {
 			continue
 		}
 		if metav1.IsControlledBy(pod, set) {
@@ -66,17 +66,13 @@ func isReady(p *corev1.Pod) bool {
 func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
 	want := max(0, int(*set.Spec.Replicas)) // a loaded set may be invalid
 	for range want - len(pods) {
-		pod := &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
-		pod.GenerateName = set.Name + "-"
-		pod.Name = ""
-		pod.Namespace = set.Namespace
-		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))}
+		pod := podFromTemplate(&set.Spec.Template, set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
 		if !s.checkWrite(s.cluster.Create(refTo(podResource, pod), pod)) {
 			return
 		}
 	}
 	for _, pod := range pods[:max(0, len(pods)-want)] {
-		s.checkWrite(s.cluster.Delete(refTo(podResource, pod), metav1.DeleteOptions{}))
+		s.deletePod(pod)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -12,8 +13,8 @@ import (
 
 // Options of a Story. The zero value works; harktest.StoryOptions describes the fields.
 type Options struct {
-	Nodes                 int
-	Schedule, Start, Stop time.Duration
+	Nodes                      int
+	Schedule, Start, Stop, Job time.Duration
 	// Before is called with each change before the story reacts to it.
 	Before func(context.Context, schema.GroupVersionResource, metav1.Object)
 }
@@ -33,6 +34,10 @@ type Story struct {
 	nextNode int                             // of the nodes
 	events   int64                           // Events recorded
 	address  uint16                          // the last pod IP, as an offset
+
+	// By the UID of a stateful set or job, until it is deleted:
+	templates map[types.UID]map[string]*corev1.PodTemplateSpec // by revision, in place of ControllerRevisions
+	ended     map[types.UID]map[types.UID]*corev1.Pod          // the pods that have succeeded or failed
 }
 
 // New returns a story over a cluster.
@@ -40,9 +45,11 @@ func New(c Cluster, o Options) *Story {
 	o.Schedule = cmp.Or(o.Schedule, 200*time.Millisecond)
 	o.Start = cmp.Or(o.Start, 800*time.Millisecond)
 	o.Stop = cmp.Or(o.Stop, 500*time.Millisecond)
+	o.Job = cmp.Or(o.Job, 2*time.Second)
 	return &Story{
 		cluster: c, options: o, queue: delayQueue{items: map[Ref]dueTime{}}, pods: map[types.UID]*podState{},
 		owned: map[types.UID]map[Ref]struct{}{}, refs: map[Ref][]metav1.OwnerReference{}, backoff: map[Ref]time.Duration{},
+		templates: map[types.UID]map[string]*corev1.PodTemplateSpec{}, ended: map[types.UID]map[types.UID]*corev1.Pod{},
 	}
 }
 
@@ -98,12 +105,15 @@ func (s *Story) handleEvent(ctx context.Context, e Event) {
 
 // reconcilers are the simulated controllers. Each returns when it wants the object again, or 0.
 var reconcilers = map[schema.GroupResource]func(*Story, Ref) time.Duration{
-	podResource:        (*Story).reconcilePod,
-	replicaSetResource: (*Story).reconcileReplicaSet,
-	deploymentResource: (*Story).reconcileDeployment,
-	namespaceResource:  (*Story).reconcileNamespace,
-	nodeResource:       (*Story).reconcileNode,
-	budgetResource:     (*Story).reconcileBudget,
+	podResource:         (*Story).reconcilePod,
+	replicaSetResource:  (*Story).reconcileReplicaSet,
+	deploymentResource:  (*Story).reconcileDeployment,
+	statefulSetResource: (*Story).reconcileStatefulSet,
+	claimResource:       (*Story).reconcileClaim,
+	jobResource:         (*Story).reconcileJob,
+	namespaceResource:   (*Story).reconcileNamespace,
+	nodeResource:        (*Story).reconcileNode,
+	budgetResource:      (*Story).reconcileBudget,
 }
 
 // The first and the longest wait after a failed write.

@@ -1,0 +1,203 @@
+package story
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+var statefulSetKind = appsv1.SchemeGroupVersion.WithKind("StatefulSet")
+
+// reconcileStatefulSet gives a stateful set one pod for each ordinal, and replaces the pods of
+// older templates.
+func (s *Story) reconcileStatefulSet(it Ref) time.Duration {
+	set := getObject[appsv1.StatefulSet](s, it)
+	if set == nil || set.DeletionTimestamp != nil {
+		return 0
+	}
+	s.rememberTemplates(set)
+	pods := s.adoptOrdinalPods(set)
+	for ordinal, pod := range pods {
+		s.applyRetentionPolicy(set, ordinal, pod)
+	}
+	if s.createOrdinalPods(set, pods) && s.deleteSurplusPods(set, pods) {
+		s.replaceOutdatedPod(set, pods)
+	}
+	update(s, it, "status", func(latest *appsv1.StatefulSet) { setStatefulSetStatus(&latest.Status, set, pods) })
+	return 0
+}
+
+// updateRevision names the template of a set.
+func updateRevision(set *appsv1.StatefulSet) string {
+	return set.Name + "-" + templateHash(&set.Spec.Template)
+}
+
+// rememberTemplates keeps the templates of a set's current and update revision.
+func (s *Story) rememberTemplates(set *appsv1.StatefulSet) {
+	templates := map[string]*corev1.PodTemplateSpec{updateRevision(set): &set.Spec.Template}
+	if current := s.templates[set.UID][set.Status.CurrentRevision]; current != nil {
+		templates[set.Status.CurrentRevision] = current
+	}
+	s.templates[set.UID] = templates
+}
+
+// ordinals returns the range of the ordinals that a set wants. It excludes end.
+func ordinals(set *appsv1.StatefulSet) (start, end int) {
+	if set.Spec.Ordinals != nil {
+		start = int(set.Spec.Ordinals.Start)
+	}
+	return start, start + int(*set.Spec.Replicas)
+}
+
+func wantsOrdinal(set *appsv1.StatefulSet, ordinal int) bool {
+	start, end := ordinals(set)
+	return start <= ordinal && ordinal < end
+}
+
+// partition returns the lowest ordinal that gets the newest template.
+func partition(set *appsv1.StatefulSet) int {
+	start, _ := ordinals(set)
+	if rolling := set.Spec.UpdateStrategy.RollingUpdate; rolling != nil && rolling.Partition != nil {
+		return start + int(*rolling.Partition)
+	}
+	return start
+}
+
+// adoptOrdinalPods returns the pods of a set by their ordinals. It adopts those without a
+// controller that have the right name and labels.
+func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
+	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
+	if err != nil {
+		selector = labels.Nothing()
+	}
+	pods := map[int]*corev1.Pod{}
+	for _, ref := range s.cluster.List(podResource, set.Namespace) {
+		suffix, named := strings.CutPrefix(ref.Key.Name, set.Name+"-")
+		ordinal, err := strconv.Atoi(suffix)
+		if !named || err != nil {
+			continue
+		}
+		switch pod := getObject[corev1.Pod](s, ref); {
+		case pod == nil:
+		case metav1.IsControlledBy(pod, set):
+			pods[ordinal] = pod
+		case metav1.GetControllerOf(pod) == nil && selector.Matches(labels.Set(pod.Labels)):
+			pods[ordinal] = pod
+			update(s, ref, "", func(orphan *corev1.Pod) {
+				orphan.OwnerReferences = append(orphan.OwnerReferences, *metav1.NewControllerRef(set, statefulSetKind))
+			})
+		}
+	}
+	return pods
+}
+
+// createOrdinalPods creates the missing pods, the lowest first. It returns false if the set must
+// wait for one of them.
+func (s *Story) createOrdinalPods(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) bool {
+	start, end := ordinals(set)
+	for ordinal := start; ordinal < end && !s.failed; ordinal++ {
+		pod := pods[ordinal]
+		switch {
+		case pod == nil:
+			s.createOrdinalPod(set, ordinal)
+		case hasEnded(pod):
+			s.deletePod(pod)
+		}
+		if !isHealthy(pod) && set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
+			return false
+		}
+	}
+	return !s.failed
+}
+
+// createOrdinalPod creates a pod and its claims.
+func (s *Story) createOrdinalPod(set *appsv1.StatefulSet, ordinal int) {
+	revision := updateRevision(set)
+	if ordinal < partition(set) && s.templates[set.UID][set.Status.CurrentRevision] != nil {
+		revision = set.Status.CurrentRevision
+	}
+	pod := podFromTemplate(s.templates[set.UID][revision], set, statefulSetKind)
+	pod.Name = fmt.Sprintf("%s-%d", set.Name, ordinal)
+	pod.Labels = labels.Merge(pod.Labels, labels.Set{
+		appsv1.StatefulSetPodNameLabel: pod.Name, appsv1.PodIndexLabel: strconv.Itoa(ordinal), appsv1.StatefulSetRevisionLabel: revision,
+	})
+	pod.Spec.Hostname = pod.Name
+	pod.Spec.Subdomain = set.Spec.ServiceName
+	if s.createAndMountClaims(set, pod) {
+		s.checkWrite(s.cluster.Create(refTo(podResource, pod), pod))
+	}
+}
+
+// deleteSurplusPods deletes the pods that a set does not want, the highest first. It returns false
+// if the set must wait for one of them.
+func (s *Story) deleteSurplusPods(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) bool {
+	for _, ordinal := range slices.Backward(slices.Sorted(maps.Keys(pods))) {
+		if wantsOrdinal(set, ordinal) {
+			continue
+		}
+		s.deletePod(pods[ordinal])
+		if set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
+			return false
+		}
+	}
+	return true
+}
+
+// replaceOutdatedPod deletes the highest pod of an older template, once those above it are ready.
+func (s *Story) replaceOutdatedPod(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) {
+	if set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
+		return
+	}
+	revision := updateRevision(set)
+	_, end := ordinals(set)
+	for ordinal := end - 1; ordinal >= partition(set); ordinal-- {
+		pod := pods[ordinal]
+		if pod != nil && pod.Labels[appsv1.StatefulSetRevisionLabel] != revision {
+			s.deletePod(pod)
+			return
+		}
+		if !isHealthy(pod) {
+			return
+		}
+	}
+}
+
+// isHealthy reports whether a pod exists, is ready and is not being deleted.
+func isHealthy(pod *corev1.Pod) bool {
+	return pod != nil && isActive(pod) && isReady(pod)
+}
+
+func setStatefulSetStatus(status *appsv1.StatefulSetStatus, set *appsv1.StatefulSet, pods map[int]*corev1.Pod) {
+	var ready int32
+	byRevision := map[string]int32{}
+	for _, pod := range pods {
+		if isReady(pod) {
+			ready++
+		}
+		if pod.DeletionTimestamp == nil {
+			byRevision[pod.Labels[appsv1.StatefulSetRevisionLabel]]++
+		}
+	}
+	status.ObservedGeneration = set.Generation
+	status.Replicas = int32(len(pods))
+	status.ReadyReplicas = ready
+	status.AvailableReplicas = ready
+	status.UpdateRevision = updateRevision(set)
+	status.UpdatedReplicas = byRevision[status.UpdateRevision]
+	status.CurrentRevision = cmp.Or(status.CurrentRevision, status.UpdateRevision)
+	want := *set.Spec.Replicas
+	if rolledOut := status.Replicas == want && status.UpdatedReplicas == want && ready == want; rolledOut {
+		status.CurrentRevision = status.UpdateRevision
+	}
+	status.CurrentReplicas = byRevision[status.CurrentRevision]
+	status.CollisionCount = new(int32)
+}
