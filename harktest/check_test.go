@@ -1,112 +1,386 @@
 package harktest_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"net/http"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes"
+	typed "k8s.io/client-go/kubernetes/typed/core/v1"
+	listers "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
 
+	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
 )
 
-func TestNew_rejectsInvalidOptions(t *testing.T) {
-	for field, o := range map[string]harktest.Options{
-		"StartVersion":     {StartVersion: 1<<64 - 2},
-		"History":          {History: -1},
-		"WatchBuffer":      {WatchBuffer: -1},
-		"BookmarkInterval": {BookmarkInterval: -1},
-		"WatchTimeout":     {WatchTimeout: -time.Second},
-		"RequestLimit":     {RequestLimit: -1},
-		"Nodes":            {Story: &harktest.StoryOptions{Nodes: -1}},
-		"ScheduleDelay":    {Story: &harktest.StoryOptions{ScheduleDelay: -1}},
-		"StartDelay":       {Story: &harktest.StoryOptions{StartDelay: -1}},
-		"StopDelay":        {Story: &harktest.StoryOptions{StopDelay: -1}},
-	} {
-		s, err := harktest.New(o)
-		if err == nil {
-			s.Close()
+// job is one reconcile of the ConfigMap "app", which is nil after its deletion.
+type job struct {
+	ctx     context.Context
+	app     *corev1.ConfigMap
+	api     typed.CoreV1Interface
+	secrets listers.SecretNamespaceLister
+}
+
+// onClientGo returns a controller on client-go alone. Each change of a ConfigMap or a Secret reconciles "app".
+func onClientGo(reconcile func(job) error) func(context.Context, *rest.Config) error {
+	return func(ctx context.Context, config *rest.Config) error {
+		api := kubernetes.NewForConfigOrDie(config)
+		factory := informers.NewSharedInformerFactory(api, 0)
+		queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[string]())
+		context.AfterFunc(ctx, queue.ShutDown)
+		add := func(any) { queue.Add("app") }
+		maps, secrets := factory.Core().V1().ConfigMaps(), factory.Core().V1().Secrets()
+		for _, i := range []cache.SharedIndexInformer{maps.Informer(), secrets.Informer()} {
+			if _, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: add, DeleteFunc: add, UpdateFunc: func(_, o any) { add(o) }}); err != nil {
+				return err
+			}
 		}
-		if err == nil || !strings.HasPrefix(err.Error(), "harktest: ") || !strings.Contains(err.Error(), field) {
-			t.Errorf("New with a wrong %s = %v; want an error that names it", field, err)
+		factory.Start(ctx.Done())
+		factory.WaitForCacheSync(ctx.Done())
+		work := func(name string) {
+			defer queue.Done(name)
+			defer utilruntime.HandleCrash()
+			app, _ := maps.Lister().ConfigMaps("default").Get(name)
+			if reconcile(job{ctx, app.DeepCopy(), api.CoreV1(), secrets.Lister().Secrets("default")}) != nil {
+				queue.AddRateLimited(name)
+				return
+			}
+			queue.Forget(name)
 		}
-	}
-	if err := harktest.Start(t).RunStory(t.Context(), harktest.StoryOptions{Nodes: -1}); err == nil || !strings.Contains(err.Error(), "Nodes is -1") {
-		t.Errorf("RunStory with -1 nodes = %v; want an error that names Nodes", err)
+		for ctx.Err() == nil {
+			if name, isShutDown := queue.Get(); !isShutDown {
+				work(name)
+			}
+		}
+		return nil
 	}
 }
 
-func TestStartVersion_mayBeHigh(t *testing.T) {
-	s := harktest.StartWith(t, harktest.Options{StartVersion: 1 << 62})
-	before := s.Version()
-	create(t, s, configMap("default", "a", nil))
-	if s.Version() <= before || before <= 1<<62 {
-		t.Errorf("versions go from %d to %d; want them to rise", before, s.Version())
-	}
-	defer func() {
-		if got := fmt.Sprint(recover()); !strings.Contains(got, "StartVersion") {
-			t.Errorf("Restart from a version that overflows: %v; want a panic that names StartVersion", got)
-		}
-	}()
-	s.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 1<<64 - 3})
+func (j job) isGone() bool { return j.app == nil || j.app.DeletionTimestamp != nil }
+
+func (j job) has(name string) bool {
+	_, err := j.secrets.Get(name)
+	return err == nil
 }
 
-func TestInject_panicsOnAnInvalidFault(t *testing.T) {
-	s := harktest.Start(t)
-	for field, f := range map[string]harktest.Fault{
-		"Code":           {Code: 99},
-		"Status":         {Status: &metav1.Status{Code: 1000}},
-		"Skip":           {Skip: -1},
-		"Times":          {Times: -1},
-		"RetryAfter":     {RetryAfter: -1},
-		"Delay":          {Delay: -1},
-		"BytesPerSecond": {BytesPerSecond: -1},
-		"CutAfterBytes":  {CutAfterBytes: -1},
-		"RemovalDelay":   {RemovalDelay: -1},
-		"EventDelay":     {EventDelay: -1},
-		"AfterEvents":    {AfterEvents: -1},
-		"DropEvents":     {DropEvents: -1},
-		"DoubleEvents":   {DoubleEvents: -1},
-		"ReplayEvents":   {ReplayEvents: -1},
+// create creates a child, unless it exists. A name that ends with a dash is generated.
+func (j job) create(name string, data map[string]string) error {
+	secret := &corev1.Secret{StringData: data}
+	secret.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(j.app, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
+	secret.Name = name
+	if strings.HasSuffix(name, "-") {
+		secret.GenerateName = name
+		secret.Name = ""
+	}
+	if j.has(name) {
+		return nil
+	}
+	_, err := j.api.Secrets("default").Create(j.ctx, secret, metav1.CreateOptions{})
+	if apierrors.IsAlreadyExists(err) {
+		return nil
+	}
+	return err
+}
+
+// annotate sets an annotation of the ConfigMap.
+func (j job) annotate(name, value string) error {
+	if j.app.Annotations[name] == value {
+		return nil
+	}
+	metav1.SetMetaDataAnnotation(&j.app.ObjectMeta, name, value)
+	updated, err := j.api.ConfigMaps("default").Update(j.ctx, j.app, metav1.UpdateOptions{})
+	if err == nil {
+		*j.app = *updated
+	}
+	return err
+}
+
+// living returns a scenario whose reconcile gets only living objects: it creates "app", changes it and deletes it.
+func living(reconcile func(job) error) harktest.Scenario {
+	app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}, Data: map[string]string{"size": "1"}}
+	return harktest.Scenario{
+		Controller: onClientGo(func(j job) error {
+			if j.isGone() {
+				return nil
+			}
+			return reconcile(j)
+		}),
+		Steps: []harktest.Step{
+			harktest.CreateStep(app),
+			harktest.ChangeStep("grow", app, func(c *corev1.ConfigMap) { c.Data["size"] = "2" }),
+			harktest.DeleteStep(app),
+		},
+	}
+}
+
+// bothOrNothing forgets the second Secret if it is interrupted after the first.
+func bothOrNothing(j job) error {
+	if j.has("key") {
+		return nil
+	}
+	if err := j.create("key", nil); err != nil {
+		return err
+	}
+	return j.create("certificate", nil)
+}
+
+func copySize(j job) error { return j.annotate("seen", j.app.Data["size"]) }
+
+func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
+	var cloud []string // of one run
+	withCloud := func(s harktest.Scenario) harktest.Scenario {
+		s.Setup = func(*harktest.Server) error { cloud = nil; return nil }
+		s.Outside = func() any { return cloud }
+		return s
+	}
+	withInvariant := living(func(j job) error { return errors.Join(j.annotate("ready", "yes"), j.create("key", nil)) })
+	withInvariant.Invariant = func(s *harktest.Server) error {
+		apps, _ := harktest.List[*corev1.ConfigMap](s, "default")
+		secrets, _ := harktest.List[*corev1.Secret](s, "default")
+		if len(apps) > 0 && len(secrets) > 0 && apps[0].Annotations["ready"] == "" {
+			return errors.New("a key exists before the app is ready")
+		}
+		return nil
+	}
+	ignoresDeletion := living(nil)
+	ignoresDeletion.Controller = onClientGo(func(j job) error {
+		if j.app == nil {
+			return nil
+		}
+		return j.create("key", nil)
+	})
+	ignoring := living(bothOrNothing)
+	ignoring.Ignore = []string{"secrets/*/certificate"}
+
+	for name, c := range map[string]struct {
+		scenario harktest.Scenario
+		alarms   []string
+		plan     string // of the first alarm
+	}{
+		"two writes that belong together": {living(bothOrNothing), []string{"missing secrets/default/certificate"}, "step-1-crash-after-create-secrets-1"},
+		"the same, ignored":               {ignoring, nil, ""},
+		"a stale cache": {living(func(j job) error {
+			if all, _ := j.secrets.List(labels.Everything()); len(all) > 0 {
+				return nil
+			}
+			return errors.Join(j.create("key-", nil), j.annotate("created", "yes"))
+		}), []string{"surplus secrets/default/key-*"}, "late-watch-secrets"},
+		"a rollback that a crash skips": {withCloud(living(func(j job) error {
+			if j.app.Annotations["disk"] != "" {
+				return nil
+			}
+			cloud = append(cloud, "disk")
+			err := j.annotate("disk", "made")
+			if err != nil && !apierrors.IsTimeout(err) {
+				cloud = cloud[:len(cloud)-1]
+			}
+			return err
+		})), []string{"differs outside []"}, "late-watch-configmaps|crash-before"},
+		"a missed step": {living(func(j job) error {
+			if j.app.Data["size"] == "1" {
+				return j.create("first", nil)
+			}
+			return nil
+		}), []string{"missing secrets/default/first"}, "next-step-before|broken-watch|down-for-two"},
+		"a dropped conflict": {living(func(j job) error {
+			if j.has("done") {
+				return nil
+			}
+			if err := j.annotate("seen", "yes"); err != nil && !apierrors.IsConflict(err) {
+				return err
+			}
+			return j.create("done", nil)
+		}), []string{"differs configmaps/default/app metadata.annotations.seen"}, "conflict"},
+		"children of a terminating owner": {ignoresDeletion, []string{"secrets/default/key in the foreground"}, "step-3-foreground-deletion"},
+		"a loop after an error": {living(func(j job) error {
+			if n, err := strconv.Atoi(j.app.Annotations["tries"]); err == nil {
+				return j.annotate("tries", strconv.Itoa(n+1))
+			}
+			if err := j.create("key", nil); apierrors.IsInternalError(err) {
+				return j.annotate("tries", "1")
+			}
+			return nil
+		}), []string{"restless configmaps/default/app"}, "refuse"},
+		"a panic": {living(func(j job) error {
+			if err := j.create("key", nil); err != nil {
+				panic(err)
+			}
+			return nil
+		}), []string{"panic"}, "refuse"},
+		"an invariant": {withInvariant, []string{"invariant"}, "refuse"},
 	} {
-		func() {
-			defer func() {
-				if got := fmt.Sprint(recover()); !strings.Contains(got, field) {
-					t.Errorf("Inject with a wrong %s: %v; want a panic that names it", field, got)
-				}
+		t.Run(name, func(t *testing.T) {
+			c.scenario.Accept = []string{"*"}
+			report := harktest.Check(t, c.scenario)
+			hasName := func(a harktest.Alarm, want string) bool { return strings.HasSuffix(a.Name, want) }
+			if !slices.EqualFunc(report.Alarms, c.alarms, hasName) || len(c.alarms) > 0 && !regexp.MustCompile(c.plan).MatchString(report.Alarms[0].Plan) {
+				t.Errorf("got %+v, want %q by %s", report.Alarms, c.alarms, c.plan)
+			}
+		})
+	}
+}
+
+func TestCheck_takesNothingRandomForADifference(t *testing.T) {
+	report := harktest.Check(t, living(func(j job) error {
+		all, _ := j.api.Secrets("default").List(j.ctx, metav1.ListOptions{})
+		if len(all.Items) == 0 {
+			return j.create(fmt.Sprintf("token-%x", rand.Uint64()), map[string]string{"password": fmt.Sprint(rand.Uint64())})
+		}
+		if len(all.Items) < 3 {
+			return j.create("key-", map[string]string{"born": fmt.Sprint(time.Now().Unix()), "version": j.app.ResourceVersion})
+		}
+		var names []string
+		for _, s := range all.Items {
+			names = append(names, fmt.Sprint(s.Name, " ", s.UID, " ", s.CreationTimestamp.Format(time.RFC3339)))
+		}
+		_, err := j.api.ConfigMaps("default").Update(j.ctx, j.app, metav1.UpdateOptions{})
+		return errors.Join(err, j.annotate("children", strings.Join(names, ", ")), copySize(j))
+	}))
+	if report.Plans < 30 || report.NoOps == 0 {
+		t.Errorf("got %+v", report)
+	}
+}
+
+func TestCheck_waitsForARepairByTime(t *testing.T) {
+	s := living(nil)
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		client, err := kube.New(config, kube.Options{})
+		if err != nil {
+			return err
+		}
+		api := kubernetes.NewForConfigOrDie(client.Config()).CoreV1()
+		reconcile := func(ctx context.Context, _ *hark.Cache, _ hark.Key, app *corev1.ConfigMap) (hark.Result, error) {
+			if j := (job{ctx: ctx, app: app, api: api}); !j.isGone() {
+				_ = copySize(j) // the next round repeats it
+			}
+			return hark.Result{RequeueAfter: 10 * time.Minute}, nil
+		}
+		return hark.New(hark.NewManager(client, hark.ManagerOptions{}), hark.Options[corev1.ConfigMap]{Reconcile: reconcile}).Run(ctx)
+	}
+	harktest.Check(t, s)
+}
+
+func TestCheck_runsAControllerThatHoldsALockDuringRequests(t *testing.T) {
+	s := living(nil)
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		var mu sync.Mutex
+		return onClientGo(func(j job) error {
+			if j.isGone() {
+				return nil
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			go func() {
+				mu.Lock()
+				defer mu.Unlock()
+				utilruntime.HandleError(io.EOF) // it must not sleep
 			}()
-			s.Inject(f)
-		}()
+			return copySize(j)
+		})(ctx, config)
 	}
-	if code, body := request(t, s, http.MethodGet, "/api/v1/namespaces/default", ""); code != http.StatusOK {
-		t.Errorf("a request after them = %d %s; want no active fault", code, body)
-	}
+	harktest.Check(t, s)
 }
 
-func TestFault_makesAStatusWithoutACodeAnInternalError(t *testing.T) {
-	s := harktest.Start(t)
-	for _, f := range []harktest.Fault{
-		{Status: &metav1.Status{Reason: "Teapot"}},
-		{Status: &metav1.Status{Reason: "Teapot"}, Verb: "watch"},
-		{Status: &metav1.Status{Reason: "Teapot"}, EventError: true},
-		{EventError: true, Reason: "Teapot"},
-	} {
-		lift := s.Inject(f)
-		query := map[bool]string{true: "?watch=1"}[f.Verb == "watch" || f.EventError]
-		code, body := request(t, s, http.MethodGet, "/api/v1/pods"+query, "")
-		lift()
-		want := http.StatusInternalServerError
-		if f.EventError {
-			want = http.StatusOK
+// failingChecks are played in a process of their own, because they fail their test.
+var failingChecks = map[string]struct {
+	scenario func() harktest.Scenario
+	output   []string
+}{
+	"defect": {func() harktest.Scenario { return living(bothOrNothing) }, []string{
+		`In step 1 (create ConfigMap app), the process crashes just after "create secrets", and starts again 10s later.`,
+		"secrets/default/certificate: 0 exist instead of 1", "create secrets/default/certificate", `Accept: []string{"missing secrets/default/certificate"}`,
+	}},
+	"socket": {func() harktest.Scenario {
+		s := living(nil)
+		s.Controller = func(ctx context.Context, _ *rest.Config) error {
+			listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+			if err == nil {
+				_, err = listener.Accept()
+			}
+			return err
 		}
-		if code != want || !strings.Contains(body, `"code":500`) || !strings.Contains(body, "Teapot") {
-			t.Errorf("%+v: %d %s; want %d with code 500 and the reason", f, code, body, want)
-		}
+		return s
+	}, []string{"cannot run in virtual time", "socket", "Accept("}},
+	"race": {func() harktest.Scenario {
+		runs := 0
+		s := living(func(j job) error { return j.annotate("first", fmt.Sprint(runs == 1)) })
+		s.Setup = func(*harktest.Server) error { runs++; return nil }
+		return s
+	}, []string{"unstable differs configmaps/default/app metadata.annotations.first", "differs from itself"}},
+	"loop": {func() harktest.Scenario {
+		return living(func(j job) error { return j.annotate("time", time.Now().String()) })
+	}, []string{"restless configmaps/default/app", "ordinary run"}},
+	"idle": {func() harktest.Scenario { return living(func(job) error { return nil }) }, []string{"has changed nothing"}},
+	"exit": {func() harktest.Scenario {
+		s := living(nil)
+		s.Controller = func(context.Context, *rest.Config) error { return io.ErrClosedPipe }
+		return s
+	}, []string{"has returned an error: io: read/write on closed pipe"}},
+	"step": {func() harktest.Scenario {
+		s := living(copySize)
+		s.Steps = s.Steps[1:]
+		return s
+	}, []string{"step 1 (grow)", "not found"}},
+}
+
+const failingVariable = "HARKTEST_FAILING_CHECK"
+
+func TestFailingCheck(t *testing.T) {
+	c, isRequested := failingChecks[os.Getenv(failingVariable)]
+	if !isRequested {
+		t.Skip("TestCheck_saysWhyItFails runs it")
 	}
-	defer s.Inject(harktest.Fault{Code: http.StatusTeapot, Status: &metav1.Status{Reason: "Teapot"}})()
-	if code, body := request(t, s, http.MethodGet, "/api/v1/pods", ""); code != http.StatusTeapot || !strings.Contains(body, `"code":418`) {
-		t.Errorf("a Status without a code and a Fault with one: %d %s; want 418", code, body)
+	harktest.Check(t, c.scenario())
+}
+
+func TestCheck_saysWhyItFails(t *testing.T) {
+	run := func(t *testing.T, name, pattern string, want ...string) string {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", pattern)
+		cmd.Env = append(os.Environ(), failingVariable+"="+name)
+		output, err := cmd.CombinedOutput()
+		for _, text := range want {
+			if err == nil || !strings.Contains(string(output), text) {
+				t.Errorf("want a failure with %q, got %v:\n%s", text, err, output)
+			}
+		}
+		return string(output)
+	}
+	for name, c := range failingChecks {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			output := run(t, name, "^TestFailingCheck$", c.output...)
+			if name != "defect" {
+				return
+			}
+			patterns := regexp.MustCompile(`go test -count=1 -run '(.*)'`).FindAllStringSubmatch(output, -1)
+			if len(patterns) != 1 {
+				t.Fatalf("want one alarm, got:\n%s", output)
+			}
+			run(t, name, patterns[0][1], append(c.output, "1 faults were injected")...)
+			run(t, name, "^TestFailingCheck$/^no-such-plan$", "no fault was injected")
+		})
 	}
 }

@@ -52,7 +52,10 @@ type Server struct {
 
 // New starts a server. Call Close to stop it. New fails if an option is invalid,
 // Setup fails, or the address is not available.
-func New(o Options) (*Server, error) {
+func New(o Options) (*Server, error) { return newServer(o, service.Options{}) }
+
+// newServer is New with the hooks of a service.
+func newServer(o Options, hooks service.Options) (*Server, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
@@ -64,7 +67,8 @@ func New(o Options) (*Server, error) {
 		faults:  &fault.Set{},
 	}
 	s.requests.limit = o.RequestLimit
-	s.service = service.New(s.kinds, s.store, service.Options{TrackFields: o.TrackManagedFields})
+	hooks.TrackFields = o.TrackManagedFields
+	s.service = service.New(s.kinds, s.store, hooks)
 	if err := s.service.CreateNamespaces("default", "kube-node-lease", "kube-public", "kube-system"); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}

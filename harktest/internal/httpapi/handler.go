@@ -129,7 +129,7 @@ func (h *Handler) serveResource(w http.ResponseWriter, r *http.Request, info Req
 	if k == nil || k.Unserved {
 		return h.serveUnknownResource(w, r, info)
 	}
-	t := service.Target{Kind: k, Namespace: info.Namespace, Name: info.Name, Subresource: info.Subresource}
+	t := service.Target{Kind: k, Namespace: info.Namespace, Name: info.Name, Subresource: info.Subresource, Author: service.AuthorOf(r.Context())}
 	if !pathMatchesScope(k, info) {
 		return notFoundError()
 	}

@@ -29,6 +29,9 @@ func (i RequestInfo) GVR() schema.GroupVersionResource {
 	return schema.GroupVersionResource{Group: i.Group, Version: i.Version, Resource: i.Resource}
 }
 
+// InfoOf returns the description of a request.
+func InfoOf(r *http.Request) RequestInfo { return parseRequestInfo(r, r.URL.Query()) }
+
 // parseRequestInfo parses the paths /api/VERSION/… and /apis/GROUP/VERSION/….
 func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 	info := RequestInfo{Verb: strings.ToLower(r.Method)}

@@ -36,7 +36,7 @@ func (h *Handler) serveReview(w http.ResponseWriter, r *http.Request, t service.
 		}
 	case *corev1.Binding:
 		pods := h.service.Kinds().ByResource(corev1.SchemeGroupVersion.WithResource("pods"))
-		return h.bindPod(w, r, service.Target{Kind: pods, Namespace: t.Namespace, Name: o.Name}, o)
+		return h.bindPod(w, r, service.Target{Kind: pods, Namespace: t.Namespace, Name: o.Name, Author: t.Author}, o)
 	}
 	return h.writeObject(w, r, http.StatusCreated, t.Kind.GVK, obj)
 }

@@ -55,9 +55,11 @@ func (s *Service) commit(t Target, c storeChange) error {
 			return err
 		}
 	}
+	before := s.store.Get(c.Resource, c.Key) // the commit succeeds only if this is still the newest version
 	if _, err := s.store.Commit(c); err != nil {
 		return err
 	}
+	s.reportChange(t, before, c)
 	if c.Delete && t.Kind.Definition != "" {
 		s.finalizeDefinition(c.Resource) // the definition has the same name
 	}

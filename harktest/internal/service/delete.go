@@ -56,6 +56,9 @@ func (d deleteRequest) dryRun() bool { return len(d.options.DryRun) > 0 }
 
 // deleteTarget deletes an object. It tries again if another client writes the object meanwhile.
 func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Version, gone bool, err error) {
+	if s.options.BeforeDelete != nil {
+		s.options.BeforeDelete(t, &d.options)
+	}
 	if errs := metavalidation.ValidateDeleteOptions(&d.options); len(errs) > 0 {
 		return nil, false, apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "DeleteOptions"}, "", errs)
 	}

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -27,6 +28,34 @@ type Options struct {
 	// TrackFields records managedFields for every write, as a real server does. By
 	// default only objects changed by server-side apply have them.
 	TrackFields bool
+	// OnChange is called after each change of an object, by the goroutine that has made it. old is nil for a creation,
+	// and new for a removal. OnChange may be nil.
+	OnChange func(t Target, old, new *object.Version)
+	// BeforeDelete may change the options of each deletion. It may be nil.
+	BeforeDelete func(Target, *metav1.DeleteOptions)
+}
+
+// Author says who makes a request. The service only passes it on to OnChange and BeforeDelete.
+type Author uint8
+
+// The authors.
+const (
+	User       Author = iota // the test itself
+	Cluster                  // the story
+	Controller               // the controller that a check runs
+)
+
+type authorKey struct{}
+
+// WithAuthor returns a context for the requests of an author.
+func WithAuthor(ctx context.Context, a Author) context.Context {
+	return context.WithValue(ctx, authorKey{}, a)
+}
+
+// AuthorOf returns the author of WithAuthor, or User.
+func AuthorOf(ctx context.Context) Author {
+	a, _ := ctx.Value(authorKey{}).(Author)
+	return a
 }
 
 // Service holds the objects of all kinds. It is safe for concurrent use.
@@ -65,6 +94,7 @@ type Target struct {
 	Namespace   string
 	Name        string
 	Subresource string
+	Author      Author
 }
 
 // Key returns the target's key.

@@ -42,7 +42,7 @@ func (c *storyCluster) readKinds() (kinds []*kind.Kind) {
 }
 
 func (c *storyCluster) target(ref story.Ref) Target {
-	return Target{Kind: c.stored[ref.Resource], Namespace: ref.Key.Namespace, Name: ref.Key.Name}
+	return Target{Kind: c.stored[ref.Resource], Namespace: ref.Key.Namespace, Name: ref.Key.Name, Author: Cluster}
 }
 
 func (c *storyCluster) Poll(handle func(story.Event)) <-chan struct{} {

@@ -258,3 +258,30 @@ func invalidError(t Target, name string, errs field.ErrorList) error {
 	}
 	return apierrors.NewInvalid(t.Kind.GVK.GroupKind(), name, errs)
 }
+
+// reportChange calls Options.OnChange. before may be nil.
+func (s *Service) reportChange(t Target, before *Record, c storeChange) {
+	if s.options.OnChange == nil {
+		return
+	}
+	var old, next *object.Version
+	if before != nil {
+		old = before.Value
+	}
+	if !c.Delete {
+		next = c.Value
+	}
+	t.Name = c.Key.Name
+	t.Namespace = c.Key.Namespace
+	s.options.OnChange(t, old, next)
+}
+
+// Touch gives an object a new resourceVersion, as any change by another writer does. Its content stays the same.
+func (s *Service) Touch(t Target) error {
+	record := s.store.Get(t.Kind.StorageName(), t.Key())
+	if record == nil {
+		return t.notFoundError()
+	}
+	_, err := s.commitUpdate(t, record, object.New(record.Value.Kind(), record.Value.Copy()), false)
+	return err
+}

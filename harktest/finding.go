@@ -1,0 +1,111 @@
+package harktest
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/gocampus/hark/harktest/internal/history"
+	"github.com/gocampus/hark/harktest/internal/service"
+)
+
+// finding is a defect that one run shows.
+type finding struct {
+	name  string
+	step  int
+	lines []string // what is wrong
+	// isDifference is set if it comes from the comparison at the checkpoint of step.
+	isDifference bool
+	comparison   history.Comparison
+	faultAt      time.Duration
+}
+
+// maxShownDifferences bounds the lines of a finding.
+const maxShownDifferences = 8
+
+// newFinding returns the finding for the differences at a checkpoint. There must be one at least.
+func newFinding(step int, differences []history.Difference, comparison history.Comparison) *finding {
+	f := &finding{name: differences[0].Name(), step: step, isDifference: true, comparison: comparison}
+	for _, d := range differences[:min(len(differences), maxShownDifferences)] {
+		f.lines = append(f.lines, d.String())
+	}
+	if more := len(differences) - len(f.lines); more > 0 {
+		f.lines = append(f.lines, fmt.Sprintf("and %d more", more))
+	}
+	return f
+}
+
+// restless returns the finding for the last changes of a controller that does not come to rest.
+func restless(step int, comparison history.Comparison, changes []history.Change) *finding {
+	d := comparison.Restless(changes)
+	return &finding{name: d.Name(), step: step, lines: []string{d.String()}, comparison: comparison}
+}
+
+// findWithoutComparing returns a panic, a violation of the invariant or a hot loop of a run, or nil.
+func findWithoutComparing(r *trial, compare func(*trial) history.Comparison) *finding {
+	switch {
+	case r.problem != nil:
+		return &finding{name: r.problem.name, step: r.problem.step, lines: strings.Split(r.problem.text, "\n"), comparison: compare(r)}
+	case !r.isRunaway:
+		return nil
+	}
+	var last []history.Change
+	for _, c := range r.history.Changes {
+		if c.Author == service.Controller && c.At >= r.burst.last.Sub(r.began)-time.Second {
+			last = append(last, c)
+		}
+	}
+	if len(last) > 0 {
+		return restless(r.step, compare(r), last)
+	}
+	text := "the controller keeps sending requests that change nothing, without a pause"
+	if len(r.writes) > 0 {
+		w := r.writes[len(r.writes)-1]
+		text += fmt.Sprintf("; its last write was %v, with the status %d", w.id, w.code)
+	}
+	return &finding{name: "restless requests", step: r.step, lines: []string{text}, comparison: compare(r)}
+}
+
+// describe returns the report of an alarm. test is the name of the test that has found it.
+func (f *finding) describe(s *Scenario, p plan, test string) string {
+	var text strings.Builder
+	section := func(title string, lines ...string) {
+		fmt.Fprintf(&text, "\n%s\n    %s", title, strings.Join(lines, "\n    "))
+	}
+	text.WriteString(f.name)
+	switch {
+	case p.fault != noFault:
+		section("The fault:", p.describe(s))
+	case f.isDifference:
+		section("There is no fault:", "The controller differs from itself, so it has a race or makes a random choice. For a choice, see Scenario.Ignore.")
+	default:
+		section("There is no fault:", "This happens in an ordinary run.")
+	}
+	if !f.isDifference {
+		section("In "+s.describeStep(f.step)+":", f.lines...)
+	} else {
+		when := "After " + s.describeStep(f.step)
+		if p.fault != noFault {
+			when += fmt.Sprintf(", and still %.0f minutes later", patience.Minutes())
+		}
+		section(when+":", f.lines...)
+		extra, lacking := f.comparison.FirstWrites(f.step)
+		if extra != "" {
+			section("The first write that differs:", extra)
+		}
+		if lacking != "" {
+			section("The first write that is left out:", lacking)
+		}
+	}
+	if lines := f.comparison.Timeline(f.faultAt); p.fault != noFault && len(lines) > 0 {
+		section(fmt.Sprintf("The changes from the fault at %v on:", f.faultAt.Round(time.Millisecond)), lines...)
+	}
+	var pattern []string
+	for name := range strings.SplitSeq(test, "/") {
+		pattern = append(pattern, "^"+regexp.QuoteMeta(name)+"$")
+	}
+	section("To repeat it, in the folder of this test:", fmt.Sprintf("go test -count=1 -run '%s'", strings.Join(pattern, "/")))
+	section("To accept it, add to the Scenario:", fmt.Sprintf("Accept: []string{%q}", f.name))
+	return text.String()
+}

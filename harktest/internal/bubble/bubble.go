@@ -1,0 +1,132 @@
+// Package bubble runs foreign code in virtual time. Such code may leave goroutines behind, or block in a way that stops the
+// clock. testing/synctest panics for the first, and hangs for the second.
+package bubble
+
+import (
+	"fmt"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// StallError says that the clock of a bubble has stopped.
+type StallError struct {
+	// State is that of the goroutine, such as "IO wait", "sync.Mutex.Lock" or "running".
+	State string
+	Stack string
+}
+
+// Error implements error.
+func (e *StallError) Error() string {
+	return fmt.Sprintf("virtual time has stopped, because of this goroutine:\n%s", e.Stack)
+}
+
+// IsMutex reports whether the goroutine waits for a lock.
+func (e *StallError) IsMutex() bool { return strings.Contains(e.State, "Mutex") }
+
+// IsBusy reports whether the goroutine keeps computing.
+func (e *StallError) IsBusy() bool { return e.State == "running" || e.State == "runnable" }
+
+const (
+	// tick is the virtual time between two signs of life, and poll the real time between two looks at them.
+	tick = 250 * time.Millisecond
+	poll = 500 * time.Millisecond
+)
+
+// limit returns the real time for which the clock may stand still for this reason.
+func (e *StallError) limit() time.Duration {
+	switch {
+	case e.IsMutex():
+		return time.Second
+	case e.IsBusy():
+		return 30 * time.Second
+	}
+	return 5 * time.Second
+}
+
+// Run calls f in a bubble. Goroutines that are left when f returns never run again. If the clock stops, Run gives the bubble up
+// and returns the reason. Otherwise it returns nil.
+func Run(t *testing.T, f func()) *StallError {
+	var ticks atomic.Int64
+	var name atomic.Value // of the bubble, as a stack has it
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer ignoreLeftGoroutines()
+		synctest.Test(t, func(t *testing.T) {
+			name.Store(bubbleName.FindString(stacks(false)))
+			go func() {
+				for t.Context().Err() == nil {
+					time.Sleep(tick)
+					ticks.Add(1)
+				}
+			}()
+			f()
+		})
+	}()
+
+	var stalled time.Duration // for the same sort of reason
+	var last *StallError
+	for seen := int64(-1); ; seen = ticks.Load() {
+		select {
+		case <-done:
+			return nil
+		case <-time.After(poll):
+		}
+		bubble, _ := name.Load().(string)
+		var stall *StallError
+		if ticks.Load() == seen {
+			stall = findStall(bubble)
+		}
+		if stall == nil || last == nil || stall.limit() != last.limit() {
+			stalled = 0
+		}
+		last = stall
+		if stall != nil && stalled >= stall.limit() {
+			return stall
+		}
+		stalled += poll
+	}
+}
+
+func ignoreLeftGoroutines() {
+	if failure := recover(); failure != nil && !strings.Contains(fmt.Sprint(failure), "main bubble goroutine has exited") {
+		panic(failure)
+	}
+}
+
+var (
+	bubbleName = regexp.MustCompile(`synctest bubble \d+\b`)
+	header     = regexp.MustCompile(`^goroutine \d+[^\[]*\[([^,\]]*)`)
+)
+
+func stacks(all bool) string {
+	for size := 1 << 12; ; size *= 4 {
+		buffer := make([]byte, size)
+		if n := runtime.Stack(buffer, all); n < size {
+			return string(buffer[:n])
+		}
+	}
+}
+
+// findStall returns a goroutine of a bubble that keeps its clock from advancing, or nil. A running one comes first, because the
+// others may only be waiting for it.
+func findStall(bubble string) *StallError {
+	var found []*StallError
+	for stack := range strings.SplitSeq(stacks(true), "\n\n") {
+		first, _, _ := strings.Cut(stack, "\n")
+		state := header.FindStringSubmatch(first)
+		if state != nil && bubble != "" && bubbleName.FindString(first) == bubble && !strings.Contains(state[1], "(durable)") {
+			found = append(found, &StallError{State: state[1], Stack: stack})
+		}
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(found, func(a, b *StallError) int { return int(a.limit().Seconds() - b.limit().Seconds()) })
+}

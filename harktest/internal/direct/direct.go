@@ -1,0 +1,96 @@
+// Package direct passes a client's request to an http.Handler, without a connection. So the handler gets the request's context.
+package direct
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+)
+
+var errAborted = errors.New("the server has broken the connection")
+
+// RoundTrip calls a handler in a new goroutine, and returns when it has sent the header. The handler's context ends when the
+// request's context does, and when the body of the response is closed.
+func RoundTrip(h http.Handler, sent *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithCancel(sent.Context())
+	received := sent.WithContext(ctx)
+	if received.Body == nil {
+		received.Body = http.NoBody
+	}
+	reader, writer := io.Pipe()
+	w := &responseWriter{header: http.Header{}, body: writer, began: make(chan struct{})}
+	context.AfterFunc(ctx, func() { _ = writer.CloseWithError(context.Cause(ctx)) })
+	go func() {
+		defer cancel()
+		defer received.Body.Close()
+		w.serve(h, received)
+	}()
+	<-w.began
+	if w.code == 0 {
+		return nil, errors.Join(errAborted, context.Cause(sent.Context()))
+	}
+	return &http.Response{
+		StatusCode: w.code, Status: strconv.Itoa(w.code) + " " + http.StatusText(w.code), Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Header: w.sent, ContentLength: -1, Body: body{reader, cancel}, Request: sent,
+	}, nil
+}
+
+// body ends the handler when it is closed.
+type body struct {
+	io.Reader
+	cancel context.CancelFunc
+}
+
+func (b body) Close() error {
+	b.cancel()
+	return nil
+}
+
+// responseWriter implements http.ResponseWriter and http.Flusher.
+type responseWriter struct {
+	header http.Header
+	body   *io.PipeWriter
+	// began is closed when code and sent are set, or when the handler has given up before. Then code is 0.
+	began chan struct{}
+	code  int
+	sent  http.Header
+}
+
+func (w *responseWriter) serve(h http.Handler, r *http.Request) {
+	defer func() {
+		failure := recover()
+		if failure == nil {
+			return
+		}
+		if err, _ := failure.(error); !errors.Is(err, http.ErrAbortHandler) {
+			panic(failure)
+		}
+		_ = w.body.CloseWithError(io.ErrUnexpectedEOF)
+		if w.code == 0 {
+			close(w.began)
+		}
+	}()
+	h.ServeHTTP(w, r)
+	w.Flush()
+	_ = w.body.Close()
+}
+
+func (w *responseWriter) Header() http.Header { return w.header }
+
+func (w *responseWriter) WriteHeader(code int) {
+	if w.code != 0 {
+		return
+	}
+	w.code = code
+	w.sent = w.header.Clone()
+	close(w.began)
+}
+
+func (w *responseWriter) Write(data []byte) (int, error) {
+	w.Flush()
+	return w.body.Write(data)
+}
+
+func (w *responseWriter) Flush() { w.WriteHeader(http.StatusOK) }

@@ -1,0 +1,259 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Difference is one way in which a run differs from those without a fault.
+type Difference struct {
+	Verdict Verdict
+	Object  string // a canonical name, such as "pods/default/web-*"
+	Path    string // of a field, if the Verdict is Differs
+	Text    string // says what was found, and what was expected
+}
+
+// Verdict is the sort of a Difference. The first ones say most about the cause.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Restless Verdict = iota // the controller keeps changing an object
+	Surplus                 // more objects exist, or were created or deleted
+	Missing                 // fewer objects exist
+	Differs                 // a field has another value
+)
+
+// Name returns the same text for the same difference in any run, such as "missing secrets/default/tls".
+func (d Difference) Name() string {
+	return []string{"restless", "surplus", "missing", "differs"}[d.Verdict] + " " + d.subject()
+}
+
+func (d Difference) subject() string { return strings.TrimSpace(d.Object + " " + d.Path) }
+
+// compareDifferences puts causes before their effects, as far as that can be guessed: a status follows from the rest.
+func compareDifferences(a, b Difference) int {
+	rank := func(d Difference) int {
+		if strings.HasPrefix(d.Path, "status") {
+			return int(Differs) + 1
+		}
+		return int(d.Verdict)
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Object, b.Object), cmp.Compare(a.Path, b.Path))
+}
+
+// Rules say what to leave out of a comparison.
+type Rules struct {
+	// Ignores gets the name of an object, and then that name with a space and the path of a field. It may be nil.
+	Ignores func(subject string) bool
+	// SkipsStates says that the controller may not have seen each state that the steps have made.
+	SkipsStates bool
+	// CountsOrphans counts the objects that were created for an owner that is gone or terminating. With a cache that lags,
+	// no controller can avoid them, and the garbage collector removes them.
+	CountsOrphans bool
+}
+
+func (r Rules) ignores(subject string) bool { return r.Ignores != nil && r.Ignores(subject) }
+
+// Baseline has some runs without a fault, which all have the same checkpoints. It is for one goroutine.
+type Baseline struct {
+	runs  []*view
+	words vocabulary
+	// isRandom has the fields, as subjects, that have another value in each run.
+	isRandom map[string]bool
+}
+
+// NewBaseline returns the baseline of two runs or more. They should differ in their times and resourceVersions, so that the
+// fields which are derived from these are found.
+func NewBaseline(runs ...*Run) *Baseline {
+	return (&Baseline{words: vocabularyOf(runs), isRandom: map[string]bool{}}).With(runs...)
+}
+
+// With returns the baseline of other runs of the same controller. It keeps what b has learned about names and fields.
+func (b *Baseline) With(runs ...*Run) *Baseline {
+	next := &Baseline{words: b.words, isRandom: maps.Clone(b.isRandom)}
+	for _, r := range runs {
+		next.runs = append(next.runs, newView(r, b.words))
+	}
+	for step := range runs[0].Checkpoints {
+		next.findRandomFields(step)
+	}
+	return next
+}
+
+func (b *Baseline) findRandomFields(step int) {
+	for id, g := range b.runs[0].stateAt(step) {
+		if !g.matters {
+			continue
+		}
+		for path := range b.runs[0].fieldsOf(g) {
+			distinct := map[string]bool{}
+			for _, r := range b.runs {
+				if other := r.stateAt(step)[id]; other != nil && r.fieldsOf(other)[path] != nil {
+					distinct[strings.Join(r.fieldsOf(other)[path], ",")] = true
+				}
+			}
+			if len(distinct) == len(b.runs) {
+				b.isRandom[id+" "+path] = true
+			}
+		}
+	}
+}
+
+// IsStableName reports whether a name has no random part.
+func (b *Baseline) IsStableName(name string) bool { return b.words.canonical(name) == name }
+
+// Comparison compares one run with a Baseline.
+type Comparison struct {
+	*Baseline
+	run   *view
+	rules Rules
+}
+
+// Compare returns the comparison of a run.
+func (b *Baseline) Compare(r *Run, rules Rules) Comparison {
+	return Comparison{b, newView(r, b.words), rules}
+}
+
+// At returns the differences at a checkpoint that the run has from every run of the baseline, the most telling one first.
+func (c Comparison) At(step int) []Difference {
+	found := c.between(c.run, c.runs[0], step)
+	for _, other := range c.runs[1:] {
+		if len(found) == 0 {
+			break
+		}
+		again := c.between(c.run, other, step)
+		found = slices.DeleteFunc(found, func(d Difference) bool {
+			return !slices.ContainsFunc(again, func(a Difference) bool { return a.Name() == d.Name() })
+		})
+	}
+	return found
+}
+
+// Inconsistency returns the differences between two runs of the baseline at a checkpoint, and the comparison of one of them
+// with the other. There are none if the controller does the same each time.
+func (b *Baseline) Inconsistency(step int, rules Rules) ([]Difference, Comparison) {
+	for _, r := range b.runs[1:] {
+		for _, pair := range [][]*view{{r, b.runs[0]}, {b.runs[0], r}} {
+			c := Comparison{&Baseline{runs: pair[1:], words: b.words, isRandom: b.isRandom}, pair[0], rules}
+			if found := c.At(step); len(found) > 0 {
+				return found, c
+			}
+		}
+	}
+	return nil, Comparison{}
+}
+
+// between returns the differences of a run from one without a fault.
+func (c Comparison) between(run, reference *view, step int) (found []Difference) {
+	got, want := run.stateAt(step), reference.stateAt(step)
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(got)), maps.Keys(want))
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		g, w := cmp.Or(got[id], &group{}), cmp.Or(want[id], &group{})
+		if !g.matters && !w.matters || c.rules.ignores(id) {
+			continue
+		}
+		if d, differs := c.compareCounts(g, w); differs {
+			d.Object = id
+			if name := cmp.Or(g.example, w.example); !strings.HasSuffix(id, "/"+name) {
+				d.Text += ", for example " + name
+			}
+			found = append(found, d)
+		}
+		if len(g.objects) == len(w.objects) {
+			found = append(found, c.compareFields(id, g, run.fieldsOf(g), w, reference.fieldsOf(w))...)
+		}
+	}
+	if late := run.LateChanges(step); len(late) > 2*len(reference.LateChanges(step))+2 {
+		if d := c.Restless(late); !c.rules.ignores(d.Object) {
+			found = append(found, d)
+		}
+	}
+	slices.SortFunc(found, compareDifferences)
+	return found
+}
+
+// Restless returns the difference for the last changes of a controller that does not come to rest. There must be one at least.
+func (c Comparison) Restless(changes []Change) Difference {
+	counts := map[string]int{}
+	for i := range changes {
+		counts[c.words.idOf(&changes[i])]++
+	}
+	most := slices.Max(slices.Collect(maps.Values(counts)))
+	maps.DeleteFunc(counts, func(_ string, n int) bool { return 2*n < most }) // so the choice does not depend on small differences
+	id := slices.Min(slices.Collect(maps.Keys(counts)))
+	last := changes[len(changes)-1]
+	text := fmt.Sprintf("the controller keeps writing: %d changes in %v, the last one %q", len(changes), last.At-changes[0].At, c.run.describe(&last))
+	return Difference{Verdict: Restless, Object: id, Text: text}
+}
+
+// keepsHistory has the resources whose objects stand for earlier states of others.
+var keepsHistory = []string{"controllerrevisions.apps", "replicasets.apps"}
+
+func (c Comparison) compareCounts(got, want *group) (d Difference, differs bool) {
+	created := func(g *group) int {
+		if c.rules.CountsOrphans {
+			return g.created
+		}
+		return g.created - g.orphaned
+	}
+	have, wanted := len(got.objects), len(want.objects)
+	mayLack := c.rules.SkipsStates && slices.Contains(keepsHistory, want.resource)
+	switch {
+	case have > wanted:
+		return Difference{Verdict: Surplus, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
+	case have < wanted && !mayLack:
+		return Difference{Verdict: Missing, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
+	case created(got) > want.created && got.removed > want.removed:
+		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)}, true
+	case got.deleted > want.deleted && got.removed-got.orphaned > want.removed:
+		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has deleted %d instead of %d", got.deleted, want.deleted)}, true
+	}
+	return d, false
+}
+
+func (c Comparison) compareFields(id string, g *group, got map[string][]string, w *group, want map[string][]string) (found []Difference) {
+	statusFollows := (g.hasClusterStatus || w.hasClusterStatus) && !g.hasOwnStatus && !w.hasOwnStatus
+	compare := func(path string) {
+		d := Difference{Verdict: Differs, Object: id, Path: path}
+		switch {
+		case slices.Equal(got[path], want[path]):
+		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
+		case statusFollows && strings.HasPrefix(path, "status."):
+		case c.rules.SkipsStates && strings.Contains(strings.ToLower(path), "revision"):
+		case !c.rules.ignores(d.subject()):
+			d.Text = fmt.Sprintf("%s instead of %s", showValues(got[path]), showValues(want[path]))
+			found = append(found, d)
+		}
+	}
+	for path := range got {
+		compare(path)
+	}
+	for path := range want {
+		if got[path] == nil {
+			compare(path)
+		}
+	}
+	return found
+}
+
+// maxShown bounds the characters of a value in a report.
+const maxShown = 100
+
+func showValues(values []string) string {
+	text := []rune(strings.Join(values, ", "))
+	switch {
+	case len(values) == 0:
+		return "nothing"
+	case len(text) > maxShown:
+		return string(text[:maxShown]) + "…"
+	}
+	return string(text)
+}
+
+// String returns a line for a report.
+func (d Difference) String() string { return d.subject() + ": " + d.Text }

@@ -1,0 +1,73 @@
+// Package history records what has happened to the objects of a server, and compares runs with each other. It has no clock
+// and no goroutine.
+//
+// Runs of one controller differ in much that means nothing. So an object is compared under a canonical name, without its
+// generated parts, and as a set of fields with canonical values: see names.go and state.go. Whatever still differs in all
+// runs without a fault is taken to be random, and only its presence is compared: see baseline.go.
+package history
+
+import (
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/harktest/internal/object"
+	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/key"
+)
+
+// Change is one change of an object.
+type Change struct {
+	At     time.Duration // since the start of the run
+	Step   int
+	Author service.Author
+	// Resource is a plural with its group, such as "deployments.apps".
+	Resource    string
+	Subresource string
+	Key         key.Key
+	// Old is nil for a creation, and New for a removal.
+	Old, New *object.Version
+}
+
+// metadata returns that of New, or else of Old.
+func (c *Change) metadata() metav1.Object {
+	if c.New != nil {
+		return c.New.Meta()
+	}
+	return c.Old.Meta()
+}
+
+// IsDeletion reports whether the change begins the deletion of its object.
+func (c *Change) IsDeletion() bool {
+	if c.Old == nil || c.Old.Meta().GetDeletionTimestamp() != nil {
+		return false
+	}
+	return c.New == nil || c.New.Meta().GetDeletionTimestamp() != nil
+}
+
+// Checkpoint is the end of a step.
+type Checkpoint struct {
+	// Changes is the number of changes so far. Those from the index LastQuarter on have come in the last quarter of the wait.
+	Changes     int
+	LastQuarter int
+	// Outside is the state outside of the cluster, as decoded JSON. It may be nil.
+	Outside any
+}
+
+// Run is the history of one run. It must not change once it is compared.
+type Run struct {
+	Changes []Change
+	// Checkpoints has the steps at whose end the state should be that of a run without faults.
+	Checkpoints map[int]Checkpoint
+}
+
+// LateChanges returns the controller's changes in the last quarter of a step.
+func (r *Run) LateChanges(step int) (late []Change) {
+	end := r.Checkpoints[step]
+	for _, c := range r.Changes[end.LastQuarter:end.Changes] {
+		if c.Author == service.Controller {
+			late = append(late, c)
+		}
+	}
+	return late
+}

@@ -1,0 +1,105 @@
+package history
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// vocabulary has the words that occur in the names of objects in every run without a fault. Any other word is random, or is
+// derived from something random, such as a hash of a UID.
+type vocabulary map[string]bool
+
+var word = regexp.MustCompile(`[^-.:_/]+`)
+
+func vocabularyOf(runs []*Run) vocabulary {
+	var common vocabulary
+	for _, r := range runs {
+		own := vocabulary{}
+		for i := range r.Changes {
+			c := &r.Changes[i]
+			for _, w := range word.FindAllString(c.Key.Namespace+"/"+c.Key.Name+"/"+c.metadata().GetGenerateName(), -1) {
+				if common == nil || common[w] {
+					own[w] = true
+				}
+			}
+		}
+		common = own
+	}
+	return common
+}
+
+// canonical replaces the random words of a name by "*".
+func (v vocabulary) canonical(name string) string {
+	return word.ReplaceAllStringFunc(name, func(w string) string {
+		if v[w] {
+			return w
+		}
+		return "*"
+	})
+}
+
+// generatedLength is the number of characters that the server appends to a generateName.
+const generatedLength = 5
+
+// canonicalName returns the name of an object without its random parts.
+func (v vocabulary) canonicalName(c *Change) string {
+	base := c.metadata().GetGenerateName()
+	cut := len(c.Key.Name) - generatedLength
+	if isGenerated := cut > 0 && cut <= len(base) && base[:cut] == c.Key.Name[:cut]; isGenerated && !v[c.Key.Name[cut:]] {
+		return v.canonical(base) + "*"
+	}
+	return v.canonical(c.Key.Name)
+}
+
+// idOf returns the name by which an object is compared and shown, such as "pods/default/web-*".
+func (v vocabulary) idOf(c *Change) string {
+	if c.Key.Namespace == "" {
+		return c.Resource + "/" + v.canonicalName(c)
+	}
+	return c.Resource + "/" + v.canonical(c.Key.Namespace) + "/" + v.canonicalName(c)
+}
+
+var (
+	timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?`)
+	uid       = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+)
+
+// textCleaner returns a function that removes from a text what is random in a run: generated names, the addresses of pods, UIDs
+// and times.
+func (v vocabulary) textCleaner(r *Run) func(string) string {
+	replacements := map[string]string{}
+	for i := range r.Changes {
+		c := &r.Changes[i]
+		if c.New == nil {
+			continue
+		}
+		if c.Old == nil {
+			if name := v.canonicalName(c); name != c.Key.Name {
+				replacements[c.Key.Name] = name
+			}
+		}
+		if c.Resource == "pods" && c.Subresource == "status" {
+			if address := c.New.Object().(*corev1.Pod).Status.PodIP; address != "" {
+				replacements[address] = "IP"
+			}
+		}
+	}
+	var pairs []string
+	longestFirst := func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) }
+	for _, text := range slices.SortedFunc(maps.Keys(replacements), longestFirst) {
+		pairs = append(pairs, text, replacements[text])
+	}
+	names := strings.NewReplacer(pairs...)
+	return func(text string) string {
+		text = names.Replace(text)
+		if strings.Count(text, "-") < 2 { // most texts, and the expressions are slow
+			return text
+		}
+		return uid.ReplaceAllString(timestamp.ReplaceAllString(text, "TIME"), "UID")
+	}
+}

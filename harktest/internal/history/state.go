@@ -1,0 +1,214 @@
+package history
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/gocampus/hark/harktest/internal/object"
+	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/key"
+)
+
+// outsideID is the name of the state outside of the cluster.
+const outsideID = "outside"
+
+// state is the state of a run at a checkpoint, by the canonical names of the objects.
+type state map[string]*group
+
+// group has the objects with one canonical name, and the counts of all that have had it.
+type group struct {
+	resource string
+	objects  []*object.Version
+	example  string // the real name of one of them, or of one that is gone
+	// matters is set unless only the simulated cluster has ever written these objects: they then follow from others.
+	matters bool
+	// hasOwnStatus is set if the controller has written their status, and hasClusterStatus if the simulated cluster has.
+	hasOwnStatus, hasClusterStatus bool
+
+	created int // by the controller
+	// orphaned is the part of created whose owner was gone or terminating already.
+	orphaned int
+	deleted  int // by the controller
+	removed  int // by anybody
+
+	fields map[string][]string // the sorted values of each path in all objects; nil until fieldsOf has set it
+}
+
+// view is a run with canonical names.
+type view struct {
+	*Run
+	words  vocabulary
+	clean  func(string) string
+	states map[int]state
+	// flattened has the fields of the objects, most of which are in several states.
+	flattened map[*object.Version]map[string][]string
+}
+
+func newView(r *Run, words vocabulary) *view {
+	return &view{Run: r, words: words, clean: words.textCleaner(r), states: map[int]state{}, flattened: map[*object.Version]map[string][]string{}}
+}
+
+// stateAt returns the state at the checkpoint of a step.
+func (v *view) stateAt(step int) state {
+	if s := v.states[step]; s != nil {
+		return s
+	}
+	type name struct {
+		resource string
+		key      key.Key
+	}
+	s := state{}
+	groups := map[name]*group{}
+	newest := map[name]*object.Version{}
+	isLiving := map[types.UID]bool{}
+	end := v.Checkpoints[step]
+	for i := range v.Changes[:end.Changes] {
+		c := &v.Changes[i]
+		n := name{c.Resource, c.Key}
+		if groups[n] == nil {
+			groups[n] = s.groupOf(v.words.idOf(c), c.Resource)
+		}
+		groups[n].count(c, isLiving)
+		newest[n] = c.New
+		isLiving[c.metadata().GetUID()] = c.New != nil && c.New.Meta().GetDeletionTimestamp() == nil
+	}
+	for n, version := range newest {
+		if version != nil {
+			groups[n].objects = append(groups[n].objects, version)
+		}
+	}
+	if end.Outside != nil {
+		s[outsideID] = &group{matters: true, fields: v.flatten(end.Outside)}
+	}
+	v.states[step] = s
+	return s
+}
+
+func (s state) groupOf(id, resource string) *group {
+	if s[id] == nil {
+		s[id] = &group{resource: resource}
+	}
+	return s[id]
+}
+
+// count adds a change to the counts. isLiving has the objects that have ever existed.
+func (g *group) count(c *Change, isLiving map[types.UID]bool) {
+	g.example = c.Key.Name
+	holdsData := c.Resource == "persistentvolumeclaims"
+	if c.Author != service.Cluster || holdsData {
+		g.matters = true
+	}
+	if c.IsDeletion() {
+		g.removed++
+	}
+	if c.Subresource == "status" && c.Author == service.Cluster {
+		g.hasClusterStatus = true
+	}
+	if c.Author != service.Controller {
+		return
+	}
+	switch {
+	case c.Old == nil:
+		g.created++
+		for _, owner := range c.New.Meta().GetOwnerReferences() {
+			if lives, isKnown := isLiving[owner.UID]; isKnown && !lives {
+				g.orphaned++
+				break
+			}
+		}
+	case c.IsDeletion():
+		g.deleted++
+	case c.Subresource == "status":
+		g.hasOwnStatus = true
+	}
+}
+
+// fieldsOf returns the fields of a group's objects.
+func (v *view) fieldsOf(g *group) map[string][]string {
+	if g.fields != nil {
+		return g.fields
+	}
+	g.fields = map[string][]string{}
+	for _, version := range g.objects {
+		for path, values := range v.fieldsOfObject(version) {
+			g.fields[path] = append(g.fields[path], values...)
+		}
+	}
+	for _, values := range g.fields {
+		slices.Sort(values)
+	}
+	return g.fields
+}
+
+// fieldsOfObject returns the fields of an object, which may be nil.
+func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
+	if version == nil || v.flattened[version] != nil {
+		return v.flattened[version]
+	}
+	var content map[string]any
+	encoded, err := version.JSON(version.Kind())
+	if err == nil {
+		err = json.Unmarshal(encoded, &content)
+	}
+	if err != nil {
+		panic("history: a stored object does not encode: " + err.Error()) // the server has checked that
+	}
+	delete(content, "apiVersion")
+	delete(content, "kind")
+	if metadata, isMap := content["metadata"].(map[string]any); isMap {
+		for _, field := range []string{"name", "managedFields", "uid", "creationTimestamp"} {
+			delete(metadata, field)
+		}
+	}
+	v.flattened[version] = v.flatten(content)
+	return v.flattened[version]
+}
+
+// flatten returns the sorted values of each path in decoded JSON. The items of a list are told apart by their name or
+// type, and not by their order. Empty lists and maps count as absent.
+func (v *view) flatten(root any) map[string][]string {
+	fields := map[string][]string{}
+	var walk func(path string, value any)
+	walk = func(path string, value any) {
+		switch value := value.(type) {
+		case nil:
+		case map[string]any:
+			for name, member := range value {
+				if !isVolatile(name) {
+					walk(strings.TrimPrefix(path+"."+v.clean(name), "."), member)
+				}
+			}
+		case []any:
+			for _, item := range value {
+				members, _ := item.(map[string]any)
+				name, _ := members["name"].(string)
+				itemType, _ := members["type"].(string)
+				walk(path+"["+v.clean(cmp.Or(name, itemType))+"]", item)
+			}
+		case string:
+			fields[path] = append(fields[path], strconv.Quote(v.clean(value)))
+		default:
+			fields[path] = append(fields[path], fmt.Sprint(value))
+		}
+	}
+	walk("", root)
+	for _, values := range fields {
+		slices.Sort(values)
+	}
+	return fields
+}
+
+// isVolatile reports whether a field counts changes, or depends on the order in which the cluster has seen them.
+func isVolatile(name string) bool {
+	switch name {
+	case "generation", "resourceVersion", "nodeName", "deployment.kubernetes.io/revision":
+		return true
+	}
+	return strings.HasSuffix(name, "Generation")
+}

@@ -1,0 +1,378 @@
+package harktest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-logr/logr"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/harktest/internal/direct"
+	"github.com/gocampus/hark/harktest/internal/httpapi"
+	"github.com/gocampus/hark/harktest/internal/service"
+)
+
+// process is one life of the controller, from its start to its crash. It is the transport of all its clients, so it
+// injects the faults of their requests.
+type process struct {
+	*trial
+	cancel context.CancelFunc
+	isDead atomic.Bool
+}
+
+// startProcess calls Scenario.Controller, unless the run is over.
+func (r *trial) startProcess() {
+	ctx, cancel := context.WithCancel(logr.NewContext(r.ctx, logr.New(panicSink{r})))
+	p := &process{trial: r, cancel: cancel}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isOver {
+		cancel()
+		return
+	}
+	r.process = p
+	go func() {
+		defer func() {
+			if value := recover(); value != nil {
+				r.notePanic(value, string(debug.Stack()))
+				p.crash()
+			}
+		}()
+		if err := r.scenario.Controller(ctx, &rest.Config{Host: "http://" + pipeHost, QPS: -1, Transport: p}); err != nil && ctx.Err() == nil {
+			r.mu.Lock()
+			r.exit = err
+			r.mu.Unlock()
+			p.crash()
+		}
+	}()
+}
+
+// killProcess ends the running process, if there is one.
+func (r *trial) killProcess() {
+	r.mu.Lock()
+	p := r.process
+	r.process = nil
+	r.mu.Unlock()
+	if p != nil {
+		p.isDead.Store(true)
+		p.cancel()
+	}
+}
+
+// crash kills the process, and starts the next one after a pause.
+func (p *process) crash() {
+	if !p.isDead.Load() {
+		p.killProcess()
+		time.AfterFunc(restartDelay, p.startProcess)
+	}
+}
+
+var errCrashed = errors.New("harktest: the process has crashed")
+
+// exitIfDead ends the calling goroutine after a crash. With an error it would go on, and might undo what it has done outside of
+// the cluster. A real crash leaves no time for that.
+func (p *process) exitIfDead() {
+	if p.isDead.Load() {
+		runtime.Goexit()
+	}
+}
+
+// RoundTrip implements http.RoundTripper.
+func (p *process) RoundTrip(request *http.Request) (*http.Response, error) {
+	info := httpapi.InfoOf(request)
+	resource := info.GVR().GroupResource().String()
+	isTracked := info.IsResourceRequest() && !isBookkeeping(resource)
+	switch {
+	case isTracked && request.Method != http.MethodGet:
+		return p.write(request, info)
+	case p.isDead.Load():
+		return nil, errCrashed
+	case isTracked && info.Verb == "watch":
+		return p.watch(request, resource)
+	case isTracked:
+		p.pause(readLatency)
+	}
+	return p.send(request)
+}
+
+func (p *process) send(request *http.Request) (*http.Response, error) {
+	if err := context.Cause(request.Context()); err != nil {
+		return nil, err
+	}
+	ctx := service.WithAuthor(request.Context(), service.Controller)
+	return direct.RoundTrip(http.HandlerFunc(p.server.serve), request.WithContext(ctx))
+}
+
+// While a request takes its virtual time, all other goroutines run until they wait. So the controller's caches have each write
+// before its response arrives, unless a fault delays them, and runs do not depend on the scheduler.
+const (
+	readLatency  = time.Millisecond
+	writeLatency = 2 * time.Millisecond // before and after it is stored
+)
+
+// burst counts the requests that follow each other without a pause.
+type burst struct {
+	requests int
+	last     time.Time
+}
+
+const (
+	// maxBurst requests with less than burstGap between them are a hot loop. The run ends then, because virtual minutes of it
+	// would take real ones.
+	maxBurst = 4000
+	burstGap = 100 * time.Millisecond
+	// hastyRequests take as long as one if latency is left out.
+	hastyRequests = 100
+)
+
+// pause lets a part of a request take its time. A hasty run leaves most of that out: if the controller holds a lock during
+// a request, another goroutine that waits for the lock stops the clock.
+func (r *trial) pause(latency time.Duration) {
+	r.mu.Lock()
+	if time.Since(r.burst.last) >= burstGap {
+		r.burst.requests = 0
+	}
+	r.burst.requests++
+	r.burst.last = time.Now()
+	requests := r.burst.requests
+	if requests >= maxBurst && !r.isRunaway && !r.isOver {
+		r.isRunaway = true
+		close(r.runaway)
+	}
+	isEnding := r.isRunaway || r.isOver
+	r.mu.Unlock()
+	switch {
+	case isEnding && requests > maxBurst:
+		time.Sleep(time.Second)
+	case !r.isHasty || requests%hastyRequests == 0:
+		time.Sleep(latency)
+	}
+}
+
+// sentWrite is a request of the controller that may change objects.
+type sentWrite struct {
+	step int
+	// id and anyName both identify it.
+	id, anyName      writeID
+	code             int
+	hasChanged       bool
+	hasPrecondition  bool // it fails if the object has another resourceVersion
+	hasGeneratedName bool
+}
+
+// write sends a write, with the fault of the plan if that is for this one.
+func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.Response, error) {
+	p.exitIfDead()
+	p.writing <- struct{}{}
+	defer func() { <-p.writing }()
+	p.pause(writeLatency)
+	p.exitIfDead()
+	w := p.describeWrite(request, info)
+	fault := noFault
+	if p.plan.step == w.step && (p.plan.write == w.id || p.plan.write == w.anyName) {
+		fault = p.plan.fault
+		p.noteFault()
+	}
+	switch fault {
+	case refused:
+		return failedResponse(request, http.StatusInternalServerError, metav1.StatusReasonInternalError), nil
+	case crashBefore:
+		p.crash()
+		p.exitIfDead()
+	case conflict:
+		p.touch(info)
+	case overtaken:
+		select {
+		case <-p.do(w.step + 1):
+		case <-time.After(time.Second): // the step waits for something
+		}
+		p.pause(writeLatency)
+	}
+
+	response, err := p.sendWrite(request, w)
+	if err != nil {
+		return nil, err
+	}
+	if fault == crashAfter {
+		p.crash()
+	}
+	p.pause(writeLatency)
+	p.exitIfDead()
+	if fault == lostResponse {
+		return failedResponse(request, http.StatusGatewayTimeout, metav1.StatusReasonTimeout), nil
+	}
+	return response, nil
+}
+
+// describeWrite counts a write.
+func (r *trial) describeWrite(request *http.Request, info httpapi.RequestInfo) sentWrite {
+	id := writeID{verb: info.Verb, resource: strings.TrimSuffix(info.GVR().GroupResource().String()+"/"+info.Subresource, "/")}
+	hasPrecondition := info.Verb == "update"
+	if info.Verb == "patch" && request.GetBody != nil {
+		if body, err := request.GetBody(); err == nil {
+			patch, _ := io.ReadAll(body) // it is in memory
+			hasPrecondition = bytes.Contains(patch, []byte(`"resourceVersion"`))
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	count := func(id writeID) writeID {
+		r.counts[id]++
+		id.nth = r.counts[id]
+		return id
+	}
+	w := sentWrite{step: r.step, anyName: count(id), hasPrecondition: hasPrecondition}
+	w.id = w.anyName
+	if info.Name != "" {
+		id.name = info.Name
+		w.id = count(id)
+	}
+	return w
+}
+
+// sendWrite sends a write, and records what it has done. The body of the response is in memory.
+func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response, error) {
+	p.mu.Lock()
+	changesBefore := p.changes
+	first := len(p.history.Changes)
+	p.mu.Unlock()
+	response, err := p.send(request)
+	if err != nil {
+		return nil, err
+	}
+	body, err := io.ReadAll(response.Body)
+	_ = response.Body.Close()
+	response.Body = io.NopCloser(bytes.NewReader(body))
+
+	p.mu.Lock()
+	w.code = response.StatusCode
+	w.hasChanged = p.changes > changesBefore
+	for _, c := range p.history.Changes[first:] {
+		if c.Author == service.Controller && c.Old == nil && c.New.Meta().GetGenerateName() != "" {
+			w.hasGeneratedName = true
+		}
+	}
+	if !p.isOver {
+		p.writes = append(p.writes, w)
+	}
+	p.mu.Unlock()
+	if w.hasChanged {
+		p.checkInvariant()
+	}
+	return response, err
+}
+
+// touch makes the next write of an object with a precondition fail, and its watches send an event.
+func (r *trial) touch(info httpapi.RequestInfo) {
+	if kind := r.server.service.ServedKind(info.GVR()); kind != nil {
+		target := service.Target{Kind: kind, Namespace: info.Namespace, Name: info.Name, Author: service.Cluster}
+		_ = r.server.service.Touch(target) // if the object is gone, the write fails anyway
+	}
+}
+
+func failedResponse(request *http.Request, code int, reason metav1.StatusReason) *http.Response {
+	const status = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"fault injected by harktest.Check","reason":%q,"code":%d}`
+	return &http.Response{
+		StatusCode: code, Status: http.StatusText(code), Request: request, Header: http.Header{"Content-Type": {"application/json"}},
+		ContentLength: -1, Body: io.NopCloser(strings.NewReader(fmt.Sprintf(status, reason, code))),
+	}
+}
+
+// openWatch is the body of a watch of the plan's resource.
+type openWatch struct {
+	io.ReadCloser
+	isBroken atomic.Bool
+}
+
+// Read ends a broken watch as a server does at its timeout.
+func (w *openWatch) Read(data []byte) (int, error) {
+	n, err := w.ReadCloser.Read(data)
+	if err != nil && w.isBroken.Load() {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// watch opens a watch. While the plan breaks those of its resource, it waits.
+func (p *process) watch(request *http.Request, resource string) (*http.Response, error) {
+	mayBreak := p.plan.fault == brokenWatch && p.plan.resource == resource
+	p.mu.Lock()
+	if !p.isOver {
+		p.watched[resource] = true
+	}
+	outage := p.outage
+	p.mu.Unlock()
+	if mayBreak && outage != nil {
+		select {
+		case <-outage:
+		case <-request.Context().Done():
+		}
+	}
+	response, err := p.send(request)
+	if err == nil && mayBreak {
+		w := &openWatch{ReadCloser: response.Body}
+		response.Body = w
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.watches[w] = true
+	}
+	return response, err
+}
+
+// breakWatches ends the watches of the plan's resource. When they work again, the server has forgotten the changes in between.
+func (r *trial) breakWatches() {
+	outage := make(chan struct{})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.outage = outage
+	for w := range r.watches {
+		w.isBroken.Store(true)
+		_ = w.Close()
+	}
+	time.AfterFunc(watchOutage, func() {
+		r.server.Compact()
+		close(outage)
+	})
+}
+
+func (r *trial) notePanic(value any, stack string) {
+	_, below, isCut := strings.Cut(stack, "\npanic(")
+	if isCut {
+		stack = "panic(" + below
+	}
+	lines := strings.Split(stack, "\n")
+	r.noteProblem("panic", fmt.Sprintf("%v\n%s", value, strings.Join(lines[:min(len(lines), 14)], "\n")))
+}
+
+// panicSink is the logger in the context of the controller. It drops the lines, which hundreds of runs would repeat, but
+// notices the panics that a Hark controller recovers from.
+type panicSink struct{ trial *trial }
+
+func (panicSink) Init(logr.RuntimeInfo)            {}
+func (panicSink) Enabled(int) bool                 { return false }
+func (panicSink) Info(int, string, ...any)         {}
+func (s panicSink) WithValues(...any) logr.LogSink { return s }
+func (s panicSink) WithName(string) logr.LogSink   { return s }
+
+func (s panicSink) Error(err error, message string, keysAndValues ...any) {
+	if !strings.Contains(message, "panicked") {
+		return
+	}
+	stack := ""
+	for i := 0; i+1 < len(keysAndValues); i += 2 {
+		if keysAndValues[i] == "stack" {
+			stack = fmt.Sprint(keysAndValues[i+1])
+		}
+	}
+	s.trial.notePanic(err, stack)
+}

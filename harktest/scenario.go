@@ -1,0 +1,105 @@
+package harktest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"k8s.io/client-go/rest"
+)
+
+// Scenario is a controller and what a user does to it: see Check. Controller and Steps are required.
+//
+// Check plays a scenario hundreds of times, one run after the other. So its functions must not keep anything from an earlier
+// run: make the state that they share in Setup.
+type Scenario struct {
+	// Setup is called before each run, on a new server. It loads CRDs and the objects that exist from the start, and
+	// resets the state of Outside. It may be nil.
+	Setup func(*Server) error
+	// Controller runs the controller until ctx ends, as main would. All its clients must be made from config. It is called
+	// again after a crash, so it must make everything anew that a process keeps in memory. If it returns an error, that counts
+	// as the exit of the process.
+	//
+	// It runs in virtual time, so it must not open a socket, as for metrics or probes. For controller-runtime set
+	// Metrics.BindAddress to "0", and Controller.SkipNameValidation.
+	Controller func(ctx context.Context, config *rest.Config) error
+	// Steps are what the user does, in this order. The controller has Settle for each of them.
+	Steps []Step
+
+	// Outside returns the state outside of the cluster, such as the resources of a fake cloud. It is compared like an object, as JSON.
+	// It may be nil.
+	Outside func() any
+	// Invariant returns an error for a state that must never occur. It is called after each change by the controller, and at the
+	// end of each step. It may be nil.
+	Invariant func(*Server) error
+	// Others stands in for controllers that the simulated cluster lacks, until ctx ends. It gets no faults. It may be nil.
+	Others func(ctx context.Context, s *Server)
+	// Settle is the virtual time from one step to the next. 0 means 1 minute. It must be enough for the controller to come to rest.
+	Settle time.Duration
+
+	// Ignore has objects and fields that may differ, as a report names them: "configmaps/default/history", or
+	// "sites.example.com/* status.restarts". * stands for any text, and a field includes those below it.
+	Ignore []string
+	// Accept has the names of known alarms, as a report gives them. They are logged, and do not fail the test. * stands for any text.
+	Accept []string
+}
+
+// Step is one thing that a user does. See also CreateStep, ChangeStep and DeleteStep.
+type Step struct {
+	// Name says what, such as "scale to 3".
+	Name string
+	// Do must use new objects each time, because the server's methods write into them. It should not wait for the controller.
+	Do func(ctx context.Context, s *Server) error
+}
+
+// CreateStep returns a step that creates a copy of an object.
+func CreateStep(object Object) Step {
+	return Step{"create " + nameOf(object), func(ctx context.Context, s *Server) error { return s.Create(ctx, copyOf(object)) }}
+}
+
+// ChangeStep returns a step that changes the newest version of an object, as Server.Change does.
+func ChangeStep[T Object](name string, object T, change func(T)) Step {
+	return Step{name, func(ctx context.Context, s *Server) error {
+		newest := copyOf(object)
+		return s.Change(ctx, newest, func() { change(newest) })
+	}}
+}
+
+// DeleteStep returns a step that deletes an object.
+func DeleteStep(object Object) Step {
+	return Step{"delete " + nameOf(object), func(ctx context.Context, s *Server) error { return s.Delete(ctx, copyOf(object)) }}
+}
+
+func copyOf[T Object](object T) T { return object.DeepCopyObject().(T) }
+
+// nameOf returns the kind and name of an object, such as "Site web".
+func nameOf(object Object) string {
+	kind := object.GetObjectKind().GroupVersionKind().Kind
+	if kind == "" {
+		kind = reflect.Indirect(reflect.ValueOf(object)).Type().Name()
+	}
+	return kind + " " + object.GetName()
+}
+
+func (s *Scenario) validate() error {
+	switch {
+	case s.Controller == nil:
+		return errors.New("Scenario.Controller is missing")
+	case len(s.Steps) == 0:
+		return errors.New("Scenario.Steps is empty: add at least the creation of an object")
+	case slices.ContainsFunc(s.Steps, func(step Step) bool { return step.Do == nil }):
+		return errors.New("a step of Scenario.Steps has no Do")
+	}
+	return validateNonNegative("Scenario.Settle", s.Settle)
+}
+
+// describeStep names a step in a report. Steps count from 1, and 0 is the start of the controller.
+func (s *Scenario) describeStep(step int) string {
+	if step == 0 {
+		return "the start"
+	}
+	return fmt.Sprintf("step %d (%s)", step, s.Steps[step-1].Name)
+}

@@ -1,0 +1,312 @@
+package harktest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/harktest/internal/history"
+	"github.com/gocampus/hark/harktest/internal/object"
+	"github.com/gocampus/hark/harktest/internal/service"
+)
+
+// The times of a run, which are all virtual.
+const (
+	restartDelay = 10 * time.Second // the kubelet's first pause
+	watchDelay   = 3 * time.Second
+	watchOutage  = 20 * time.Second
+	// stepLimit ends a step that waits for something.
+	stepLimit = 10 * time.Minute
+	// clusterLag is the time that the simulated cluster takes for each change. So a cache has a change before its effects. It
+	// is odd, so that the cluster rarely acts at the same instant as the controller.
+	clusterLag = 101 * time.Microsecond
+)
+
+// trialOptions say how a scenario is played.
+type trialOptions struct {
+	plan plan
+	// lastStep ends the run. After it the run waits for patience longer than usual.
+	lastStep int
+	patience time.Duration
+	// variant shifts the clock and the resourceVersions.
+	variant int
+	// isHasty leaves out the latency of requests: see trial.pause.
+	isHasty bool
+}
+
+// trial is one run of a scenario. It lives in a bubble. Its results may be read when play has returned.
+type trial struct {
+	trialOptions
+	scenario *Scenario
+	server   *Server
+	ctx      context.Context // ends with the run
+	began    time.Time
+	// writing lets the controller's writes pass one at a time. Waiting for a mutex would stop the clock.
+	writing chan struct{}
+	// runaway is closed when the controller has sent maxBurst requests without a pause.
+	runaway chan struct{}
+
+	mu      sync.Mutex
+	step    int
+	stepped map[int]chan struct{} // of the steps that have begun; closed when they have returned
+	inStep  bool                  // a Step.Do is running
+	process *process              // nil while the controller is down
+	isOver  bool                  // the results are complete
+	counts  map[writeID]int       // of the writes in this step; nth is 0
+	burst   burst
+	outage  chan struct{} // closed when the broken watch works again; nil outside of that time
+	watches map[*openWatch]bool
+	changes int // by the controller
+
+	// These are the results.
+	history history.Run
+	writes  []sentWrite
+	watched map[string]bool // by resource
+	// faultAt is when the fault was injected, if hasFault is set.
+	faultAt  time.Duration
+	hasFault bool
+	// failure is set if a step, Setup or Outside has failed, and exit if the controller has returned an error.
+	failure, exit error
+	// problem is the first panic or violation of the invariant, or nil.
+	problem   *problem
+	isRunaway bool
+}
+
+// problem is an alarm that needs no comparison.
+type problem struct {
+	name, text string
+	step       int
+}
+
+// play runs the scenario. Call it in a bubble.
+func (r *trial) play() {
+	time.Sleep(time.Duration(r.variant) * time.Second)
+	ctx, cancel := context.WithCancel(context.Background())
+	r.ctx = ctx
+	r.began = time.Now()
+	r.writing = make(chan struct{}, 1)
+	r.runaway = make(chan struct{})
+	r.stepped = map[int]chan struct{}{}
+	r.watches = map[*openWatch]bool{}
+	r.watched = map[string]bool{}
+	r.counts = map[writeID]int{}
+	r.history.Checkpoints = map[int]history.Checkpoint{}
+	if err := r.startServer(); err != nil {
+		r.failure = fmt.Errorf("Scenario.Setup: %w", err)
+		cancel()
+		return
+	}
+	defer func() {
+		r.mu.Lock()
+		r.isOver = true
+		r.mu.Unlock()
+		cancel()
+		time.Sleep(time.Minute) // for the controller to stop
+		r.server.Close()
+	}()
+
+	if r.scenario.Others != nil {
+		go r.scenario.Others(ctx, r.server)
+	}
+	if r.plan.resource != "" && r.plan.fault != brokenWatch {
+		r.server.Inject(Fault{Verb: "watch", Resource: r.plan.resource, EventDelay: watchDelay})
+	}
+	if r.plan.fault == lateWatch {
+		r.noteFault()
+	}
+	r.startProcess()
+	for step := 0; step <= r.lastStep && r.playStep(step); step++ {
+	}
+}
+
+func (r *trial) startServer() (err error) {
+	lag := func(context.Context, schema.GroupVersionResource, metav1.Object) { time.Sleep(clusterLag) }
+	options := Options{
+		InMemory: true, NoCompression: true, StartVersion: uint64(r.variant) * 1000, Setup: r.scenario.Setup,
+		Story: &StoryOptions{BeforeReaction: lag},
+	}
+	r.server, err = newServer(options, service.Options{OnChange: r.noteChange, BeforeDelete: r.choosePropagation})
+	return err
+}
+
+// playStep does a step with its faults, and waits for the controller. It reports whether the run goes on.
+func (r *trial) playStep(step int) bool {
+	r.mu.Lock()
+	r.step = step
+	clear(r.counts)
+	r.mu.Unlock()
+	r.injectBefore(step)
+	if step > 0 {
+		<-r.do(step)
+	}
+	r.mu.Lock()
+	hasFailed := r.failure != nil
+	r.mu.Unlock()
+	if hasFailed {
+		return false
+	}
+
+	wait := r.scenario.Settle
+	if step == r.lastStep {
+		wait += r.patience
+	}
+	r.wait(wait * 3 / 4)
+	r.mu.Lock()
+	lastQuarter := len(r.history.Changes)
+	r.mu.Unlock()
+	r.wait(wait / 4)
+	if r.plan.skipsStep() && step == r.plan.step {
+		return !r.hasRunAway()
+	}
+	r.checkInvariant()
+	r.addCheckpoint(step, lastQuarter)
+	return !r.hasRunAway()
+}
+
+// injectBefore injects the faults that begin or end with a step.
+func (r *trial) injectBefore(step int) {
+	p := r.plan
+	isDown := p.fault == downForOneStep || p.fault == downForTwoSteps
+	if isDown && step == p.step {
+		r.noteFault()
+		r.killProcess()
+	}
+	if p.fault == downForOneStep && step == p.step || p.fault == downForTwoSteps && step == p.step+1 {
+		time.AfterFunc(restartDelay, r.startProcess)
+	}
+	if p.fault == brokenWatch && step == p.step {
+		r.noteFault()
+		r.breakWatches()
+	}
+}
+
+func (r *trial) wait(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-r.runaway:
+	}
+}
+
+func (r *trial) hasRunAway() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.isRunaway
+}
+
+// do begins a step, unless that has begun already. The result is closed when it has returned.
+func (r *trial) do(step int) <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if done := r.stepped[step]; done != nil {
+		return done
+	}
+	done := make(chan struct{})
+	r.stepped[step] = done
+	r.inStep = true
+	go func() {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(r.ctx, stepLimit)
+		defer cancel()
+		err := errors.New("it has ended its goroutine, as t.Fatal does: return an error instead")
+		defer func() {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.inStep = false
+			if err != nil && !r.isOver {
+				r.failure = fmt.Errorf("%s: %w", r.scenario.describeStep(step), err)
+			}
+		}()
+		err = r.scenario.Steps[step-1].Do(ctx, r.server)
+	}()
+	return done
+}
+
+func (r *trial) addCheckpoint(step, lastQuarter int) {
+	end := history.Checkpoint{LastQuarter: lastQuarter}
+	var err error
+	if r.scenario.Outside != nil {
+		var encoded []byte
+		if encoded, err = json.Marshal(r.scenario.Outside()); err == nil {
+			end.Outside = map[string]any{} // for null, so that the state exists
+			if string(encoded) != "null" {
+				end.Outside = nil
+				err = json.Unmarshal(encoded, &end.Outside)
+			}
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil {
+		r.failure = fmt.Errorf("the result of Scenario.Outside: %w", err)
+	}
+	end.Changes = len(r.history.Changes)
+	r.history.Checkpoints[step] = end
+}
+
+// isBookkeeping reports whether a resource gets no faults and is not compared: it depends on times and on chance.
+func isBookkeeping(resource string) bool {
+	return resource == "events" || resource == "events.events.k8s.io" || resource == "leases.coordination.k8s.io"
+}
+
+// noteChange is service.Options.OnChange.
+func (r *trial) noteChange(t service.Target, old, next *object.Version) {
+	resource := t.Kind.StorageName()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isOver || isBookkeeping(resource) {
+		return
+	}
+	if t.Author == service.Controller {
+		r.changes++
+	}
+	r.history.Changes = append(r.history.Changes, history.Change{
+		At: time.Since(r.began), Step: r.step, Author: t.Author, Resource: resource, Subresource: t.Subresource, Key: t.Key(), Old: old, New: next,
+	})
+}
+
+// choosePropagation is service.Options.BeforeDelete.
+func (r *trial) choosePropagation(t service.Target, o *metav1.DeleteOptions) {
+	if r.plan.fault != foreground || t.Author != service.User {
+		return
+	}
+	r.mu.Lock()
+	isOfThePlan := r.inStep && r.step == r.plan.step
+	r.mu.Unlock()
+	isDefault := o.PropagationPolicy == nil || *o.PropagationPolicy == metav1.DeletePropagationBackground
+	if isOfThePlan && isDefault && o.OrphanDependents == nil { //nolint:staticcheck // the server still accepts it
+		o.PropagationPolicy = new(metav1.DeletePropagationForeground)
+		r.noteFault()
+	}
+}
+
+func (r *trial) noteFault() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.hasFault {
+		r.hasFault = true
+		r.faultAt = time.Since(r.began)
+	}
+}
+
+func (r *trial) noteProblem(name, text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.problem == nil && !r.isOver {
+		r.problem = &problem{name, fmt.Sprintf("at %v: %s", time.Since(r.began).Round(time.Millisecond), text), r.step}
+	}
+}
+
+func (r *trial) checkInvariant() {
+	if r.scenario.Invariant == nil {
+		return
+	}
+	if err := r.scenario.Invariant(r.server); err != nil {
+		r.noteProblem("invariant", err.Error())
+	}
+}
