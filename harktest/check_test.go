@@ -182,10 +182,13 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 		"two writes that belong together": {living(bothOrNothing), []string{"missing secrets/default/certificate"}, "step-1-crash-after-create-secrets-1"},
 		"the same, ignored":               {ignoring, nil, ""},
 		"a stale cache": {living(func(j job) error {
+			if err := copySize(j); err != nil {
+				return err
+			}
 			if all, _ := j.secrets.List(labels.Everything()); len(all) > 0 {
 				return nil
 			}
-			return errors.Join(j.create("key-", nil), j.annotate("created", "yes"))
+			return j.create("key-", nil)
 		}), []string{"surplus secrets/default/key-*"}, "late-watch-secrets"},
 		"a rollback that a crash skips": {withCloud(living(func(j job) error {
 			if j.app.Annotations["disk"] != "" {
@@ -236,7 +239,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			report := harktest.Check(t, c.scenario)
 			hasName := func(a harktest.Alarm, want string) bool { return strings.HasSuffix(a.Name, want) }
 			if !slices.EqualFunc(report.Alarms, c.alarms, hasName) || len(c.alarms) > 0 && !regexp.MustCompile(c.plan).MatchString(report.Alarms[0].Plan) {
-				t.Errorf("got %+v, want %q by %s", report.Alarms, c.alarms, c.plan)
+				t.Errorf("want %q by %s", c.alarms, c.plan) // the log has the alarms
 			}
 		})
 	}

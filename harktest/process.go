@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -118,6 +119,9 @@ func (p *process) send(request *http.Request) (*http.Response, error) {
 const (
 	readLatency  = time.Millisecond
 	writeLatency = 2 * time.Millisecond // before and after it is stored
+	// orphanLatency is for the creation of a child whose owner is gone. While the controller's cache has the owner, it takes
+	// turns with the garbage collector. No controller can avoid that, so it must not look like a hot loop.
+	orphanLatency = time.Second
 )
 
 // burst counts the requests that follow each other without a pause.
@@ -257,9 +261,12 @@ func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response,
 	p.mu.Lock()
 	w.code = response.StatusCode
 	w.hasChanged = p.changes > changesBefore
+	isOrphan := false
 	for _, c := range p.history.Changes[first:] {
-		if c.Author == service.Controller && c.Old == nil && c.New.Meta().GetGenerateName() != "" {
-			w.hasGeneratedName = true
+		if c.Author == service.Controller && c.Old == nil {
+			created := c.New.Meta()
+			w.hasGeneratedName = created.GetGenerateName() != ""
+			isOrphan = slices.ContainsFunc(created.GetOwnerReferences(), func(owner metav1.OwnerReference) bool { return p.isGone[owner.UID] })
 		}
 	}
 	if !p.isOver {
@@ -268,6 +275,9 @@ func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response,
 	p.mu.Unlock()
 	if w.hasChanged {
 		p.checkInvariant()
+	}
+	if isOrphan {
+		time.Sleep(orphanLatency)
 	}
 	return response, err
 }

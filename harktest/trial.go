@@ -10,6 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest/internal/history"
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -63,6 +64,7 @@ type trial struct {
 	outage  chan struct{} // closed when the broken watch works again; nil outside of that time
 	watches map[*openWatch]bool
 	changes int // by the controller
+	isGone  map[types.UID]bool
 
 	// These are the results.
 	history history.Run
@@ -94,6 +96,7 @@ func (r *trial) play() {
 	r.runaway = make(chan struct{})
 	r.stepped = map[int]chan struct{}{}
 	r.watches = map[*openWatch]bool{}
+	r.isGone = map[types.UID]bool{}
 	r.watched = map[string]bool{}
 	r.counts = map[writeID]int{}
 	r.history.Checkpoints = map[int]history.Checkpoint{}
@@ -264,6 +267,9 @@ func (r *trial) noteChange(t service.Target, old, next *object.Version) {
 	}
 	if t.Author == service.Controller {
 		r.changes++
+	}
+	if next == nil {
+		r.isGone[old.Meta().GetUID()] = true
 	}
 	r.history.Changes = append(r.history.Changes, history.Change{
 		At: time.Since(r.began), Step: r.step, Author: t.Author, Resource: resource, Subresource: t.Subresource, Key: t.Key(), Old: old, New: next,

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gocampus/hark/internal/sleep"
 )
 
 // StallError says that the clock of a bubble has stopped.
@@ -61,8 +63,7 @@ func Run(t *testing.T, f func()) *StallError {
 		synctest.Test(t, func(t *testing.T) {
 			name.Store(bubbleName.FindString(stacks(false)))
 			go func() {
-				for t.Context().Err() == nil {
-					time.Sleep(tick)
+				for sleep.For(t.Context(), tick) == nil {
 					ticks.Add(1)
 				}
 			}()

@@ -127,7 +127,7 @@ func (v *view) describeWithTime(c *Change) string {
 func (c Comparison) Timeline(since time.Duration) (lines []string) {
 	for i := range c.run.Changes {
 		change := &c.run.Changes[i]
-		if who, isShown := map[service.Author]string{service.User: "user", service.Controller: "controller"}[change.Author]; isShown && change.At >= since {
+		if who, isShown := map[service.Author]string{service.User: "user", service.Controller: "controller"}[change.Author]; isShown && change.At >= max(since, 1) { // at 0 is the setup
 			lines = append(lines, fmt.Sprintf("%9v  %-10s  %s", change.At.Round(time.Millisecond), who, c.run.describe(change)))
 		}
 		if len(lines) == maxTimeline {
