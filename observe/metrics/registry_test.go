@@ -49,13 +49,16 @@ func TestNew_prefixesTheStandardNamesIfOneIsTaken(t *testing.T) {
 	expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`)
 }
 
-func TestNew_refusesASecondCollectorAndKeepsTheFirst(t *testing.T) {
-	registry := prometheus.NewPedanticRegistry()
-	observeController(t, registry, metrics.Options{})
-	if _, err := metrics.New(registry, metrics.Options{}); err == nil {
-		t.Error("New accepts a second collector")
+func TestNew_returnsTheCollectorThatTheRegistryHas(t *testing.T) {
+	for unused, registry := range map[string]*prometheus.Registry{
+		"hark_controller_runtime_active_workers": prometheus.NewPedanticRegistry(),
+		"controller_runtime_active_workers":      newRegistryOfAManager(),
+	} {
+		observeController(t, registry, metrics.Options{})
+		observeController(t, registry, metrics.Options{})
+		expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`, `hark_parked_keys{controller="x-2"} 0`)
+		expect(t, registry, unused)
 	}
-	expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`)
 }
 
 func TestOmitStandard_exportsOnlyTheOwnMetrics(t *testing.T) {
