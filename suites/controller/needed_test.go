@@ -83,6 +83,7 @@ func TestNeeded_keepsTheBackoffOfOtherObjects(t *testing.T) {
 		f.options.Queue.Backoff.Base = 10 * time.Minute
 		f.options.Reconcile = func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			f.calls.add("failed")
+			time.Sleep(time.Second) // so that time passes if the key runs again and again
 			m.Data = map[string]string{"tries": fmt.Sprint(tries.Add(1))}
 			return hark.Result{}, errors.Join(errBroken, errorOf(api.ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{})))
 		}
