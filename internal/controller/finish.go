@@ -27,6 +27,7 @@ func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 	}
 	c.mu.Lock()
 	t.finishing = map[Key]bool{}
+	t.finishingSince = time.Now()
 	for _, k := range keys {
 		t.finishing[k] = true
 		c.queue.Forget(k)
@@ -51,6 +52,9 @@ func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
 	if last.Outcome == workqueue.Waiting { // most waits end within a moment
+		return
+	}
+	if last.Started.Before(t.finishingSince) { // the run that Finish has asked for is still to come
 		return
 	}
 	keepsFailing := last.Outcome == workqueue.Parked || last.Err != nil && last.Tries >= finishTries

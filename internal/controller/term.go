@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/observe"
@@ -27,6 +28,8 @@ type Term struct {
 	deferredOrder []Key
 	// finishing has the keys that may still run while the term is closing: see Finish.
 	finishing map[Key]bool
+	// finishingSince is when Finish has queued them. An earlier reconcile is no reason to give one up.
+	finishingSince time.Time
 	// givenUp has the keys that Finish does not wait for any more.
 	givenUp map[Key]bool
 	// unmapped is set from the opening of the term until enqueueMappedKeys serves it.
