@@ -176,7 +176,7 @@ func (c *combination) drawVariants(r random) {
 	c.Needed = c.Finalizer && r.oneIn(3)
 	c.SelectedOnly = c.Finalizer && slices.Contains(c.Selectors, parents) && r.oneIn(3)
 	c.AnyOwner = c.Owns && !c.Views && r.oneIn(2)
-	c.EveryReplica = c.Shared && !c.DivideCache && r.oneIn(3)
+	c.EveryReplica = c.Shared && !c.DivideCache && r.oneIn(2)
 }
 
 func (c *combination) isScoped() bool { return c.Scope != "" || c.DivideCache }
