@@ -54,7 +54,7 @@ func TestDocs_showOnlyCodeThatIsCompiled(t *testing.T) {
 	var compiled string
 	for _, file := range []string{
 		"example_test.go", "example_view_test.go", "docs_test.go", "examples/pods/main.go", "examples/fleet/controller.go",
-		"examples/fleet/types.go",
+		"examples/fleet/types.go", "controllerruntime/harkqueue/docs_test.go",
 	} {
 		compiled += withoutLayout(readFile(t, file))
 	}
