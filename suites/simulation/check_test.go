@@ -278,6 +278,10 @@ func (r *replica) checkExhausted(i id, err error) {
 func (r *replica) checkStop(err error) {
 	stop := r.stopping
 	took := stop.to - stop.from
+	closingSince := stop.from
+	if r.Shards > 1 && r.happened(stop.from-r.DrainTimeout-startTime, stop.from, joined) { // a hand-over may have used up the time to drain
+		closingSince -= r.DrainTimeout
+	}
 	switch {
 	case len(r.givenUp) > 0 && !isUnfinished(err):
 		r.violations.add("wrong result of Run", "%s returned %v; it gave up clean-ups at %v", r.name, err, r.givenUp)
@@ -287,7 +291,7 @@ func (r *replica) checkStop(err error) {
 	case took >= r.DrainTimeout, err == nil:
 	case len(r.givenUp) == 0:
 		r.violations.add("wrong result of Run", "%s returned %v after %v", r.name, err, took)
-	case slices.Max(r.givenUp) >= stop.from && !r.cleanupFailedSince(stop.from): // it waits only for a few retries
+	case slices.Max(r.givenUp) >= stop.from && !r.cleanupFailedSince(closingSince): // it waits only for a few retries
 		r.violations.add("stop gave up early", "%s returned %v after %v", r.name, err, took)
 	}
 }
