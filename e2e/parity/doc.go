@@ -2,9 +2,9 @@
 // Run it with make parity.
 //
 // Each reconciler is written once, after a pattern of real operators. It runs in virtual time against harktest,
-// on three sides: stock controller-runtime, which is the peer; the same with harkcache and harkqueue; and
-// hark.Controller with its default options. Each runs with and without client-go's default rate limit, and then
-// undisturbed, with a late watch, and with single requests refused by 429.
+// on four sides: stock controller-runtime, which is the peer; the same with harkcache and harkqueue; the same setup
+// on the adapter harkctrl; and hark.Controller with its default options. Each runs with and without client-go's
+// default rate limit, and then undisturbed, with a late watch, and with single requests refused by 429.
 //
 // A row of the result compares one of Hark's sides with the peer, for one reconciler under one condition.
 // It passes if Hark reaches the end state, logs no false warning, and takes at most a tenth more time, requests

@@ -30,6 +30,9 @@ var warnings warningLog
 
 func (l *warningLog) handler() slog.Handler { return slog.NewTextHandler(l, nil) }
 
+// harkLogger returns a logger whose warnings count.
+func harkLogger() *slog.Logger { return slog.New(warnings.handler()).With("side", "hark") }
+
 // Write takes one record.
 func (l *warningLog) Write(record []byte) (int, error) {
 	line := string(record)

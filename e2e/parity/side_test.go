@@ -4,21 +4,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 
+	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/controllerruntime/harkcache"
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/controllerruntime/harkqueue"
 	"github.com/gocampus/hark/kube"
 )
@@ -32,47 +34,82 @@ type side struct {
 
 var (
 	peer      = side{"controller-runtime", buildStock}
-	harkSides = []side{{"cache+queue", buildWithCacheAndQueue}, {"Controller", buildController}}
+	harkSides = []side{{"cache+queue", buildWithCacheAndQueue}, {"adapter", buildAdapter}, {"Controller", buildController}}
 )
 
 // workers is the default of hark.Controller. The managers get as many.
 const workers = 2
 
 func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-	return buildManager(config, s, ctrl.Options{}, controller.Options{})
-}
-
-func buildWithCacheAndQueue(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-	return buildManager(config, s, ctrl.Options{NewCache: harkcache.New}, controller.Options{NewQueue: harkqueue.New})
-}
-
-func buildManager(config *rest.Config, s *scenario, managerOptions ctrl.Options, options controller.Options) (func(context.Context) error, error) {
-	managerOptions.Scheme = scheme
-	managerOptions.Metrics = metricsserver.Options{BindAddress: "0"}
-	managerOptions.MapperProvider = func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return newMapper(), nil }
-	manager, err := ctrl.NewManager(config, managerOptions)
+	manager, err := ctrl.NewManager(config, managerOptions())
 	if err != nil {
 		return nil, err
 	}
-	c := manager.GetClient()
+	return manager.Start, setUp(ctrl.NewControllerManagedBy(manager), controller.Options{}, manager.GetClient(), s)
+}
+
+func buildWithCacheAndQueue(config *rest.Config, s *scenario) (func(context.Context) error, error) {
+	options := managerOptions()
+	options.NewCache = harkcache.New
+	manager, err := ctrl.NewManager(config, options)
+	if err != nil {
+		return nil, err
+	}
+	return manager.Start, setUp(ctrl.NewControllerManagedBy(manager), controller.Options{NewQueue: harkqueue.New}, manager.GetClient(), s)
+}
+
+// buildAdapter has the setup of the peer. All warnings of its manager count as Hark's, also controller-runtime's own.
+func buildAdapter(config *rest.Config, s *scenario) (func(context.Context) error, error) {
+	options := managerOptions()
+	options.Logger = logr.FromSlogHandler(harkLogger().Handler())
+	manager, err := harkctrl.NewManager(config, options)
+	if err != nil {
+		return nil, err
+	}
+	return manager.Start, setUp(harkctrl.NewControllerManagedBy(manager), controller.Options{}, markingClient{manager.GetClient()}, s)
+}
+
+func managerOptions() ctrl.Options {
+	return ctrl.Options{
+		Scheme:         scheme,
+		Metrics:        metricsserver.Options{BindAddress: "0"},
+		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return newMapper(), nil },
+	}
+}
+
+// anyBuilder is the builder of controller-runtime or of harkctrl.
+type anyBuilder[B any] interface {
+	For(client.Object, ...builder.ForOption) B
+	Owns(client.Object, ...builder.OwnsOption) B
+	Watches(client.Object, handler.EventHandler, ...builder.WatchesOption) B
+	WithOptions(controller.Options) B
+	Complete(reconcile.Reconciler) error
+}
+
+// setUp is the SetupWithManager of a scenario.
+func setUp[B anyBuilder[B]](b B, options controller.Options, c client.Client, s *scenario) error {
 	options.MaxConcurrentReconciles = workers
 	options.SkipNameValidation = new(true)
-	b := ctrl.NewControllerManagedBy(manager).WithOptions(options)
+	b.WithOptions(options)
 	if s.ignoresStatus {
 		b.For(&Task{}, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
 	} else {
 		b.For(&Task{})
 	}
 	for _, w := range s.watches {
-		w.addTo(b, c)
+		if w.newHandler == nil {
+			b.Owns(w.object)
+		} else {
+			b.Watches(w.object, w.newHandler(c))
+		}
 	}
-	return manager.Start, b.Complete(reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+	return b.Complete(reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
 		var task Task
 		if err := c.Get(ctx, r.NamespacedName, &task); err != nil {
 			return ctrl.Result{}, client.IgnoreNotFound(err)
 		}
 		after, err := s.reconcile(ctx, c, &task)
-		return ctrl.Result{RequeueAfter: after}, err
+		return ctrl.Result{RequeueAfter: after}, markOwnFailure(err)
 	}))
 }
 
@@ -90,11 +127,8 @@ func buildController(config *rest.Config, s *scenario) (func(context.Context) er
 			if task == nil {
 				return hark.Result{}, nil
 			}
-			after, err := s.reconcile(ctx, cachedClient{writer, cache}, task)
-			if err != nil && !errors.Is(err, errCacheRead) {
-				err = fmt.Errorf("%s: %w", ownFailure, err)
-			}
-			return hark.Result{RequeueAfter: after}, err
+			after, err := s.reconcile(ctx, markingClient{cachedClient{writer, cache}}, task)
+			return hark.Result{RequeueAfter: after}, markOwnFailure(err)
 		},
 	}
 	if s.ignoresStatus {
@@ -103,14 +137,40 @@ func buildController(config *rest.Config, s *scenario) (func(context.Context) er
 	for _, w := range s.watches {
 		options.Watches = append(options.Watches, w.hark)
 	}
-	manager := hark.NewManager(kubeClient, hark.ManagerOptions{Logger: slog.New(warnings.handler()).With("side", "hark")})
+	manager := hark.NewManager(kubeClient, hark.ManagerOptions{Logger: harkLogger()})
 	hark.New(manager, options)
 	return manager.Run, nil
 }
 
-// errCacheRead is wrapped by the errors of Cache.Get and Cache.List. A warning of one is false, because the
+// errCacheRead is wrapped by the errors of reads from Hark's cache. A warning of one is false, because the
 // peer's cache answers.
 var errCacheRead = errors.New("read the cache")
+
+func markCacheRead(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errCacheRead, err)
+}
+
+// markOwnFailure adds ownFailure to the other errors of a reconciler.
+func markOwnFailure(err error) error {
+	if err == nil || errors.Is(err, errCacheRead) {
+		return err
+	}
+	return fmt.Errorf("%s: %w", ownFailure, err)
+}
+
+// markingClient adds errCacheRead to the errors of its reads.
+type markingClient struct{ client.Client }
+
+func (c markingClient) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+	return markCacheRead(c.Client.Get(ctx, key, into, options...))
+}
+
+func (c markingClient) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
+	return markCacheRead(c.Client.List(ctx, into, options...))
+}
 
 // cachedClient reads from the cache of one reconcile of hark.Controller.
 type cachedClient struct {
@@ -119,10 +179,7 @@ type cachedClient struct {
 }
 
 func (c cachedClient) Get(ctx context.Context, key client.ObjectKey, into client.Object, _ ...client.GetOption) error {
-	if err := c.cache.Get(ctx, hark.Key{Namespace: key.Namespace, Name: key.Name}, into); err != nil {
-		return fmt.Errorf("%w: %w", errCacheRead, err)
-	}
-	return nil
+	return c.cache.Get(ctx, hark.Key{Namespace: key.Namespace, Name: key.Name}, into)
 }
 
 func (c cachedClient) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
@@ -131,8 +188,5 @@ func (c cachedClient) List(ctx context.Context, into client.ObjectList, options 
 	if o.LabelSelector != nil {
 		terms = append(terms, hark.MatchingLabelsSelector(o.LabelSelector))
 	}
-	if err := c.cache.List(ctx, into, terms...); err != nil {
-		return fmt.Errorf("%w: %w", errCacheRead, err)
-	}
-	return nil
+	return c.cache.List(ctx, into, terms...)
 }

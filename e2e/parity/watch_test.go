@@ -5,7 +5,6 @@ import (
 
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/util/workqueue"
-	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -17,18 +16,17 @@ import (
 
 // watch is a further kind that a controller watches, in the way of each framework.
 type watch struct {
-	hark  hark.Watch
-	addTo func(*builder.Builder, client.Reader)
+	hark hark.Watch
+	// object and newHandler are for the builders. newHandler is nil for Owns.
+	object     client.Object
+	newHandler func(client.Reader) handler.EventHandler
 }
 
 func newObject[T any]() client.Object { return any(new(T)).(client.Object) }
 
 // owns reconciles the Task that controls an object.
 func owns[T any]() watch {
-	return watch{
-		hark:  hark.Owns[T](),
-		addTo: func(b *builder.Builder, _ client.Reader) { b.Owns(newObject[T]()) },
-	}
+	return watch{hark: hark.Owns[T](), object: newObject[T]()}
 }
 
 // mapsTo reconciles one Task for all objects.
@@ -40,17 +38,16 @@ func mapsTo[T any](task *Task) watch {
 		return []reconcile.Request{{NamespacedName: client.ObjectKeyFromObject(task)}}
 	}
 	return watch{
-		hark: hark.Watches(harkKeys),
-		addTo: func(b *builder.Builder, _ client.Reader) {
-			b.Watches(newObject[T](), handler.EnqueueRequestsFromMapFunc(requests))
-		},
+		hark:       hark.Watches(harkKeys),
+		object:     newObject[T](),
+		newHandler: func(client.Reader) handler.EventHandler { return handler.EnqueueRequestsFromMapFunc(requests) },
 	}
 }
 
 // shares reconciles all Tasks of a namespace when an object is updated that they all read. An expert gives
 // these requests a low priority in controller-runtime, so that they delay no direct change.
 func shares[T any]() watch {
-	addTo := func(b *builder.Builder, c client.Reader) {
+	newHandler := func(c client.Reader) handler.EventHandler {
 		update := func(ctx context.Context, e event.UpdateEvent, q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
 			var tasks TaskList
 			utilruntime.Must(c.List(ctx, &tasks, client.InNamespace(e.ObjectNew.GetNamespace())))
@@ -61,7 +58,7 @@ func shares[T any]() watch {
 			low := priorityqueue.AddOpts{Priority: new(handler.LowPriority)}
 			q.(priorityqueue.PriorityQueue[reconcile.Request]).AddWithOpts(low, requests...)
 		}
-		b.Watches(newObject[T](), handler.Funcs{UpdateFunc: update})
+		return handler.Funcs{UpdateFunc: update}
 	}
-	return watch{hark: hark.Reads[T](), addTo: addTo}
+	return watch{hark: hark.Reads[T](), object: newObject[T](), newHandler: newHandler}
 }
