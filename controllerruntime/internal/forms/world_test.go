@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -45,7 +46,10 @@ type world struct {
 	combination
 	t      *testing.T
 	server *harktest.Server
-	client *kube.Client
+	config *rest.Config // of the user
+	client *kube.Client // made from config; the adapter makes its own
+	// writeConfig makes clients whose writes are the user's own.
+	writeConfig *rest.Config
 
 	// These are the options of the scope.
 	namespaces informer.Namespaces
@@ -70,12 +74,13 @@ type world struct {
 
 func newWorld(t *testing.T, c combination) *world {
 	w := &world{combination: c, t: t, resource: "secrets", server: harktest.StartWith(t, harktest.Options{InMemory: true})}
-	config := w.server.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return authorizer{w, next} })
+	w.config = w.server.Config()
+	w.config.Wrap(func(next http.RoundTripper) http.RoundTripper { return authorizer{w, next} })
 	var err error
-	w.client, err = kube.New(config, kube.Options{})
+	w.client, err = kube.New(w.config, kube.Options{})
 	w.must(err)
 	t.Cleanup(w.client.CloseIdle)
+	w.writeConfig = w.client.Config()
 	for _, namespace := range []string{shop, blog, admin} {
 		w.must(w.server.Put(secret(namespace, web, "1"), &corev1.ConfigMap{ObjectMeta: meta(namespace, web, "")}))
 	}

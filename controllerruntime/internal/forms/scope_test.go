@@ -11,7 +11,10 @@ import (
 	"github.com/gocampus/hark/informer"
 )
 
-const finalizer = "example.com/test"
+const (
+	finalizer        = "example.com/test"
+	noFinalizerLayer = "the adapter has no finalizer layer: Reconcile handles its finalizers itself"
+)
 
 // That they send no request for the whole cluster is checked in all tests: see authorizer.
 func TestNamedNamespaces_haveOneWatchEach(t *testing.T) {
@@ -63,6 +66,7 @@ func TestNamespace_entersAndLeavesWithoutADeletion(t *testing.T) {
 
 func TestFinalizer_cleansUpOnlyWithinTheScope(t *testing.T) {
 	forEach(t, func(w *world) {
+		w.skipOnAdapter(noFinalizerLayer)
 		w.finalizer = finalizer
 		w.startSynced()
 		for _, namespace := range []string{shop, blog, admin} {
@@ -92,6 +96,7 @@ func TestFinalizer_staysWhileItsNamespaceIsAway(t *testing.T) {
 
 func TestFinalizer_isSharedByControllersOfOtherNamespaces(t *testing.T) {
 	forEach(t, func(w *world) {
+		w.skipOnAdapter(noFinalizerLayer)
 		w.finalizer = finalizer
 		w.startSynced()
 		namespaces := informer.NamedNamespaces(admin)

@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -67,8 +68,10 @@ func describe[T any](o *T) string {
 	if o == nil {
 		return ""
 	}
-	return keyOf(o).String() + "=" + valueOf(o)
+	return describeObject(o)
 }
+
+func describeObject(o any) string { return keyOf(o).String() + "=" + valueOf(o) }
 
 func describeAll[T any](objects []*T) (all []string) {
 	for _, o := range objects {
@@ -233,16 +236,19 @@ func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 			return describeAll(objects), err
 		},
 		isSynced: func() bool { return isClosed(c.Synced()) },
-		status: func() watch.InformerStatus {
-			for _, i := range c.Status().Informers {
-				if i.Kind.GVR.Resource == w.resource {
-					return i.InformerStatus
-				}
-			}
-			w.t.Fatalf("the status has no informer of %s", w.resource)
-			return watch.InformerStatus{}
-		},
+		status:   func() watch.InformerStatus { return w.informerStatus(c.Status()) },
 	}
+}
+
+// informerStatus returns the status of the objects' informer, from that of a controller.
+func (w *world) informerStatus(s observe.Status) watch.InformerStatus {
+	for _, i := range s.Informers {
+		if i.Kind.GVR.Resource == w.resource {
+			return i.InformerStatus
+		}
+	}
+	w.t.Fatalf("the status has no informer of %s", w.resource)
+	return watch.InformerStatus{}
 }
 
 func listOptions(q query) []hark.ListOption {
