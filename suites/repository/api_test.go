@@ -18,7 +18,7 @@ import (
 )
 
 // withoutAPI are the folders that have only programs and tests.
-var withoutAPI = []string{"cmd", "examples", "lessons", "suites", "e2e"}
+var withoutAPI = []string{"cmd", "controllerruntime/example", "examples", "lessons", "suites", "e2e"}
 
 // publicPackages returns the directories of the packages that users can import, in all modules.
 func publicPackages(t *testing.T) []string {
@@ -32,7 +32,7 @@ func publicPackages(t *testing.T) []string {
 		case "internal", "testdata", "node_modules", ".git":
 			return fs.SkipDir
 		}
-		if slices.Contains(withoutAPI, path) {
+		if slices.Contains(withoutAPI, filepath.ToSlash(path)) {
 			return fs.SkipDir
 		}
 		if sources, _ := filepath.Glob(filepath.Join(path, "*.go")); len(sources) > 0 {

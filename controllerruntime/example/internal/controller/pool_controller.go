@@ -1,0 +1,130 @@
+// Package controller keeps the pods of each Pool. Only setup.go knows Hark.
+package controller
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
+
+	examplev1 "github.com/gocampus/hark/controllerruntime/example/api/v1"
+)
+
+// The labels of a pod have the UID of its Pool, and the revision that it was made for.
+const (
+	poolLabel     = "example.com/pool"
+	revisionLabel = "example.com/revision"
+)
+
+var podsCreated = prometheus.NewCounter(prometheus.CounterOpts{Name: "pool_pods_created_total", Help: "Pods created for Pools"})
+
+func init() { metrics.Registry.MustRegister(podsCreated) }
+
+// PoolReconciler reconciles Pools.
+type PoolReconciler struct {
+	client.Client
+	Recorder events.EventRecorder
+}
+
+// Reconcile creates and deletes pods until the Pool has the desired number, all of the current revision.
+//
+// It trusts the list of pods. With a cache that lags behind its own writes, it would create too many, because their names are
+// generated. So on stock controller-runtime it would need expectations, as the ReplicaSet controller has.
+func (r *PoolReconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
+	var pool examplev1.Pool
+	if err := r.Get(ctx, request.NamespacedName, &pool); err != nil {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if pool.DeletionTimestamp != nil {
+		return ctrl.Result{}, nil // the garbage collector deletes the pods
+	}
+
+	var secret corev1.Secret
+	err := r.Get(ctx, client.ObjectKey{Namespace: pool.Namespace, Name: pool.Spec.SecretName}, &secret)
+	if apierrors.IsNotFound(err) {
+		r.Recorder.Eventf(&pool, nil, corev1.EventTypeWarning, "SecretMissing", "ReadSecret", "Waiting for the Secret %s", pool.Spec.SecretName)
+		return ctrl.Result{}, nil // its creation causes the next reconcile
+	}
+	if err != nil {
+		return ctrl.Result{}, err
+	}
+	revision := revisionOf(&pool, &secret)
+
+	kept, err := r.deleteSurplusPods(ctx, &pool, revision)
+	if err != nil {
+		return ctrl.Result{}, err
+	}
+	for range pool.Spec.Replicas - kept {
+		if err := r.createPod(ctx, &pool, revision); err != nil {
+			return ctrl.Result{}, err
+		}
+	}
+
+	status := examplev1.PoolStatus{Replicas: pool.Spec.Replicas, Revision: revision}
+	if pool.Status == status {
+		return ctrl.Result{}, nil
+	}
+	pool.Status = status
+	return ctrl.Result{}, r.Status().Update(ctx, &pool)
+}
+
+// revisionOf hashes the version of the Secret rather than the token, because everybody who can read pods sees the result.
+func revisionOf(pool *examplev1.Pool, secret *corev1.Secret) string {
+	sum := sha256.Sum256(fmt.Appendln(nil, pool.Spec.Image, secret.UID, secret.ResourceVersion))
+	return fmt.Sprintf("%x", sum[:5])
+}
+
+// deleteSurplusPods deletes the pods of other revisions and those beyond the desired number. It returns how many are left.
+func (r *PoolReconciler) deleteSurplusPods(ctx context.Context, pool *examplev1.Pool, revision string) (kept int32, err error) {
+	var pods corev1.PodList
+	if err := r.List(ctx, &pods, client.InNamespace(pool.Namespace), client.MatchingLabels{poolLabel: string(pool.UID)}); err != nil {
+		return 0, err
+	}
+	for _, pod := range pods.Items {
+		if pod.DeletionTimestamp != nil || !metav1.IsControlledBy(&pod, pool) {
+			continue
+		}
+		if pod.Labels[revisionLabel] == revision && kept < pool.Spec.Replicas {
+			kept++
+			continue
+		}
+		if err := r.Delete(ctx, &pod); client.IgnoreNotFound(err) != nil {
+			return 0, err
+		}
+	}
+	return kept, nil
+}
+
+func (r *PoolReconciler) createPod(ctx context.Context, pool *examplev1.Pool, revision string) error {
+	token := &corev1.SecretKeySelector{Key: examplev1.TokenKey}
+	token.Name = pool.Spec.SecretName
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:    pool.Namespace,
+			GenerateName: pool.Name + "-",
+			Labels:       map[string]string{poolLabel: string(pool.UID), revisionLabel: revision},
+		},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{
+			Name:  "worker",
+			Image: pool.Spec.Image,
+			Env:   []corev1.EnvVar{{Name: "TOKEN", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: token}}},
+		}}},
+	}
+	if err := ctrl.SetControllerReference(pool, pod, r.Scheme()); err != nil {
+		return err
+	}
+	if err := r.Create(ctx, pod); err != nil {
+		return err
+	}
+	podsCreated.Inc()
+	r.Recorder.Eventf(pool, pod, corev1.EventTypeNormal, "PodCreated", "CreatePod", "Created the pod %s", pod.Name)
+	return nil
+}
