@@ -126,6 +126,9 @@ func (o *QueueOptions) forCore() controller.Queue {
 	q.RetryLimit = o.RetryLimit
 	q.Debounce = o.Debounce
 	if o.Pace != nil {
+		if (o.Pace.Burst > 0) != (o.Pace.Rest > 0) {
+			panic("hark: QueueOptions.Pace needs both Burst and Rest, or neither")
+		}
 		q.Pace = *o.Pace
 	}
 	return q
@@ -142,7 +145,7 @@ type Controller[T any] struct {
 //
 // New panics if Reconcile is missing, if only one of Finalizer.Name and Finalizer.Cleanup is set, if an index is given twice
 // or for a type that is not watched, if one Go type is watched both with and without a GVK, if RetryLimit has a burst
-// of 0, or in the cases of Watch.OnDemand and Watch.AnyOwner.
+// of 0, if Pace has only one of its fields, or in the cases of Watch.OnDemand and Watch.AnyOwner.
 func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	if o.Reconcile == nil {
 		panic("hark: Options.Reconcile is missing")

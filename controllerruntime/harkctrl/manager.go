@@ -18,8 +18,9 @@ import (
 // NewManager is like manager.New, and returns controller-runtime's own manager, with Hark's cache. observers, such as a
 // dashboard, see all controllers of NewControllerManagedBy. Hark's metrics hark_… are added to controller-runtime's registry.
 //
-// Reads of the cache show the writes of the manager's client at once, and those of all clients that are made from the
-// manager's GetConfig or GetHTTPClient. They do not wait for the writes of a client that is made from config itself.
+// Reads of the cache show the writes of the manager's client, and those of all clients that are made from the manager's
+// GetConfig or GetHTTPClient. A client that is made from config itself is not seen. If a response does not have the new state in
+// the form that is read, only the reads in a Reconcile of NewControllerManagedBy wait for it: see docs/reads.md.
 //
 // Besides the errors of manager.New, it returns one for each option that cannot work with this cache: NewCache,
 // Cache.NewInformer, Cache.DefaultWatchErrorHandler, Cache.HTTPClient, Client.HTTPClient and Client.Cache.Reader.

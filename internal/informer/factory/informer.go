@@ -215,7 +215,8 @@ var (
 	ProgramPatience = informer.Patience{ForWatch: 5 * time.Second, ForRequest: 5 * time.Second}
 )
 
-// AwaitKnown is that of informer.Informer, with an error that also wraps ErrNotSynced. It ignores a read of objects that
+// AwaitKnown is that of informer.Informer, with an error that also wraps ErrNotSynced, and the cause of ctx if that has ended.
+// It ignores a read of objects that
 // the informer cannot have.
 func (i *Informer) AwaitKnown(ctx context.Context, r informer.Read, p informer.Patience) error {
 	if !i.Source.Namespaced() {
@@ -224,10 +225,14 @@ func (i *Informer) AwaitKnown(ctx context.Context, r informer.Read, p informer.P
 	if !i.selectionCovers(r.Key) {
 		return nil
 	}
-	if unknown := i.Informer.AwaitKnown(ctx, r, p); unknown != nil {
+	switch unknown := i.Informer.AwaitKnown(ctx, r, p); {
+	case unknown == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("%w: %w", NotSynced(i.Source.Kind(), unknown), context.Cause(ctx))
+	default:
 		return NotSynced(i.Source.Kind(), unknown)
 	}
-	return nil
 }
 
 // NotSynced returns the error of a read whose answer is not known.
