@@ -285,7 +285,8 @@ func TestCheck_waitsForARepairByTime(t *testing.T) {
 	harktest.Check(t, s)
 }
 
-func TestCheck_runsAControllerThatHoldsALockDuringRequests(t *testing.T) {
+// withALock returns a scenario whose controller holds a lock during its requests.
+func withALock() harktest.Scenario {
 	s := living(nil)
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
 		var mu sync.Mutex
@@ -303,10 +304,10 @@ func TestCheck_runsAControllerThatHoldsALockDuringRequests(t *testing.T) {
 			return copySize(j)
 		})(ctx, config)
 	}
-	harktest.Check(t, s)
+	return s
 }
 
-// failingChecks are played in a process of their own, because they fail their test.
+// failingChecks are played in a process of their own, because they fail their test or leave goroutines behind.
 var failingChecks = map[string]struct {
 	scenario func() harktest.Scenario
 	output   []string
@@ -315,6 +316,7 @@ var failingChecks = map[string]struct {
 		`In step 1 (create ConfigMap app), the process crashes just after "create secrets", and starts again 10s later.`,
 		"secrets/default/certificate: 0 exist instead of 1", "create secrets/default/certificate", `Accept: []string{"missing secrets/default/certificate"}`,
 	}},
+	"lock": {withALock, []string{"--- PASS: TestFailingCheck ", "requests took no time"}},
 	"socket": {func() harktest.Scenario {
 		s := living(nil)
 		s.Controller = func(ctx context.Context, _ *rest.Config) error {
@@ -361,7 +363,7 @@ func TestFailingCheck(t *testing.T) {
 func TestCheck_saysWhyItFails(t *testing.T) {
 	run := func(t *testing.T, name, pattern string, want ...string) string {
 		t.Helper()
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", pattern)
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run", pattern)
 		cmd.Env = append(os.Environ(), failingVariable+"="+name)
 		output, err := cmd.CombinedOutput()
 		for _, text := range want {
