@@ -207,6 +207,15 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 			return nil
 		}), []string{"missing secrets/default/first"}, "next-step-before|broken-watch|down-for-two"},
+		"a restart that a crash skips": {living(func(j job) error {
+			if seen := j.app.Annotations["seen"]; seen == "" || seen == j.app.Data["size"] {
+				return errors.Join(copySize(j), j.create("session", nil))
+			}
+			if err := copySize(j); err != nil {
+				return err
+			}
+			return j.api.Secrets("default").Delete(j.ctx, "session", metav1.DeleteOptions{})
+		}), []string{"kept secrets/default/session"}, "step-2-crash-after-update"},
 		"a dropped conflict": {living(func(j job) error {
 			if j.has("done") {
 				return nil

@@ -24,12 +24,13 @@ const (
 	Restless Verdict = iota // the controller keeps changing an object
 	Surplus                 // more objects exist, or were created or deleted
 	Missing                 // fewer objects exist
+	Kept                    // an object was not replaced
 	Differs                 // a field has another value
 )
 
 // Name returns the same text for the same difference in any run, such as "missing secrets/default/tls".
 func (d Difference) Name() string {
-	return []string{"restless", "surplus", "missing", "differs"}[d.Verdict] + " " + d.subject()
+	return []string{"restless", "surplus", "missing", "kept", "differs"}[d.Verdict] + " " + d.subject()
 }
 
 func (d Difference) subject() string { return strings.TrimSpace(d.Object + " " + d.Path) }
@@ -157,7 +158,7 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		if !g.matters && !w.matters || c.rules.ignores(id) {
 			continue
 		}
-		if d, differs := c.compareCounts(g, w); differs {
+		if d, differs := c.compareCounts(g, w, step); differs {
 			d.Object = id
 			if name := cmp.Or(g.example, w.example); !strings.HasSuffix(id, "/"+name) {
 				d.Text += ", for example " + name
@@ -194,7 +195,7 @@ func (c Comparison) Restless(changes []Change) Difference {
 // keepsHistory has the resources whose objects stand for earlier states of others.
 var keepsHistory = []string{"controllerrevisions.apps", "replicasets.apps"}
 
-func (c Comparison) compareCounts(got, want *group) (d Difference, differs bool) {
+func (c Comparison) compareCounts(got, want *group, step int) (d Difference, differs bool) {
 	created := func(g *group) int {
 		if c.rules.CountsOrphans {
 			return g.created
@@ -203,6 +204,8 @@ func (c Comparison) compareCounts(got, want *group) (d Difference, differs bool)
 	}
 	have, wanted := len(got.objects), len(want.objects)
 	mayLack := c.rules.SkipsStates && slices.Contains(keepsHistory, want.resource)
+	// A pod that was not restarted may look like a new one, but it runs with an old configuration.
+	isReplaced := wanted > 0 && want.lastCreation == step && want.deleted > got.deleted
 	switch {
 	case have > wanted:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
@@ -212,6 +215,8 @@ func (c Comparison) compareCounts(got, want *group) (d Difference, differs bool)
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)}, true
 	case got.deleted > want.deleted && got.removed-got.orphaned > want.removed:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has deleted %d instead of %d", got.deleted, want.deleted)}, true
+	case isReplaced && got.lastCreation < step && !c.rules.SkipsStates:
+		return Difference{Verdict: Kept, Text: "the old one is still there; without the fault the controller deletes it, and a new one is created"}, true
 	}
 	return d, false
 }

@@ -36,6 +36,8 @@ type group struct {
 	orphaned int
 	deleted  int // by the controller
 	removed  int // by anybody
+	// lastCreation is the step in which the newest of them was created.
+	lastCreation int
 
 	fields map[string][]string // the sorted values of each path in all objects; nil until fieldsOf has set it
 }
@@ -103,6 +105,9 @@ func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	holdsData := c.Resource == "persistentvolumeclaims"
 	if c.Author != service.Cluster || holdsData {
 		g.matters = true
+	}
+	if c.Old == nil {
+		g.lastCreation = c.Step
 	}
 	if c.IsDeletion() {
 		g.removed++
