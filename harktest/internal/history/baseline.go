@@ -158,6 +158,9 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		if !g.matters && !w.matters || c.rules.ignores(id) {
 			continue
 		}
+		if c.rules.SkipsStates && len(g.objects) == 0 && want.isClaimOfDeletedSet(w) {
+			continue // the set was deleted before it had made this claim
+		}
 		if d, differs := c.compareCounts(g, w, step); differs {
 			d.Object = id
 			if name := cmp.Or(g.example, w.example); !strings.HasSuffix(id, "/"+name) {

@@ -99,6 +99,19 @@ func (s state) groupOf(id, resource string) *group {
 	return s[id]
 }
 
+// isClaimOfDeletedSet reports whether a group has claims that a StatefulSet has left behind at its deletion.
+func (s state) isClaimOfDeletedSet(claims *group) bool {
+	if claims.resource != "persistentvolumeclaims" || claims.created > 0 {
+		return false
+	}
+	for _, g := range s {
+		if g.resource == "statefulsets.apps" && len(g.objects) == 0 && strings.Contains(claims.example, "-"+g.example+"-") {
+			return true
+		}
+	}
+	return false
+}
+
 // count adds a change to the counts. isLiving has the objects that have ever existed.
 func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	g.example = c.Key.Name
