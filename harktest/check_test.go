@@ -179,7 +179,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 		alarms   []string
 		plan     string // of the first alarm
 	}{
-		"two writes that belong together": {living(bothOrNothing), []string{"missing secrets/default/certificate"}, "step-1-crash-after-create-secrets-1"},
+		"two writes that belong together": {living(bothOrNothing), []string{"missing secrets/default/certificate"}, "step-1-crash-after-create-secrets-key-1"},
 		"the same, ignored":               {ignoring, nil, ""},
 		"a stale cache": {living(func(j job) error {
 			if err := copySize(j); err != nil {
@@ -322,7 +322,7 @@ var failingChecks = map[string]struct {
 	output   []string
 }{
 	"defect": {func() harktest.Scenario { return living(bothOrNothing) }, []string{
-		`In step 1 (create ConfigMap app), the process crashes just after "create secrets", and starts again 10s later.`,
+		`In step 1 (create ConfigMap app), the process crashes just after "create secrets key", and starts again 10s later.`,
 		"secrets/default/certificate: 0 exist instead of 1", "create secrets/default/certificate", `Accept: []string{"missing secrets/default/certificate"}`,
 	}},
 	"lock": {withALock, []string{"--- PASS: TestFailingCheck ", "requests took no time"}},

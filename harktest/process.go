@@ -3,6 +3,7 @@ package harktest
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/go-logr/logr"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest/internal/direct"
@@ -222,11 +224,11 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 func (r *trial) describeWrite(request *http.Request, info httpapi.RequestInfo) sentWrite {
 	id := writeID{verb: info.Verb, resource: strings.TrimSuffix(info.GVR().GroupResource().String()+"/"+info.Subresource, "/")}
 	hasPrecondition := info.Verb == "update"
-	if info.Verb == "patch" && request.GetBody != nil {
-		if body, err := request.GetBody(); err == nil {
-			patch, _ := io.ReadAll(body) // it is in memory
-			hasPrecondition = bytes.Contains(patch, []byte(`"resourceVersion"`))
-		}
+	switch {
+	case info.Verb == "patch":
+		hasPrecondition = bytes.Contains(bodyOf(request), []byte(`"resourceVersion"`))
+	case info.Verb == "create" && info.Name == "":
+		info.Name = nameInBody(bodyOf(request))
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -242,6 +244,32 @@ func (r *trial) describeWrite(request *http.Request, info httpapi.RequestInfo) s
 		w.id = count(id)
 	}
 	return w
+}
+
+// bodyOf returns the body of a request, or nil if it cannot be read twice.
+func bodyOf(request *http.Request) []byte {
+	if request.GetBody == nil {
+		return nil
+	}
+	body, err := request.GetBody()
+	if err != nil {
+		return nil
+	}
+	data, _ := io.ReadAll(body) // it is in memory
+	return data
+}
+
+// nameInBody returns the name of an object in JSON or protobuf, or "".
+func nameInBody(body []byte) string {
+	var object metav1.PartialObjectMetadata
+	var envelope apiruntime.Unknown
+	// Ignore the errors: the server answers them.
+	if message, isProtobuf := bytes.CutPrefix(body, []byte("k8s\x00")); !isProtobuf {
+		_ = json.Unmarshal(body, &object)
+	} else if envelope.Unmarshal(message) == nil {
+		_ = object.Unmarshal(envelope.Raw)
+	}
+	return object.Name
 }
 
 // sendWrite sends a write, and records what it has done. The body of the response is in memory.
