@@ -83,6 +83,7 @@ func TestRead_afterAnEvictionEndsWithItsContext(t *testing.T) {
 		reads["Informer.Get"] = func(ctx context.Context) error { return errorOf(pods.Get(ctx, keyA)) }
 		reads["Informer.List"] = func(ctx context.Context) error { return errorOf(pods.List(ctx, "default", nil)) }
 		wantEndWithContext(t, hark.ErrNotSynced, reads)
+		wantEndWithContext(t, context.DeadlineExceeded, reads)
 	})
 }
 
