@@ -30,6 +30,9 @@ type HandlerOptions struct {
 	// states that the handler has missed: after a merge, when a list has replaced an object from
 	// Informer.Assume, and when an optional kind comes or goes. It may be nil, and must not panic.
 	OnMissedChanges func()
+	// GetsVanished gives the handler a Deleted event for an object from Informer.Assume that a list lacks, although it has had no
+	// event for its creation. It suits a handler that cannot answer OnMissedChanges by looking at everything again.
+	GetsVanished bool
 	// Resync is the interval at which the handler gets all objects again, as Modified events
 	// with CauseResync. It causes no requests. 0 means never.
 	Resync time.Duration

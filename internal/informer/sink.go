@@ -127,12 +127,14 @@ func (s *storeSink) commit(version wire.Version, keep bool) {
 	}
 	s.writer.AnnounceVersion(version)
 	assumed := s.writer.ShowsUndelivered() // no event may follow for these
+	created := s.writer.AssumedCreations()
 	for _, k := range s.writer.EndList(version) {
 		if !keep {
 			s.deleteUnlisted(k, cause)
 		}
 	}
 	s.writer.Advance(version)
+	s.notifyOfVanished(created, cause)
 	wasUnavailable := s.unavailable.Swap(nil) != nil
 	s.synced = true
 	if assumed || wasUnavailable || s.hasReturned { // reads have changed without an event
@@ -142,6 +144,23 @@ func (s *storeSink) commit(version wire.Version, keep bool) {
 	}
 	if s.isConsistent {
 		s.listsEnded.Store(s.listsBegun.Load())
+	}
+}
+
+// notifyOfVanished serves HandlerOptions.GetsVanished. created are the results of AssumedCreations before the end of a list.
+func (s *storeSink) notifyOfVanished(created []*wire.Object, cause watch.Cause) {
+	i := s.informer
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, object := range created {
+		if !s.writer.Lacks(object.Key()) || !i.isVisible(object.Key()) {
+			continue
+		}
+		for _, r := range i.handlers {
+			if r.options.GetsVanished {
+				r.queue.Push(delta.Change{Key: object.Key(), Old: object, Cause: cause, Received: time.Now()})
+			}
+		}
 	}
 }
 
@@ -191,9 +210,13 @@ func (i *Informer) markMissedChanges() {
 
 // notifyHandlers is like pushChange, but ignores a part that is not visible yet. The caller also holds writing.
 func (i *Informer) notifyHandlers(change delta.Change) {
-	if i.parts.machine.Part(i.parts.partOf(change.Key.Namespace)).State.IsVisible() {
+	if i.isVisible(change.Key) {
 		i.pushChange(change)
 	}
+}
+
+func (i *Informer) isVisible(k watch.Key) bool {
+	return i.parts.machine.Part(i.parts.partOf(k.Namespace)).State.IsVisible()
 }
 
 // pushChange adds a change for each handler.

@@ -226,6 +226,27 @@ func (w *Writer) ShowsUndelivered() bool {
 	return s.overlay.wasDropped
 }
 
+// AssumedCreations returns the objects that readers see, and whose keys have no record.
+func (w *Writer) AssumedCreations() (objects []*wire.Object) {
+	s := w.store
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for e := range s.visibleAssumptions {
+		if s.records[e.key] == nil {
+			objects = append(objects, e.object)
+		}
+	}
+	return objects
+}
+
+// Lacks reports whether a key has neither a record nor an assumed object.
+func (w *Writer) Lacks(k watch.Key) bool {
+	s := w.store
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.newestObject(k) == nil
+}
+
 // IsRemoved reports whether an object of the running list is known to be removed. Either the list is old, or the
 // server was restored from a backup. A removal during a consistent list does not count.
 func (w *Writer) IsRemoved(object *wire.Object) bool {
