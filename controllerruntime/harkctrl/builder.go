@@ -34,6 +34,8 @@ type Builder struct {
 	name    string
 	options controller.Options
 	primary *kindWatch // of For, or nil
+	// owner is the object that For has got. The example of primary may be metadata instead.
+	owner client.Object
 	// watches has the watch of each object that the stock builder has got. No two have the same pointer.
 	watches []*kindWatch
 	// hasOtherSources is set by WatchesRawSource and Unwrap, and hasEventFilter by WithEventFilter and Unwrap.
@@ -64,6 +66,7 @@ func (b *Builder) For(object client.Object, options ...builder.ForOption) *Build
 	}
 	b.primary = addWatch(b, object, &handler.EnqueueRequestForObject{}, options)
 	b.primary.hasStockHandler = true
+	b.owner = object
 	// The stock builder takes the controller's name and logger from its For, but would use a handler of its own.
 	b.stock.For(b.newWatch(b.primary.example).example)
 	return b
@@ -140,8 +143,8 @@ func (b *Builder) WithEventFilter(p predicate.Predicate) *Builder {
 	return b
 }
 
-// WithOptions replaces the options, as builder.Builder.WithOptions does. NewQueue cannot be set. UsePriorityQueue only chooses
-// the default RateLimiter.
+// WithOptions replaces the options, as builder.Builder.WithOptions does. NewQueue cannot be set. If UsePriorityQueue is
+// false, the order is still Hark's, but the default RateLimiter is the old one, and a reconcile cancels no delayed request.
 func (b *Builder) WithOptions(options controller.Options) *Builder {
 	b.options = options
 	return b
@@ -235,6 +238,10 @@ func (b *Builder) workers() int {
 	return cmp.Or(max(b.options.MaxConcurrentReconciles, 0), max(ofKind, 0), max(global.MaxConcurrentReconciles, 1))
 }
 
+func (b *Builder) usesPriorityQueue() bool {
+	return *cmp.Or(b.options.UsePriorityQueue, b.manager.GetControllerOptions().UsePriorityQueue, new(true))
+}
+
 // newWatch adds a watch without a handler.
 func (b *Builder) newWatch(object client.Object) *kindWatch {
 	w := &kindWatch{builder: b, example: object, needs: needsIdentity}
@@ -282,7 +289,7 @@ func (b *Builder) completeWatch(w *kindWatch) error {
 		if !w.anyOwner {
 			options = append(options, handler.OnlyControllerOwner())
 		}
-		w.handler = handler.EnqueueRequestForOwner(b.manager.GetScheme(), b.manager.GetRESTMapper(), b.primary.example, options...)
+		w.handler = handler.EnqueueRequestForOwner(b.manager.GetScheme(), b.manager.GetRESTMapper(), b.owner, options...)
 	}
 	showsObjects := !w.hasStockHandler || w.hasPredicates || b.hasEventFilter
 	if w.handler != nil && (showsObjects || w.anyOwner) {
@@ -302,12 +309,22 @@ func (b *Builder) checkReadsCache(w *kindWatch) error {
 	if _, isUnstructured := w.example.(runtime.Unstructured); isUnstructured && !options.Unstructured {
 		return fmt.Errorf("harkctrl: the reads of %s cannot be tracked, because they go to the server: set Client.Cache.Unstructured in the manager's options", w.id)
 	}
+	if w.needs == needsOnDemand && waitsForOwnWrites(options) {
+		return fmt.Errorf("harkctrl: %s cannot be read on demand with Client.Cache.EnableReadYourWritesConsistency: "+
+			"remove that option, since Hark's cache shows own writes without it", w.id)
+	}
 	for _, object := range options.DisableFor {
 		if id, _ := b.cache.idOf(object); id.gvk == w.id.gvk {
 			return fmt.Errorf("harkctrl: the reads of %s cannot be tracked, because they go to the server: remove it from Client.Cache.DisableFor", w.id)
 		}
 	}
 	return nil
+}
+
+// waitsForOwnWrites looks an option up by its name, because controller-runtime 0.24 lacks it.
+func waitsForOwnWrites(options client.CacheOptions) bool {
+	option := reflect.ValueOf(options).FieldByName("EnableReadYourWritesConsistency")
+	return option.IsValid() && !option.IsNil() && option.Elem().Bool()
 }
 
 // setupManager is the manager that the stock builder gets.

@@ -37,7 +37,11 @@ type harkController struct {
 	authorship *authorship.Tracker
 	tracker    *reads.Tracker // nil without Builder.Reads
 	requested  requested
-	log        *slog.Logger
+	// delayed has the requests with a delay, which client-go's queue keeps when the key runs earlier. It is nil for the priority queue.
+	delayed *requested
+	// kindsRead has each *kind that a reconcile has read.
+	kindsRead sync.Map
+	log       *slog.Logger
 
 	// newQueue sets these fields, before any source starts.
 	limiter clientqueue.TypedRateLimiter[reconcile.Request]
@@ -75,15 +79,18 @@ func newHarkController(b *Builder, r reconcile.Reconciler, workers int) *harkCon
 	}
 	c.noteHasWorkers = sync.OnceFunc(func() { close(c.hasWorkers) })
 	c.authorship = authorship.New(func(k controller.Key, cause observe.Cause, author queueing.Author) {
-		c.core.EnqueueChange(k, cause, author, "")
+		c.core.EnqueueChange(k, cause, lenient(author), "")
 	})
+	if !b.usesPriorityQueue() {
+		c.delayed = &requested{}
+	}
 	client := b.cache.client
 	fieldManager, _, _ := strings.Cut(client.Config().UserAgent, "/")
 	options := controller.Options{
 		Name:         b.name,
 		FieldManager: fieldManager,
 		Reconcile:    authorship.ReportBypass(client, c.authorship.Wrap(c.reconcile), c.logBypass),
-		AuthorOf:     c.authorship.AuthorOf,
+		AuthorOf:     c.authorOf,
 		AfterEnd:     func(*controller.Reconcile) {}, // the stock controller logs failures
 		Queue:        controller.QueueOptions(),
 		Workers:      workers,
@@ -100,6 +107,16 @@ func newHarkController(b *Builder, r reconcile.Reconciler, workers int) *harkCon
 	chooseReporters(b.watches)
 	return c
 }
+
+// authorOf is authorship.Tracker.AuthorOf with a lenient result.
+func (c *harkController) authorOf(k controller.Key, cause observe.Cause) (author queueing.Author, isDecided bool) {
+	author, isDecided = c.authorship.AuthorOf(k, cause)
+	return lenient(author), isDecided
+}
+
+// lenient lets the event of an own write run a key once more after an error, also after a terminal one. Reconcilers for
+// controller-runtime rely on that for their next step. Only a series of such runs is slowed down.
+func lenient(author queueing.Author) queueing.Author { return min(author, queueing.PerhapsSelf) }
 
 // chooseReporters sets reportsChanges. The core reports the changes of a kind with tracked reads.
 func chooseReporters(watches []*kindWatch) {
@@ -204,11 +221,27 @@ func (c *harkController) attach(observer observe.Observer) {
 // observedController implements observe.Controller and observe.ReadTracker.
 type observedController struct{ *harkController }
 
+// Status also has the informers of the kinds that only Reconcile names.
 func (c observedController) Status() observe.Status {
 	s := c.core.Status()
 	if !chans.IsClosed(c.connected) {
 		s.Waiting = "waiting for the manager's leader election, or for the first lists"
 	}
+	named := len(s.Informers)
+	for read := range c.kindsRead.Range {
+		k := read.(*kind)
+		if c.builder.cache.lookUp(k.id) != k { // its informer was removed
+			c.kindsRead.Delete(k)
+			continue
+		}
+		for _, i := range k.objects.Informers {
+			described := controller.DescribeInformer(i.Informer, i.Source)
+			if !slices.ContainsFunc(s.Informers, func(other observe.Informer) bool { return other.Name == described.Name }) {
+				s.Informers = append(s.Informers, described)
+			}
+		}
+	}
+	slices.SortFunc(s.Informers[named:], func(a, b observe.Informer) int { return strings.Compare(a.Name, b.Name) })
 	return s
 }
 

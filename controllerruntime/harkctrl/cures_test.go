@@ -102,7 +102,7 @@ func TestReconcile_ownWriteAfterAnErrorKeepsTheBackoff(t *testing.T) {
 		})
 		w.start(mgr)
 		w.pass(time.Minute)
-		if runs := len(w.seen.take()); runs != 14 { // 5 ms, doubled
+		if runs := len(w.seen.take()); runs != 14 { // one at once, and then 10 ms, doubled
 			t.Errorf("%d runs in a minute", runs)
 		}
 		w.label(c, "repaired", "yes")

@@ -43,7 +43,7 @@ func (i *kindInformer) AddEventHandlerWithOptions(h toolscache.ResourceEventHand
 		return r, nil
 	}
 	for at, shared := range k.objects.Informers {
-		options := informer.HandlerOptions{Resync: ptr.Deref(o.ResyncPeriod, k.resyncs[at])}
+		options := informer.HandlerOptions{Resync: ptr.Deref(o.ResyncPeriod, k.resyncs[at]), GetsVanished: true}
 		if i.watch != nil {
 			options.Name = i.watch.builder.name
 		}

@@ -65,7 +65,7 @@ func checkOptions(o *manager.Options) error {
 	}
 	refuse(o.NewCache != nil, "NewCache", "remove it, and set selectors in Options.Cache")
 	refuse(o.Cache.NewInformer != nil, "Cache.NewInformer", "remove it, or use package harkcache instead")
-	refuse(o.Cache.DefaultWatchErrorHandler != nil, "Cache.DefaultWatchErrorHandler", "remove it; the cache logs failed watches, and counts them in hark_informer_failures")
+	refuse(o.Cache.DefaultWatchErrorHandler != nil, "Cache.DefaultWatchErrorHandler", "remove it; the cache logs failed watches")
 	refuse(o.Cache.HTTPClient != nil, "Cache.HTTPClient", "remove it, and wrap the transport with rest.Config.Wrap")
 	refuse(o.Client.HTTPClient != nil, "Client.HTTPClient", "the cache would not see its writes; wrap the transport with rest.Config.Wrap")
 	refuse(o.Client.Cache != nil && o.Client.Cache.Reader != nil, "Client.Cache.Reader", "remove it, so that the client reads from this cache")

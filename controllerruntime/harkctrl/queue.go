@@ -73,6 +73,9 @@ func (q queue) isFollowUp(r reconcile.Request) bool {
 // add passes a request to the core, with its cause and its author.
 func (q queue) add(name watch.Key, o workqueue.AddOptions) {
 	q.requested.add(name, o)
+	if q.delayed != nil && o.After > 0 {
+		q.delayed.add(name, o)
+	}
 	if !chans.IsClosed(q.connected) {
 		return
 	}
@@ -87,7 +90,7 @@ func (q queue) add(name watch.Key, o workqueue.AddOptions) {
 		_ = q.core.Enqueue(k, d.cause, o)
 		return
 	}
-	if author, isDecided := q.authorship.AuthorOf(k, d.cause); isDecided {
+	if author, isDecided := q.authorOf(k, d.cause); isDecided {
 		q.core.EnqueueChange(k, d.cause, author, controller.BatchOf(d.cause, requests))
 	}
 }

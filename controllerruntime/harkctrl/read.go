@@ -70,7 +70,7 @@ func (k *kind) get(ctx context.Context, run *run, name watch.Key) (*watch.Object
 	if name.Name == "" || lacksNamespace {
 		return nil, notFound()
 	}
-	objects, reader := run.readerOf(k)
+	objects, reader := run.readerOf(ctx, k)
 	if run.isOwnObject(k, name) { // the predicates of For decide about its changes
 		reader.Run = reads.Run{}
 	}
@@ -141,7 +141,7 @@ func (k *kind) list(ctx context.Context, run *run, o *client.ListOptions) ([]*wa
 	if err != nil {
 		return nil, err
 	}
-	objects, reader := run.readerOf(k)
+	objects, reader := run.readerOf(ctx, k)
 	if q.Namespace != "" {
 		if _, isWatched := k.configIn(q.Namespace); !isWatched {
 			return nil, fmt.Errorf("unable to list: %s because of unknown namespace for the cache", q.Namespace)
@@ -238,10 +238,17 @@ func (c *sharedCache) runOf(ctx context.Context) *run {
 	return r
 }
 
+type mappingKey struct{}
+
+// asMapping marks the context of a handler. Its lists leave out a namespace that is forbidden, since no key of that can run.
+func asMapping(ctx context.Context) context.Context {
+	return context.WithValue(ctx, mappingKey{}, true)
+}
+
 // readerOf returns how to read a kind. r may be nil, as for isOwnObject and noteRead.
-func (r *run) readerOf(k *kind) (*cached.Kind, cached.Reader) {
+func (r *run) readerOf(ctx context.Context, k *kind) (*cached.Kind, cached.Reader) {
 	if r == nil {
-		return &k.objects, cached.Reader{NeedsAllNamespaces: true}
+		return &k.objects, cached.Reader{NeedsAllNamespaces: ctx.Value(mappingKey{}) == nil}
 	}
 	if tracked := r.controller.tracked[k]; tracked != nil {
 		return tracked, cached.ReaderFor(r.call, r.reads)
@@ -256,6 +263,9 @@ func (r *run) isOwnObject(k *kind, name watch.Key) bool {
 // noteRead tells the controller the result of a read.
 func (r *run) noteRead(k *kind, err error, objects ...*watch.Object) {
 	if r != nil {
+		if _, isNoted := r.controller.kindsRead.Load(k); !isNoted {
+			r.controller.kindsRead.Store(k, nil)
+		}
 		r.call.Refusals.Add(err)
 		r.call.Secrets.Add(k.objects.Kind, objects...)
 	}

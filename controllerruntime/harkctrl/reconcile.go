@@ -12,7 +12,6 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/reads"
-	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
@@ -43,13 +42,29 @@ func (c *harkController) reconcile(ctx context.Context, call *controller.Reconci
 	if !c.takeRequest(call) {
 		return workqueue.Result{}, outcome.ErrSkipped
 	}
+	if c.delayed != nil {
+		c.delayed.take(call.Item)
+		defer c.keepDelayed(call)
+	}
 	result, err := c.handOverRun(ctx, call)
+	if c.delayed != nil && result.RequeueAfter > 0 {
+		c.delayed.add(call.Item, workqueue.AddOptions{Class: call.Class, After: result.RequeueAfter})
+	}
 	isDone := err == nil && result.RequeueAfter <= 0 && !call.Refusals.Any()
 	isGivenUp := call.Object == nil && errors.Is(err, reconcile.TerminalError(nil))
 	if !isDone && !isGivenUp {
 		c.requested.add(call.Item, workqueue.AddOptions{Class: call.Class})
 	}
 	return result, err
+}
+
+// keepDelayed repeats the delayed request of a key, which its reconcile has replaced in the core's queue.
+func (c *harkController) keepDelayed(call *controller.Reconcile) {
+	if wait, isDelayed := c.delayed.take(call.Item); isDelayed {
+		o := workqueue.AddOptions{Class: call.Class, After: wait}
+		c.requested.add(call.Item, o)
+		_ = c.core.Enqueue(call.Key, observe.Cause{}, o)
+	}
 }
 
 // takeRequest reports whether somebody has asked for a reconcile now: a handler, the previous reconcile, or a tracked read.
@@ -67,11 +82,9 @@ func (c *harkController) takeRequest(call *controller.Reconcile) bool {
 	return false
 }
 
-// handOverRun lets a worker of the stock controller call the Reconciler, and returns the result for the core.
+// handOverRun lets a worker of the stock controller call the Reconciler, and returns the result for the core. It does so
+// even if the cache does not know the object: the Reconciler may not read it, and otherwise its read is refused.
 func (c *harkController) handOverRun(ctx context.Context, call *controller.Reconcile) (workqueue.Result, error) {
-	if call.Unknown != nil {
-		return workqueue.Result{}, factory.NotSynced(*call.Kind, call.Unknown)
-	}
 	r := &run{controller: c, call: call, values: context.WithoutCancel(ctx), done: make(chan struct{})}
 	if c.tracker != nil {
 		r.reads = c.tracker.Begin(call.Key)

@@ -101,17 +101,17 @@ func (w *kindWatch) queueFor(object client.Object, shared requestQueue) requestQ
 
 // Create implements handler.EventHandler.
 func (w *kindWatch) Create(ctx context.Context, e event.CreateEvent, q requestQueue) {
-	w.handler.Create(ctx, e, w.queueFor(e.Object, q))
+	w.handler.Create(asMapping(ctx), e, w.queueFor(e.Object, q))
 }
 
 // Update implements handler.EventHandler.
 func (w *kindWatch) Update(ctx context.Context, e event.UpdateEvent, q requestQueue) {
-	w.handler.Update(ctx, e, w.queueFor(e.ObjectNew, q))
+	w.handler.Update(asMapping(ctx), e, w.queueFor(e.ObjectNew, q))
 }
 
 // Delete implements handler.EventHandler.
 func (w *kindWatch) Delete(ctx context.Context, e event.DeleteEvent, q requestQueue) {
-	w.handler.Delete(ctx, e, w.queueFor(e.Object, q))
+	w.handler.Delete(asMapping(ctx), e, w.queueFor(e.Object, q))
 }
 
 // Generic implements handler.EventHandler.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller/keystatus"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -25,15 +27,10 @@ func (c *Controller) Status() observe.Status {
 	}
 	keystatus.AddPool(&s, c.pool.Stats())
 	for _, source := range c.distinctSources() {
-		selection := source.Selection
 		if source.Primary && s.Kind.GVK.Empty() {
-			s.Kind = selection.Kind()
+			s.Kind = source.Selection.Kind()
 		}
-		status := source.Informer.Status()
-		s.Informers = append(s.Informers, observe.Informer{
-			Name: selection.NameUnder(status.Scope), Kind: selection.Kind(), Options: selection.Options(), InformerStatus: status,
-			All: source.Informer.Store().All(),
-		})
+		s.Informers = append(s.Informers, DescribeInformer(source.Informer, source.Selection))
 	}
 	if s.Synced {
 		s.Waiting = describeStaleKind(s.Informers)
@@ -41,6 +38,15 @@ func (c *Controller) Status() observe.Status {
 		s.Waiting = WaitingFor(s.Informers)
 	}
 	return s
+}
+
+// DescribeInformer returns an element of Status.Informers.
+func DescribeInformer(i *informer.Informer, selection *listwatch.Source) observe.Informer {
+	status := i.Status()
+	return observe.Informer{
+		Name: selection.NameUnder(status.Scope), Kind: selection.Kind(), Options: selection.Options(), InformerStatus: status,
+		All: i.Store().All(),
+	}
 }
 
 // WorkStats returns the part of Status that is about the queue and the workers. It asks no informer.
