@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -32,6 +31,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -255,10 +255,11 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 }
 
 func TestCheck_takesNothingRandomForADifference(t *testing.T) {
+	random := randtest.New(t)
 	report := harktest.Check(t, living(func(j job) error {
 		all, _ := j.api.Secrets("default").List(j.ctx, metav1.ListOptions{})
 		if len(all.Items) == 0 {
-			return j.create(fmt.Sprintf("token-%x", rand.Uint64()), map[string]string{"password": fmt.Sprint(rand.Uint64())})
+			return j.create(fmt.Sprintf("token-%x", random.Uint64()), map[string]string{"password": fmt.Sprint(random.Uint64())})
 		}
 		if len(all.Items) < 3 {
 			return j.create("key-", map[string]string{"born": fmt.Sprint(time.Now().Unix()), "version": j.app.ResourceVersion})

@@ -158,8 +158,8 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		if !g.matters && !w.matters || c.rules.ignores(id) {
 			continue
 		}
-		if c.rules.SkipsStates && len(g.objects) == 0 && want.isClaimOfDeletedSet(w) {
-			continue // the set was deleted before it had made this claim
+		if c.rules.SkipsStates && len(g.objects) == 0 && want.isClaimOfSet(w) {
+			continue // the set has skipped the size that needs this claim; if it needed it now, the set would differ too
 		}
 		if d, differs := c.compareCounts(g, w, step); differs {
 			d.Object = id

@@ -99,13 +99,13 @@ func (s state) groupOf(id, resource string) *group {
 	return s[id]
 }
 
-// isClaimOfDeletedSet reports whether a group has claims that a StatefulSet has left behind at its deletion.
-func (s state) isClaimOfDeletedSet(claims *group) bool {
+// isClaimOfSet reports whether a group has claims that a StatefulSet has made. They outlive its pods, and the set itself.
+func (s state) isClaimOfSet(claims *group) bool {
 	if claims.resource != "persistentvolumeclaims" || claims.created > 0 {
 		return false
 	}
 	for _, g := range s {
-		if g.resource == "statefulsets.apps" && len(g.objects) == 0 && strings.Contains(claims.example, "-"+g.example+"-") {
+		if g.resource == "statefulsets.apps" && strings.Contains(claims.example, "-"+g.example+"-") {
 			return true
 		}
 	}
