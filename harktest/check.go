@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"regexp"
 	"runtime/debug"
@@ -69,6 +70,7 @@ func Check(t *testing.T, s Scenario) Report {
 		t.Fatalf("harktest: %v", err)
 	}
 	s.Settle = cmp.Or(s.Settle, time.Minute)
+	prepareResolver()
 	defer takeOverHandlers()()
 	c := &checker{
 		scenario: &s, ignores: matcher(s.Ignore, `($|[.\[ ])`), accepts: matcher(s.Accept, "$"),
@@ -360,6 +362,12 @@ func (c *checker) summarize(t *testing.T) {
 		t.Error("harktest: the controller has changed nothing, so no write got a fault: does it use the config that it gets, and watch the objects of the steps?")
 	}
 }
+
+// prepareResolver makes package net create its channels outside of a bubble. It does so at the first lookup of a host. If that is
+// in one run, a lookup in the next run ends the test program.
+var prepareResolver = sync.OnceFunc(func() {
+	_, _ = net.DefaultResolver.LookupHost(context.Background(), "localhost") // only the side effect matters
+})
 
 var (
 	// checking is held during a call of Check.

@@ -348,6 +348,12 @@ var failingChecks = map[string]struct {
 		return living(func(j job) error { return j.annotate("time", time.Now().String()) })
 	}, []string{"restless configmaps/default/app", "ordinary run"}},
 	"idle": {func() harktest.Scenario { return living(func(job) error { return nil }) }, []string{"has changed nothing"}},
+	"lookup": {func() harktest.Scenario {
+		return living(func(j job) error {
+			_, _ = net.DefaultResolver.LookupHost(j.ctx, "localhost")
+			return nil
+		})
+	}, []string{"has changed nothing"}},
 	"exit": {func() harktest.Scenario {
 		s := living(nil)
 		s.Controller = func(context.Context, *rest.Config) error { return io.ErrClosedPipe }
