@@ -295,6 +295,20 @@ func TestCheck_waitsForARepairByTime(t *testing.T) {
 	harktest.Check(t, s)
 }
 
+func TestCheck_comparesNoRunAtAFullMinute(t *testing.T) {
+	s := living(copySize)
+	s.Others = func(ctx context.Context, s *harktest.Server) {
+		for ctx.Err() == nil {
+			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
+			backup := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "backup"}}
+			_ = s.Create(ctx, backup)
+			time.Sleep(1500 * time.Millisecond)
+			_ = s.Delete(ctx, backup)
+		}
+	}
+	harktest.Check(t, s)
+}
+
 // withALock returns a scenario whose controller holds a lock during its requests.
 func withALock() harktest.Scenario {
 	s := living(nil)

@@ -22,6 +22,9 @@ const (
 	restartDelay = 10 * time.Second // the kubelet's first pause
 	watchDelay   = 3 * time.Second
 	watchOutage  = 20 * time.Second
+	// clockOffset keeps the ends of steps away from full minutes, at which a controller with a schedule is at work. A bubble
+	// begins at midnight.
+	clockOffset = 23 * time.Second
 	// stepLimit ends a step that waits for something.
 	stepLimit = 10 * time.Minute
 	// clusterLag is the time that the simulated cluster takes for each change. So a cache has a change before its effects. It
@@ -88,7 +91,7 @@ type problem struct {
 
 // play runs the scenario. Call it in a bubble.
 func (r *trial) play() {
-	time.Sleep(time.Duration(r.variant) * time.Second)
+	time.Sleep(clockOffset + time.Duration(r.variant)*time.Second)
 	ctx, cancel := context.WithCancel(context.Background())
 	r.ctx = ctx
 	r.began = time.Now()
