@@ -56,8 +56,8 @@ type Alarm struct {
 //
 // The subtest fails if the objects differ from those without a fault and still do so 15 minutes later, if the controller has
 // created or deleted more of them or has failed to replace one, if it never comes to rest, if it panics, or if
-// Scenario.Invariant fails. Generated names, times, versions and the order of lists are no differences. Each alarm is
-// confirmed by two more runs, and is reported once.
+// Scenario.Invariant fails. Generated names, times, versions and the order of lists are no differences, and a condition that has
+// gone from True to False is the same as none. Each alarm is confirmed by two more runs, and is reported once.
 //
 // The test also fails if runs without a fault differ from each other, if the controller cannot run in virtual time, and if no fault
 // could be injected. A panic that neither the controller's library nor utilruntime.HandleCrash recovers from ends the test program.

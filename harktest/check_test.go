@@ -276,6 +276,50 @@ func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 	}
 }
 
+// withConditions returns a scenario whose controller creates a Secret, and then sets the conditions of a Service.
+func withConditions(set func(conditions *[]metav1.Condition, hasFailed bool)) harktest.Scenario {
+	s := living(func(j job) error {
+		failure := j.create("key", nil)
+		service, err := j.api.Services("default").Get(j.ctx, "app", metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		set(&service.Status.Conditions, failure != nil)
+		_, err = j.api.Services("default").UpdateStatus(j.ctx, service, metav1.UpdateOptions{})
+		return errors.Join(failure, err)
+	})
+	s.Setup = func(s *harktest.Server) error {
+		return s.Put(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}})
+	}
+	s.Steps = s.Steps[:1]
+	s.Accept = []string{"*"}
+	return s
+}
+
+func TestCheck_takesAConditionThatHasEndedForNone(t *testing.T) {
+	for name, c := range map[string]struct {
+		onFailure, afterwards metav1.ConditionStatus
+		alarms                int
+	}{
+		"it ends":           {"True", "False", 0},
+		"it stays":          {"True", "True", 1},
+		"it was never true": {"False", "False", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			report := harktest.Check(t, withConditions(func(conditions *[]metav1.Condition, hasFailed bool) {
+				if hasFailed {
+					*conditions = []metav1.Condition{{Type: "Degraded", Status: c.onFailure, Reason: "Failed"}}
+				} else if len(*conditions) > 0 {
+					(*conditions)[0].Status = c.afterwards
+				}
+			}))
+			if len(report.Alarms) != c.alarms {
+				t.Errorf("want %d alarms", c.alarms) // the log has them
+			}
+		})
+	}
+}
+
 func TestCheck_waitsForARepairByTime(t *testing.T) {
 	s := living(nil)
 	s.Controller = func(ctx context.Context, config *rest.Config) error {

@@ -169,7 +169,7 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 			found = append(found, d)
 		}
 		if len(g.objects) == len(w.objects) {
-			found = append(found, c.compareFields(id, g, run.fieldsOf(g), w, reference.fieldsOf(w))...)
+			found = append(found, c.compareFields(id, run, g, reference, w)...)
 		}
 	}
 	if late := run.LateChanges(step); len(late) > 2*len(reference.LateChanges(step))+2 {
@@ -224,7 +224,8 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 	return d, false
 }
 
-func (c Comparison) compareFields(id string, g *group, got map[string][]string, w *group, want map[string][]string) (found []Difference) {
+func (c Comparison) compareFields(id string, run *view, g *group, reference *view, w *group) (found []Difference) {
+	got, want := run.fieldsOf(g), reference.fieldsOf(w)
 	statusFollows := (g.hasClusterStatus || w.hasClusterStatus) && !g.hasOwnStatus && !w.hasOwnStatus
 	compare := func(path string) {
 		d := Difference{Verdict: Differs, Object: id, Path: path}
@@ -233,6 +234,7 @@ func (c Comparison) compareFields(id string, g *group, got map[string][]string, 
 		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
 		case statusFollows && strings.HasPrefix(path, "status."):
 		case c.rules.SkipsStates && strings.Contains(strings.ToLower(path), "revision"):
+		case run.hasEnded(g, itemOnlyIn(got, want, path)), reference.hasEnded(w, itemOnlyIn(want, got, path)):
 		case !c.rules.ignores(d.subject()):
 			d.Text = fmt.Sprintf("%s instead of %s", showValues(got[path]), showValues(want[path]))
 			found = append(found, d)
@@ -247,6 +249,22 @@ func (c Comparison) compareFields(id string, g *group, got map[string][]string, 
 		}
 	}
 	return found
+}
+
+// itemOnlyIn returns the path of the outermost item of a list that contains a field, and of which others has no field. It
+// returns "" if there is none.
+func itemOnlyIn(fields, others map[string][]string, path string) string {
+	if fields[path] == nil {
+		return ""
+	}
+	paths := slices.Collect(maps.Keys(others))
+	for i := range len(path) {
+		item := path[:i+1]
+		if path[i] == ']' && !slices.ContainsFunc(paths, func(other string) bool { return strings.HasPrefix(other, item) }) {
+			return item
+		}
+	}
+	return ""
 }
 
 // maxShown bounds the characters of a value in a report.

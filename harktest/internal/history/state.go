@@ -25,7 +25,8 @@ type state map[string]*group
 type group struct {
 	resource string
 	objects  []*object.Version
-	example  string // the real name of one of them, or of one that is gone
+	versions []*object.Version // all that they have had
+	example  string            // the real name of one of them, or of one that is gone
 	// matters is set unless only the simulated cluster has ever written these objects: they then follow from others.
 	matters bool
 	// hasOwnStatus is set if the controller has written their status, and hasClusterStatus if the simulated cluster has.
@@ -115,6 +116,7 @@ func (s state) isClaimOfSet(claims *group) bool {
 // count adds a change to the counts. isLiving has the objects that have ever existed.
 func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	g.example = c.Key.Name
+	g.versions = append(g.versions, c.New)
 	holdsData := c.Resource == "persistentvolumeclaims"
 	if c.Author != service.Cluster || holdsData {
 		g.matters = true
@@ -145,6 +147,19 @@ func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	case c.Subresource == "status":
 		g.hasOwnStatus = true
 	}
+}
+
+// hasEnded reports whether an item is a condition that was True and is False now, such as Progressing. That says the same as no
+// condition, which is what many controllers leave if they have not seen the state that it stands for.
+func (v *view) hasEnded(g *group, item string) bool {
+	if !strings.Contains(item, "conditions[") {
+		return false
+	}
+	status := item + ".status"
+	isFalse := slices.Equal(slices.Compact(slices.Clone(v.fieldsOf(g)[status])), []string{`"False"`})
+	return isFalse && slices.ContainsFunc(g.versions, func(version *object.Version) bool {
+		return slices.Contains(v.fieldsOfObject(version)[status], `"True"`)
+	})
 }
 
 // fieldsOf returns the fields of a group's objects.
