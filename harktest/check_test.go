@@ -241,6 +241,11 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 			return nil
 		}), []string{"panic"}, "refuse"},
+		"a condition that stays": {withConditions(func(conditions *[]metav1.Condition, hasFailed bool) {
+			if hasFailed {
+				*conditions = []metav1.Condition{{Type: "Degraded", Status: "True", Reason: "Failed"}}
+			}
+		}), []string{"differs services/default/app status.conditions[Degraded]"}, "refuse"},
 		"an invariant": {withInvariant, []string{"invariant"}, "refuse"},
 	} {
 		t.Run(name, func(t *testing.T) {

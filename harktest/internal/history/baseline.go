@@ -234,10 +234,14 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
 		case statusFollows && strings.HasPrefix(path, "status."):
 		case c.rules.SkipsStates && strings.Contains(strings.ToLower(path), "revision"):
-		case run.hasEnded(g, itemOnlyIn(got, want, path)), reference.hasEnded(w, itemOnlyIn(want, got, path)):
-		case !c.rules.ignores(d.subject()):
-			d.Text = fmt.Sprintf("%s instead of %s", showValues(got[path]), showValues(want[path]))
-			found = append(found, d)
+		case c.rules.ignores(d.subject()):
+		default:
+			extra, lacking := itemOnlyIn(got, want, path), itemOnlyIn(want, got, path)
+			d.Path = cmp.Or(extra, lacking, path)
+			d.Text = fmt.Sprintf("%s instead of %s", showItem(got, d.Path), showItem(want, d.Path))
+			if !slices.Contains(found, d) && !run.hasEnded(g, extra) && !reference.hasEnded(w, lacking) {
+				found = append(found, d)
+			}
 		}
 	}
 	for path := range got {
@@ -280,6 +284,29 @@ func showValues(values []string) string {
 	}
 	return string(text)
 }
+
+// showItem returns the values of a field, or else the fields of the item of a list that has this path.
+func showItem(fields map[string][]string, item string) string {
+	if fields[item] != nil || !strings.HasSuffix(item, "]") {
+		return showValues(fields[item])
+	}
+	var shown []string
+	for _, path := range slices.Sorted(maps.Keys(fields)) {
+		if below, isBelow := strings.CutPrefix(path, item); isBelow {
+			shown = append(shown, strings.TrimPrefix(below, ".")+"="+showValues(fields[path]))
+		}
+	}
+	switch {
+	case len(shown) == 0:
+		return "nothing"
+	case len(shown) > maxShownItemFields:
+		shown = append(shown[:maxShownItemFields], "…")
+	}
+	return "{" + strings.Join(shown, ", ") + "}"
+}
+
+// maxShownItemFields is enough for a condition.
+const maxShownItemFields = 5
 
 // String returns a line for a report.
 func (d Difference) String() string { return d.subject() + ": " + d.Text }
