@@ -274,7 +274,7 @@ func (r *trial) noteChange(t service.Target, old, next *object.Version) {
 	if next == nil {
 		r.isGone[old.Meta().GetUID()] = true
 	}
-	r.history.Changes = append(r.history.Changes, history.Change{
+	r.history.Add(history.Change{
 		At: time.Since(r.began), Step: r.step, Author: t.Author, Resource: resource, Subresource: t.Subresource, Key: t.Key(), Old: old, New: next,
 	})
 }

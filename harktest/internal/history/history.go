@@ -7,6 +7,7 @@
 package history
 
 import (
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -59,6 +60,18 @@ type Run struct {
 	Changes []Change
 	// Checkpoints has the steps at whose end the state should be that of a run without faults.
 	Checkpoints map[int]Checkpoint
+}
+
+// Add appends a change. The server reports a change after it has published it, so the next change of the object may be there
+// already. Add then inserts it before that one.
+func (r *Run) Add(c Change) {
+	position := len(r.Changes)
+	for i := position - 1; i >= 0 && r.Changes[i].At == c.At; i-- {
+		if c.New != nil && r.Changes[i].Old == c.New {
+			position = i
+		}
+	}
+	r.Changes = slices.Insert(r.Changes, position, c)
 }
 
 // LateChanges returns the controller's changes in the last quarter of a step.
