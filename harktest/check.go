@@ -59,6 +59,8 @@ type Alarm struct {
 // Scenario.Invariant fails. Generated names, times, versions and the order of lists are no differences, and a condition that has
 // gone from True to False is the same as none. Each alarm is confirmed by two more runs, and is reported once.
 //
+// If the controller keeps creating objects by a schedule, the plans that cut a step short do not compare the kinds that it changes then.
+//
 // The test also fails if runs without a fault differ from each other, if the controller cannot run in virtual time, and if no fault
 // could be injected. A panic that neither the controller's library nor utilruntime.HandleCrash recovers from ends the test program.
 //
@@ -74,7 +76,7 @@ func Check(t *testing.T, s Scenario) Report {
 	defer takeOverHandlers()()
 	c := &checker{
 		scenario: &s, ignores: matcher(s.Ignore, `($|[.\[ ])`), accepts: matcher(s.Accept, "$"),
-		patient: map[int]*history.Baseline{}, alsoBy: map[string]int{},
+		patient: map[int]*history.Baseline{}, scheduled: map[int][]string{}, alsoBy: map[string]int{},
 	}
 	reference := c.playWithoutFaults(t)
 	if reference == nil {
@@ -99,6 +101,8 @@ type checker struct {
 	baseline *history.Baseline
 	// patient has the baselines that end with a step, and then wait for patience.
 	patient map[int]*history.Baseline
+	// scheduled has the result of findScheduled for the steps that have needed it.
+	scheduled map[int][]string
 	// isHasty is set once a run has stalled on a lock, and isStalled once one has stalled for good.
 	isHasty, isStalled bool
 
@@ -244,6 +248,10 @@ func (c *checker) try(t *testing.T, p plan) {
 		if suspicion == nil {
 			return
 		}
+		if _, isFound := c.scheduled[p.step]; p.skipsStep() && !isFound {
+			c.scheduled[p.step] = c.findScheduled(t, p.step)
+			continue
+		}
 		f := suspicion
 		if !c.isKnown(f.name) {
 			f = c.confirm(t, p, suspicion)
@@ -257,6 +265,23 @@ func (c *checker) try(t *testing.T, p plan) {
 		}
 		from = suspicion.step + 1
 	}
+}
+
+// findScheduled returns the resources that the controller still changes long after a step, if it still creates objects then, as
+// for a CronJob. Their state depends on how long the step has lasted, so a plan that cuts it short cannot be judged by them.
+func (c *checker) findScheduled(t *testing.T, step int) (resources []string) {
+	t.Helper()
+	late := c.playReference(t, trialOptions{lastStep: step, patience: patience}).history.LateChanges(step)
+	if !slices.ContainsFunc(late, func(change history.Change) bool { return change.Old == nil }) {
+		return nil
+	}
+	for _, change := range late {
+		resources = append(resources, change.Resource)
+	}
+	slices.Sort(resources)
+	resources = slices.Compact(resources)
+	t.Logf("the controller works by a schedule, so plans that cut %s short do not compare %v", c.scenario.describeStep(step), resources)
+	return resources
 }
 
 // confirm plays a plan twice more, up to the step of a suspicion and with patience. It returns what both runs show, or nil.
@@ -291,6 +316,9 @@ func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
 // find returns the first defect of a run, or nil. It compares the checkpoints from a step on.
 func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding {
 	rules := history.Rules{Ignores: c.ignores, SkipsStates: r.plan.skipsStates(), CountsOrphans: r.plan.fault == foreground}
+	if r.plan.skipsStep() {
+		rules.IgnoredResources = c.scheduled[r.plan.step]
+	}
 	comparison := baseline.Compare(&r.history, rules)
 	f := findWithoutComparing(r, func(*trial) history.Comparison { return comparison })
 	for step := from; f == nil && step <= r.lastStep; step++ {

@@ -358,6 +358,22 @@ func TestCheck_comparesNoRunAtAFullMinute(t *testing.T) {
 	harktest.Check(t, s)
 }
 
+func TestCheck_allowsAScheduleToDependOnTheLengthOfAStep(t *testing.T) {
+	s := living(nil)
+	s.Steps = s.Steps[:2]
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		api := kubernetes.NewForConfigOrDie(config).CoreV1()
+		for ; ctx.Err() == nil; time.Sleep(5 * time.Second) {
+			if app, err := api.ConfigMaps("default").Get(ctx, "app", metav1.GetOptions{}); err == nil && app.Data["size"] == "1" {
+				backup := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: time.Now().Format("backup-1504")}}
+				_, _ = api.Secrets("default").Create(ctx, backup, metav1.CreateOptions{}) // the next round repeats it
+			}
+		}
+		return nil
+	}
+	harktest.Check(t, s)
+}
+
 // withALock returns a scenario whose controller holds a lock during its requests.
 func withALock() harktest.Scenario {
 	s := living(nil)

@@ -50,6 +50,8 @@ func compareDifferences(a, b Difference) int {
 type Rules struct {
 	// Ignores gets the name of an object, and then that name with a space and the path of a field. It may be nil.
 	Ignores func(subject string) bool
+	// IgnoredResources are not compared at all.
+	IgnoredResources []string
 	// SkipsStates says that the controller may not have seen each state that the steps have made.
 	SkipsStates bool
 	// CountsOrphans counts the objects that were created for an owner that is gone or terminating. With a cache that lags,
@@ -57,7 +59,10 @@ type Rules struct {
 	CountsOrphans bool
 }
 
-func (r Rules) ignores(subject string) bool { return r.Ignores != nil && r.Ignores(subject) }
+func (r Rules) ignores(subject string) bool {
+	resource, _, _ := strings.Cut(subject, "/")
+	return slices.Contains(r.IgnoredResources, resource) || r.Ignores != nil && r.Ignores(subject)
+}
 
 // Baseline has some runs without a fault, which all have the same checkpoints. It is for one goroutine.
 type Baseline struct {
