@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -370,6 +371,28 @@ func TestCheck_allowsAScheduleToDependOnTheLengthOfAStep(t *testing.T) {
 			}
 		}
 		return nil
+	}
+	harktest.Check(t, s)
+}
+
+func TestCheck_allowsARevisionToHaveAnotherNumber(t *testing.T) {
+	s := living(nil)
+	s.Steps = s.Steps[:2]
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		revisions := kubernetes.NewForConfigOrDie(config).AppsV1().ControllerRevisions("default")
+		return onClientGo(func(j job) error {
+			if j.isGone() {
+				return nil
+			}
+			prefix := "size" + j.app.Data["size"]
+			all, err := revisions.List(ctx, metav1.ListOptions{})
+			if err != nil || slices.ContainsFunc(all.Items, func(r appsv1.ControllerRevision) bool { return strings.HasPrefix(r.Name, prefix) }) {
+				return err
+			}
+			next := &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(prefix, "-", len(all.Items))}}
+			_, err = revisions.Create(ctx, next, metav1.CreateOptions{})
+			return err
+		})(ctx, config)
 	}
 	harktest.Check(t, s)
 }

@@ -166,6 +166,10 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		if c.rules.SkipsStates && len(g.objects) == 0 && want.isClaimOfSet(w) {
 			continue // the set has skipped the size that needs this claim; if it needed it now, the set would differ too
 		}
+		isHistory := c.rules.SkipsStates && slices.Contains(keepsHistory, g.resource)
+		if isHistory && len(w.objects) == 0 && got.count(g.resource) <= want.count(g.resource) {
+			continue // its name has a number, which counts the states that the controller has seen
+		}
 		if d, differs := c.compareCounts(g, w, step); differs {
 			d.Object = id
 			if name := cmp.Or(g.example, w.example); !strings.HasSuffix(id, "/"+name) {

@@ -100,6 +100,16 @@ func (s state) groupOf(id, resource string) *group {
 	return s[id]
 }
 
+// count returns the number of objects of a resource.
+func (s state) count(resource string) (n int) {
+	for _, g := range s {
+		if g.resource == resource {
+			n += len(g.objects)
+		}
+	}
+	return n
+}
+
 // isClaimOfSet reports whether a group has claims that a StatefulSet has made. They outlive its pods, and the set itself.
 func (s state) isClaimOfSet(claims *group) bool {
 	if claims.resource != "persistentvolumeclaims" || claims.created > 0 {
