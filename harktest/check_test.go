@@ -247,6 +247,15 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 				*conditions = []metav1.Condition{{Type: "Degraded", Status: "True", Reason: "Failed"}}
 			}
 		}), []string{"differs services/default/app status.conditions[Degraded]"}, "refuse"},
+		"an owner that comes back": {living(func(j job) error {
+			if err := copySize(j); !apierrors.IsNotFound(err) {
+				return err
+			}
+			for _, name := range []string{"app", "a-child"} {
+				_, _ = j.api.ConfigMaps("default").Create(j.ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
+			}
+			return nil
+		}), []string{"surplus configmaps/default/app"}, "next-step-before"},
 		"an invariant": {withInvariant, []string{"invariant"}, "refuse"},
 	} {
 		t.Run(name, func(t *testing.T) {

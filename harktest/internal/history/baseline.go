@@ -14,6 +14,8 @@ type Difference struct {
 	Object  string // a canonical name, such as "pods/default/web-*"
 	Path    string // of a field, if the Verdict is Differs
 	Text    string // says what was found, and what was expected
+
+	isOfUser bool // it is about the number of objects, and the user has created one of them
 }
 
 // Verdict is the sort of a Difference. The first ones say most about the cause.
@@ -35,13 +37,17 @@ func (d Difference) Name() string {
 
 func (d Difference) subject() string { return strings.TrimSpace(d.Object + " " + d.Path) }
 
-// compareDifferences puts causes before their effects, as far as that can be guessed: a status follows from the rest.
+// compareDifferences puts causes before their effects, as far as that can be guessed: children follow from the object
+// of the user, and a status follows from the rest.
 func compareDifferences(a, b Difference) int {
 	rank := func(d Difference) int {
-		if strings.HasPrefix(d.Path, "status") {
-			return int(Differs) + 1
+		switch {
+		case strings.HasPrefix(d.Path, "status"):
+			return 2 * int(Differs+1)
+		case d.isOfUser:
+			return 2*int(d.Verdict) - 1
 		}
-		return int(d.Verdict)
+		return 2 * int(d.Verdict)
 	}
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Object, b.Object), cmp.Compare(a.Path, b.Path))
 }
@@ -172,6 +178,7 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		}
 		if d, differs := c.compareCounts(g, w, step); differs {
 			d.Object = id
+			d.isOfUser = g.isOfUser
 			if name := cmp.Or(g.example, w.example); !strings.HasSuffix(id, "/"+name) {
 				d.Text += ", for example " + name
 			}

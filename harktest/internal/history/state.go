@@ -29,6 +29,8 @@ type group struct {
 	example  string            // the real name of one of them, or of one that is gone
 	// matters is set unless only the simulated cluster has ever written these objects: they then follow from others.
 	matters bool
+	// isOfUser is set if the user has created one of them.
+	isOfUser bool
 	// hasOwnStatus is set if the controller has written their status, and hasClusterStatus if the simulated cluster has.
 	hasOwnStatus, hasClusterStatus bool
 
@@ -133,6 +135,7 @@ func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	}
 	if c.Old == nil {
 		g.lastCreation = c.Step
+		g.isOfUser = g.isOfUser || c.Author == service.User
 	}
 	if c.IsDeletion() {
 		g.removed++
