@@ -1,5 +1,5 @@
 // Package harkctrl runs an unchanged reconcile.Reconciler on Hark's controller, inside a manager of controller-runtime. Two
-// calls change. In main.go:
+// calls change. In main.go, and in each test that makes a manager:
 //
 //	mgr, err := harkctrl.NewManager(cfg, ctrl.Options{…}) // was ctrl.NewManager
 //
@@ -10,12 +10,16 @@
 //		Owns(&appsv1.Deployment{}).
 //		Complete(r)
 //
-// The manager's cache is then Hark's. It keeps objects as compact bytes, and its reads show the writes of the manager's
-// clients at once. A controller that is built here also gets Hark's order of work and the dashboard, and writing the
-// status after an error does not trigger an immediate retry. Builder.Reads adds tracked reads, and Builder.ReadsOnDemand
-// keeps only the Secrets that are read. Controllers that are built by controller-runtime go on working beside them.
+// The manager's cache is then Hark's. It keeps objects as compact bytes, and its reads show the creations, updates and deletions
+// of the manager's clients at once. A controller that is built here also takes changes before a backlog, and a status that it writes
+// after each error does not defeat its backoff. Builder.Reads reconciles an object again when something that it has read changes, and
+// Builder.ReadsOnDemand keeps only the Secrets that are read. Controllers that are built by controller-runtime go on working beside them.
 //
-// docs/adopt.md is the guide, and lists the differences. Require this module and github.com/gocampus/hark at the same version.
+// Pass the context of Reconcile to each read and write. A read with it fails with hark.ErrNotSynced while the cache knows that it is
+// stale. Return that error: the object is reconciled again as soon as the cache can answer.
+//
+// The guide lists all differences: https://github.com/gocampus/hark/blob/main/docs/adopt.md. Require this module and
+// github.com/gocampus/hark at the same version.
 //
 // # How it works
 //
