@@ -78,7 +78,10 @@ func Check(t *testing.T, s Scenario) Report {
 		return c.report
 	}
 	for _, p := range plansOf(&s, reference, c.baseline) {
-		t.Run(p.name(), func(t *testing.T) { c.try(t, p) })
+		t.Run(p.name(), func(t *testing.T) {
+			t.Helper()
+			c.try(t, p)
+		})
 		if c.isStalled {
 			t.FailNow()
 		}

@@ -21,6 +21,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
@@ -46,6 +47,7 @@ type job struct {
 // onClientGo returns a controller on client-go alone. Each change of a ConfigMap or a Secret reconciles "app".
 func onClientGo(reconcile func(job) error) func(context.Context, *rest.Config) error {
 	return func(ctx context.Context, config *rest.Config) error {
+		defer utilnet.CloseIdleConnectionsFor(config.Transport)
 		api := kubernetes.NewForConfigOrDie(config)
 		factory := informers.NewSharedInformerFactory(api, 0)
 		queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[string]())
@@ -336,7 +338,7 @@ var failingChecks = map[string]struct {
 	}, []string{"unstable differs configmaps/default/app metadata.annotations.first", "differs from itself"}},
 	"loop": {func() harktest.Scenario {
 		return living(func(j job) error { return j.annotate("time", time.Now().String()) })
-	}, []string{"restless configmaps/default/app", "ordinary run"}},
+	}, []string{"restless configmaps/default/app", "ordinary run", `metadata.annotations.time="2000-`}},
 	"idle": {func() harktest.Scenario { return living(func(job) error { return nil }) }, []string{"has changed nothing"}},
 	"exit": {func() harktest.Scenario {
 		s := living(nil)
@@ -379,6 +381,9 @@ func TestCheck_saysWhyItFails(t *testing.T) {
 			output := run(t, name, "^TestFailingCheck$", c.output...)
 			if name != "defect" {
 				return
+			}
+			if strings.Contains(output, "unknown transport") || strings.Contains(output, " check.go:") {
+				t.Errorf("want no warning of client-go, and only lines of the caller, got:\n%s", output)
 			}
 			patterns := regexp.MustCompile(`go test -count=1 -run '(.*)'`).FindAllStringSubmatch(output, -1)
 			if len(patterns) != 1 {

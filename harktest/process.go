@@ -106,6 +106,9 @@ func (p *process) RoundTrip(request *http.Request) (*http.Response, error) {
 	return p.send(request)
 }
 
+// CloseIdleConnections does nothing, because there are no connections. Without it client-go would log a warning in each run.
+func (*process) CloseIdleConnections() {}
+
 func (p *process) send(request *http.Request) (*http.Response, error) {
 	if err := context.Cause(request.Context()); err != nil {
 		return nil, err

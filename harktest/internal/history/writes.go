@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
@@ -41,6 +42,10 @@ func (v *view) describe(c *Change) string {
 		return text
 	}
 	paths, values := v.changedFields(c)
+	if len(paths) == 0 { // a time or a generated name may be all that has changed
+		verbatim := &view{clean: func(text string) string { return text }, flattened: map[*object.Version]map[string][]string{}}
+		paths, values = verbatim.changedFields(c)
+	}
 	var shown []string
 	for _, path := range paths[:min(len(paths), maxShownFields)] {
 		shown = append(shown, path+"="+showValues(values[path]))
@@ -49,7 +54,7 @@ func (v *view) describe(c *Change) string {
 		shown = append(shown, fmt.Sprintf("and %d more", more))
 	}
 	if len(shown) == 0 {
-		return text + ": only times or versions"
+		return text + ": only its version"
 	}
 	return text + ": " + strings.Join(shown, ", ")
 }
