@@ -187,7 +187,7 @@ func (c Comparison) Restless(changes []Change) Difference {
 	maps.DeleteFunc(counts, func(_ string, n int) bool { return 2*n < most }) // so the choice does not depend on small differences
 	id := slices.Min(slices.Collect(maps.Keys(counts)))
 	last := changes[len(changes)-1]
-	text := fmt.Sprintf("the controller keeps writing: %d changes in %v, the last one %q", len(changes), last.At-changes[0].At, c.run.describe(&last))
+	text := fmt.Sprintf("the controller keeps writing: %d changes in %v; the last one: %s", len(changes), last.At-changes[0].At, c.run.describe(&last))
 	return Difference{Verdict: Restless, Object: id, Text: text}
 }
 
