@@ -77,6 +77,7 @@ func Check(t *testing.T, s Scenario) Report {
 	if reference == nil {
 		return c.report
 	}
+	c.mayBeBrief = c.ignoresTime(t, reference)
 	for _, p := range plansOf(&s, reference, c.baseline) {
 		t.Run(p.name(), func(t *testing.T) {
 			t.Helper()
@@ -101,6 +102,8 @@ type checker struct {
 	patient map[int]*history.Baseline
 	// isHasty is set once a run has stalled on a lock, and isStalled once one has stalled for good.
 	isHasty, isStalled bool
+	// mayBeBrief is set if the controller does the same in a brief run as in a full one.
+	mayBeBrief bool
 
 	alsoBy map[string]int // the number of further plans that have shown an alarm, by its name
 	// These count the plans whose differences have gone after some time, or in a repeated run.
@@ -231,10 +234,26 @@ func (c *checker) findWithoutFault(t *testing.T, r *trial) *finding {
 	return nil
 }
 
-// try plays one plan, and raises its alarm if that can be confirmed.
+// ignoresTime reports whether a brief run without a fault equals the full ones. It does not if a timer makes the controller act.
+func (c *checker) ignoresTime(t *testing.T, reference *trial) bool {
+	t.Helper()
+	r := c.play(t, trialOptions{lastStep: reference.lastStep, isBrief: true})
+	if r.failure != nil || r.problem != nil || r.changes != reference.changes {
+		return false
+	}
+	comparison := c.baseline.Compare(&r.history, history.Rules{Ignores: c.ignores})
+	for step := range r.lastStep + 1 {
+		if _, isReached := r.history.Checkpoints[step]; !isReached || len(comparison.At(step)) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// try plays one plan, and raises its alarm if that can be confirmed. The runs that confirm it are never brief.
 func (c *checker) try(t *testing.T, p plan) {
 	t.Helper()
-	r := c.play(t, trialOptions{plan: p, lastStep: len(c.scenario.Steps)})
+	r := c.play(t, trialOptions{plan: p, lastStep: len(c.scenario.Steps), isBrief: c.mayBeBrief})
 	if !r.hasFault {
 		t.Skip("the controller has not sent this write in this run")
 	}

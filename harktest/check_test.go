@@ -268,6 +268,28 @@ func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 	}
 }
 
+func TestCheck_cutsIdleTimeOnlyForAControllerWithoutTimers(t *testing.T) {
+	for delay, wantsBrief := range map[time.Duration]bool{0: true, 20 * time.Second: false} {
+		s := living(func(j job) error {
+			if j.app.Annotations["seen"] != j.app.Data["size"] {
+				time.Sleep(delay)
+			}
+			return copySize(j)
+		})
+		var began time.Time
+		isBrief := false
+		s.Setup = func(*harktest.Server) error { began = time.Now(); return nil }
+		s.Steps = append(s.Steps, harktest.Step{Name: "look at the clock", Do: func(context.Context, *harktest.Server) error {
+			isBrief = time.Since(began) < 4*time.Minute // of the last run
+			return nil
+		}})
+		harktest.Check(t, s)
+		if isBrief != wantsBrief {
+			t.Errorf("with a delay of %v, the last run is brief: %t; want %t", delay, isBrief, wantsBrief)
+		}
+	}
+}
+
 func TestCheck_waitsForARepairByTime(t *testing.T) {
 	s := living(nil)
 	s.Controller = func(ctx context.Context, config *rest.Config) error {

@@ -118,6 +118,14 @@ func (p plan) describe(s *Scenario) string {
 // skipsStep reports whether the plan leaves the controller no time for its step.
 func (p plan) skipsStep() bool { return p.fault == overtaken || p.fault == downForTwoSteps }
 
+// disturbs reports whether the fault acts during a step.
+func (p plan) disturbs(step int) bool {
+	return p.delaysWatch() || p.fault != noFault && step == p.step || p.skipsStep() && step == p.step+1
+}
+
+// delaysWatch reports whether the watch of the plan's resource is late in all steps.
+func (p plan) delaysWatch() bool { return p.resource != "" && p.fault != brokenWatch }
+
 // skipsStates reports whether the controller may miss a state that it sees without the fault.
 func (p plan) skipsStates() bool { return p.skipsStep() || p.fault == brokenWatch }
 

@@ -38,6 +38,7 @@ type Scenario struct {
 	// Others stands in for controllers that the simulated cluster lacks, until ctx ends. It gets no faults. It may be nil.
 	Others func(ctx context.Context, s *Server)
 	// Settle is the virtual time from one step to the next. 0 means 1 minute. It must be enough for the controller to come to rest.
+	// If the controller waits for no timer, a run with a fault ends its other steps after 5 s of rest.
 	Settle time.Duration
 
 	// Ignore has objects and fields that may differ, as a report names them: "configmaps/default/history", or

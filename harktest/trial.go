@@ -22,6 +22,8 @@ const (
 	restartDelay = 10 * time.Second // the kubelet's first pause
 	watchDelay   = 3 * time.Second
 	watchOutage  = 20 * time.Second
+	// quietTime without a request or a change ends a step of a brief run.
+	quietTime = 5 * time.Second
 	// stepLimit ends a step that waits for something.
 	stepLimit = 10 * time.Minute
 	// clusterLag is the time that the simulated cluster takes for each change. So a cache has a change before its effects. It
@@ -39,6 +41,8 @@ type trialOptions struct {
 	variant int
 	// isHasty leaves out the latency of requests: see trial.pause.
 	isHasty bool
+	// isBrief ends the steps that have no fault after quietTime. Idle time costs CPU, above all for the renewals of a Lease.
+	isBrief bool
 }
 
 // trial is one run of a scenario. It lives in a bubble. Its results may be read when play has returned.
@@ -117,7 +121,7 @@ func (r *trial) play() {
 	if r.scenario.Others != nil {
 		go r.scenario.Others(ctx, r.server)
 	}
-	if r.plan.resource != "" && r.plan.fault != brokenWatch {
+	if r.plan.delaysWatch() {
 		r.server.Inject(Fault{Verb: "watch", Resource: r.plan.resource, EventDelay: watchDelay})
 	}
 	if r.plan.fault == lateWatch {
@@ -159,11 +163,7 @@ func (r *trial) playStep(step int) bool {
 	if step == r.lastStep {
 		wait += r.patience
 	}
-	r.wait(wait * 3 / 4)
-	r.mu.Lock()
-	lastQuarter := len(r.history.Changes)
-	r.mu.Unlock()
-	r.wait(wait / 4)
+	lastQuarter := r.settle(wait, r.isBrief && !r.plan.disturbs(step))
 	if r.plan.skipsStep() && step == r.plan.step {
 		return !r.hasRunAway()
 	}
@@ -187,6 +187,42 @@ func (r *trial) injectBefore(step int) {
 		r.noteFault()
 		r.breakWatches()
 	}
+}
+
+// settle gives the controller the time of a step, and returns the index of the first change in the last quarter of that.
+func (r *trial) settle(wait time.Duration, endsWhenQuiet bool) (lastQuarter int) {
+	began := time.Now()
+	end := began.Add(wait * 3 / 4)
+	for endsWhenQuiet && !r.hasRunAway() {
+		changes, active := r.activity()
+		if active.Before(began) {
+			active = began
+		}
+		left := quietTime - time.Since(active)
+		if left <= 0 {
+			return changes
+		}
+		if left > time.Until(end) {
+			break
+		}
+		r.wait(left)
+	}
+	r.wait(time.Until(end))
+	lastQuarter, _ = r.activity()
+	r.wait(wait / 4)
+	return lastQuarter
+}
+
+// activity returns the number of changes, and the time of the last change or request.
+func (r *trial) activity() (changes int, last time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	changes = len(r.history.Changes)
+	last = r.burst.last
+	if changes > 0 {
+		last = r.began.Add(max(r.history.Changes[changes-1].At, last.Sub(r.began)))
+	}
+	return changes, last
 }
 
 func (r *trial) wait(d time.Duration) {
