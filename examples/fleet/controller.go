@@ -30,7 +30,7 @@ func run(ctx context.Context, client *kube.Client, registry prometheus.Registere
 		GVK:     fleetKind,
 		Watches: []hark.Watch{hark.Owns[corev1.Pod](), hark.Reads[corev1.Node](), limits},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, f *Fleet) (hark.Result, error) {
-			if f == nil { // it is deleted, and Kubernetes deletes its pods
+			if f == nil || f.DeletionTimestamp != nil { // Kubernetes deletes its pods
 				return hark.Result{}, nil
 			}
 			want := f.Spec.Replicas
