@@ -19,6 +19,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 )
 
@@ -26,7 +27,8 @@ import (
 const permanent = 100
 
 func main() {
-	if err := run(context.Background(), os.Stdin, os.Getenv("HARK_RESULT")); err != nil {
+	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(clientcmd.NewDefaultClientConfigLoadingRules(), nil)
+	if err := run(context.Background(), os.Stdin, os.Getenv("HARK_RESULT"), kubeconfig.ClientConfig); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		if _, wrong := errors.AsType[*time.ParseError](err); wrong {
 			os.Exit(permanent) // a retry cannot succeed
@@ -36,7 +38,7 @@ func main() {
 }
 
 // run handles one request.
-func run(ctx context.Context, in io.Reader, resultFile string) error {
+func run(ctx context.Context, in io.Reader, resultFile string, loadConfig func() (*rest.Config, error)) error {
 	var request struct{ Object *corev1.ConfigMap }
 	if err := json.NewDecoder(in).Decode(&request); err != nil {
 		return err
@@ -52,22 +54,22 @@ func run(ctx context.Context, in io.Reader, resultFile string) error {
 		answer := fmt.Appendf(nil, `{"requeueAfter":%q}`, left.Round(time.Millisecond)+time.Millisecond)
 		return os.WriteFile(resultFile, answer, 0o600)
 	}
-	return remove(ctx, request.Object)
-}
-
-// remove deletes this object, and not another one of the same name.
-func remove(ctx context.Context, object *corev1.ConfigMap) error {
-	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(
-		clientcmd.NewDefaultClientConfigLoadingRules(), nil).ClientConfig()
+	config, err := loadConfig()
 	if err != nil {
 		return err
 	}
+	return remove(ctx, config, request.Object)
+}
+
+// remove deletes this version of the object. If somebody has just changed it, perhaps to a later time, the deletion fails
+// with a conflict, and the next run gets the new version.
+func remove(ctx context.Context, config *rest.Config, object *corev1.ConfigMap) error {
 	clients, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return err
 	}
 	err = clients.CoreV1().ConfigMaps(object.Namespace).Delete(ctx, object.Name, metav1.DeleteOptions{
-		Preconditions: &metav1.Preconditions{UID: &object.UID},
+		Preconditions: &metav1.Preconditions{UID: &object.UID, ResourceVersion: &object.ResourceVersion},
 	})
 	if apierrors.IsNotFound(err) {
 		return nil
