@@ -13,15 +13,17 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-func TestSummary(t *testing.T) {
-	summarytest.Test(t, func(ctx context.Context, cfg *rest.Config) error {
-		client, err := kube.New(cfg, kube.Options{})
-		if err != nil {
-			return err
-		}
-		defer client.CloseIdle()
-		manager := hark.NewManager(client, hark.ManagerOptions{})
-		summary.New(manager, kubernetes.NewForConfigOrDie(client.Config()))
-		return manager.Run(ctx)
-	})
+func TestSummary(t *testing.T) { summarytest.Test(t, run) }
+
+func TestSummary_survivesFaults(t *testing.T) { summarytest.Check(t, run) }
+
+func run(ctx context.Context, cfg *rest.Config) error {
+	client, err := kube.New(cfg, kube.Options{})
+	if err != nil {
+		return err
+	}
+	defer client.CloseIdle()
+	manager := hark.NewManager(client, hark.ManagerOptions{})
+	summary.New(manager, kubernetes.NewForConfigOrDie(client.Config()))
+	return manager.Run(ctx)
 }

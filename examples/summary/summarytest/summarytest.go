@@ -36,6 +36,21 @@ func Test(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
 	})
 }
 
+// Check tests a controller under crashes, failed writes and stale caches.
+func Check(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
+	web, service := newDeployment("web", 2), newService("web", map[string]string{"app": "web"})
+	harktest.Check(t, harktest.Scenario{
+		Controller: run,
+		Steps: []harktest.Step{
+			harktest.CreateStep(service),
+			harktest.CreateStep(web),
+			harktest.ChangeStep("scale to 1", web, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(1)) }),
+			harktest.DeleteStep(web),
+			harktest.DeleteStep(service),
+		},
+	})
+}
+
 func runScenario(t *testing.T, server *harktest.Server) {
 	summary := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "summary"}}
 	want := func(when string, want map[string]string) {
