@@ -14,6 +14,9 @@
 // A controller needs the server to release its Lease. So wait for the end of its Run in t.Cleanup,
 // as the test in examples/operator does.
 //
+// [Check] tests a whole controller under crashes, failed writes and stale caches, without
+// assertions. docs/check.md is its guide.
+//
 // # What it does
 //
 // Versions: each change increases the server's one resourceVersion. An update that changes
