@@ -181,7 +181,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 		alarms   []string
 		plan     string // of the first alarm
 	}{
-		"two writes that belong together": {living(bothOrNothing), []string{"missing secrets/default/certificate"}, "step-1-crash-after-create-secrets-1"},
+		"two writes that belong together": {living(bothOrNothing), []string{"missing secrets/default/certificate"}, "step-1-crash-after-create-secrets-key-1"},
 		"the same, ignored":               {ignoring, nil, ""},
 		"a stale cache": {living(func(j job) error {
 			if err := copySize(j); err != nil {
@@ -209,6 +209,15 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 			return nil
 		}), []string{"missing secrets/default/first"}, "next-step-before|broken-watch|down-for-two"},
+		"a restart that a crash skips": {living(func(j job) error {
+			if seen := j.app.Annotations["seen"]; seen == "" || seen == j.app.Data["size"] {
+				return errors.Join(copySize(j), j.create("session", nil))
+			}
+			if err := copySize(j); err != nil {
+				return err
+			}
+			return j.api.Secrets("default").Delete(j.ctx, "session", metav1.DeleteOptions{})
+		}), []string{"kept secrets/default/session"}, "step-2-crash-after-update"},
 		"a dropped conflict": {living(func(j job) error {
 			if j.has("done") {
 				return nil
@@ -337,7 +346,7 @@ var failingChecks = map[string]struct {
 	output   []string
 }{
 	"defect": {func() harktest.Scenario { return living(bothOrNothing) }, []string{
-		`In step 1 (create ConfigMap app), the process crashes just after "create secrets", and starts again 10s later.`,
+		`In step 1 (create ConfigMap app), the process crashes just after "create secrets key", and starts again 10s later.`,
 		"secrets/default/certificate: 0 exist instead of 1", "create secrets/default/certificate", `Accept: []string{"missing secrets/default/certificate"}`,
 	}},
 	"lock": {withALock, []string{"--- PASS: TestFailingCheck ", "requests took no time"}},

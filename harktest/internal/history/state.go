@@ -36,6 +36,8 @@ type group struct {
 	orphaned int
 	deleted  int // by the controller
 	removed  int // by anybody
+	// lastCreation is the step in which the newest of them was created.
+	lastCreation int
 
 	fields map[string][]string // the sorted values of each path in all objects; nil until fieldsOf has set it
 }
@@ -97,12 +99,28 @@ func (s state) groupOf(id, resource string) *group {
 	return s[id]
 }
 
+// isClaimOfDeletedSet reports whether a group has claims that a StatefulSet has left behind at its deletion.
+func (s state) isClaimOfDeletedSet(claims *group) bool {
+	if claims.resource != "persistentvolumeclaims" || claims.created > 0 {
+		return false
+	}
+	for _, g := range s {
+		if g.resource == "statefulsets.apps" && len(g.objects) == 0 && strings.Contains(claims.example, "-"+g.example+"-") {
+			return true
+		}
+	}
+	return false
+}
+
 // count adds a change to the counts. isLiving has the objects that have ever existed.
 func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	g.example = c.Key.Name
 	holdsData := c.Resource == "persistentvolumeclaims"
 	if c.Author != service.Cluster || holdsData {
 		g.matters = true
+	}
+	if c.Old == nil {
+		g.lastCreation = c.Step
 	}
 	if c.IsDeletion() {
 		g.removed++
