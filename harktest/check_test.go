@@ -2,10 +2,10 @@ package harktest_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -260,7 +260,7 @@ func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 	report := harktest.Check(t, living(func(j job) error {
 		all, _ := j.api.Secrets("default").List(j.ctx, metav1.ListOptions{})
 		if len(all.Items) == 0 {
-			return j.create(fmt.Sprintf("token-%x", rand.Uint64()), map[string]string{"password": fmt.Sprint(rand.Uint64())})
+			return j.create("token-"+strings.ToLower(rand.Text()), map[string]string{"password": rand.Text()})
 		}
 		if len(all.Items) < 3 {
 			return j.create("key-", map[string]string{"born": fmt.Sprint(time.Now().Unix()), "version": j.app.ResourceVersion})
