@@ -18,6 +18,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/bubble"
 	"github.com/gocampus/hark/harktest/internal/history"
+	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // Report is the result of Check.
@@ -238,8 +239,16 @@ func (c *checker) findWithoutFault(t *testing.T, r *trial) *finding {
 // ignoresTime reports whether a brief run without a fault equals the full ones. It does not if a timer makes the controller act.
 func (c *checker) ignoresTime(t *testing.T, reference *trial) bool {
 	t.Helper()
+	var previous time.Duration
+	for _, change := range reference.history.Changes {
+		stepBegan := time.Duration(change.Step) * c.scenario.Settle
+		if change.Author != service.User && change.At-max(previous, stepBegan) >= quietTime {
+			return false
+		}
+		previous = change.At
+	}
 	r := c.play(t, trialOptions{lastStep: reference.lastStep, isBrief: true})
-	if r.failure != nil || r.problem != nil || r.changes != reference.changes {
+	if r.failure != nil || r.problem != nil {
 		return false
 	}
 	comparison := c.baseline.Compare(&r.history, history.Rules{Ignores: c.ignores})
