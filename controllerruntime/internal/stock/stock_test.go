@@ -1,4 +1,4 @@
-package harkcache
+package stock
 
 import (
 	"testing"
@@ -7,10 +7,10 @@ import (
 )
 
 func TestStripsManagedFields_recognizesOnlyControllerRuntimesTransform(t *testing.T) {
-	if !stripsManagedFields(cache.TransformStripManagedFields()) {
+	if !StripsManagedFields(cache.TransformStripManagedFields()) {
 		t.Error("the transform is not recognized")
 	}
-	if stripsManagedFields(func(obj any) (any, error) { return cache.TransformStripManagedFields()(obj) }) {
+	if StripsManagedFields(func(obj any) (any, error) { return cache.TransformStripManagedFields()(obj) }) {
 		t.Error("a transform that calls it would be skipped")
 	}
 }
