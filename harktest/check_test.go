@@ -2,6 +2,7 @@ package harktest_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +22,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
@@ -32,7 +34,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -47,6 +48,7 @@ type job struct {
 // onClientGo returns a controller on client-go alone. Each change of a ConfigMap or a Secret reconciles "app".
 func onClientGo(reconcile func(job) error) func(context.Context, *rest.Config) error {
 	return func(ctx context.Context, config *rest.Config) error {
+		defer utilnet.CloseIdleConnectionsFor(config.Transport)
 		api := kubernetes.NewForConfigOrDie(config)
 		factory := informers.NewSharedInformerFactory(api, 0)
 		queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[string]())
@@ -270,11 +272,10 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 }
 
 func TestCheck_takesNothingRandomForADifference(t *testing.T) {
-	random := randtest.New(t)
 	report := harktest.Check(t, living(func(j job) error {
 		all, _ := j.api.Secrets("default").List(j.ctx, metav1.ListOptions{})
 		if len(all.Items) == 0 {
-			return j.create(fmt.Sprintf("token-%x", random.Uint64()), map[string]string{"password": fmt.Sprint(random.Uint64())})
+			return j.create("token-"+strings.ToLower(rand.Text()), map[string]string{"password": rand.Text()})
 		}
 		if len(all.Items) < 3 {
 			return j.create("key-", map[string]string{"born": fmt.Sprint(time.Now().Unix()), "version": j.app.ResourceVersion})
@@ -332,6 +333,28 @@ func TestCheck_takesAConditionThatHasEndedForNone(t *testing.T) {
 				t.Errorf("want %d alarms", c.alarms) // the log has them
 			}
 		})
+	}
+}
+
+func TestCheck_cutsIdleTimeOnlyForAControllerWithoutTimers(t *testing.T) {
+	for delay, wantsBrief := range map[time.Duration]bool{0: true, 20 * time.Second: false} {
+		s := living(func(j job) error {
+			if j.app.Annotations["seen"] != j.app.Data["size"] {
+				time.Sleep(delay)
+			}
+			return copySize(j)
+		})
+		var began time.Time
+		isBrief := false
+		s.Setup = func(*harktest.Server) error { began = time.Now(); return nil }
+		s.Steps = append(s.Steps, harktest.Step{Name: "look at the clock", Do: func(context.Context, *harktest.Server) error {
+			isBrief = time.Since(began) < 4*time.Minute // of the last run
+			return nil
+		}})
+		harktest.Check(t, s)
+		if isBrief != wantsBrief {
+			t.Errorf("with a delay of %v, the last run is brief: %t; want %t", delay, isBrief, wantsBrief)
+		}
 	}
 }
 
@@ -457,7 +480,7 @@ var failingChecks = map[string]struct {
 	}, []string{"unstable differs configmaps/default/app metadata.annotations.first", "differs from itself"}},
 	"loop": {func() harktest.Scenario {
 		return living(func(j job) error { return j.annotate("time", time.Now().String()) })
-	}, []string{"restless configmaps/default/app", "ordinary run"}},
+	}, []string{"restless configmaps/default/app", "ordinary run", `metadata.annotations.time="2000-`}},
 	"idle": {func() harktest.Scenario { return living(func(job) error { return nil }) }, []string{"has changed nothing"}},
 	"lookup": {func() harktest.Scenario {
 		return living(func(j job) error {
@@ -506,6 +529,9 @@ func TestCheck_saysWhyItFails(t *testing.T) {
 			output := run(t, name, "^TestFailingCheck$", c.output...)
 			if name != "defect" {
 				return
+			}
+			if strings.Contains(output, "unknown transport") || strings.Contains(output, " check.go:") {
+				t.Errorf("want no warning of client-go, and only lines of the caller, got:\n%s", output)
 			}
 			patterns := regexp.MustCompile(`go test -count=1 -run '(.*)'`).FindAllStringSubmatch(output, -1)
 			if len(patterns) != 1 {
