@@ -41,7 +41,7 @@ type SourceOptions struct {
 	// do that sends whole objects.
 	MetadataOnly bool
 
-	viewHolder // informer.Select and controllers set it
+	viewHolder //nolint:unused // informer.Select and controllers set it
 }
 
 // Validate returns an error if the namespace or a selector is malformed. informer.Select calls it.

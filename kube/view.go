@@ -28,5 +28,5 @@ type View[K any] struct {
 // These aliases make embedded fields private.
 type (
 	marker[K any] = view.Marker[K] //nolint:unused // View embeds it
-	viewHolder    = view.Holder
+	viewHolder    = view.Holder    //nolint:unused // SourceOptions embeds it
 )

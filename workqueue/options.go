@@ -30,7 +30,7 @@ type Options[T comparable] struct {
 	// Queues may share a limiter. Nil means no limit.
 	RetryLimit *rate.Limiter
 
-	paceHolder // only Hark's controller sets a Pace
+	paceHolder //nolint:unused // only Hark's controller sets a Pace
 	// timed records when items are queued and handed out. Reading the clock takes as long as the rest of Add and
 	// Get, so normalize sets it only for the options that need it.
 	timed bool
@@ -38,8 +38,8 @@ type Options[T comparable] struct {
 
 // These aliases make embedded fields private.
 type (
-	paceHolder                   = queueing.PaceHolder
-	originHolder                 = queueing.OriginHolder
+	paceHolder                   = queueing.PaceHolder   //nolint:unused // Options embeds it
+	originHolder                 = queueing.OriginHolder //nolint:unused // AddOptions embeds it
 	attemptsHolder[T comparable] = queueing.AttemptsHolder[T, Attempt[T]]
 )
 
@@ -128,5 +128,5 @@ type AddOptions struct {
 	// Replace postpones a pending delivery. Without it the earlier one counts.
 	Replace bool
 
-	originHolder // only Hark's controller sets it
+	originHolder //nolint:unused // only Hark's controller sets it
 }

@@ -200,14 +200,6 @@ func (o *operator) create(ctx context.Context, obj harktest.Object) error {
 	return nil
 }
 
-// ensure creates an object unless the cache has it.
-func (o *operator) ensure(ctx context.Context, obj harktest.Object) error {
-	if err := o.read(ctx, obj.GetName(), obj.DeepCopyObject().(harktest.Object)); !apierrors.IsNotFound(err) {
-		return err
-	}
-	return o.create(ctx, obj)
-}
-
 // update writes an object or its subresource, and gives obj the new resourceVersion.
 func (o *operator) update(ctx context.Context, obj harktest.Object, subresource ...string) error {
 	stored, err := o.request("PUT", obj).Name(obj.GetName()).SubResource(subresource...).Body(obj).Do(ctx).Get()
