@@ -271,6 +271,21 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 	}
 }
 
+func TestCheck_reportsALateWatchFromTheStepThatItHarms(t *testing.T) {
+	s := living(func(j job) error {
+		all, _ := j.secrets.List(labels.Everything())
+		if j.app.Data["size"] == "2" && len(all) == 0 {
+			return errors.Join(j.create("key-", nil), copySize(j))
+		}
+		return copySize(j)
+	})
+	s.Accept = []string{"*"}
+	alarm := harktest.Check(t, s).Alarms[0]
+	if alarm.Plan != "late-watch-secrets" || !strings.Contains(alarm.Text, "from that step on") || strings.Contains(alarm.Text, "create configmaps") {
+		t.Errorf("got %s", alarm.Text)
+	}
+}
+
 func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 	report := harktest.Check(t, living(func(j job) error {
 		all, _ := j.api.Secrets("default").List(j.ctx, metav1.ListOptions{})

@@ -73,6 +73,10 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 	section := func(title string, lines ...string) {
 		fmt.Fprintf(&text, "\n%s\n    %s", title, strings.Join(lines, "\n    "))
 	}
+	from, timelineTitle := 0, fmt.Sprintf("The changes from the fault at %v on:", f.faultAt.Round(time.Millisecond))
+	if p.fault == lateWatch { // it is late in all steps, and the earlier ones have ended well
+		from, timelineTitle = f.step, "The changes from that step on:"
+	}
 	text.WriteString(f.name)
 	switch {
 	case p.fault != noFault:
@@ -90,7 +94,7 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 			when += fmt.Sprintf(", and still %.0f minutes later", patience.Minutes())
 		}
 		section(when+":", f.lines...)
-		extra, lacking := f.comparison.FirstWrites(f.step)
+		extra, lacking := f.comparison.FirstWrites(from, f.step)
 		if extra != "" {
 			section("The first write that differs:", extra)
 		}
@@ -98,8 +102,8 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 			section("The first write that is left out:", lacking)
 		}
 	}
-	if lines := f.comparison.Timeline(f.faultAt); p.fault != noFault && len(lines) > 0 {
-		section(fmt.Sprintf("The changes from the fault at %v on:", f.faultAt.Round(time.Millisecond)), lines...)
+	if lines := f.comparison.Timeline(from, f.faultAt); p.fault != noFault && len(lines) > 0 {
+		section(timelineTitle, lines...)
 	}
 	var pattern []string
 	for name := range strings.SplitSeq(test, "/") {

@@ -90,7 +90,7 @@ var bugs = []bug{
 		cause: "The state of a node is stored only after its pod is created, and a node without a state is never removed.",
 		run:   onClientGo, reconcile: (*operator).reconcileNodes, watched: pods,
 		steps:   []harktest.Step{create(ClusterSpec{Size: 2}), scale(1)},
-		symptom: `^surplus pods/default/db-1`,
+		symptom: `(?s)^surplus .*pods/default/db-1`,
 	},
 	{
 		name: "rabbitmq-782", link: "https://github.com/rabbitmq/cluster-operator/issues/782",
@@ -118,14 +118,14 @@ var bugs = []bug{
 		cause: "The finalizer deletes the claims after the StatefulSet, and does nothing if that is gone.",
 		run:   onHark, reconcile: (*operator).reconcileCleanup,
 		steps:   []harktest.Step{create(ClusterSpec{Size: 1}, claimFinalizer), remove()},
-		symptom: `^surplus .*data-db-0`,
+		symptom: `(?s)^surplus .*data-db-0`,
 	},
 	{
 		name: "cassandra-398", link: "https://github.com/instaclustr/cassandra-operator/issues/398",
 		cause: "A claim is deleted only while its pod is seen with a deletionTimestamp.",
 		run:   onClientGo, reconcile: (*operator).reconcileClaimsOfDeletedPods, watched: pods,
 		steps:   []harktest.Step{create(ClusterSpec{Size: 2}), scale(1)},
-		symptom: `^surplus .*data-db-1`,
+		symptom: `(?s)^surplus .*data-db-1`,
 	},
 	{
 		name: "casskop-342", link: "https://github.com/Orange-OpenSource/casskop/issues/342",

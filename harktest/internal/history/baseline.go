@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -31,9 +32,16 @@ const (
 )
 
 // Name returns the same text for the same difference in any run, such as "missing secrets/default/tls".
+// The names of surplus objects lose their hashes and counters, since one defect makes objects with many of them.
 func (d Difference) Name() string {
+	if d.Verdict == Surplus {
+		d.Object = numberedSuffix.ReplaceAllString(d.Object, "-*")
+	}
 	return []string{"restless", "surplus", "missing", "kept", "differs"}[d.Verdict] + " " + d.subject()
 }
+
+// numberedSuffix matches the last parts of a name that have a digit, or are generated.
+var numberedSuffix = regexp.MustCompile(`(-[a-z]*[0-9*][a-z0-9]*)+$`)
 
 func (d Difference) subject() string { return strings.TrimSpace(d.Object + " " + d.Path) }
 

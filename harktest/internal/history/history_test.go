@@ -18,3 +18,15 @@ func TestAdd_keepsTheChangesOfAnObjectInOrder(t *testing.T) {
 		t.Errorf("got %v, want %v", r.Changes, want)
 	}
 }
+
+func TestName_isTheSameForSurplusObjectsThatDifferInHashesAndCounters(t *testing.T) {
+	for object, want := range map[string]string{
+		"pods/team-1/web-77dd9f557b-2": "surplus pods/team-1/web-*",
+		"pods/team-1/web-64495b8c47-*": "surplus pods/team-1/web-*",
+		"pods/team-1/web-2-tls":        "surplus pods/team-1/web-2-tls",
+	} {
+		if got := (Difference{Verdict: Surplus, Object: object}).Name(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

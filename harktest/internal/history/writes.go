@@ -66,10 +66,10 @@ type write struct {
 	effects []string
 }
 
-func (c Comparison) writesOf(v *view, step int) (writes []write) {
+func (c Comparison) writesOf(v *view, from, step int) (writes []write) {
 	for i := range v.Changes[:v.Checkpoints[step].Changes] {
 		change := &v.Changes[i]
-		if change.Author != service.Controller {
+		if change.Author != service.Controller || change.Step < from {
 			continue
 		}
 		id := c.words.idOf(change)
@@ -110,11 +110,11 @@ func firstWithout(writes, others []write) *Change {
 	return nil
 }
 
-// FirstWrites describes the first of the controller's writes up to a checkpoint that it does not make without a fault, and the
+// FirstWrites describes the first of the controller's writes from one step to another that it does not make without a fault, and the
 // first that it makes only without. Each is "" if there is none.
-func (c Comparison) FirstWrites(step int) (extra, lacking string) {
+func (c Comparison) FirstWrites(from, step int) (extra, lacking string) {
 	reference := c.runs[0]
-	got, want := c.writesOf(c.run, step), c.writesOf(reference, step)
+	got, want := c.writesOf(c.run, from, step), c.writesOf(reference, from, step)
 	if change := firstWithout(got, want); change != nil {
 		extra = c.run.describeWithTime(change)
 	}
@@ -128,11 +128,11 @@ func (v *view) describeWithTime(c *Change) string {
 	return fmt.Sprintf("at %v, %s", c.At.Round(time.Millisecond), v.describe(c))
 }
 
-// Timeline describes the changes that the user and the controller have made since a time.
-func (c Comparison) Timeline(since time.Duration) (lines []string) {
+// Timeline describes the changes that the user and the controller have made since a step and a time.
+func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 	for i := range c.run.Changes {
 		change := &c.run.Changes[i]
-		if who, isShown := map[service.Author]string{service.User: "user", service.Controller: "controller"}[change.Author]; isShown && change.At >= max(since, 1) { // at 0 is the setup
+		if who, isShown := map[service.Author]string{service.User: "user", service.Controller: "controller"}[change.Author]; isShown && change.Step >= step && change.At >= max(since, 1) { // at 0 is the setup
 			lines = append(lines, fmt.Sprintf("%9v  %-10s  %s", change.At.Round(time.Millisecond), who, c.run.describe(change)))
 		}
 		if len(lines) == maxTimeline {
