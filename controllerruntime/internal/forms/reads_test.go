@@ -2,6 +2,7 @@ package forms_test
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -90,6 +91,7 @@ func TestOwnWrites_areReadBeforeTheWatchHasThem(t *testing.T) {
 func TestGet_allocatesNothingForEachNamespace(t *testing.T) {
 	allocations := func(w *world) float64 {
 		w.startSynced()
+		runtime.GC() // until then a read may copy what a handler has decoded, which takes fewer allocations
 		return testing.AllocsPerRun(10, func() { _, _ = w.get(webIn(shop)) })
 	}
 	forEach(t, func(w *world) {
