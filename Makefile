@@ -35,8 +35,8 @@ test-rest: ## the tests of the other modules that need no real server or browser
 	$(GO) test ./controllerruntime/... ./cmd/hark-apiserver/... ./e2e/bench/... ./e2e/cast ./e2e/compare
 	$(GO) test -short ./e2e/cluster/...
 
-race: ## make test and controllerruntime under the race detector
-	$(GO) test -vet=off -race -timeout 30m $(PACKAGES) ./controllerruntime/...
+race: ## make test and controllerruntime under the race detector, without the slow planted bugs
+	$(GO) test -vet=off -race -timeout 30m -skip TestCheck_findsTheBugsAndPassesTheirFixes $(PACKAGES) ./controllerruntime/...
 
 check: fmt lint tidy cross race ## the static checks of CI, cross-builds and the race detector
 
