@@ -120,7 +120,9 @@ func (p plan) skipsStep() bool { return p.fault == overtaken || p.fault == downF
 
 // disturbs reports whether the fault acts during a step.
 func (p plan) disturbs(step int) bool {
-	return p.delaysWatch() || p.fault != noFault && step == p.step || p.skipsStep() && step == p.step+1
+	isFaulty := p.fault != noFault && step == p.step
+	followsSkipped := p.skipsStep() && step == p.step+1
+	return p.delaysWatch() || isFaulty || followsSkipped
 }
 
 // delaysWatch reports whether the watch of the plan's resource is late in all steps.

@@ -183,7 +183,11 @@ func (r *trial) injectBefore(step int) {
 		r.noteFault()
 		r.killProcess()
 	}
-	if p.fault == downForOneStep && step == p.step || p.fault == downForTwoSteps && step == p.step+1 {
+	lastMissed := p.step
+	if p.fault == downForTwoSteps {
+		lastMissed++
+	}
+	if isDown && step == lastMissed {
 		time.AfterFunc(restartDelay, r.startProcess)
 	}
 	if p.fault == brokenWatch && step == p.step {

@@ -166,8 +166,8 @@ func (k *kind) selectionIn(namespace string) selection {
 
 // configIn returns the options of a namespace, and whether the cache has it. "" stands for all namespaces.
 func (k *kind) configIn(namespace string) (config cache.Config, isWatched bool) {
-	if config, isWatched = k.configs[namespace]; isWatched {
-		return config, true
+	if named, isNamed := k.configs[namespace]; isNamed {
+		return named, true
 	}
 	config, isWatched = k.configs[cache.AllNamespaces]
 	return config, isWatched

@@ -50,7 +50,8 @@ func (r *requested) take(k watch.Key) (wait time.Duration, exists bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	found, exists := r.keys[k]
-	if wait = time.Until(found.due); wait > 0 {
+	wait = time.Until(found.due)
+	if wait > 0 {
 		return wait, true
 	}
 	r.removeLocked(k)
