@@ -160,9 +160,12 @@ func (s *Service) Apply(t Target, body []byte, o WriteOptions) (version *object.
 // parseApplyBody reads and checks the body of an apply.
 func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstructured, error) {
 	wanted := &unstructured.Unstructured{}
-	err := yaml.Unmarshal(body, &wanted.Object, func(d *json.Decoder) *json.Decoder { d.UseNumber(); return d })
+	var err error
+	if !json.Valid(body) { // clients send JSON, which is far slower to read as YAML
+		body, err = yaml.YAMLToJSON(body)
+	}
 	if err == nil {
-		err = utiljson.ConvertMapNumbers(wanted.Object, 0) // to int64, like other requests
+		err = utiljson.Unmarshal(body, &wanted.Object) // numbers become int64, like those of other requests
 	}
 	if err != nil {
 		return nil, BadRequest("error encoding patch: %v", strings.TrimPrefix(err.Error(), "error converting YAML to JSON: "))

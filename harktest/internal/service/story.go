@@ -2,6 +2,7 @@ package service
 
 import (
 	"maps"
+	"reflect"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -128,6 +129,13 @@ func (c *storyCluster) Bind(ref story.Ref, b *corev1.Binding) error {
 func (c *storyCluster) Update(ref story.Ref, subresource string, change func(metav1.Object)) error {
 	t := c.target(ref)
 	t.Subresource = subresource
+	if stored, err := c.service.Get(t); err == nil {
+		wanted := stored.Copy()
+		change(wanted.(metav1.Object))
+		if reflect.DeepEqual(wanted, stored.Object()) {
+			return nil // as most are; the tracking of fields would cost far more
+		}
+	}
 	_, err := c.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		change(current.(metav1.Object))
 		return current, nil

@@ -35,7 +35,7 @@ type Cluster interface {
 	// Bind assigns a pod to a node.
 	Bind(Ref, *corev1.Binding) error
 	// Update changes a copy of an object, and writes it to a subresource or, for "", to the object.
-	// It calls change again after a conflict.
+	// It may call change several times.
 	Update(ref Ref, subresource string, change func(metav1.Object)) error
 	// Delete deletes an object.
 	Delete(Ref, metav1.DeleteOptions) error
