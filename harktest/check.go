@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"regexp"
 	"runtime/debug"
 	"slices"
@@ -60,6 +61,7 @@ type Alarm struct {
 // Scenario.Invariant fails. Generated names, times, versions and the order of lists are no differences, and a condition that has
 // gone from True to False is the same as none. Each alarm is confirmed by two more runs, and is reported once.
 //
+// A controller that has missed a state may lack what it also lacks if it starts only after the last step, such as an old revision.
 // If the controller keeps creating objects by a schedule, the plans that cut a step short do not compare the kinds that it changes then.
 //
 // The test also fails if runs without a fault differ from each other, if the controller cannot run in virtual time, and if no fault
@@ -75,9 +77,10 @@ func Check(t *testing.T, s Scenario) Report {
 	s.Settle = cmp.Or(s.Settle, time.Minute)
 	prepareResolver()
 	defer takeOverHandlers()()
+	defer collectLessOften()()
 	c := &checker{
 		scenario: &s, ignores: matcher(s.Ignore, `($|[.\[ ])`), accepts: matcher(s.Accept, "$"),
-		patient: map[int]*history.Baseline{}, scheduled: map[int][]string{}, alsoBy: map[string]int{},
+		patient: map[int]*history.Baseline{}, lateStarts: map[int]*history.Run{}, scheduled: map[int][]string{},
 	}
 	reference := c.playWithoutFaults(t)
 	if reference == nil {
@@ -106,6 +109,8 @@ type checker struct {
 	baseline *history.Baseline
 	// patient has the baselines that end with a step, and then wait for patience.
 	patient map[int]*history.Baseline
+	// lateStarts has the runs for history.Rules.LateStarts, for the steps that have needed one.
+	lateStarts map[int]*history.Run
 	// scheduled has the result of findScheduled for the steps that have needed it.
 	scheduled map[int][]string
 	// isHasty is set once a run has stalled on a lock, and isStalled once one has stalled for good.
@@ -113,9 +118,15 @@ type checker struct {
 	// mayBeBrief is set if the controller does the same in a brief run as in a full one.
 	mayBeBrief bool
 
-	alsoBy map[string]int // the number of further plans that have shown an alarm, by its name
+	causes []*cause // one for each of report.Alarms
 	// These count the plans whose differences have gone after some time, or in a repeated run.
 	healed, unconfirmed int
+}
+
+// cause is what Check knows about an alarm.
+type cause struct {
+	*finding     // the first one
+	plans    int // that have shown it
 }
 
 const (
@@ -274,17 +285,23 @@ func (c *checker) try(t *testing.T, p plan) {
 		t.Skip("the controller has not sent this write in this run")
 	}
 	c.report.Plans++
+	if r.failure != nil {
+		t.Logf("the run has ended early: %v", r.failure)
+	}
 	for from := 0; ; {
 		suspicion := c.find(r, c.baseline, from)
 		if suspicion == nil {
 			return
+		}
+		if p.skipsStates() && suspicion.isDifference && c.playLateStart(t, suspicion.step) {
+			continue
 		}
 		if _, isFound := c.scheduled[p.step]; p.skipsStep() && !isFound {
 			c.scheduled[p.step] = c.findScheduled(t, p.step)
 			continue
 		}
 		f := suspicion
-		if !c.isKnown(f.name) {
+		if c.causeOf(f) == nil {
 			f = c.confirm(t, p, suspicion)
 		}
 		if f != nil {
@@ -296,6 +313,20 @@ func (c *checker) try(t *testing.T, p plan) {
 		}
 		from = suspicion.step + 1
 	}
+}
+
+// playLateStart plays the run in which the controller starts only after a step. It returns false if it has done so before.
+func (c *checker) playLateStart(t *testing.T, step int) bool {
+	t.Helper()
+	if _, isPlayed := c.lateStarts[step]; isPlayed {
+		return false
+	}
+	r := c.play(t, trialOptions{lastStep: step, startsLate: true})
+	c.lateStarts[step] = nil
+	if _, isReached := r.history.Checkpoints[step]; isReached {
+		c.lateStarts[step] = &r.history
+	}
+	return true
 }
 
 // findScheduled returns the resources that the controller still changes long after a step, if it still creates objects then, as
@@ -333,7 +364,7 @@ func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
 		c.healed++
 		return nil
 	}
-	if c.isKnown(first.name) {
+	if c.causeOf(first) != nil {
 		return first
 	}
 	if second := c.find(c.play(t, o), c.patient[o.lastStep], o.lastStep); second == nil || second.name != first.name {
@@ -347,6 +378,9 @@ func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
 // find returns the first defect of a run, or nil. It compares the checkpoints from a step on.
 func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding {
 	rules := history.Rules{Ignores: c.ignores, SkipsStates: r.plan.skipsStates(), CountsOrphans: r.plan.fault == foreground}
+	if r.plan.skipsStates() {
+		rules.LateStarts = c.lateStarts
+	}
 	if r.plan.skipsStep() {
 		rules.IgnoredResources = c.scheduled[r.plan.step]
 	}
@@ -366,22 +400,31 @@ func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding 
 	f.faultAt = r.faultAt
 	if r.plan.fault == foreground { // it has a cause of its own
 		f.name += " in the foreground"
+		f.symptoms = nil
 	}
 	return f
 }
 
-func (c *checker) isKnown(name string) bool {
-	return slices.ContainsFunc(c.report.Alarms, func(a Alarm) bool { return a.Name == name })
+// causeOf returns the earlier alarm that has the same name as a finding, or all of its symptoms. It returns nil if there is none.
+func (c *checker) causeOf(f *finding) *cause {
+	for _, known := range c.causes {
+		isNew := func(symptom string) bool { return !slices.Contains(known.symptoms, symptom) }
+		if known.name == f.name || len(f.symptoms) > 0 && !slices.ContainsFunc(f.symptoms, isNew) {
+			return known
+		}
+	}
+	return nil
 }
 
 // raise reports an alarm, unless an earlier plan has done so.
 func (c *checker) raise(t *testing.T, p plan, f *finding) {
 	t.Helper()
-	if c.isKnown(f.name) {
-		c.alsoBy[f.name]++
-		t.Logf("the same alarm as before: %s", f.name)
+	if known := c.causeOf(f); known != nil {
+		known.plans++
+		t.Logf("the same alarm as before: %s", known.name)
 		return
 	}
+	c.causes = append(c.causes, &cause{finding: f, plans: 1})
 	alarm := Alarm{Name: f.name, Text: f.describe(c.scenario, p, t.Name())}
 	if p.fault != noFault {
 		alarm.Plan = p.name()
@@ -399,8 +442,8 @@ func (c *checker) summarize(t *testing.T) {
 	t.Helper()
 	r := &c.report
 	lines := []string{fmt.Sprintf("%d faults were injected; alarms: %d", r.Plans, len(r.Alarms))}
-	for _, a := range r.Alarms {
-		lines = append(lines, fmt.Sprintf("  %s (plans: %d)", a.Name, 1+c.alsoBy[a.Name]))
+	for _, known := range c.causes {
+		lines = append(lines, fmt.Sprintf("  %s (plans: %d)", known.name, known.plans))
 	}
 	note := func(count int, format string, args ...any) {
 		if count > 0 {
@@ -470,3 +513,13 @@ var installHandlers = sync.OnceFunc(func() {
 		}
 	}}
 })
+
+// collectLessOften lets the heap grow fivefold between collections until restore is called, unless GOGC is set. Runs make much garbage
+// and keep little, so the default costs a sixth of the CPU.
+func collectLessOften() (restore func()) {
+	if os.Getenv("GOGC") != "" {
+		return func() {}
+	}
+	previous := debug.SetGCPercent(400)
+	return func() { debug.SetGCPercent(previous) }
+}

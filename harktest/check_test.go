@@ -138,6 +138,14 @@ func living(reconcile func(job) error) harktest.Scenario {
 	}
 }
 
+// growingTwice is like living, but ends with a second change instead of the deletion.
+func growingTwice(reconcile func(job) error) harktest.Scenario {
+	s := living(reconcile)
+	app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}}
+	s.Steps[2] = harktest.ChangeStep("grow again", app, func(c *corev1.ConfigMap) { c.Data["size"] = "3" })
+	return s
+}
+
 // bothOrNothing forgets the second Secret if it is interrupted after the first.
 func bothOrNothing(j job) error {
 	if j.has("key") {
@@ -204,12 +212,46 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 			return err
 		})), []string{"differs outside []"}, "late-watch-configmaps|crash-before"},
-		"a missed step": {living(func(j job) error {
-			if j.app.Data["size"] == "1" {
-				return j.create("first", nil)
+		"a missed step": {growingTwice(func(j job) error {
+			switch size := j.app.Data["size"]; {
+			case size == "1":
+				return j.create("small", nil)
+			case size == "2" && j.has("small"):
+				return j.api.Secrets("default").Delete(j.ctx, "small", metav1.DeleteOptions{})
 			}
 			return nil
-		}), []string{"missing secrets/default/first"}, "next-step-before|broken-watch|down-for-two"},
+		}), []string{"surplus secrets/default/small"}, "next-step-before|down-for-two"},
+		"records of a missed step": {growingTwice(func(j job) error {
+			size, sizes := j.app.Data["size"], j.app.Annotations["sizes"]
+			if !strings.HasSuffix(sizes, size) {
+				return j.annotate("sizes", sizes+size)
+			}
+			return j.create("backup-of-"+size, nil)
+		}), nil, ""},
+		"one cause with more and with fewer symptoms": {living(func(j job) error {
+			if j.has("key") {
+				return nil
+			}
+			for _, name := range []string{"key", "authority", "certificate"} {
+				if err := j.create(name, nil); err != nil {
+					return err
+				}
+			}
+			return nil
+		}), []string{"missing secrets/default/authority"}, "crash-after-create-secrets-key"},
+		"a dropped conflict of a deletion": {living(func(j job) error {
+			if old, err := j.secrets.Get("old"); err == nil && j.app.Data["size"] == "2" && !j.has("done") {
+				options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: &old.ResourceVersion}}
+				if err := j.api.Secrets("default").Delete(j.ctx, "old", options); err != nil && !apierrors.IsConflict(err) {
+					return err
+				}
+				return j.create("done", nil)
+			}
+			if j.app.Data["size"] == "1" {
+				return j.create("old", nil)
+			}
+			return nil
+		}), []string{"missing secrets/default/done", "surplus secrets/default/old"}, ""},
 		"a restart that a crash skips": {living(func(j job) error {
 			if seen := j.app.Annotations["seen"]; seen == "" || seen == j.app.Data["size"] {
 				return errors.Join(copySize(j), j.create("session", nil))
@@ -268,6 +310,20 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 				t.Errorf("want %q by %s", c.alarms, c.plan) // the log has the alarms
 			}
 		})
+	}
+}
+
+func TestCheck_tellsOthersFromTheUser(t *testing.T) {
+	s := living(bothOrNothing)
+	s.Accept = []string{"*"}
+	s.Others = func(ctx context.Context, s *harktest.Server) {
+		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+			key := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "key"}}
+			_ = s.Change(ctx, key, func() { key.Labels = map[string]string{"signed": "yes"} }) // it may not exist yet
+		}
+	}
+	if text := harktest.Check(t, s).Alarms[0].Text; !regexp.MustCompile(`others +update secrets/default/key`).MatchString(text) {
+		t.Errorf("got %s", text)
 	}
 }
 
@@ -545,7 +601,7 @@ func TestCheck_saysWhyItFails(t *testing.T) {
 			if name != "defect" {
 				return
 			}
-			if strings.Contains(output, "unknown transport") || strings.Contains(output, " check.go:") {
+			if strings.Contains(output, "unknown transport") || strings.Contains(output, "watch ended") || strings.Contains(output, " check.go:") {
 				t.Errorf("want no warning of client-go, and only lines of the caller, got:\n%s", output)
 			}
 			patterns := regexp.MustCompile(`go test -count=1 -run '(.*)'`).FindAllStringSubmatch(output, -1)

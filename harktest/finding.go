@@ -15,6 +15,8 @@ type finding struct {
 	name  string
 	step  int
 	lines []string // what is wrong
+	// symptoms has the names of all its differences, if another plan may show some of them for the same cause.
+	symptoms []string
 	// isDifference is set if it comes from the comparison at the checkpoint of step.
 	isDifference bool
 	comparison   history.Comparison
@@ -27,6 +29,9 @@ const maxShownDifferences = 8
 // newFinding returns the finding for the differences at a checkpoint. There must be one at least.
 func newFinding(step int, differences []history.Difference, comparison history.Comparison) *finding {
 	f := &finding{name: differences[0].Name(), step: step, isDifference: true, comparison: comparison}
+	for _, d := range differences {
+		f.symptoms = append(f.symptoms, d.Name())
+	}
 	for _, d := range differences[:min(len(differences), maxShownDifferences)] {
 		f.lines = append(f.lines, d.String())
 	}

@@ -42,6 +42,7 @@ func (s *Server) accessObject(ctx context.Context, obj Object, do func(service.T
 	if err != nil {
 		return err
 	}
+	t.Author = service.AuthorOf(ctx)
 	version, err := do(t)
 	if err != nil {
 		return err
@@ -221,6 +222,7 @@ func (s *Server) Delete(ctx context.Context, obj Object, options ...metav1.Delet
 	if err != nil {
 		return err
 	}
+	t.Author = service.AuthorOf(ctx)
 	switch len(options) {
 	case 0:
 		return s.service.DeleteInOneStep(t, metav1.DeleteOptions{})

@@ -230,8 +230,14 @@ func (r *trial) describeWrite(request *http.Request, info httpapi.RequestInfo) s
 	switch {
 	case info.Verb == "patch":
 		hasPrecondition = bytes.Contains(bodyOf(request), []byte(`"resourceVersion"`))
+	case info.Verb == "delete":
+		var options metav1.DeleteOptions
+		decodeBody(request, &options)
+		hasPrecondition = options.Preconditions != nil && options.Preconditions.ResourceVersion != nil
 	case info.Verb == "create" && info.Name == "":
-		info.Name = nameInBody(bodyOf(request))
+		var object metav1.PartialObjectMetadata
+		decodeBody(request, &object)
+		info.Name = object.Name
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -262,17 +268,15 @@ func bodyOf(request *http.Request) []byte {
 	return data
 }
 
-// nameInBody returns the name of an object in JSON or protobuf, or "".
-func nameInBody(body []byte) string {
-	var object metav1.PartialObjectMetadata
+// decodeBody decodes a body in JSON or protobuf. It ignores errors, because the server answers them.
+func decodeBody(request *http.Request, into interface{ Unmarshal([]byte) error }) {
+	body := bodyOf(request)
 	var envelope apiruntime.Unknown
-	// Ignore the errors: the server answers them.
 	if message, isProtobuf := bytes.CutPrefix(body, []byte("k8s\x00")); !isProtobuf {
-		_ = json.Unmarshal(body, &object)
+		_ = json.Unmarshal(body, into)
 	} else if envelope.Unmarshal(message) == nil {
-		_ = object.Unmarshal(envelope.Raw)
+		_ = into.Unmarshal(envelope.Raw)
 	}
-	return object.Name
 }
 
 // sendWrite sends a write, and records what it has done. The body of the response is in memory.
@@ -329,15 +333,23 @@ func failedResponse(request *http.Request, code int, reason metav1.StatusReason)
 	}
 }
 
-// openWatch is the body of a watch of the plan's resource.
+// openWatch is the body of a watch.
 type openWatch struct {
 	io.ReadCloser
 	isBroken atomic.Bool
+	// ended is closed when the request's context ends.
+	ended <-chan struct{}
 }
 
-// Read ends a broken watch as a server does at its timeout.
+// Read ends a broken watch as a server does at its timeout. It does the same for one that its client has ended, because client-go
+// would log a warning for that.
 func (w *openWatch) Read(data []byte) (int, error) {
 	n, err := w.ReadCloser.Read(data)
+	select {
+	case <-w.ended:
+		return n, io.EOF
+	default:
+	}
 	if err != nil && w.isBroken.Load() {
 		err = io.EOF
 	}
@@ -360,14 +372,17 @@ func (p *process) watch(request *http.Request, resource string) (*http.Response,
 		}
 	}
 	response, err := p.send(request)
-	if err == nil && mayBreak {
-		w := &openWatch{ReadCloser: response.Body}
-		response.Body = w
+	if err != nil {
+		return nil, err
+	}
+	w := &openWatch{ReadCloser: response.Body, ended: request.Context().Done()}
+	response.Body = w
+	if mayBreak {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.watches[w] = true
 	}
-	return response, err
+	return response, nil
 }
 
 // breakWatches ends the watches of the plan's resource. When they work again, the server has forgotten the changes in between.

@@ -40,6 +40,8 @@ type trialOptions struct {
 	// lastStep ends the run. After it the run waits for patience longer than usual.
 	lastStep int
 	patience time.Duration
+	// startsLate keeps the controller down until the last step is done. Steps that need it then fail, which is ignored.
+	startsLate bool
 	// variant shifts the clock and the resourceVersions.
 	variant int
 	// isHasty leaves out the latency of requests: see trial.pause.
@@ -122,7 +124,7 @@ func (r *trial) play() {
 	}()
 
 	if r.scenario.Others != nil {
-		go r.scenario.Others(ctx, r.server)
+		go r.scenario.Others(service.WithAuthor(ctx, service.Others), r.server)
 	}
 	if r.plan.delaysWatch() {
 		r.server.Inject(Fault{Verb: "watch", Resource: r.plan.resource, EventDelay: watchDelay})
@@ -130,7 +132,9 @@ func (r *trial) play() {
 	if r.plan.fault == lateWatch {
 		r.noteFault()
 	}
-	r.startProcess()
+	if !r.startsLate {
+		r.startProcess()
+	}
 	for step := 0; step <= r.lastStep && r.playStep(step); step++ {
 	}
 }
@@ -187,7 +191,7 @@ func (r *trial) injectBefore(step int) {
 	if p.fault == downForTwoSteps {
 		lastMissed++
 	}
-	if isDown && step == lastMissed {
+	if isDown && step == lastMissed || r.startsLate && step == r.lastStep {
 		time.AfterFunc(restartDelay, r.startProcess)
 	}
 	if p.fault == brokenWatch && step == p.step {
@@ -264,7 +268,7 @@ func (r *trial) do(step int) <-chan struct{} {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.inStep = false
-			if err != nil && !r.isOver {
+			if err != nil && !r.isOver && !r.startsLate {
 				r.failure = fmt.Errorf("%s: %w", r.scenario.describeStep(step), err)
 			}
 		}()

@@ -68,6 +68,9 @@ type Rules struct {
 	IgnoredResources []string
 	// SkipsStates says that the controller may not have seen each state that the steps have made.
 	SkipsStates bool
+	// LateStarts has runs in which the controller has started only after a step, by that step. What such a run has differently is
+	// a record of earlier states, which a controller that has skipped one of them may lack. It may be nil.
+	LateStarts map[int]*Run
 	// CountsOrphans counts the objects that were created for an owner that is gone or terminating. With a cache that lags,
 	// no controller can avoid them, and the garbage collector removes them.
 	CountsOrphans bool
@@ -170,6 +173,11 @@ func (b *Baseline) Inconsistency(step int, rules Rules) ([]Difference, Compariso
 // between returns the differences of a run from one without a fault.
 func (c Comparison) between(run, reference *view, step int) (found []Difference) {
 	got, want := run.stateAt(step), reference.stateAt(step)
+	late, lateState := reference, want // so nothing counts as a record
+	if r := c.rules.LateStarts[step]; r != nil {
+		late = newView(r, c.words)
+		lateState = late.stateAt(step)
+	}
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(got)), maps.Keys(want))
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
@@ -177,8 +185,9 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		if !g.matters && !w.matters || c.rules.ignores(id) {
 			continue
 		}
-		if c.rules.SkipsStates && len(g.objects) == 0 && want.isClaimOfSet(w) {
-			continue // the set has skipped the size that needs this claim; if it needed it now, the set would differ too
+		l := cmp.Or(lateState[id], &group{})
+		if len(l.objects) <= len(g.objects) && len(g.objects) < len(w.objects) {
+			continue // only earlier states call for these objects
 		}
 		isHistory := c.rules.SkipsStates && slices.Contains(keepsHistory, g.resource)
 		if isHistory && len(w.objects) == 0 && got.count(g.resource) <= want.count(g.resource) {
@@ -193,11 +202,11 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 			found = append(found, d)
 		}
 		if len(g.objects) == len(w.objects) {
-			found = append(found, c.compareFields(id, run, g, reference, w)...)
+			found = append(found, c.compareFields(id, run, g, reference, w, late.fieldsOf(l))...)
 		}
 	}
-	if late := run.LateChanges(step); len(late) > 2*len(reference.LateChanges(step))+2 {
-		if d := c.Restless(late); !c.rules.ignores(d.Object) {
+	if last := run.LateChanges(step); len(last) > 2*len(reference.LateChanges(step))+2 {
+		if d := c.Restless(last); !c.rules.ignores(d.Object) {
 			found = append(found, d)
 		}
 	}
@@ -230,13 +239,12 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 		return g.created - g.orphaned
 	}
 	have, wanted := len(got.objects), len(want.objects)
-	mayLack := c.rules.SkipsStates && slices.Contains(keepsHistory, want.resource)
 	// A pod that was not restarted may look like a new one, but it runs with an old configuration.
 	isReplaced := wanted > 0 && want.lastCreation == step && want.deleted > got.deleted
 	switch {
 	case have > wanted:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
-	case have < wanted && !mayLack:
+	case have < wanted:
 		return Difference{Verdict: Missing, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
 	case created(got) > want.created && got.removed > want.removed:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)}, true
@@ -248,7 +256,11 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 	return d, false
 }
 
-func (c Comparison) compareFields(id string, run *view, g *group, reference *view, w *group) (found []Difference) {
+// recordPath matches the fields in which controllers usually keep records.
+var recordPath = regexp.MustCompile(`^status\.|(^|\.)metadata\.(annotations|labels)\.|(?i:revision)`)
+
+// compareFields compares two groups of the same size. late has the fields after a late start.
+func (c Comparison) compareFields(id string, run *view, g *group, reference *view, w *group, late map[string][]string) (found []Difference) {
 	got, want := run.fieldsOf(g), reference.fieldsOf(w)
 	statusFollows := (g.hasClusterStatus || w.hasClusterStatus) && !g.hasOwnStatus && !w.hasOwnStatus
 	compare := func(path string) {
@@ -257,7 +269,7 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 		case slices.Equal(got[path], want[path]):
 		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
 		case statusFollows && strings.HasPrefix(path, "status."):
-		case c.rules.SkipsStates && strings.Contains(strings.ToLower(path), "revision"):
+		case !slices.Equal(late[path], want[path]) && (recordPath.MatchString(path) || got[path] == nil && late[path] == nil):
 		case c.rules.ignores(d.subject()):
 		default:
 			extra, lacking := itemOnlyIn(got, want, path), itemOnlyIn(want, got, path)

@@ -112,19 +112,6 @@ func (s state) count(resource string) (n int) {
 	return n
 }
 
-// isClaimOfSet reports whether a group has claims that a StatefulSet has made. They outlive its pods, and the set itself.
-func (s state) isClaimOfSet(claims *group) bool {
-	if claims.resource != "persistentvolumeclaims" || claims.created > 0 {
-		return false
-	}
-	for _, g := range s {
-		if g.resource == "statefulsets.apps" && strings.Contains(claims.example, "-"+g.example+"-") {
-			return true
-		}
-	}
-	return false
-}
-
 // count adds a change to the counts. isLiving has the objects that have ever existed.
 func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	g.example = c.Key.Name

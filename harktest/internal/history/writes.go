@@ -128,11 +128,15 @@ func (v *view) describeWithTime(c *Change) string {
 	return fmt.Sprintf("at %v, %s", c.At.Round(time.Millisecond), v.describe(c))
 }
 
-// Timeline describes the changes that the user and the controller have made since a step and a time.
+// shownAuthors has the authors whose changes a timeline shows.
+var shownAuthors = map[service.Author]string{service.User: "user", service.Controller: "controller", service.Others: "others"}
+
+// Timeline describes the changes since a step and a time, without those of the simulated cluster.
 func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 	for i := range c.run.Changes {
 		change := &c.run.Changes[i]
-		if who, isShown := map[service.Author]string{service.User: "user", service.Controller: "controller"}[change.Author]; isShown && change.Step >= step && change.At >= max(since, 1) { // at 0 is the setup
+		isRecent := change.Step >= step && change.At >= max(since, 1) // at 0 is the setup
+		if who := shownAuthors[change.Author]; who != "" && isRecent {
 			lines = append(lines, fmt.Sprintf("%9v  %-10s  %s", change.At.Round(time.Millisecond), who, c.run.describe(change)))
 		}
 		if len(lines) == maxTimeline {

@@ -43,6 +43,7 @@ const (
 	User       Author = iota // the test itself
 	Cluster                  // the story
 	Controller               // the controller that a check runs
+	Others                   // the stand-ins for other controllers in a check
 )
 
 type authorKey struct{}
