@@ -83,12 +83,10 @@ func (p *Pool[T]) runAttempt(runs context.Context, item T, worker string) {
 	if p.options.Timeout > 0 {
 		ctx, cancel = context.WithTimeoutCause(runs, p.options.Timeout, p.timeout)
 	}
-	watchdog := time.AfterFunc(p.stuckAfter(), func() { p.reportStuck(run, goroutineProfile()) })
 	defer func() {
 		if value := recover(); value != nil {
 			r.Err = &PanicError{Value: value, Stack: debug.Stack()}
 		}
-		watchdog.Stop()
 		drained := errors.Is(context.Cause(ctx), ErrDrainTimeout)
 		cancel()
 		p.finishAttempt(&r, drained)
@@ -124,6 +122,7 @@ func (p *Pool[T]) beginAttempt(run *activeRun[T]) bool {
 		return false
 	}
 	p.running[run.Item] = run
+	run.watchdog = time.AfterFunc(min(p.stuckAfter(), p.allBusyAfter), func() { p.inspect(run) })
 	return true
 }
 
@@ -171,6 +170,7 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	defer p.mu.Unlock()
 	run := p.running[r.Item]
 	delete(p.running, r.Item)
+	run.watchdog.Stop()
 	s := &p.counts
 	switch r.Outcome {
 	case outcome.Skipped, outcome.Waiting:
@@ -192,8 +192,9 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	s.Runs++
 	s.Durations.add(r.Duration)
 	s.Waits.add(r.Waited)
-	if p.isOverdue(r.Duration) && !run.Stuck { // reportStuck has counted that one
-		s.Timeouts++
+	p.countTimeout(run, r.Duration)
+	if r.Err == nil {
+		p.longestSuccess = max(p.longestSuccess, r.Duration)
 	}
 	if failed {
 		s.Failures++

@@ -37,6 +37,9 @@ type PoolOptions[T comparable] struct {
 	OnEnd func(Attempt[T])
 	// OnStuck is called once for a run that has become stuck, on another goroutine. It may be nil.
 	OnStuck func(Running[T])
+	// OnAllBusy is called on another goroutine if all workers are busy and none has finished for 30 s, at most every 10 minutes. It gets
+	// the runs with their stacks, the oldest first. If they all become stuck at once, it is called in place of OnStuck. It may be nil.
+	OnAllBusy func([]Running[T])
 }
 
 // Pool runs a function for the items of a queue. Use NewPool. All methods are safe for
@@ -46,12 +49,18 @@ type Pool[T comparable] struct {
 	fn      func(context.Context, T) (Result, error)
 	options PoolOptions[T]
 	timeout error // the cause when PoolOptions.Timeout ends a context
+	// allBusyAfter is the constant, unless a test has lowered it: a deadlock of mutexes stops virtual time.
+	allBusyAfter time.Duration
 
 	mu          sync.Mutex // guards the fields below
 	started     bool       // Run was called
 	running     map[T]*activeRun[T]
 	interrupted []T // since Run began
 	counts      Counts
+	// longestSuccess is the duration of the longest run that has returned no error.
+	longestSuccess time.Duration
+	// stacksTaken and allBusyReported are when inspect has last done so, or zero.
+	stacksTaken, allBusyReported time.Time
 }
 
 // NewPool returns a pool. It starts nothing. fn does the work for one item. It should return soon
@@ -74,6 +83,8 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 		options: o,
 		timeout: fmt.Errorf("%w of %v", ErrTimeout, o.Timeout),
 		running: map[T]*activeRun[T]{},
+
+		allBusyAfter: allBusyAfter,
 	}
 }
 
@@ -222,13 +233,15 @@ type PoolStats[T comparable] struct {
 	Workers int
 	// Running has the runs that have not ended, the oldest first.
 	Running []Running[T]
+	// AllBusySince is set if all workers are busy and none has finished for 30 s. It is the start of the newest run.
+	AllBusySince time.Time
 }
 
 // Stats returns the counts.
 func (p *Pool[T]) Stats() PoolStats[T] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return PoolStats[T]{Counts: p.counts, Workers: p.options.Workers, Running: p.runningLocked()}
+	return PoolStats[T]{Counts: p.counts, Workers: p.options.Workers, Running: p.runningLocked(), AllBusySince: p.allBusySince()}
 }
 
 // runningLocked returns the runs that have not ended, the oldest first.

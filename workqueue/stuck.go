@@ -4,51 +4,107 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"runtime/pprof"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/gocampus/hark/internal/logs"
 )
 
-// stuckWithoutTimeout is how long a run without a timeout may take before it is reported.
-const stuckWithoutTimeout = 5 * time.Minute
+const (
+	// stuckWithoutTimeout is how long a run without a timeout may always take before it is reported.
+	stuckWithoutTimeout = 5 * time.Minute
+	// allBusyAfter is how long all workers must be busy with the same runs before the pool looks at their stacks.
+	allBusyAfter = 30 * time.Second
+	// allBusyPause is the time between two reports of that, because it is usual for a pool with slow work.
+	allBusyPause = 10 * time.Minute
+)
 
 // Running is a run that has not ended.
 type Running[T comparable] struct {
 	Item    T
 	Started time.Time
-	// Stuck is set if the run has not returned PoolOptions.StuckGrace after its context has ended. Without a
-	// timeout it is set after 5 minutes.
+	// Stuck is set if the run has not returned PoolOptions.StuckGrace after its context has ended. Without a timeout it is set after
+	// 5 minutes, and it is set after 30 s if all workers wait for a mutex. Both times are at least twice the longest run that has
+	// succeeded, so work that is always slow is not stuck.
 	Stuck bool
-	// Stack is where the run was when it became Stuck: two lines for each call, as in a panic.
+	// Stack is where the run was when it became Stuck, or else when the pool last found all workers busy: see PoolStats.AllBusySince.
+	// It has two lines for each call, as in a panic. It is "" for other runs.
 	Stack string
 }
 
 // activeRun is a run that has not ended. Pool.mu guards it.
 type activeRun[T comparable] struct {
 	Running[T]
-	worker string // the value of workerLabel
-	again  bool   // the queue has delivered the item again
+	worker   string      // the value of workerLabel
+	watchdog *time.Timer // calls inspect
+	again    bool        // the queue has delivered the item again
+	timedOut bool        // it is in Counts.Timeouts
 }
 
-// stuckAfter returns the duration from which a run is stuck.
+// stuckAfter returns the duration from which a run is stuck. The caller holds mu.
 func (p *Pool[T]) stuckAfter() time.Duration {
 	if p.options.Timeout > 0 {
 		return min(p.options.Timeout, forever) + min(p.options.StuckGrace, forever)
 	}
-	return stuckWithoutTimeout
+	return max(stuckWithoutTimeout, 2*p.longestSuccess)
+}
+
+// allBusySince returns PoolStats.AllBusySince. The caller holds mu.
+func (p *Pool[T]) allBusySince() (since time.Time) {
+	for _, run := range p.running {
+		if run.Started.After(since) {
+			since = run.Started
+		}
+	}
+	if len(p.running) < p.options.Workers || time.Since(since) < p.allBusyAfter {
+		return time.Time{}
+	}
+	return since
+}
+
+// inspect looks at a run that takes long. Its watchdog calls it until the run has ended, or has reached stuckAfter.
+func (p *Pool[T]) inspect(run *activeRun[T]) {
+	p.mu.Lock()
+	if p.running[run.Item] != run {
+		p.mu.Unlock()
+		return
+	}
+	left := p.stuckAfter() - time.Since(run.Started)
+	if left > 0 {
+		run.watchdog.Reset(min(left, p.allBusyAfter))
+	}
+	needsStacks := !p.allBusySince().IsZero() && time.Since(p.stacksTaken) >= p.allBusyAfter
+	if needsStacks {
+		p.stacksTaken = time.Now()
+	}
+	p.mu.Unlock()
+	if left > 0 && !needsStacks {
+		return
+	}
+	profile := goroutineProfile()
+	if left <= 0 {
+		p.reportStuck(run, profile)
+	}
+	if needsStacks {
+		p.reportAllBusy(profile)
+	}
 }
 
 // reportStuck marks and reports a run, unless that has ended or is marked already. profile is from goroutineProfile.
 func (p *Pool[T]) reportStuck(run *activeRun[T], profile []string) {
 	stack := workerStack(profile, run.worker)
 	p.mu.Lock()
-	becameStuck := p.running[run.Item] == run && !run.Stuck
+	isRunning := p.running[run.Item] == run
+	becameStuck := isRunning && !run.Stuck
 	if becameStuck {
 		run.Stuck = true
 		run.Stack = stack
-		if p.isOverdue(time.Since(run.Started)) {
-			p.counts.Timeouts++ // the run may never end
-		}
+	}
+	if isRunning {
+		p.countTimeout(run, time.Since(run.Started)) // the run may never end
 	}
 	stuck := run.Running
 	p.mu.Unlock()
@@ -58,6 +114,69 @@ func (p *Pool[T]) reportStuck(run *activeRun[T], profile []string) {
 	p.options.Logger.Error("work is stuck", "item", stuck.Item, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)
 	if p.options.OnStuck != nil {
 		p.options.OnStuck(stuck)
+	}
+}
+
+// reportAllBusy gives each run its stack, and reports them if that is due.
+func (p *Pool[T]) reportAllBusy(profile []string) {
+	runs := p.noteStacks(profile)
+	if runs == nil {
+		return
+	}
+	busy := make([]logs.Run, len(runs))
+	for i, run := range runs {
+		busy[i] = logs.Run{Key: fmt.Sprint(run.Item), Started: run.Started, IsStuck: run.Stuck, Stack: run.Stack}
+	}
+	logs.AllBusy(p.options.Logger, busy)
+	if p.options.OnAllBusy != nil {
+		p.options.OnAllBusy(runs)
+	}
+}
+
+// noteStacks gives each run its stack, and marks all as stuck if all wait for a mutex. It returns the runs if a report is due.
+func (p *Pool[T]) noteStacks(profile []string) []Running[T] {
+	p.mu.Lock()
+	runs := slices.Collect(maps.Values(p.running))
+	p.mu.Unlock()
+	stacks := make([]string, len(runs))
+	allWait := true
+	for i, run := range runs {
+		stacks[i] = workerStack(profile, run.worker)
+		allWait = allWait && waitsForMutex(stacks[i])
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	since := p.allBusySince()
+	isUnreported := func(run *activeRun[T]) bool { return !run.Stuck }
+	if since.IsZero() || !slices.ContainsFunc(runs, isUnreported) {
+		return nil
+	}
+	isDeadlock := allWait && time.Since(since) >= 2*p.longestSuccess
+	for i, run := range runs {
+		if !run.Stuck {
+			run.Stack = stacks[i]
+			run.Stuck = isDeadlock
+		}
+	}
+	if !isDeadlock && time.Since(p.allBusyReported) < allBusyPause {
+		return nil
+	}
+	p.allBusyReported = time.Now()
+	return p.runningLocked()
+}
+
+// waitsForMutex reports whether the innermost call of a stack waits for a sync.Mutex or a sync.RWMutex.
+func waitsForMutex(stack string) bool {
+	innermost, _, _ := strings.Cut(stack, "\n")
+	return strings.Contains(innermost, "runtime_Semacquire") && strings.Contains(innermost, "Mutex")
+}
+
+// countTimeout counts a run once if it has reached PoolOptions.Timeout. The caller holds mu.
+func (p *Pool[T]) countTimeout(run *activeRun[T], duration time.Duration) {
+	if p.isOverdue(duration) && !run.timedOut {
+		run.timedOut = true
+		p.counts.Timeouts++
 	}
 }
 
