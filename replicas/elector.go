@@ -64,6 +64,9 @@ const maxShards = 100
 // to work on the shard.
 var ErrLeaseLost = errors.New("replicas: the lease was not renewed in time")
 
+// ErrHandedOver is the cause of the context of a reconcile that is interrupted because its shard moves to another process as planned.
+var ErrHandedOver = errors.New("replicas: the lease is handed over to another process, and the reconcile has not ended in time")
+
 // Elector divides the keys of a program among its processes, or lets one of them work
 // and the others stand by. The processes agree by Leases, which client-go's leader
 // election understands too. Several controllers of a process may share one Elector, and
@@ -89,6 +92,8 @@ type Elector struct {
 	stopping bool
 	// active is the number of shards whose run has not returned.
 	active int
+	// moves is Status.Moves. Its elements never change.
+	moves []Move
 	// changed is closed and replaced when the status changes.
 	changed chan struct{}
 }

@@ -27,7 +27,7 @@ type member struct {
 }
 
 var (
-	errStarting = errors.New("still starting")
+	errStarting = errors.New("a controller waits for the first list of a kind")
 	errNoMember = errors.New("no controller or other member is running")
 )
 

@@ -43,6 +43,7 @@ type shard struct {
 	err error
 	// lastStatus is what Status returns. updateTerm keeps it current.
 	lastStatus LeaseStatus
+	history    holderHistory
 	// logged is the last failure in the log. It is "" once the status has no Reason.
 	logged string
 }
@@ -72,6 +73,7 @@ func (s *shard) reset() {
 	s.object = nil
 	s.err = nil
 	s.logged = ""
+	s.history = holderHistory{}
 }
 
 // ShardOf returns the shard of a key, as an index into Status.Leases. It is the

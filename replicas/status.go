@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,6 +18,8 @@ type Status struct {
 	// Identity of this process in Leases.
 	Identity string
 	Leases   []LeaseStatus
+	// Moves are the last 20 that this process has seen, the oldest first.
+	Moves []Move
 }
 
 // LeaseStatus is one Lease as this process knows it.
@@ -31,8 +34,10 @@ type LeaseStatus struct {
 	Working bool
 	// Vacant is set if this process does not work, and no other one holds the Lease and renews it.
 	Vacant bool
-	// Reason is one word that says why no process works, or why this one is about to
-	// stop: NotStarted, Forbidden, RequestFailed, Stopping, ShardsDiffer, Moving,
+	// Changed is when Working or Vacant has last changed, by the clock of this process.
+	Changed time.Time
+	// Reason is one word that says why no process works, why this one is about to stop, or why it could not take
+	// over: NotStarted, Forbidden, RequestFailed, Stopping, ShardsDiffer, Moving,
 	// NotRenewed, NotSynced or NoHolder. It is "" if one process works and the others
 	// stand by. NotSynced means that this process or the holder is not ready.
 	Reason string
@@ -50,6 +55,7 @@ func (e *Elector) Status() Status {
 		s.updateTerm(time.Now())
 		status.Leases = append(status.Leases, s.lastStatus)
 	}
+	status.Moves = slices.Clone(e.moves)
 	problem := e.notReadyReason()
 	e.mu.Unlock()
 	for i, l := range status.Leases {
@@ -80,6 +86,10 @@ func (s *shard) status(now time.Time) LeaseStatus {
 	namesAnother := status.Holder != "" && !s.machine.IsRecordedHolder()
 	anotherRenews := namesAnother && !s.machine.Expired(now)
 	status.Vacant = !status.Working && !anotherRenews
+	status.Changed = s.lastStatus.Changed
+	if status.Working != s.lastStatus.Working || status.Vacant != s.lastStatus.Vacant {
+		status.Changed = now
+	}
 	return status
 }
 
@@ -130,17 +140,27 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 	return "NoHolder", "nobody holds the lease"
 }
 
+// log queues a line about the Lease. The caller holds mu.
+func (s *shard) log(level slog.Level, message string, args ...any) {
+	line := slog.NewRecord(time.Now(), level, message, 0)
+	line.Add("lease", s.String())
+	line.Add(args...)
+	select {
+	case s.logs <- line:
+	default:
+	}
+}
+
+// logMove queues a line about a move from one process to another. The caller holds mu.
+func (s *shard) logMove(move *Move) {
+	if move.From != "" {
+		s.log(slog.LevelInfo, "lease has moved", "from", move.From, "to", move.To, "reason", move.Reason.Message())
+	}
+}
+
 // logStatusChange queues a line about the change since the last status. The caller holds mu.
 func (s *shard) logStatusChange(status LeaseStatus) {
-	log := func(level slog.Level, message string, args ...any) {
-		line := slog.NewRecord(time.Now(), level, message, 0)
-		line.Add("lease", status.Lease)
-		line.Add(args...)
-		select {
-		case s.logs <- line:
-		default:
-		}
-	}
+	log := s.log
 	if status.Reason == "" {
 		s.logged = ""
 	}
@@ -153,7 +173,7 @@ func (s *shard) logStatusChange(status LeaseStatus) {
 	case status.Working && !before.Working:
 		log(slog.LevelInfo, "lease acquired, working", "identity", status.Holder)
 	case stoppedWorking && handedOver:
-		log(slog.LevelInfo, "lease released")
+		log(slog.LevelInfo, "lease released", "reason", s.releaseReason(s.machine.Record()).Message())
 	case stoppedWorking:
 		log(slog.LevelWarn, "lease lost, runs are suspended", "holder", status.Holder, "reason", status.Message)
 	case s.err != nil && status.Message != s.logged: // reading may succeed between writes that fail

@@ -100,6 +100,9 @@ func (s *shard) updateTerm(now time.Time) {
 	if s.term != nil {
 		s.term.transitions = s.shards[0].machine.Record().Transitions
 	}
+	if move := s.noteMove(now); move != nil {
+		s.logMove(move)
+	}
 	if status := s.status(now); status != s.lastStatus {
 		s.logStatusChange(status)
 		s.lastStatus = status

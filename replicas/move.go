@@ -1,0 +1,113 @@
+package replicas
+
+import (
+	"time"
+
+	"github.com/gocampus/hark/replicas/internal/lease"
+)
+
+// Move says that a Lease has got a new holder.
+type Move struct {
+	// Time is when this process has seen it.
+	Time  time.Time
+	Lease string
+	// From is the former holder. It is "" if there was none, or if it had released the Lease before this process started.
+	From, To string
+	Reason   MoveReason
+}
+
+// MoveReason says why a Lease has moved.
+type MoveReason string
+
+// The reasons. Only MoveExpired is a failure of the former holder or of its connection.
+const (
+	MoveCreated  MoveReason = "Created"  // the Lease is new
+	MoveReleased MoveReason = "Released" // the holder has stopped, as in a rollout
+	MoveNotReady MoveReason = "NotReady" // the holder's caches were not synced, and those of the other process were
+	MoveBalanced MoveReason = "Balanced" // the processes share the shards evenly
+	MoveExpired  MoveReason = "Expired"  // the holder has neither renewed nor released it
+	MoveUnknown  MoveReason = "Unknown"  // this process has missed what happened, or somebody has edited the Lease
+)
+
+// Message returns the reason in words.
+func (r MoveReason) Message() string {
+	return map[MoveReason]string{
+		MoveCreated:  "the lease is new",
+		MoveReleased: "the holder has stopped and released it",
+		MoveNotReady: "the caches of the holder were not synced, so it has handed it over",
+		MoveBalanced: "the holder has handed it over, to share the shards evenly",
+		MoveExpired:  "the holder has not renewed it in time",
+		MoveUnknown:  "this process has not seen why",
+	}[r]
+}
+
+// maxMoves bounds Status.Moves.
+const maxMoves = 20
+
+// holderHistory is what a process remembers about the holders of a Lease, to explain its next move.
+type holderHistory struct {
+	record lease.Record // the newest one that noteMove has seen
+	holder string       // the last one that was named
+	// gaveWay is set while the holder is asked for the Lease, if it has said meanwhile that it is not ready.
+	gaveWay bool
+	// release is why the Lease was last released.
+	release MoveReason
+}
+
+// noteMove compares the newest record with the one before. It returns the move between them, or nil. The caller holds mu.
+func (s *shard) noteMove(now time.Time) *Move {
+	h, next := &s.history, s.machine.Record()
+	old := h.record
+	if next == old {
+		return nil
+	}
+	h.record = next
+	h.gaveWay = next.Wanted != "" && (h.gaveWay || next.State == lease.NotReady || old.State == lease.NotReady)
+	if next.Released() && !old.Released() {
+		h.release = s.releaseReason(next)
+	}
+	isSame := next.Holder == old.Holder && next.Acquired.Equal(old.Acquired)
+	if next.Missing || next.Holder == "" || isSame {
+		return nil
+	}
+	move := Move{Time: now, Lease: s.String(), From: h.holder, To: next.Holder, Reason: s.moveReason(old, next)}
+	h.holder = next.Holder
+	if isFirstSight := old == (lease.Record{}); isFirstSight {
+		return nil
+	}
+	s.moves = append(s.moves[max(0, len(s.moves)+1-maxMoves):], move)
+	return &move
+}
+
+func (s *shard) releaseReason(released lease.Record) MoveReason {
+	switch {
+	case released.Wanted == "":
+		return MoveReleased
+	case s.history.gaveWay, len(s.shards) == 1: // a single Lease is asked for only if its holder is not ready
+		return MoveNotReady
+	}
+	return MoveBalanced
+}
+
+// moveReason explains the step from one record to another, which has a new holder.
+func (s *shard) moveReason(old, next lease.Record) MoveReason {
+	// A process takes a Lease only from its newest record. Another one may have missed a release, unless the times fit an expiry.
+	idle := next.Acquired.Sub(old.Renewed)
+	fitsExpiry := idle > old.Duration-time.Second && idle < old.Duration+unreadyDelay+s.times.Retry
+	wasOwn := old.Holder == s.options.Identity
+	switch {
+	case old.Missing:
+		return MoveCreated
+	case old.Released():
+		return s.history.release
+	case old.Holder == "":
+		return MoveUnknown
+	case s.machine.IsRecordedHolder(), fitsExpiry:
+		return MoveExpired
+	case wasOwn && s.machine.Draining(): // the response to its release is still on its way
+		return s.releaseReason(old)
+	case wasOwn && idle >= old.Duration:
+		return MoveExpired
+	}
+	return MoveUnknown
+}
