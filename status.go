@@ -99,11 +99,10 @@ func (c observedController) Object(k watch.Key) (*watch.Object, bool) {
 	return object, object != nil
 }
 
-func (c observedController) Reads(k watch.Key) []observe.Read {
-	if c.tracker == nil {
-		return nil
-	}
-	return c.tracker.Of(k)
+func (c observedController) Reads(k watch.Key) []observe.Read { return c.tracker.Of(k) }
+
+func (c observedController) MissingObjects() map[watch.Key]observe.Read {
+	return c.tracker.MissingObjects()
 }
 
 func (c observedController) Requeue(k watch.Key) error {

@@ -64,6 +64,9 @@ type Controller interface {
 type ReadTracker interface {
 	// Reads returns the reads that a key depends on, sorted: see hark.Reads.
 	Reads(watch.Key) []Read
+	// MissingObjects returns the keys that depend on an object which does not exist, each with the first of these Gets. Its cost grows
+	// with the number of reads.
+	MissingObjects() map[watch.Key]Read
 }
 
 // Read is a Get or a List that a reconcile has made.
@@ -74,6 +77,8 @@ type Read struct {
 	List bool
 	// Selector has the other terms of a List: "app=web, owner=UID". It hides the values in indexes of Secrets.
 	Selector string
+	// IsEmpty is set if the cache has no such object now, or none for a List. It is not set if the cache cannot tell.
+	IsEmpty bool
 }
 
 // Reconcile is one call of the user's function. Observers must not modify it.

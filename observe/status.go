@@ -39,6 +39,23 @@ type Status struct {
 	Running []time.Time
 	// Stuck is the number of current reconciles that are stuck: see workqueue.Running.
 	Stuck int
+	// AllBusySince is set if all workers are busy and none has finished for 30 s: see workqueue.PoolStats.
+	AllBusySince time.Time
+	// Looping is the number of keys that are slowed down for a hot loop. It counts up to 1,000.
+	Looping int
+	// Fights are those that have gone on in the last minute, the oldest first, and 1,000 at most.
+	Fights []Fight
+}
+
+// Fight is a key that makes the same change again and again, because another writer keeps undoing it.
+type Fight struct {
+	Key watch.Key
+	// Since is when the controller has noticed it.
+	Since time.Time
+	// Change is the newest change that the key has made.
+	Change Cause
+	// Writer is the field manager of the other writer, or "" if that is not known.
+	Writer string
 }
 
 // Informer is the state of one informer.

@@ -28,7 +28,7 @@ type Key struct {
 // String returns pods/default/web, or nodes/node-1.
 func (k Key) String() string { return k.Resource + "/" + k.Key.String() }
 
-// Options of a Controller. Reconcile, AfterEnd, OnProblem, OnLoop, OnFight and OnStuck are required.
+// Options of a Controller. Reconcile, AfterEnd, OnProblem, OnLoop, OnFight, OnStuck and OnAllBusy are required.
 type Options struct {
 	// Name and FieldManager describe the controller to observers.
 	Name         string
@@ -49,8 +49,9 @@ type Options struct {
 	OnLoop func(Key, workqueue.Loop, observe.Cause)
 	// OnFight is called once for a key that keeps making the same change, because another writer keeps undoing it.
 	OnFight func(Key, Fight)
-	// OnStuck is that of workqueue.PoolOptions.
-	OnStuck func(workqueue.Running[Key])
+	// OnStuck and OnAllBusy are those of workqueue.PoolOptions.
+	OnStuck   func(workqueue.Running[Key])
+	OnAllBusy func([]workqueue.Running[Key])
 
 	// Queue has the options of the work queue: see QueueOptions.
 	Queue Queue
@@ -144,6 +145,7 @@ func New(o Options) *Controller {
 		Logger:       slog.New(slog.DiscardHandler), // Options.AfterEnd reports
 		OnEnd:        c.endReconcile,
 		OnStuck:      o.OnStuck,
+		OnAllBusy:    o.OnAllBusy,
 	})
 	shards := 1
 	if o.Replicas != nil {

@@ -37,7 +37,8 @@ type Fight struct {
 // fights has the objects that keys have changed lately.
 type fights struct {
 	mu      sync.Mutex
-	objects expiring.Map[uint64, contest] // by the hash of key and object
+	objects expiring.Map[uint64, contest]  // by the hash of key and object
+	current ongoing[uint64, observe.Fight] // by the same hash; Since is not set
 }
 
 // contest is what is known of the changes that a key makes to one object.
@@ -68,7 +69,7 @@ func (f *fights) note(k Key, cause *observe.Cause, author queueing.Author) (figh
 	defer f.mu.Unlock()
 	state, _ := f.objects.Get(id)
 	const reported = uncheckedChanges + fightRepeats
-	isChecked := state.changes >= uncheckedChanges && state.changes < reported
+	isChecked := state.changes >= uncheckedChanges
 	if author == queueing.Other {
 		if isChecked {
 			state.writer = writerOf(cause)
@@ -83,7 +84,11 @@ func (f *fights) note(k Key, cause *observe.Cause, author queueing.Author) (figh
 		state.last = hash
 		if hash == 0 || differs {
 			state = contest{}
+			f.current.end(id)
 		}
+	}
+	if state.changes >= reported {
+		f.current.note(id, observe.Fight{Key: k.Key, Change: *cause, Writer: state.writer})
 	}
 	f.objects.Set(id, state)
 	return Fight{Change: *cause, Repeats: fightRepeats, Writer: state.writer}, state.changes == reported

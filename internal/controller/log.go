@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -12,7 +13,7 @@ import (
 // maxLoggedFields bounds the fields in the line for a hot loop or a fight.
 const maxLoggedFields = 5
 
-// LogTo sets OnProblem, OnLoop, OnFight and OnStuck to functions that write one line each.
+// LogTo sets OnProblem, OnLoop, OnFight, OnStuck and OnAllBusy to functions that write one line each.
 func (o *Options) LogTo(log func() *slog.Logger) {
 	o.OnProblem = func(what string, err error) { log().Warn(what, "error", err) }
 	o.OnLoop = func(k Key, loop workqueue.Loop, cause observe.Cause) {
@@ -28,6 +29,13 @@ func (o *Options) LogTo(log func() *slog.Logger) {
 	}
 	o.OnStuck = func(stuck workqueue.Running[Key]) {
 		log().Error("reconcile is stuck", "key", stuck.Item.Key, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)
+	}
+	o.OnAllBusy = func(runs []workqueue.Running[Key]) {
+		busy := make([]logs.Run, len(runs))
+		for i, run := range runs {
+			busy[i] = logs.Run{Key: run.Item.Key.String(), Started: run.Started, IsStuck: run.Stuck, Stack: run.Stack}
+		}
+		logs.AllBusy(log(), busy)
 	}
 }
 

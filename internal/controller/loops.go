@@ -9,10 +9,17 @@ import (
 type loops struct {
 	// causes has the keys that are one reconcile short of a hot loop, with their newest own change.
 	causes expiring.Map[Key, observe.Cause]
+	// slowed has the keys whose last reconcile was slowed down.
+	slowed ongoing[Key, struct{}]
 }
 
 // followLoop reports a reconcile that is the first of a hot loop, and prepares for that.
 func (c *Controller) followLoop(r *Reconcile) {
+	if r.Loop.Rest > 0 {
+		c.loops.slowed.note(r.Key, struct{}{})
+	} else {
+		c.loops.slowed.end(r.Key)
+	}
 	burst := c.options.Queue.Pace.Burst
 	switch {
 	case r.Loop.Runs == 0:

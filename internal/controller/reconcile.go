@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -63,16 +64,21 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)
-		stop := context.AfterFunc(g.ctx, func() { cancel(replicas.ErrLeaseLost) })
+		stop := context.AfterFunc(g.ctx, func() { cancel(g.whyEnded()) })
 		defer stop()
 		stopLimit := context.AfterFunc(ctx, func() { time.AfterFunc(stuckLimit, r.leaveTerm) })
 		defer stopLimit()
 	}
 	result, err := c.options.Reconcile(ctx, r)
 	if err != nil && !g.valid() {
-		return result, fmt.Errorf("%w: %w: %w", outcome.ErrInterrupted, replicas.ErrLeaseLost, err)
+		return result, fmt.Errorf("%w: %w: %w", outcome.ErrInterrupted, g.whyEnded(), err)
 	}
 	return result, c.awaitRefusedReads(r, err)
+}
+
+// MayRunElsewhere reports whether a reconcile was interrupted because another process may take over its key.
+func (r *Reconcile) MayRunElsewhere() bool {
+	return errors.Is(r.Err, replicas.ErrLeaseLost) || errors.Is(r.Err, replicas.ErrHandedOver)
 }
 
 // stuckLimit is how long a term waits for a reconcile whose context has ended. Without a limit, one stuck

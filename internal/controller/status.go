@@ -26,6 +26,11 @@ func (c *Controller) Status() observe.Status {
 		Queue:        c.queue.Stats(),
 	}
 	keystatus.AddPool(&s, c.pool.Stats())
+	s.Looping = len(c.loops.slowed.all())
+	for _, fight := range c.fights.current.all() {
+		fight.value.Since = fight.first
+		s.Fights = append(s.Fights, fight.value)
+	}
 	for _, source := range c.distinctSources() {
 		if source.Primary && s.Kind.GVK.Empty() {
 			s.Kind = source.Selection.Kind()
@@ -106,6 +111,7 @@ func (c *Controller) replicasStatus() replicas.Status {
 			continue
 		}
 		l.Working = false
+		l.Vacant = true
 		if l.Reason == "" {
 			l.Reason = "CatchingUp"
 			l.Message = "this process has the lease, and makes its caches current before it works"

@@ -2,12 +2,14 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -102,7 +104,15 @@ type grant struct {
 	ctx   context.Context  // ends when the Lease is lost, or by giveUp
 	done  chan struct{}    // closed when nothing runs under the grant any more
 	// giveUp ends the right to work as if the Lease were lost. It is nil without a lease.
-	giveUp context.CancelFunc
+	giveUp context.CancelCauseFunc
+}
+
+// whyEnded returns the reason why a grant is not valid.
+func (g *grant) whyEnded() error {
+	if cause := context.Cause(g.ctx); errors.Is(cause, replicas.ErrHandedOver) {
+		return cause
+	}
+	return replicas.ErrLeaseLost
 }
 
 func (g *grant) valid() bool {
@@ -122,8 +132,8 @@ func (g *grant) ending() <-chan struct{} {
 
 // lead passes a Lease from the Elector to runShard. The Elector releases the Lease when lead returns.
 func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
-	ctx, giveUp := context.WithCancel(ctx)
-	defer giveUp()
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(replicas.ErrHandedOver)
 	g := &grant{lease: lease, ctx: ctx, giveUp: giveUp, done: make(chan struct{})}
 	select {
 	case c.grants[lease.Shard] <- g:
@@ -311,7 +321,7 @@ func (t *Term) close(g *grant) {
 	defer cancel()
 	stopLimit := context.AfterFunc(ctx, func() {
 		if c.options.Timeout <= 0 && !chans.IsClosed(c.stopping) {
-			g.giveUp()
+			g.giveUp(replicas.ErrHandedOver)
 		}
 	})
 	defer stopLimit()

@@ -47,7 +47,7 @@ var bugs = []bug{
 	{"deferred-keys-dropped", core + "term.go", "if earlier, isDeferred := t.deferred[k]; isDeferred {", "if BUG && t.state == suspended { return }\nRIGHT"},
 	{"hand-over-does-not-wait", core + "term.go", "\t\t\tt.close(g)", "if !BUG || g.lease == nil { RIGHT }"},
 	{"stuck-releases-lease", core + "term.go", "r.allowRelease = g.lease.LetExpire()", omit},
-	{"lost-lease-cancels-nothing", core + "reconcile.go", "cancel(replicas.ErrLeaseLost)", omit},
+	{"lost-lease-cancels-nothing", core + "reconcile.go", "cancel(g.whyEnded())", omit},
 
 	// Requeues of all keys.
 	{"missed-changes-ignored", core + "requeueall.go", "\t\tc.RequeueAll()\n", omit + "\n"},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
@@ -57,7 +56,7 @@ func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
 	rest := *q                    // without the field that the candidates have
 	rest.Fields = q.Fields[min(1, len(q.Fields)):]
 	for _, i := range k.Informers {
-		for object := range candidates(i, q) {
+		for object := range q.Candidates(i) {
 			switch at, known := places[object.Key()]; {
 			case !matches(&rest, object):
 			case !known:
@@ -78,14 +77,6 @@ func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
 		}
 	}
 	return found, failure
-}
-
-// candidates returns the objects that the best index finds. They have the value of the first field.
-func candidates(i *factory.Informer, q *reads.Query) iter.Seq[*watch.Object] {
-	if len(q.Fields) > 0 {
-		return i.Store().Indexed(q.Fields[0].Index.ID, q.Fields[0].Value)
-	}
-	return i.Candidates(q.Namespace, q.Owner, q.Selectors...)
 }
 
 // listOnDemand returns the content of the objects that a query has found, if that still matches.

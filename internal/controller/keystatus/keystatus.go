@@ -13,6 +13,7 @@ import (
 func AddPool[T comparable](s *observe.Status, pool workqueue.PoolStats[T]) {
 	s.Counts = pool.Counts
 	s.Workers = pool.Workers
+	s.AllBusySince = pool.AllBusySince
 	for _, running := range pool.Running {
 		s.Running = append(s.Running, running.Started)
 		if running.Stuck {

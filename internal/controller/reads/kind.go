@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/factory"
@@ -201,4 +203,31 @@ func (k *Kind) listsWith(p *properties) []*read {
 	}
 	k.tracker.mu.Unlock()
 	return slices.DeleteFunc(candidates, func(r *read) bool { return !p.match(r.list.Query) })
+}
+
+// lacks reports whether no store has an object, and one knows that it is absent.
+func (k *Kind) lacks(name watch.Key) (isAbsent bool) {
+	for _, i := range k.options.Informers {
+		_, err := i.Get(name)
+		if err == nil {
+			return false
+		}
+		isAbsent = isAbsent || apierrors.IsNotFound(err) && i.CheckKnown(informer.Read{Key: name}) == nil
+	}
+	return isAbsent
+}
+
+// listsNothing reports whether the stores know that no object matches a query.
+func (k *Kind) listsNothing(q *Query) bool {
+	for _, i := range k.options.Informers {
+		if i.CheckKnown(informer.Read{Key: watch.Key{Namespace: q.Namespace}, Matches: q.MatchesMetadata}) != nil {
+			return false
+		}
+		for object := range q.Candidates(i) {
+			if matches, err := q.Matches(object); matches || err != nil {
+				return false
+			}
+		}
+	}
+	return true
 }

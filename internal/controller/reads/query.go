@@ -2,6 +2,7 @@ package reads
 
 import (
 	"hash/maphash"
+	"iter"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -63,6 +65,14 @@ func (q *Query) Matches(o *watch.Object) (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// Candidates returns the objects that the best index of an informer finds. They have the value of the first field.
+func (q *Query) Candidates(i *factory.Informer) iter.Seq[*watch.Object] {
+	if len(q.Fields) > 0 {
+		return i.Store().Indexed(q.Fields[0].Index.ID, q.Fields[0].Value)
+	}
+	return i.Candidates(q.Namespace, q.Owner, q.Selectors...)
 }
 
 // clone returns a copy that shares no memory with the caller of List.

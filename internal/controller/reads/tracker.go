@@ -15,6 +15,7 @@ package reads
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -299,8 +300,11 @@ func (t *Tracker) HasReads(k controller.Key) bool {
 	return r != nil && len(r.dependencies) > 0
 }
 
-// Of returns what a key reads, sorted.
+// Of returns what a key reads, sorted. A nil *Tracker has no reads.
 func (t *Tracker) Of(k watch.Key) []observe.Read {
+	if t == nil {
+		return nil
+	}
 	var reads []*read
 	t.mu.Lock()
 	if r := t.readers.At(t.keyOf(k)); r != nil {
@@ -314,10 +318,39 @@ func (t *Tracker) Of(k watch.Key) []observe.Read {
 	for _, r := range reads {
 		shown = append(shown, r.describe())
 	}
-	slices.SortFunc(shown, func(a, b observe.Read) int {
-		return cmp.Or(cmp.Compare(a.Kind.GVK.Kind, b.Kind.GVK.Kind), a.Key.Compare(b.Key), cmp.Compare(a.Selector, b.Selector))
-	})
+	slices.SortFunc(shown, compareReads)
 	return shown
+}
+
+func compareReads(a, b observe.Read) int {
+	return cmp.Or(cmp.Compare(a.Kind.GVK.Kind, b.Kind.GVK.Kind), a.Key.Compare(b.Key), cmp.Compare(a.Selector, b.Selector))
+}
+
+// MissingObjects is observe.ReadTracker.MissingObjects. It asks the stores, so reconciles pay nothing for it. A nil *Tracker has none.
+func (t *Tracker) MissingObjects() map[watch.Key]observe.Read {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	reads := slices.Collect(maps.Values(t.reads))
+	t.mu.Unlock()
+
+	missing := map[watch.Key]observe.Read{}
+	for _, r := range reads {
+		if r.list != nil {
+			continue
+		}
+		shown := r.describe()
+		if !shown.IsEmpty {
+			continue
+		}
+		for _, k := range t.keysOf([]*read{r}) {
+			if other, has := missing[k.Key]; !has || compareReads(shown, other) < 0 {
+				missing[k.Key] = shown
+			}
+		}
+	}
+	return missing
 }
 
 func (r *read) describe() observe.Read {
@@ -326,9 +359,11 @@ func (r *read) describe() observe.Read {
 		shown.List = true
 		shown.Key.Namespace = r.list.Namespace
 		shown.Selector = r.list.terms(shown.Kind)
+		shown.IsEmpty = r.kind.listsNothing(r.list.Query)
 		return shown
 	}
 	namespace, name, _ := strings.Cut(r.name, "/")
 	shown.Key = watch.Key{Namespace: namespace, Name: name}
+	shown.IsEmpty = r.kind.lacks(shown.Key)
 	return shown
 }

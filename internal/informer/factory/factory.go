@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -146,8 +147,25 @@ func (l *failureLog) stale(reason error, isAllowed bool) {
 func (l *failureLog) failed(err error) {
 	if err.Error() != l.reason {
 		l.reason = err.Error()
-		l.log.Warn("watch failed, retrying", "watch", l.watch, "reason", l.reason)
+		l.log.Warn("watch failed, retrying", append([]any{"watch", l.watch, "reason", l.reason}, hintFor(err)...)...)
 	}
+}
+
+// hintFor returns an attribute that says what to do about the failure of a watch, or nil if waiting may be enough.
+func hintFor(err error) []any {
+	reason, _ := errors.AsType[*watch.Error](err)
+	_, isMissing := errors.AsType[*kube.NoKindError](err)
+	switch {
+	case isMissing, reason != nil && reason.Type == watch.ErrorNotFound:
+		return []any{"hint", "install the CRD of this kind, or mark its Watch as Optional"}
+	case reason == nil:
+		return nil
+	case reason.Type == watch.ErrorForbidden:
+		return []any{"hint", "grant the verbs get, list and watch on this resource by RBAC"}
+	case reason.Type == watch.ErrorUnauthorized:
+		return []any{"hint", "the server does not accept the credentials; renew the token or the kubeconfig"}
+	}
+	return nil
 }
 
 // missing logs that the server lacks an optional kind, which is no failure.
