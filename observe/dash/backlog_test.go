@@ -147,7 +147,7 @@ func TestDashboard_namesStuckReconcilesWithTheirStacks(t *testing.T) {
 		defer close(w.let)
 		w.createIn("ci", 5, "wait")
 		o := w.settings()
-		o.Workers = 5
+		o.Workers = 6 // if all were stuck, that would be one problem
 		o.Timeout = time.Minute
 		run(w, o)
 		settle(time.Minute)

@@ -146,7 +146,7 @@ func (d *Dashboard) addController(name string, c observe.Controller) *recorder {
 	for n := 2; taken(unique); n++ {
 		unique = name + "-" + strconv.Itoa(n)
 	}
-	r := &recorder{board: d, name: unique, controller: c, keys: map[watch.Key]*keyHistory{}}
+	r := &recorder{board: d, name: unique, controller: c, attached: time.Now(), keys: map[watch.Key]*keyHistory{}}
 	d.controllers = append(d.controllers, r)
 	d.size.Store(int32(len(d.controllers)))
 	return r

@@ -740,7 +740,7 @@ func TestDashboard_showsChangesThatAFilterDropped(t *testing.T) {
 	})
 }
 
-func TestDashboard_findsAControllerThatFallsBehind(t *testing.T) {
+func TestDashboard_saysHowLongABacklogWillLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var objects []harktest.Object
 		for _, name := range strings.Split("abcdefghijkl", "") {
@@ -759,11 +759,11 @@ func TestDashboard_findsAControllerThatFallsBehind(t *testing.T) {
 		}
 		settle(30 * time.Second)
 		state := get[dashapi.Status](w, "/api/state")
-		if c := state.Controllers[0]; c.State != "behind" || c.Keys.Queued != 8 || c.History.Depth[len(c.History.Depth)-1] != 8 {
-			t.Errorf("after 35 s: %+v; want behind, with 8 queued keys", c)
+		if c := state.Controllers[0]; c.State != "catching-up" || c.Keys.Queued != 8 || c.History.Depth[len(c.History.Depth)-1] != 8 {
+			t.Errorf("after 35 s: %+v; want catching-up, with 8 queued keys", c)
 		}
-		if len(state.Attention) != 1 || state.Attention[0].Code != "behind" || state.Attention[0].Keys != 8 {
-			t.Errorf("attention %+v; want behind, with 8 keys", state.Attention)
+		if len(state.Attention) != 0 || len(state.Notices) != 1 || state.Notices[0].Left < 60 || state.Notices[0].Left > 150 {
+			t.Errorf("attention %+v, notices %+v; want only that it takes about 80 s more", state.Attention, state.Notices)
 		}
 		settle(5 * time.Minute)
 		if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 0 || state.Controllers[0].State != "idle" {
@@ -781,8 +781,8 @@ func TestDashboard_findsAControllerThatHangs(t *testing.T) {
 		run(w, w.settings())
 		settle(time.Hour)
 		c := get[dashapi.Status](w, "/api/state").Controllers[0]
-		if c.Keys.Running != 2 || c.Keys.Queued != 1 || c.State != "behind" {
-			t.Errorf("%+v; want behind, with 2 running keys and one queued", c)
+		if c.Keys.Running != 2 || c.Keys.Queued != 1 || c.State != "all-stuck" {
+			t.Errorf("%+v; want all-stuck, with 2 running keys and one queued", c)
 		}
 	})
 }

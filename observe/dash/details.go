@@ -106,6 +106,7 @@ func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
 	for _, read := range reads[:len(reads)-details.MoreReads] {
 		details.Reads = append(details.Reads, dashapi.Read{
 			Kind: read.Kind.GVK.Kind, Namespace: read.Key.Namespace, Name: read.Key.Name, List: read.List, Selector: read.Selector,
+			Empty: read.IsEmpty,
 		})
 	}
 }

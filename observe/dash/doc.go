@@ -14,6 +14,9 @@
 // field manager. Times and changes are those of the last minute. Above 5 changes a second, their writers are
 // estimated from a random sample.
 //
+// It lists the problems, one for each cause, and below them what may be fine, such as a backlog that shrinks. It says that all is well
+// only if there is neither. See docs/oncall.md.
+//
 // A Dashboard knows only the runs of its own process. With replicas it names the processes that
 // work on the other keys.
 //

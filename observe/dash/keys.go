@@ -50,11 +50,14 @@ const (
 	abandoned = "abandoned"
 )
 
-// failing selects keys like a state: see dashapi.KeyCounts.
-const failing = "failing"
+// These select keys like a state: see dashapi.KeyCounts.
+const (
+	failing       = "failing"
+	missingObject = "missing-object"
+)
 
 var (
-	allStates = []string{running, queued, retrying, parked, scheduled, waiting, done, skipped, elsewhere, failing}
+	allStates = []string{running, queued, retrying, parked, scheduled, waiting, done, skipped, elsewhere, failing, missingObject}
 	allSorts  = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
 
@@ -225,7 +228,7 @@ func (r *recorder) forEachKey(visit func(*keyEntry)) {
 
 // idleEntry is the state of an object whose key is not in the queue.
 func (v *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
-	k := keyEntry{name: name, Key: dashapi.Key{Kind: v.status.ObjectKind, State: done}}
+	k := keyEntry{name: name, Key: dashapi.Key{Kind: v.status.ObjectKind, State: done, MissingObject: v.missingObjectOf(name)}}
 	if v.status.State == notStarted {
 		k.State = queued
 	}
@@ -272,6 +275,9 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 
 func (s *keySearch) matchesState(k *keyEntry) bool {
 	if k.isRetried() && slices.Contains(s.states, failing) {
+		return true
+	}
+	if k.MissingObject != "" && slices.Contains(s.states, missingObject) {
 		return true
 	}
 	return len(s.states) == 0 || slices.Contains(s.states, k.State)

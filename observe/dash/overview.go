@@ -35,7 +35,8 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 	}
 	slices.SortStableFunc(s.Runs, func(a, b dashapi.Run) int { return b.Ended.Compare(a.Ended) })
 	s.Runs = s.Runs[:min(len(s.Runs), maxLast)]
-	s.Attention = d.findProblems(&s, controllers)
+	s.Attention, s.Notices = findProblems(&s, controllers)
+	s.Moves = lastMoves(controllers)
 	s.Load = d.loadDocument()
 	return s
 }
@@ -119,57 +120,28 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	samples := r.samples.all()
 	c.History = history(samples)
 	if before, ok := rateBaseline(samples, now); ok {
-		elapsed := now.Sub(before.time)
-		c.PerSecond = dashapi.Rates{
-			Queued:   rate(c.Counts.Queued, before.counts.Queued, elapsed),
-			Runs:     rate(c.Counts.Runs, before.counts.Runs, elapsed),
-			Failures: rate(c.Counts.Failures, before.counts.Failures, elapsed),
-		}
+		c.PerSecond = ratesBetween(before.counts, c.Counts, now.Sub(before.time))
 	}
 	r.mu.Lock()
 	c.LastHandled = r.handled
-	stopped := r.stopped
+	hasStopped := r.stopped
 	r.mu.Unlock()
 	switch {
-	case stopped:
-		c.State = "stopped"
-	case c.State != "":
-	case c.Keys.Running+c.Keys.Queued == 0:
-		c.State = "idle"
-	case isFallingBehind(samples, &c, now):
-		c.State = "behind"
-	default:
-		c.State = "keeping-up"
+	case hasStopped:
+		c.State = stopped
+	case c.State == "":
+		c.State = workState(v, &c, trendOf(samples, &c, now))
 	}
 	return c
-}
-
-// window is the time for which behind compares the numbers of queued keys and
-// runs.
-const window = 5 * time.Minute
-
-// isFallingBehind reports whether a controller is too slow: the oldest key has waited for more
-// than ten seconds, and more keys were queued than run in the window. A key that has
-// waited for longer than the window is enough, too.
-func isFallingBehind(list []sample, c *dashapi.Controller, now time.Time) bool {
-	waited := now.Sub(c.OldestQueued)
-	switch {
-	case c.OldestQueued.IsZero() || waited <= 10*time.Second || len(list) == 0:
-		return false
-	case waited > window:
-		return true
-	}
-	var before dashapi.ControllerCounts // of a controller that is younger than the window
-	if i := len(list) - int(window/step); i > 0 {
-		before = list[i].counts
-	}
-	return c.Counts.Queued+before.Runs > c.Counts.Runs+before.Queued
 }
 
 // countKey counts a key in its state.
 func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 	if k.isRetried() {
 		c.Failing++
+	}
+	if k.MissingObject != "" {
+		c.MissingObject++
 	}
 	switch k.State {
 	case running:

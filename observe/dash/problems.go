@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -18,48 +20,116 @@ const settled = 5 * time.Second
 // urgent are the codes of Attention, the worst first.
 var urgent = []string{
 	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent", "stale",
-	noWorker, waiting, "stuck", "behind", "overrun", "panic", parked, retrying, "loop",
+	noWorker, allStuck, waiting, "stuck", behind, "overrun", "panic", parked, retrying, "loop", "fight", leaseUnusable,
 }
 
-// findProblems returns the problems, the worst first.
-func (d *Dashboard) findProblems(s *dashapi.Status, controllers []*recorder) []dashapi.Attention {
-	list := []dashapi.Attention{}
-	hasStaleCache := map[string]bool{} // by controller
+// ofConnection are the problems that all informers have at once, because they are those of the connection to the server.
+var ofConnection = []string{"unauthorized", "throttled", "unreachable", "silent"}
+
+// findProblems returns the problems, the worst first, and the notices. controllers has the recorder of each of s.Controllers.
+func findProblems(s *dashapi.Status, controllers []*recorder) (problems, notices []dashapi.Attention) {
+	problems = informerProblems(s)
+	isBlocked := func(controller string, by func(dashapi.Attention) bool) bool {
+		return slices.ContainsFunc(problems, func(a dashapi.Attention) bool { return by(a) && slices.Contains(a.Controllers, controller) })
+	}
+	connection := slices.IndexFunc(problems, func(a dashapi.Attention) bool { return slices.Contains(ofConnection, a.Code) })
+	for _, a := range leaseFindings(s.Controllers, len(problems) > 0, s.Time) {
+		switch {
+		case a.Code == takingOver:
+			notices = append(notices, a)
+		case connection >= 0 && a.Code == noWorker:
+			problems[connection].Leases = appendNew(problems[connection].Leases, a.Leases...)
+		default:
+			problems = append(problems, a)
+		}
+	}
+	problems = append(problems, overrunHandlers(s)...)
+	problems = append(problems, groupFailingKeys(controllers)...)
+	for i, r := range controllers {
+		c := &s.Controllers[i]
+		switch {
+		case c.State == stopped:
+			notices = append(notices, dashapi.Attention{Code: stopped, Controllers: []string{c.Name}})
+		case c.State == notStarted && !isBlocked(c.Name, func(a dashapi.Attention) bool { return a.Informer != "" }):
+			notices = append(notices, dashapi.Attention{Code: "starting", Controllers: []string{c.Name}, Since: r.attached})
+		}
+		if !isBlocked(c.Name, func(a dashapi.Attention) bool { return a.Stale || slices.Contains(ofConnection, a.Code) }) {
+			problems = append(problems, r.waitingKeys(s.Time)...)
+		}
+		workProblems, workNotices := r.workFindings(c, s.Time)
+		problems = slices.Concat(problems, workProblems, r.loopingKeys(s.Time), r.fightingKeys())
+		notices = slices.Concat(notices, workNotices, r.keysWithMissingObjects())
+	}
+	slices.SortStableFunc(problems, func(a, b dashapi.Attention) int {
+		return cmp.Or(slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code), a.Since.Compare(b.Since))
+	})
+	return append([]dashapi.Attention{}, problems...), notices
+}
+
+// informerProblems returns a problem for each informer that fails, but only one for each problem of the connection.
+func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
 		mayHeal := slices.Contains([]string{"throttled", "unreachable", "silent"}, i.State) && s.Time.Sub(i.Since) < settled
-		if isFailing(&i) && (i.Stale || !mayHeal) {
-			a := informerProblem(&i, s.Controllers)
-			for _, name := range a.Controllers {
-				hasStaleCache[name] = hasStaleCache[name] || a.Stale
-			}
-			list = append(list, a)
+		if !isFailing(&i) || mayHeal && !i.Stale {
+			continue
 		}
+		a := informerProblem(&i, s.Controllers)
+		same := slices.IndexFunc(list, func(other dashapi.Attention) bool { return other.Code == a.Code })
+		if same < 0 || !slices.Contains(ofConnection, a.Code) {
+			list = append(list, a)
+			continue
+		}
+		first := &list[same]
+		first.MoreInformers++
+		first.Controllers = appendNew(first.Controllers, a.Controllers...)
+		first.Stale = first.Stale || a.Stale
+		first.Keys = max(first.Keys, a.Keys)
+	}
+	return list
+}
+
+func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
+	for _, i := range s.Informers {
 		for _, h := range i.Handlers {
 			if h.Pending >= overrun && h.Synced {
 				list = append(list, dashapi.Attention{Code: "overrun", Informer: i.ID, Controllers: []string{h.Controller}, Keys: h.Pending})
 			}
 		}
 	}
-	for _, c := range s.Controllers {
-		if c.State != "stopped" {
-			list = append(list, leaseProblems(&c, s.Time)...)
-		}
-		if c.State == "behind" {
-			list = append(list, dashapi.Attention{Code: c.State, Controllers: []string{c.Name}, Keys: c.Keys.Queued, Since: c.OldestQueued, PerSecond: &c.PerSecond})
-		}
-	}
-	list = append(list, groupFailingKeys(controllers)...)
-	for _, r := range controllers {
-		if !hasStaleCache[r.name] {
-			list = append(list, r.waitingKeys(s.Time)...)
-		}
-		list = append(list, r.stuckKeys()...)
-		list = append(list, r.loopingKeys(s.Time)...)
-	}
-	slices.SortStableFunc(list, func(a, b dashapi.Attention) int {
-		return cmp.Or(slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code), a.Since.Compare(b.Since))
-	})
 	return list
+}
+
+// keysWithMissingObjects returns one notice for all keys that have read an object which does not exist, unless they all fail.
+// That is no problem by itself, because the object may be optional.
+func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
+	v := r.snapshot()
+	var example *watch.Key
+	for k := range v.missing {
+		i, hasState := v.places[k]
+		isShownOtherwise := hasState && (v.keys[i].Failing || v.keys[i].State == running)
+		if !isShownOtherwise && (example == nil || k.Compare(*example) < 0) {
+			example = &k
+		}
+	}
+	if example == nil {
+		return nil
+	}
+	a := dashapi.Attention{Code: missingObject, Controllers: []string{r.name}, Keys: len(v.missing), Object: v.missingObjectOf(*example)}
+	if a.Keys == 1 {
+		a.Key = r.keyID(*example)
+	}
+	return []dashapi.Attention{a}
+}
+
+// fightingKeys returns the fights, the oldest first.
+func (r *recorder) fightingKeys() []dashapi.Attention {
+	return nameFirst(r.snapshot().fights, func(f observe.Fight) dashapi.Attention {
+		a := dashapi.Attention{Code: "fight", Key: r.keyID(f.Key), Since: f.Since, By: f.Writer, Object: f.Change.Kind.GVK.Kind + " " + f.Change.Key.String()}
+		if fields := f.Change.ChangedFields(); len(fields) > 0 {
+			a.Field = fields[0]
+		}
+		return a
+	})
 }
 
 // informerProblem describes an informer that does not receive changes.
@@ -170,7 +240,7 @@ var panicked = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 const maxNamed = 3
 
 // nameFirst describes the first keys of a list. The last problem counts the rest.
-func nameFirst(keys []*keyEntry, describe func(*keyEntry) dashapi.Attention) []dashapi.Attention {
+func nameFirst[K any](keys []K, describe func(K) dashapi.Attention) []dashapi.Attention {
 	var list []dashapi.Attention
 	for _, k := range keys[:min(len(keys), maxNamed)] {
 		list = append(list, describe(k))

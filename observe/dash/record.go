@@ -33,6 +33,7 @@ type recorder struct {
 	board      *Dashboard
 	name       string
 	controller observe.Controller
+	attached   time.Time
 	views      snapshotCache
 	samples    samples
 
@@ -121,7 +122,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		if cause.Tried && (i < len(ended.Causes)-1 || len(this.changes) > 0) {
 			continue // an earlier run shows it
 		}
-		c := m.newRunCause(cause, ended.Started)
+		c := m.newRunCause(cause, ended.Started.Add(-ended.Waited))
 		if ended.Absence == observe.Unselected && cause.Old == ended.Last && c.Event == "deleted" {
 			c.Event = this.Absence
 		}
@@ -158,7 +159,7 @@ func truncate(text string) string {
 	return text
 }
 
-// newRunCause converts a cause of the run that follows those of m, and is queued or starts at a time.
+// newRunCause converts a cause of the run that follows those of m, and was queued at a time.
 func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
 	c := &runCause{Cause: dashapi.Cause{Type: string(cause.Reason), Time: cause.Queued, Merged: cause.Merged}, received: cause.Received}
 	last := m.lastRun()

@@ -8,21 +8,28 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
-// noWorker is the state of a controller, and the code of a problem, if no process is known to work.
-const noWorker = "no-worker"
+const (
+	// noWorker is the state of a controller, and the code of a problem, if no process is known to work.
+	noWorker = "no-worker"
+	// takingOver is the state, and the code of a notice, while that is usual for a failover.
+	takingOver    = "taking-over"
+	leaseUnusable = "lease-unusable"
+	// failoverLimit is how long a failover may take before it is a problem. The new holder may have to list again.
+	failoverLimit = 2 * time.Minute
+	maxMoves      = 5
+)
 
 // addReplicas adds the Leases to the document of a controller. It sets the State if this process
 // works with none of them.
-func addReplicas(c *dashapi.Controller, s replicas.Status) {
+func addReplicas(c *dashapi.Controller, s replicas.Status, now time.Time) {
 	c.Identity = s.Identity
 	working := len(s.Leases) == 0
 	for _, l := range s.Leases {
-		lease := dashapi.Lease{
-			Lease: l.Lease, Holder: l.Holder, Since: l.Since, Working: l.Working, Reason: l.Reason, Message: l.Message,
-		}
-		c.Leases = append(c.Leases, lease)
+		c.Leases = append(c.Leases, dashapi.Lease{
+			Lease: l.Lease, Holder: l.Holder, Since: l.Since, Working: l.Working, Vacant: l.Vacant, Changed: l.Changed, Reason: l.Reason, Message: l.Message,
+		})
 		working = working || l.Working
-		if !l.Working && !isVacant(lease, s.Identity) && !slices.Contains(c.Others, l.Holder) {
+		if !l.Working && !l.Vacant && !slices.Contains(c.Others, l.Holder) {
 			c.Others = append(c.Others, l.Holder)
 		}
 	}
@@ -31,27 +38,69 @@ func addReplicas(c *dashapi.Controller, s replicas.Status) {
 	case len(c.Others) > 0:
 		c.State = "standby"
 	default:
-		c.State = noWorker
+		c.State = leaseCode(c.Leases[0], now)
 	}
 }
 
-// isVacant reports whether no process is known to work with a Lease.
-func isVacant(l dashapi.Lease, identity string) bool {
-	return !l.Working && (l.Holder == "" || l.Holder == identity || l.Reason != "")
+// leaseCode returns the code of the problem or notice that a Lease has, or "". The Reason is that of this process, so it says
+// nothing about another one that holds the Lease.
+func leaseCode(l dashapi.Lease, now time.Time) string {
+	hasFailed := l.Reason == "Forbidden" || l.Reason == "RequestFailed" || l.Reason == "NotRenewed"
+	switch {
+	case l.Working:
+		return ""
+	case l.Vacant && (hasFailed || now.Sub(l.Changed) >= failoverLimit):
+		return noWorker
+	case l.Vacant:
+		return takingOver
+	case l.Reason == "Forbidden":
+		return leaseUnusable
+	}
+	return ""
 }
 
-// leaseProblems returns one problem for each reason that the Leases of a controller have.
-func leaseProblems(c *dashapi.Controller, now time.Time) (list []dashapi.Attention) {
-	for _, l := range c.Leases {
-		if !isVacant(l, c.Identity) || l.Reason == "CatchingUp" && now.Sub(l.Since) < settled {
-			continue
+// leaseFindings returns one problem or notice for each reason that the Leases have. It leaves out those that follow from the
+// caches of a controller, which have their own.
+func leaseFindings(controllers []dashapi.Controller, hasFailingInformer bool, now time.Time) (list []dashapi.Attention) {
+	for _, c := range controllers {
+		for _, l := range c.Leases {
+			code := leaseCode(l, now)
+			waitsForCaches := l.Reason == "NotSynced" || l.Reason == "NotStarted" || l.Reason == "CatchingUp"
+			followsFromCaches := waitsForCaches && (c.State == notStarted || hasFailingInformer)
+			if code == "" || c.State == stopped || followsFromCaches {
+				continue
+			}
+			i := slices.IndexFunc(list, func(a dashapi.Attention) bool { return a.Code == code && a.Reason == l.Reason })
+			if i < 0 {
+				i = len(list)
+				list = append(list, dashapi.Attention{Code: code, Reason: l.Reason, Error: l.Message, Since: l.Changed})
+			}
+			list[i].Controllers = appendNew(list[i].Controllers, c.Name)
+			list[i].Leases = appendNew(list[i].Leases, l.Lease)
 		}
-		i := slices.IndexFunc(list, func(a dashapi.Attention) bool { return a.Reason == l.Reason })
-		if i < 0 {
-			i = len(list)
-			list = append(list, dashapi.Attention{Code: noWorker, Controllers: []string{c.Name}, Reason: l.Reason, Error: l.Message})
-		}
-		list[i].Leases = append(list[i].Leases, l.Lease)
 	}
 	return list
+}
+
+// appendNew appends the names that a list lacks.
+func appendNew(list []string, names ...string) []string {
+	for _, name := range names {
+		if !slices.Contains(list, name) {
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+// lastMoves returns dashapi.Status.Moves. Controllers may share their Leases.
+func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
+	for _, r := range controllers {
+		for _, m := range slices.Backward(r.snapshot().moves) {
+			if move := (dashapi.Move{Time: m.Time, Lease: m.Lease, From: m.From, To: m.To, Reason: string(m.Reason)}); !slices.Contains(moves, move) {
+				moves = append(moves, move)
+			}
+		}
+	}
+	slices.SortStableFunc(moves, func(a, b dashapi.Move) int { return b.Time.Compare(a.Time) })
+	return moves[:min(len(moves), maxMoves)]
 }

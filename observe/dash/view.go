@@ -8,6 +8,7 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -23,11 +24,24 @@ type controllerSnapshot struct {
 	keys     []keyEntry
 	places   map[watch.Key]int          // in keys
 	ended    map[watch.Key]*finishedRun // the last runs of remembered keys
+	missing  map[watch.Key]observe.Read // see observe.ReadTracker.MissingObjects
+	stuck    int                        // reconciles
+	fights   []observe.Fight
+	moves    []replicas.Move
 }
 
 // hasObjects reports whether the keys name objects. Those of a pool without an informer do not.
 func (v *controllerSnapshot) hasObjects() bool {
 	return !v.kind.GVK.Empty() || v.status.State == notStarted
+}
+
+// missingObjectOf returns dashapi.Key.MissingObject.
+func (v *controllerSnapshot) missingObjectOf(k watch.Key) string {
+	read, isMissing := v.missing[k]
+	if !isMissing {
+		return ""
+	}
+	return read.Kind.GVK.Kind + " " + read.Key.String()
 }
 
 // keyEntry is a key and its document, without ID and Cause: see recorder.keyDocument.
@@ -92,12 +106,19 @@ func (r *recorder) snapshot() *controllerSnapshot {
 	s, keys := r.controller.Status(), r.controller.Keys()
 	v := &controllerSnapshot{time: now, kind: s.Kind, handlers: s.Name, objects: objects, ended: map[watch.Key]*finishedRun{}, status: dashapi.Controller{
 		Name: r.name, Kind: s.Kind.String(), ObjectKind: s.Kind.GVK.Kind, Manager: s.FieldManager, Workers: s.Workers,
+		AllBusySince: s.AllBusySince,
 	}}
+	v.stuck = s.Stuck
+	v.fights = s.Fights
+	v.moves = s.Replicas.Moves
+	if tracker, ok := r.controller.(observe.ReadTracker); ok {
+		v.missing = tracker.MissingObjects()
+	}
 	c := &v.status
 	if !s.Synced {
 		c.State = notStarted
 	}
-	addReplicas(c, s.Replicas)
+	addReplicas(c, s.Replicas, now)
 	v.keys = make([]keyEntry, len(keys))
 	v.places = make(map[watch.Key]int, len(keys))
 	for i, k := range keys {
@@ -106,11 +127,13 @@ func (r *recorder) snapshot() *controllerSnapshot {
 		if k.State == observe.Queued {
 			v.keys[i].ahead = c.Keys.Queued
 		}
+		v.keys[i].MissingObject = v.missingObjectOf(k.Key)
 		countKey(&c.Keys, &v.keys[i])
 		if k.State == observe.Queued && !k.Since.IsZero() && (c.OldestQueued.IsZero() || k.Since.Before(c.OldestQueued)) {
 			c.OldestQueued = k.Since
 		}
 	}
+	c.Keys.MissingObject = len(v.missing) // also idle keys
 	r.addRuns(v)
 	v.took = time.Since(now)
 	r.views.newest = v

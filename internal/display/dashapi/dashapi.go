@@ -12,7 +12,7 @@
 // {"error": "…"} with a status of 400 or more. The error for an unknown key also has a "code":
 // not-synced or not-watched.
 //
-// api/keys takes the parameters state (several with commas; also "failing": see KeyCounts), controller, namespace, kind,
+// api/keys takes the parameters state (several with commas; also "failing" and "missing-object": see KeyCounts), controller, namespace, kind,
 // q (text in the name or the last error), sort (urgency, age, tries, duration, next or key),
 // desc, limit (50, at most 500) and after (KeyList.Next of the page before). With q the list also
 // has deleted objects whose runs are remembered.
@@ -44,13 +44,26 @@ type Status struct {
 	Server string `json:"server,omitempty"`
 	// Actions that the dashboard allows: "requeue" or none.
 	Actions []string `json:"actions"`
-	// Attention lists the problems, the worst first.
-	Attention   []Attention  `json:"attention"`
+	// Attention lists the problems, the worst first. One cause has one entry.
+	Attention []Attention `json:"attention"`
+	// Notices describe what need not be a problem, but rules out an all-clear. All is well only if both lists are empty.
+	Notices []Attention `json:"notices,omitempty"`
+	// Moves are the last ones of all Leases, the newest first.
+	Moves       []Move       `json:"moves,omitempty"`
 	Informers   []Informer   `json:"informers"`
 	Controllers []Controller `json:"controllers"`
 	Load        Load         `json:"load"`
 	// Runs are the last ones of all controllers, the newest first.
 	Runs []Run `json:"runs"`
+}
+
+// Move is a replicas.Move.
+type Move struct {
+	Time   time.Time `json:"time"`
+	Lease  string    `json:"lease"`
+	From   string    `json:"from,omitempty"`
+	To     string    `json:"to"`
+	Reason string    `json:"reason"`
 }
 
 // Load says who causes the load of the whole program.
@@ -89,18 +102,24 @@ type Attention struct {
 	// Code says what is wrong:
 	//
 	//   - with an informer: forbidden, unauthorized, missing, throttled, unreachable, silent, stale
-	//   - with a controller: no-worker, behind, overrun
+	//   - with a Lease: no-worker, or lease-unusable if another process works but this one could not take over
+	//   - with a controller: all-stuck, behind, overrun
 	//   - with failing keys: panic, parked, retrying
 	//   - with keys that have waited for a cache or the server for some seconds: waiting
-	//   - with one key: stuck, loop
-	Code        string   `json:"code"`
-	Informer    string   `json:"informer,omitempty"`
-	Controllers []string `json:"controllers,omitempty"`
+	//   - with one key: stuck, loop, fight
+	//
+	// The codes of notices are stopped, starting, taking-over, all-busy, slow, catching-up, backlog and missing-object.
+	Code string `json:"code"`
+	// Informer is the first one with the problem. MoreInformers counts the others that cannot reach the server for the same reason.
+	Informer      string   `json:"informer,omitempty"`
+	MoreInformers int      `json:"moreInformers,omitempty"`
+	Controllers   []string `json:"controllers,omitempty"`
 	// Keys is the number of keys that fail, or that wait for the informer or controller.
 	Keys int `json:"keys,omitempty"`
 	// Stale is set if the informer is stale, and its readers wait. Keys then counts the waiting keys of its controllers.
 	Stale bool `json:"stale,omitempty"`
-	// Leases and Reason are set for no-worker: no process is known to work with these Leases.
+	// Leases and Reason are set for a problem with a Lease, and for taking-over. The problem of an informer has Leases if its cause
+	// also keeps all processes from working with these.
 	Leases []string `json:"leases,omitempty"`
 	Reason string   `json:"reason,omitempty"`
 	// Error is the most frequent of Different errors. Same is the number of keys that have it. Errors that differ
@@ -109,13 +128,19 @@ type Attention struct {
 	Error     string    `json:"error,omitempty"`
 	Same      int       `json:"same,omitempty"`
 	Since     time.Time `json:"since,omitzero"`
-	// PerSecond is set for a controller that is behind.
-	PerSecond *Rates `json:"perSecond,omitempty"`
-	// Key is set if only one key fails, and for stuck and loop. Only a few of these are listed. The last one has
-	// the number of the rest as More.
+	// PerSecond is set for behind and catching-up. It has the rates that this verdict rests on. Left is the time that catching-up
+	// takes at these rates.
+	PerSecond *Rates  `json:"perSecond,omitempty"`
+	Left      float64 `json:"left,omitempty"`
+	// Running has the first keys of all-stuck and all-busy. Keys then counts all of them.
+	Running []string `json:"running,omitempty"`
+	// Object is an example for missing-object, and what a fight is about: "Secret shop/db".
+	Object string `json:"object,omitempty"`
+	// Key is set if only one key fails or lacks an object, and for slow, stuck, loop and fight. Only a few of these are listed. The
+	// last one has the number of the rest as More.
 	Key  string `json:"key,omitempty"`
 	More int    `json:"more,omitempty"`
-	// Field, By and Runs are those of a Loop.
+	// Field, By and Runs are those of a Loop. In a fight, By is the other writer.
 	Field string `json:"field,omitempty"`
 	By    string `json:"by,omitempty"`
 	Runs  int    `json:"runs,omitempty"`
@@ -194,7 +219,8 @@ type Controller struct {
 	Kind string `json:"kind"`
 	// ObjectKind is the kind of its objects: "Deployment".
 	ObjectKind string `json:"objectKind"`
-	// State is not-started, idle, keeping-up, behind or stopped. If this process works with none
+	// State is not-started, idle, keeping-up, backlog, catching-up, behind, all-busy, all-stuck or stopped. With a backlog a key has
+	// waited for over 10 s, and the trend is not known yet. If this process works with none
 	// of its Leases, it is standby, or no-worker if no other process is known to work either.
 	State string `json:"state"`
 	// Identity is the name of this process in the Leases. Others are the other processes that work.
@@ -210,6 +236,8 @@ type Controller struct {
 	Keys         KeyCounts `json:"keys"`
 	OldestQueued time.Time `json:"oldestQueued,omitzero"`
 	Workers      int       `json:"workers"`
+	// AllBusySince is that of observe.Status.
+	AllBusySince time.Time `json:"allBusySince,omitzero"`
 	// LastHandled is the end of the last successful run that a change led to.
 	LastHandled time.Time        `json:"lastHandled,omitzero"`
 	PerSecond   Rates            `json:"perSecond"`
@@ -223,6 +251,8 @@ type Lease struct {
 	Holder  string    `json:"holder,omitempty"`
 	Since   time.Time `json:"since,omitzero"`
 	Working bool      `json:"working"`
+	Vacant  bool      `json:"vacant,omitempty"`
+	Changed time.Time `json:"changed,omitzero"`
 	Reason  string    `json:"reason,omitempty"`
 	Message string    `json:"message,omitempty"`
 }
@@ -241,6 +271,8 @@ type KeyCounts struct {
 	// Failing is no state. It counts the keys that have failed since their last success, and are not parked. They
 	// may be retrying, queued or running.
 	Failing int `json:"failing,omitempty"`
+	// MissingObject is no state either. It counts the keys that have read an object which does not exist.
+	MissingObject int `json:"missing-object,omitempty"`
 }
 
 // ControllerCounts are counts since the controller was made.
@@ -281,6 +313,8 @@ type Key struct {
 	Failing bool `json:"failing,omitempty"`
 	// Stuck is set for a running key: see workqueue.Running.
 	Stuck bool `json:"stuck,omitempty"`
+	// MissingObject is an object that the key has read and that does not exist, such as "Secret shop/db", or "".
+	MissingObject string `json:"missingObject,omitempty"`
 	// Class is routine, change or urgent. It and Lane are set for a key that runs or waits for a run.
 	Class string `json:"class,omitempty"`
 	Lane  string `json:"lane,omitempty"`
@@ -319,7 +353,7 @@ type KeyDetails struct {
 	Key
 	// Ahead is the number of queued keys that are expected to run before this one.
 	Ahead int `json:"ahead,omitempty"`
-	// Stack is where the run was when it became Stuck.
+	// Stack is that of workqueue.Running.
 	Stack string `json:"stack,omitempty"`
 	// WaitsFor has the informers whose first list the controller waits for.
 	WaitsFor []string `json:"waitsFor,omitempty"`
@@ -344,6 +378,7 @@ type Read struct {
 	Name      string `json:"name,omitempty"`
 	List      bool   `json:"list,omitempty"`
 	Selector  string `json:"selector,omitempty"`
+	Empty     bool   `json:"empty,omitempty"`
 }
 
 // Steps has the time of each step of the newest change, in seconds after it was

@@ -2,7 +2,7 @@
 
 import { html } from './html.js';
 import { t } from './text.js';
-import { about, age, because, change, clock, icon, keyState, link, loopFacts, name, outcome, span, split, title, tone, until, value } from './parts.js';
+import { about, age, because, change, clock, icon, keyState, link, loopFacts, name, outcome, span, split, title, tone, until, value, word } from './parts.js';
 
 export function keyView(k, mayRequeue) {
   const { controller } = split(k.id);
@@ -16,10 +16,11 @@ export function keyView(k, mayRequeue) {
           data-state="${k.state}">${t('runNow')}</button>`}</span></div>
     <div class="answer ${edge}-edge"><p><b>${answer(k, controller, mayRequeue)}</b></p>
       ${k.failing && k.state === 'queued' && html`<p>${t('stillFailing', { n: k.tries || 1 })}</p>`}${k.error && html`<code>${k.error}</code>`}
+      ${k.missingObject && html`<p>${t('hasReadMissing', { object: html`<b>${k.missingObject}</b>` })}</p>`}
       ${k.loop && html`<p>${t('isLoop', { facts: loopFacts(k.loop) })}</p>`}
       ${k.class && !k.waitsFor && html`<p class="soft place">${t(k.lane ? 'classAndLane' : 'classOnly', { class: name(`class.${k.class}`), lane: k.lane })}</p>`}
       ${k.stale?.map(s => html`<p class="soft">${t('outOfDate', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
-    ${k.stack && html`<section class="stuck"><h2>${t('stack')} <span class="soft">${t('stackTime')}</span></h2>
+    ${k.stack && html`<section class="stuck"><h2>${t('stack')} <span class="soft">${t(k.stuck ? 'stackTime' : 'stackRecent')}</span></h2>
       <pre class="yaml" tabindex="0" aria-label="${t('stack')}">${k.stack}</pre></section>`}
     ${k.steps?.received && html`<ol class="steps">${steps(k).map(s => html`<li class="${s.icon === 'toCome' && 'to-come'}">
       <span class="${tone(s.icon)}">${icon(s.icon)}</span><b>${s.title}</b> <span class="soft">${s.detail}</span></li>`)}</ol>`}
@@ -115,9 +116,10 @@ const causeView = cause => html`<li>${cause.kind ? change(cause) : because(cause
   ${cause.diff?.length > 0 && html`<table class="diff"><tbody>${cause.diff.map(d => html`<tr>
     <td>${d.path}</td><td><del>${value(d.old)}</del></td><td>→</td><td>${value(d.new)}</td></tr>`)}</tbody></table>`}</li>`;
 
-function readView({ kind, namespace, name, list, selector }) {
-  if (!list) return html`<li>${kind} <b>${namespace ? `${namespace}/${name}` : name}</b></li>`;
-  return html`<li>${t(namespace ? 'listIn' : 'listOfAll', { kind, namespace })} ${selector && html`<code>${selector}</code>`}</li>`;
+function readView({ kind, namespace, name, list, selector, empty }) {
+  const result = empty && word('missing-object', t(list ? 'isEmpty' : 'isMissing'));
+  if (!list) return html`<li>${kind} <b>${namespace ? `${namespace}/${name}` : name}</b> ${result}</li>`;
+  return html`<li>${t(namespace ? 'listIn' : 'listOfAll', { kind, namespace })} ${selector && html`<code>${selector}</code>`} ${result}</li>`;
 }
 
 const object = k => html`${k.kind === 'Secret' && html`<p class="soft">${t('redacted')}</p>`}

@@ -5,7 +5,7 @@ import { number, t } from './text.js';
 import { about, age, because, cell, cut, icon, keyLink, keyState, link, name, span, title, until } from './parts.js';
 
 export const pageSize = 50;
-const states = ['failing', 'running', 'queued', 'retrying', 'parked', 'waiting', 'scheduled', 'done', 'skipped', 'elsewhere'];
+const states = ['failing', 'running', 'queued', 'retrying', 'parked', 'waiting', 'missing-object', 'scheduled', 'done', 'skipped', 'elsewhere'];
 
 export const picked = new Map(); // the states of keys whose boxes are checked, by id
 
@@ -37,7 +37,7 @@ function choice(name, all, known, filters) {
 }
 
 function chip(state, { counts }, filters) {
-  const n = state ? counts[state] || 0 : Object.values({ ...counts, failing: 0 }).reduce((sum, n) => sum + n, 0); // failing keys have a state, too
+  const n = state ? counts[state] || 0 : Object.values({ ...counts, failing: 0, 'missing-object': 0 }).reduce((sum, n) => sum + n, 0); // these keys have a state, too
   const chosen = (filters.state || '') === state;
   const repeats = state === 'failing' && n === counts.retrying;
   if ((!n || repeats) && !chosen) return '';
@@ -70,7 +70,7 @@ function table(rows, data, filters, mayRequeue) {
       <td class="c-state">${k.left ? html`<span class="soft">${t('left')}</span>` : keyState(k)}</td>
       ${cell('age', !k.left && k.since && age(k.since, data))}
       <td class="c-key name cut">${keyLink(k.id)}</td><td class="c-kind soft">${k.kind}</td>
-      <td class="wide">${k.error ? cut(k.error) : html`<span class="soft cut">${k.holder ? t('heldBy', k) : because(k.cause)}</span>`}</td>
+      <td class="wide">${k.error ? cut(k.error) : html`<span class="soft cut">${k.holder ? t('heldBy', k) : k.missingObject ? t('doesNotExist', k) : because(k.cause)}</span>`}</td>
       ${cell('tries', k.tries || '')}${cell('duration', k.duration && span(k.duration))}${cell('next', nextRun(k, data))}</tr>`)}</tbody></table>`;
 }
 

@@ -2,7 +2,7 @@
 
 import { html } from './html.js';
 import { number, t } from './text.js';
-import { age, because, cell, clock, cut, icon, keyLink, link, loopFacts, name, outcome, rate, span, title, tone, word } from './parts.js';
+import { about, age, because, cell, clock, cut, icon, keyLink, link, loopFacts, name, outcome, rate, span, title, tone, word } from './parts.js';
 import { load } from './load.js';
 
 export function overview(state, mayRequeue) {
@@ -11,6 +11,7 @@ export function overview(state, mayRequeue) {
     <section>${attention(state, mayRequeue)}${others.length > 0 && html`<p class="soft">${t('othersWork', { others: list(others), o: others.length })}</p>`}</section>
     <section><h2>${t(!state.controllers.length ? 'informers' : state.informers.length ? 'flow' : 'controllers')}</h2>${flow(state)}</section>
     ${load(state)}
+    ${moves(state)}
     ${state.controllers.length > 0 && html`<section><h2>${t('lastRuns')}</h2>
       ${state.runs?.length ? lastRuns(state) : html`<p class="soft">${t('noRuns')}</p>`}</section>`}`;
 }
@@ -18,35 +19,42 @@ export function overview(state, mayRequeue) {
 // ---- What needs attention
 
 function attention(state, mayRequeue) {
-  const alerts = state.attention || [];
-  if (!alerts.length) return calm(state);
-  return html`<h2>${t('attention')} <span class="soft">${alerts.length}</span></h2>
-    <ul class="alerts">${alerts.map(alert => {
-      const { heading, why, to } = explain(alert, state);
-      return html`<li data-key="${alert.code} ${alert.reason} ${alert.informer || alert.key || alert.controllers}">
-        <span class="${tone(alert.code)}">${icon(alert.code)}</span>
-        <a href="${to}">${heading}${alert.more > 0 && t('andMoreKeys', { n: alert.more })}</a>
-        <span class="soft why">${why}</span>
-        <span class="num">${alert.since && age(alert.since, state)}</span>
-        <span class="num">${alert.code === 'parked' && mayRequeue && html`<button data-do="requeueAll" data-filters="state=parked">${t('requeueN', { n: alert.keys })}</button>`}</span></li>`;
-    })}</ul>`;
+  const alerts = state.attention || [], notices = state.notices || [];
+  const line = alert => {
+    const { heading, why, to } = explain(alert, state);
+    return html`<li data-key="${alert.code} ${alert.reason} ${alert.informer || alert.key || alert.controllers}">
+      <span class="${tone(alert.code)}">${icon(alert.code)}</span>
+      <a href="${to}">${heading}${alert.more > 0 && t('andMoreKeys', { n: alert.more })}</a>
+      <span class="soft why">${why}</span>
+      <span class="num">${alert.since && age(alert.since, state)}</span>
+      <span class="num">${alert.code === 'parked' && mayRequeue && html`<button data-do="requeueAll" data-filters="state=parked">${t('requeueN', { n: alert.keys })}</button>`}</span></li>`;
+  };
+  if (!alerts.length && !notices.length) return calm(state);
+  return html`${alerts.length > 0 && html`<h2>${t('attention')} <span class="soft">${alerts.length}</span></h2><ul class="alerts">${alerts.map(line)}</ul>`}
+    ${notices.length > 0 && html`<h2>${t('notices')}</h2><ul class="notices">${notices.map(line)}</ul>`}`;
 }
 
 function calm(state) {
-  const listing = state.informers?.length && state.informers.every(i => i.state === 'listing');
-  if (listing) return html`<p class="calm">${icon('listing')} ${t('starting')}</p>`;
+  if (state.informers?.some(i => i.state === 'listing' && !i.synced)) return html`<p class="calm">${icon('listing')} ${t('informersList')}</p>`;
   const shares = state.controllers.some(c => c.others);
   if (shares && state.controllers.every(c => c.state === 'standby')) return html`<p class="calm">${icon('standby')} ${t('standsBy')}</p>`;
   const last = state.controllers.map(c => c.lastHandled || '').sort().at(-1);
   return html`<p class="calm">${icon('done')} ${t(shares ? 'wellHere' : 'allWell')}${t('space')}${last && t('lastChange', { age: age(last, state) })}</p>`;
 }
 
-// explain returns the heading of an alert, its consequence or cause, and where to read more.
+// moves lists when and why the Leases have got new holders.
+const moves = state => state.moves?.length > 0 && html`<section class="moves"><h2>${t('moves')} <span class="soft">${t('movesHint')}</span></h2>
+  <ul>${state.moves.map(m => html`<li data-key="${m.lease} ${m.time}"><span class="soft">${clock(m.time)}</span>
+    ${t(m.from ? 'movedFrom' : 'movedTo', { lease: m.lease, from: html`<b>${m.from}</b>`, to: html`<b>${m.to}</b>`, why: name(`move.${m.reason}`) })}</li>`)}</ul></section>`;
+
+// explain returns the heading of an alert or a notice, its consequence or cause, and where to read more.
 function explain(alert, state) {
   const names = alert.controllers || [];
   const some = state.controllers.filter(c => names.includes(c.name));
   const values = {
-    informer: alert.informer, state: html`<span class="lower">${name(alert.code)}</span>`, n: alert.keys,
+    informer: alert.moreInformers ? t('andMoreInformers', { informer: alert.informer, n: alert.moreInformers }) : alert.informer,
+    key: alert.key && title(alert.key), age: alert.since && age(alert.since, state), object: alert.object, leases: list(alert.leases || []),
+    state: html`<span class="lower">${name(alert.code)}</span>`, n: alert.keys,
     controllers: list(names), c: names.length, time: alert.since && clock(alert.since),
   };
   const sample = alert.same > 1 ? `${alert.same} × ${alert.error}` : alert.error;
@@ -61,16 +69,34 @@ function explain(alert, state) {
       return { heading: t('isStuckKey', { key: title(alert.key) }), why: t('stuckWhy'), to: link(`keys/${alert.key}`) };
     case 'loop':
       return { heading: t('loops', { key: title(alert.key) }), why: loopFacts(alert), to: link(`keys/${alert.key}`) };
-    case 'behind': {
-      const [c] = some;
-      const why = c && t('fallsBehindWhy', {
-        come: rate(c.perSecond.queued), done: rate(c.perSecond.runs), n: c.keys.queued || 0, age: c.oldestQueued ? age(c.oldestQueued, state) : '–',
-      });
-      return { heading: t('fallsBehind', values), why, to: link('keys', { state: 'queued', controller: names[0] }) };
+    case 'fight':
+      return { heading: t('fights', values), why: t(alert.by ? 'fightsWith' : 'fightsWhy', { field: html`<code>${alert.field || alert.object}</code>`, by: alert.by }), to: link(`keys/${alert.key}`) };
+    case 'all-stuck':
+    case 'all-busy': {
+      const keys = [...list(alert.running.map(keyLink)), alert.keys > alert.running.length && t('andMoreKeys', { n: alert.keys - alert.running.length })];
+      return { heading: t(`${alert.code}.heading`, values), why: t(`${alert.code}.why`, { keys }), to: link('keys', { state: 'running', controller: names[0] }) };
     }
+    case 'slow':
+      return { heading: t('runsLong', values), to: link(`keys/${alert.key}`) };
+    case 'behind':
+    case 'catching-up':
+    case 'backlog': {
+      const { queued = 0, runs = 0 } = alert.perSecond || {};
+      const why = t(alert.perSecond ? 'backlogRates' : 'backlogWhy', { ...values, come: rate(queued), done: rate(runs) });
+      return { heading: t(`${alert.code}.heading`, { ...values, left: about(alert.left) }), why, to: link('keys', { state: 'queued', controller: names[0] }) };
+    }
+    case 'missing-object':
+      if (alert.key) return { heading: t('lacksOne', values), why: t('lacksWhy'), to: link(`keys/${alert.key}`) };
+      return { heading: t('lacksMany', values), why: t('lacksSuchAs', values), to: link('keys', { state: alert.code, controller: names[0] }) };
+    case 'stopped':
+    case 'starting':
+      return { heading: t(`${alert.code}.heading`, values), to: link('informers') };
+    case 'lease-unusable':
+    case 'taking-over':
     case 'no-worker': {
       const n = alert.leases.length, all = some[0].leases.length;
-      return { heading: t(n < all ? 'nobodyWorksOn' : 'nobodyWorks', { ...values, n, all }), why: error, to: link('keys', { state: 'elsewhere', controller: names[0] }) };
+      const heading = t(alert.code === 'no-worker' && all > 1 ? 'nobodyWorksOn' : `${alert.code}.heading`, { ...values, n, all, leases: alert.leases[0] });
+      return { heading, why: error, to: link('keys', { state: 'elsewhere', controller: names[0] }) };
     }
     case 'waiting':
       return { heading: t('keysWait', values), why: error, to: link('keys', { state: 'waiting', controller: names[0] }) };
@@ -80,7 +106,8 @@ function explain(alert, state) {
       const blocked = some.some(c => c.state === 'not-started');
       const effect = alert.stale ? t('staleKeys', { ...values, n: alert.keys || 0 }) : t('blind', values);
       const why = !names.length ? error : !blocked ? effect : t(alert.keys ? 'blocksKeys' : 'blocks', values);
-      return { heading: alert.informer ? t('informerIs', values) : name(alert.code), why, to: link('informers') };
+      const lease = alert.leases && t('andNoLeader', values);
+      return { heading: alert.informer ? t('informerIs', values) : name(alert.code), why: [why, lease], to: link('informers') };
     }
   }
 }
@@ -93,7 +120,7 @@ function flow(state) {
   const events = state.informers.reduce((sum, i) => sum + (i.eventsPerSecond || 0), 0);
   const informers = busiest(inOrder(state), 15, i => tone(i.state) ? 1e9 : i.eventsPerSecond || 0);
   const controllers = busiest(state.controllers, 8, c => tone(c.state) || c.keys.parked || c.keys.failing ? 1e9 : c.keys.queued || 0);
-  const rest = (all, shown, to) => all.length > shown.length && html`<a class="soft" href="${link(to)}">${t('moreWell', { n: all.length - shown.length })}</a>`;
+  const rest = (all, shown, to) => all.length > shown.length && html`<a class="soft" href="${link(to)}">${t('moreNotShown', { n: all.length - shown.length })}</a>`;
   if (!informers.length && controllers.length) return html`<div class="stack">${controllers.map(c => controller(c, state))}${rest(state.controllers, controllers, 'keys')}</div>`;
   return html`<div class="flow">
     <div class="column"><h3>${t('apiServer')}</h3>
@@ -134,7 +161,7 @@ function controller(c, state) {
   return html`<div class="controller ${tone(verdict)}-edge" data-key="${c.name}" data-controller="${c.name}">
     <div class="row"><h4>${c.name}</h4>
       <span class="soft">${c.kind !== c.name && (c.objectKind || c.kind)} <span class="from">${c.handlers.length > 0 && t('from', { informers: list(c.handlers.map(h => h.informer)) })}</span></span>
-      ${['failing', 'parked', 'waiting', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
+      ${['failing', 'parked', 'waiting', 'missing-object', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
         ${word(state, html`${number(c.keys[state])} <span class="lower">${name(state)}</span>`)}</a>`)}
       <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) })
         : c.state === 'standby' ? t('standbyFor', { others: list(c.others), o: c.others.length }) : name(c.state))}</span></div>

@@ -28,7 +28,7 @@ export function clock(time) {
 }
 
 // rate writes a number per second: 0, 3.4, 1,200.
-export const rate = n => n < 0.05 ? '0' : n < 100 ? n.toFixed(1) : number(n);
+export const rate = n => n < 0.005 ? '0' : n < 0.095 ? n.toFixed(2) : n < 100 ? n.toFixed(1) : number(n);
 
 // size writes a number of bytes: 12 KiB, 14.1 MiB.
 export const size = bytes => bytes < 1024 * 1024 ? `${Math.ceil(bytes / 1024)} KiB` : `${number(bytes / 1024 / 1024, 1)} MiB`;
@@ -37,13 +37,16 @@ const circle = 'M8 2.5a5.5 5.5 0 1 0 .01 0';
 const check = 'M3.5 8.5l3 3 6-7';
 const cross = 'M4 4l8 8M12 4l-8 8';
 const dot = 'M8 6.5a1.5 1.5 0 1 0 .01 0';
+const hourglass = 'M4.5 2.5h7L4.5 13.5h7z';
+const download = 'M8 2.5v8M5 7.5l3 3 3-3M3.5 13.5h9';
+const arrow = 'M2.5 8h10M9 4.5L12.5 8 9 11.5';
 const shapes = {
   running: 'M5 3.5v9l7-4.5z',
   queued: 'M3 4.5h10M3 8h10M3 11.5h10',
   retrying: 'M12.6 6A5 5 0 1 0 13 8.6M13 3v3.2H9.8',
   parked: 'M4 4h8v8H4z',
   scheduled: `${circle}M8 5v3.2l2 1.2`,
-  waiting: 'M4.5 2.5h7L4.5 13.5h7z',
+  waiting: hourglass,
   done: check,
   skipped: `${circle}M4.2 4.2l7.6 7.6`,
   optional: dot,
@@ -51,15 +54,22 @@ const shapes = {
   failing: cross,
   toCome: dot,
   watching: check,
-  listing: 'M8 2.5v8M5 7.5l3 3 3-3M3.5 13.5h9',
+  listing: download,
   stopped: 'M5.5 4v8M10.5 4v8',
   forbidden: `${circle}M5 8h6`,
   silent: 'M1.5 8h3M11.5 8h3M6 6l4 4M10 6l-4 4',
   idle: dot,
   standby: 'M5.5 4v8M10.5 4v8',
-  elsewhere: 'M2.5 8h10M9 4.5L12.5 8 9 11.5',
+  elsewhere: arrow,
   'keeping-up': check,
   behind: 'M2.5 12l4-3.5 2.5 2L13.5 4M13.5 8V4h-4',
+  'catching-up': 'M2.5 4l4 3.5 2.5-2 4.5 6.5M13.5 8v4h-4',
+  backlog: 'M3 4.5h10M3 8h10M3 11.5h10',
+  'all-busy': hourglass,
+  slow: hourglass,
+  starting: download,
+  'taking-over': arrow,
+  'missing-object': `${circle}M6.5 6.5a1.5 1.5 0 1 1 1.5 2M8 11v.01`,
   'not-started': `${circle}M5 8h6`,
   loop: 'M8 8C6 5 2.5 5 2.5 8S6 11 8 8s5.5-3 5.5 0S10 11 8 8',
   warning: 'M8 2.5l6 11H2zM8 6.5v3M8 11.5v.01',
@@ -70,7 +80,7 @@ const solid = new Set(['running', 'parked', 'live']);
 
 // tones of what is not well. Red: somebody has to act. Amber: it may heal by itself.
 const tones = {
-  'no-worker': 'bad', stale: 'bad', waiting: 'warn', abandoned: 'bad',
+  'no-worker': 'bad', stale: 'bad', waiting: 'warn', abandoned: 'bad', 'all-stuck': 'bad', fight: 'warn', 'lease-unusable': 'warn',
   parked: 'bad', failed: 'bad', forbidden: 'bad', unauthorized: 'bad', missing: 'bad', silent: 'bad', unreachable: 'bad',
   panic: 'bad', stuck: 'bad', failing: 'warn', 'not-started': 'bad', retrying: 'warn', throttled: 'warn', loop: 'warn', behind: 'warn', overrun: 'warn',
 };

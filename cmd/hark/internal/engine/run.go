@@ -12,7 +12,6 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -281,7 +280,7 @@ func (inst *instance) setResult(r *controller.Reconcile) {
 		inst.result = parked
 		inst.failure = failureOf(r)
 	case workqueue.Interrupted:
-		if !errors.Is(r.Err, replicas.ErrLeaseLost) {
+		if !r.MayRunElsewhere() {
 			inst.result = interrupted
 		}
 	}

@@ -22,7 +22,6 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/program/console"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -122,7 +121,7 @@ func (o *reporter) printResult(r *controller.Reconcile) {
 	switch {
 	case printed && r.Err == nil:
 		return
-	case errors.Is(r.Err, replicas.ErrLeaseLost):
+	case r.MayRunElsewhere():
 		outcome = text.RunSuspended
 	case r.Outcome == workqueue.Retried && errors.Is(r.Err, hook.ErrAgain):
 		outcome = text.RunAgain
@@ -188,6 +187,16 @@ func (o *reporter) printStuck(r workqueue.Running[controller.Key]) {
 		line += "\ntry: " + o.env.Say(text.TryRunTimeout)
 	}
 	o.env.Log(line)
+}
+
+// printAllBusy names the runs that keep all workers busy.
+func (o *reporter) printAllBusy(runs []workqueue.Running[controller.Key]) {
+	var keys []string
+	for _, r := range runs[:min(len(runs), maxListed)] {
+		keys = append(keys, r.Item.String())
+	}
+	took := time.Since(runs[len(runs)-1].Started).Round(time.Second)
+	o.env.Log(text.Printable(o.env.Say(text.AllBusy, "took", took.String(), "keys", o.env.Lang.List(keys))))
 }
 
 // appendChanges appends a line for each changed field and each changed related object of a request.

@@ -81,6 +81,7 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	r.Options.OnLoop = r.output.printHotLoop
 	r.Options.OnFight = r.output.printFight
 	r.Options.OnStuck = r.output.printStuck
+	r.Options.OnAllBusy = r.output.printAllBusy
 	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
 	r.Options.OnCheck = func() func() { return r.env.SayIfSlow(text.WaitingForCheck) }
 	r.Options.OnPatch = func() func() { return r.env.SayIfSlow(text.WaitingForPatch) }

@@ -59,15 +59,33 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	AttentionParked   = message("{keys} {keys:key is|keys are} parked, not retried any more", "{keys} 个 key 已搁置，不再重试")
 	AttentionRetrying = message("{keys} {keys:key fails and is|keys fail and are} retried", "{keys} 个 key 失败，正在重试")
 	AttentionPanic    = message("{keys} {keys:key|keys} panicked", "{keys} 个 key 运行时 panic")
-	AttentionBehind   = message("{controllers} is falling behind, {keys} {keys:key waits|keys wait}", "{controllers} 出现积压，{keys} 个 key 在等待")
+	AttentionBehind   = message("{controllers} is falling behind, {keys} {keys:key waits|keys wait}", "{controllers} 处理跟不上，{keys} 个 key 在等待")
 	AttentionOverrun  = message("{controllers} is slow, {keys} {keys:event waits|events wait}", "{controllers} 处理太慢，{keys} 个事件在等待")
-	AttentionNoWorker = message("{controllers}: no process is known to work with {leases}", "{controllers}：未发现持有 {leases} 并在工作的进程")
+	AttentionNoWorker = message("{controllers}: no leader; no process is known to work with the Lease {leases}", "{controllers}：没有 leader，未发现持有 Lease {leases} 并在工作的进程")
 	AttentionLoop     = message("{key} runs in a loop of its own writes and is slowed down", "{key} 因自己的写入而循环运行，已被限速")
 	AttentionStale    = message("{informer}: {state}; {keys} {keys:key waits|keys wait} in {controllers}", "{informer}：{state}；{controllers} 有 {keys} 个 key 在等待")
 	AttentionWaiting  = message("{controllers}: {keys} {keys:key waits|keys wait} for a cache or the API server", "{controllers}：{keys} 个 key 在等待缓存或 API server")
 	DashStale         = message("{state}, cache is stale", "{state}，缓存已过期")
 	AttentionStuck    = message("{key} is stuck: its reconcile does not return", "{key} 卡住了：调谐一直没有返回")
 	AttentionMore     = message("{problem} (and {keys} more {keys:key|keys})", "{problem}（另有 {keys} 个 key）")
+	AttentionFight    = message("{key} and another writer keep undoing each other in {object}", "{key} 与另一个写入方反复覆盖对方对 {object} 的修改")
+	AttentionAllStuck = message("{controllers}: all workers are stuck, and none has finished", "{controllers}：所有 worker 都卡住了，没有完成任何调谐")
+	AttentionUnusable = message("{controllers}: this process could not take over the Lease {leases}", "{controllers}：本进程无法接管 Lease {leases}")
+
+	NoticeStopped        = message("{controllers} has stopped", "{controllers} 已停止")
+	NoticeStarting       = message("{controllers} has not started: it waits for its first lists", "{controllers} 尚未启动，正在等待首次列出对象")
+	NoticeTakingOver     = message("{controllers}: the Lease {leases} is changing hands", "{controllers}：Lease {leases} 正在交接")
+	NoticeAllBusy        = message("{controllers}: all workers are busy, and none has finished", "{controllers}：所有 worker 都在忙，没有完成任何调谐")
+	NoticeSlow           = message("the reconcile of {key} is still running", "{key} 的调谐仍在运行")
+	NoticeCatchingUp     = message("{controllers} is catching up: {keys} {keys:key waits|keys wait}, about {left} left", "{controllers} 正在消化积压：{keys} 个 key 在等待，预计还需 {left}")
+	NoticeBacklog        = message("{controllers} has a backlog of {keys} {keys:key|keys}", "{controllers} 积压了 {keys} 个 key")
+	NoticeMissingObjects = message("{controllers}: {keys} keys have read an object that does not exist, such as {object}", "{controllers}：{keys} 个 key 读取的对象不存在，例如 {object}")
+	OneMissingObject     = message("{key} has read {object}, which does not exist", "{key} 读取的 {object} 不存在")
+	DashListing          = message("The informers are listing their objects.", "Informer 正在列出对象。")
+	DashRates            = message("{come} keys/s come and {done} keys/s are done", "每秒新增 {come} 个 key，处理完 {done} 个")
+	DashMoreInformers    = message("{informer} and {count} more", "{informer} 及另外 {count} 个")
+	DashIsMissing        = message("{read} (does not exist)", "{read}（不存在）")
+	DashIsEmpty          = message("{read} (empty)", "{read}（为空）")
 
 	LoopRate        = message("{runs} {runs:run|runs} a minute", "每分钟运行 {runs} 次")
 	LoopField       = message("{rate}; last change: {field}", "{rate}；最近的变化：{field}")
@@ -103,7 +121,10 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	HeadClass      = message("CLASS", "类别")
 	HeadLane       = message("LANE", "通道")
 	HeadWait       = message("EXPECTED WAIT", "预计等待")
-	HeadStack      = message("STUCK AT", "卡住的位置")
+	HeadStack      = message("STACK", "调用栈")
+	HeadLease      = message("LEASE", "LEASE")
+	HeadFrom       = message("FROM", "原持有者")
+	HeadTo         = message("TO", "新持有者")
 	HeadNamespace  = message("NAMESPACE", "命名空间")
 	HeadWorkerTime = message("WORKER TIME", "WORKER 时间")
 	HeadCached     = message("CACHED", "缓存")
@@ -140,7 +161,12 @@ var dashStates = map[string]Message{
 	"not-started":  message("not started", "未启动"),
 	"idle":         message("idle", "空闲"),
 	"keeping-up":   message("keeping up", "处理及时"),
-	"behind":       message("falling behind", "出现积压"),
+	"behind":       message("falling behind", "处理跟不上"),
+	"backlog":      message("has a backlog", "有积压"),
+	"catching-up":  message("catching up", "积压正在消化"),
+	"all-busy":     message("all workers busy", "所有 worker 都在忙"),
+	"all-stuck":    message("all workers stuck", "所有 worker 都卡住了"),
+	"taking-over":  message("failover under way", "正在切换 leader"),
 	"standby":      message("standing by", "待命中"),
 	"no-worker":    message("not working", "未在工作"),
 	"elsewhere":    message("not handled here", "非本进程处理"),
@@ -168,13 +194,20 @@ var dashStates = map[string]Message{
 	"manual":       message("requeued by hand", "手动重新入队"),
 	"program":      message("asked for by the program", "程序要求"),
 	"scope":        message("the watched namespaces changed", "监听的命名空间有变化"),
-	"takeover":     message("this process took over", "本进程接手"),
+	"takeover":     message("existed when this process became the leader", "本进程成为 leader 时已存在"),
 	"requeue-all":  message("a change could not be mapped, or an optional kind came or went, so all keys run", "有变化无法映射到 key，或可选类型出现、消失，因此全部运行"),
 	"unselected":   message("no longer selected", "不再匹配选择器"),
 	"not found":    message("not in the cache", "不在缓存中"),
 	"added":        message("added", "已创建"),
 	"modified":     message("modified", "已修改"),
 	"deleted":      message("deleted", "已删除"),
+
+	"move.Created":  message("it was new", "Lease 是新建的"),
+	"move.Released": message("its holder stopped and released it", "原持有者正常退出并释放了它"),
+	"move.NotReady": message("the caches of its holder were not synced", "原持有者的缓存没有同步"),
+	"move.Balanced": message("the processes share the shards evenly", "各进程重新均分分片"),
+	"move.Expired":  message("its holder did not renew it in time", "原持有者没有按时续期"),
+	"move.Unknown":  message("this process did not see why", "本进程没有观察到原因"),
 }
 
 // DashState returns the words for a code, and whether the catalogue has them.

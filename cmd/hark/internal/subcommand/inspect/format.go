@@ -71,6 +71,7 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 	if len(st.Informers) > 0 {
 		lines = append(append(lines, alignColumns(rows)...), "")
 	}
+	lines = append(lines, formatMoves(env, st.Moves)...)
 	lines = append(lines, formatLoad(env, &st.Load)...)
 	if len(failing) == 0 {
 		return lines[:len(lines)-1] // without the last empty line
@@ -116,19 +117,16 @@ func describeLoop(env *cmdutil.Env, runs int, field, writer string) string {
 // formatProblems says what needs attention, and which other processes work.
 func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 	var rows [][]string
-	for _, a := range st.Attention {
-		reason := cmdutil.OneLine(a.Error)
-		if a.Different > 1 {
-			reason = env.Say(text.DashDifferent, "count", fmt.Sprint(a.Different), "error", reason)
-		}
-		if a.Code == "loop" {
-			reason = describeLoop(env, a.Runs, a.Field, a.By)
+	for i, a := range slices.Concat(st.Attention, st.Notices) {
+		mark := "! "
+		if i >= len(st.Attention) {
+			mark = "- "
 		}
 		problem := describeProblem(env, &a)
 		if a.More > 0 {
 			problem = env.Say(text.AttentionMore, "problem", problem, "keys", fmt.Sprint(a.More))
 		}
-		rows = append(rows, []string{"! " + problem, formatAge(a.Since, st.Time), reason})
+		rows = append(rows, []string{mark + problem, formatAge(a.Since, st.Time), describeReason(env, &a)})
 	}
 	var others []string
 	calm := text.DashStandsBy
@@ -141,6 +139,9 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 	if len(others) == 0 {
 		calm = text.DashAllWell
 	}
+	if slices.ContainsFunc(st.Informers, func(i dashapi.Informer) bool { return i.State == "listing" && !i.Synced }) {
+		calm = text.DashListing
+	}
 	lines := alignColumns(rows)
 	if len(lines) == 0 {
 		lines = append(lines, env.Say(calm))
@@ -148,6 +149,46 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 	if len(others) > 0 {
 		slices.Sort(others)
 		lines = append(lines, env.Say(text.DashOthersWork, "others", strings.Join(slices.Compact(others), ", ")))
+	}
+	return lines
+}
+
+// describeReason returns the details of a problem or a notice, or "".
+func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
+	switch {
+	case a.Code == "loop":
+		return describeLoop(env, a.Runs, a.Field, a.By)
+	case a.Code == "fight" && a.By != "":
+		return a.Field + " (" + a.By + ")"
+	case a.Code == "fight":
+		return a.Field
+	case a.Running != nil:
+		return strings.Join(a.Running, ", ")
+	case a.PerSecond != nil:
+		return env.Say(text.DashRates, "come", fmt.Sprint(a.PerSecond.Queued), "done", fmt.Sprint(a.PerSecond.Runs))
+	case a.Different > 1:
+		return env.Say(text.DashDifferent, "count", fmt.Sprint(a.Different), "error", cmdutil.OneLine(a.Error))
+	}
+	return cmdutil.OneLine(a.Error)
+}
+
+// formatMoves says when and why the Leases have got new holders.
+func formatMoves(env *cmdutil.Env, moves []dashapi.Move) []string {
+	if len(moves) == 0 {
+		return nil
+	}
+	rows := [][]string{headerRow(env, text.HeadTime, text.HeadLease, text.HeadFrom, text.HeadTo, text.HeadWhy)}
+	for _, m := range moves {
+		rows = append(rows, []string{m.Time.Local().Format(cmdutil.ClockFormat), m.Lease, cmp.Or(m.From, "-"), m.To, translateState(env, "move."+m.Reason)})
+	}
+	return append(alignColumns(rows), "")
+}
+
+// formatStack returns a stack below a heading.
+func formatStack(heading, stack string) []string {
+	lines := []string{"", heading}
+	for line := range strings.Lines(stack) {
+		lines = append(lines, strings.ReplaceAll(strings.TrimSuffix(line, "\n"), "\t", "    "))
 	}
 	return lines
 }
@@ -181,18 +222,26 @@ func describeInformerState(env *cmdutil.Env, state string, isStale bool) string 
 var problems = map[string]text.Message{
 	"parked": text.AttentionParked, "retrying": text.AttentionRetrying, "panic": text.AttentionPanic, "stuck": text.AttentionStuck,
 	"behind": text.AttentionBehind, "overrun": text.AttentionOverrun, "loop": text.AttentionLoop, "no-worker": text.AttentionNoWorker,
-	"waiting": text.AttentionWaiting,
+	"waiting": text.AttentionWaiting, "fight": text.AttentionFight, "all-stuck": text.AttentionAllStuck, "lease-unusable": text.AttentionUnusable,
+	"stopped": text.NoticeStopped, "starting": text.NoticeStarting, "taking-over": text.NoticeTakingOver, "all-busy": text.NoticeAllBusy,
+	"slow": text.NoticeSlow, "catching-up": text.NoticeCatchingUp, "backlog": text.NoticeBacklog, "missing-object": text.NoticeMissingObjects,
 }
 
 // problemsOfOne are the texts for a problem of a single key.
-var problemsOfOne = map[string]text.Message{"parked": text.OneParked, "retrying": text.OneRetrying, "panic": text.OnePanic}
+var problemsOfOne = map[string]text.Message{
+	"parked": text.OneParked, "retrying": text.OneRetrying, "panic": text.OnePanic, "missing-object": text.OneMissingObject,
+}
 
 // describeProblem describes a problem.
 func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
+	informer := a.Informer
+	if a.MoreInformers > 0 {
+		informer = env.Say(text.DashMoreInformers, "informer", informer, "count", fmt.Sprint(a.MoreInformers))
+	}
 	m, ok := problems[a.Code]
 	switch {
 	case !ok && len(a.Controllers) == 0:
-		return a.Informer + env.Lang.Colon() + translateState(env, a.Code)
+		return informer + env.Lang.Colon() + translateState(env, a.Code)
 	case a.Stale:
 		m = text.AttentionStale
 	case !ok:
@@ -202,7 +251,7 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 		m = one
 	}
 	return env.Say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", strings.Join(a.Leases, ", "),
-		"informer", a.Informer, "state", describeInformerState(env, a.Code, a.Stale))
+		"informer", informer, "state", describeInformerState(env, a.Code, a.Stale), "object", a.Object, "left", formatSeconds(a.Left))
 }
 
 // formatKeyDetails writes the details of a key. again says when a parked one runs again.
@@ -250,17 +299,18 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
 	}
 	for _, read := range k.Reads {
-		fact(text.HeadReads, describeRead(env, &read))
+		described := describeRead(env, &read)
+		if read.Empty {
+			described = env.Say(map[bool]text.Message{false: text.DashIsMissing, true: text.DashIsEmpty}[read.List], "read", described)
+		}
+		fact(text.HeadReads, described)
 	}
 	if k.MoreReads > 0 {
 		fact(text.HeadReads, env.Say(text.DashMoreReads, "count", fmt.Sprint(k.MoreReads)))
 	}
 	lines = append(lines, alignColumns(facts)...)
 	if k.Stack != "" {
-		lines = append(lines, "", env.Say(text.HeadStack))
-		for line := range strings.Lines(k.Stack) {
-			lines = append(lines, strings.ReplaceAll(strings.TrimSuffix(line, "\n"), "\t", "    "))
-		}
+		lines = append(lines, formatStack(env.Say(text.HeadStack), k.Stack)...)
 	}
 	rows := [][]string{headerRow(env, text.HeadTime, text.HeadTry, text.HeadResult, text.HeadWaited, text.HeadRan, text.HeadWhy)}
 	for _, r := range k.Runs {

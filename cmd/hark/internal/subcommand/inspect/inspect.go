@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -155,7 +156,16 @@ func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
 	if _, err := r.fetchJSON(ctx, "api/keys?state=parked,failing,waiting&limit=10", &failing); err != nil {
 		return nil, err
 	}
-	return formatOverview(r.env, status, failing.Keys), nil
+	lines := formatOverview(r.env, status, failing.Keys)
+	for _, a := range slices.Concat(status.Attention, status.Notices) {
+		for _, id := range a.Running {
+			var key dashapi.KeyDetails
+			if _, err := r.fetchJSON(ctx, "api/keys/"+id, &key); err == nil && key.Stack != "" { // it may have ended meanwhile
+				lines = append(lines, formatStack(r.env.Say(text.HeadStack)+" "+id, key.Stack)...)
+			}
+		}
+	}
+	return lines, nil
 }
 
 // printLines writes lines without the characters that control a terminal.

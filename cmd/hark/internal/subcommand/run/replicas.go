@@ -172,6 +172,17 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 	}
 }
 
+// logMoves says why a Lease has gone from one process to another. It leaves out the known moves, and those that only balance shards.
+func (c *clusterSource) logMoves(status replicas.Status, known []replicas.Move) {
+	for _, m := range status.Moves {
+		if m.From == "" || m.Reason == replicas.MoveBalanced || slices.Contains(known, m) {
+			continue
+		}
+		why, _ := text.DashState("move." + string(m.Reason))
+		c.env.Log(text.Printable(c.env.Say(text.LeaseMoved, "lease", m.Lease, "from", m.From, "to", m.To, "why", c.env.Say(why))))
+	}
+}
+
 // logLeases prints which process works, or why none does, until ended is closed. It
 // prints problems only if they last for a second, and the shares of several shards once a
 // second at most.
@@ -180,6 +191,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 	worked := false
 	warned := false
 	var pause <-chan time.Time
+	var known []replicas.Move
 	for {
 		late := false
 		select {
@@ -199,6 +211,8 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 		}
 		status := c.elector.Status()
 		c.updateUnworkedLeases(status)
+		c.logMoves(status, known)
+		known = status.Moves
 		warned = warned || c.warnOfOtherCommand(status)
 		worked = slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool { return l.Working })
 		if !late && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {

@@ -1,0 +1,136 @@
+package dash
+
+import (
+	"time"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+)
+
+// The states of a controller that works, beside those of its Leases.
+const (
+	idle       = "idle"
+	keepingUp  = "keeping-up"
+	backlog    = "backlog"
+	catchingUp = "catching-up"
+	behind     = "behind"
+	allBusy    = "all-busy"
+	allStuck   = "all-stuck"
+	stopped    = "stopped"
+)
+
+const (
+	// usualWait is the longest wait of a key with which a controller keeps up.
+	usualWait = 10 * time.Second
+	// longWait is how long a key must have waited, or a reconcile must have run, before that is worth a line.
+	longWait = 30 * time.Second
+	// trendWindow is the time over which a backlog is judged.
+	trendWindow = 5 * time.Minute
+)
+
+// trend says how a backlog develops.
+type trend struct {
+	state string
+	// rates are set for catchingUp and behind, and left for catchingUp.
+	rates dashapi.Rates
+	left  time.Duration
+}
+
+// trendOf judges the queue of a controller that has work. The backlog shrinks if it has lost a tenth of the reconciles since its peak,
+// which chance does not explain. Otherwise the controller is behind, but only if reconciles have ended while the oldest key has waited:
+// until then nothing is known about their rate.
+func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
+	waited := now.Sub(c.OldestQueued)
+	if c.OldestQueued.IsZero() || waited <= usualWait {
+		return trend{state: keepingUp}
+	}
+	var peak, first *sample // first is the oldest one while that key has waited
+	for i := range samples {
+		s := &samples[i]
+		if now.Sub(s.time) > trendWindow || now.Sub(s.time) < step/2 {
+			continue
+		}
+		if peak == nil || s.depth > peak.depth {
+			peak = s
+		}
+		if first == nil && !s.time.Before(c.OldestQueued) {
+			first = s
+		}
+	}
+	ratesSince := func(s *sample) dashapi.Rates { return ratesBetween(s.counts, c.Counts, now.Sub(s.time)) }
+	if peak != nil {
+		shrunk := peak.depth - c.Keys.Queued
+		if shrunk > 0 && uint64(shrunk)*10 >= c.Counts.Runs-peak.counts.Runs {
+			return trend{catchingUp, ratesSince(peak), now.Sub(peak.time) / time.Duration(shrunk) * time.Duration(c.Keys.Queued)}
+		}
+	}
+	if first != nil && waited > longWait && c.Counts.Runs > first.counts.Runs {
+		return trend{state: behind, rates: ratesSince(first)}
+	}
+	return trend{state: backlog}
+}
+
+func ratesBetween(before, after dashapi.ControllerCounts, elapsed time.Duration) dashapi.Rates {
+	return dashapi.Rates{
+		Queued:   rate(after.Queued, before.Queued, elapsed),
+		Runs:     rate(after.Runs, before.Runs, elapsed),
+		Failures: rate(after.Failures, before.Failures, elapsed),
+	}
+}
+
+// workState returns the state of a controller that may work.
+func workState(v *controllerSnapshot, c *dashapi.Controller, t trend) string {
+	isAllBusy := !c.AllBusySince.IsZero()
+	switch {
+	case v.stuck > 0 && v.stuck == c.Workers:
+		return allStuck
+	case isAllBusy && t.state != behind:
+		return allBusy
+	case c.Keys.Running+c.Keys.Queued == 0:
+		return idle
+	}
+	return t.state
+}
+
+// workFindings returns the problems and the notices about the workers and the queue of a controller.
+func (r *recorder) workFindings(c *dashapi.Controller, now time.Time) (problems, notices []dashapi.Attention) {
+	about := func(code string, since time.Time, keys int) dashapi.Attention {
+		return dashapi.Attention{Code: code, Controllers: []string{c.Name}, Since: since, Keys: keys}
+	}
+	var longest []*keyEntry // the running keys, the oldest first
+	keys := r.snapshot().keys
+	for i := range keys {
+		if keys[i].State == running {
+			longest = append(longest, &keys[i])
+		}
+	}
+	if len(longest) > 0 && (c.State == allStuck || !c.AllBusySince.IsZero()) {
+		a := about(allBusy, longest[len(longest)-1].Since, len(longest))
+		for _, k := range longest[:min(len(longest), maxNamed)] {
+			a.Running = append(a.Running, r.keyID(k.name))
+		}
+		if c.State == allStuck { // the backlog follows from that
+			a.Code = allStuck
+			return []dashapi.Attention{a}, nil
+		}
+		notices = append(notices, a)
+	} else if len(longest) > 0 && !longest[0].Stuck && now.Sub(longest[0].Since) >= longWait {
+		notices = append(notices, dashapi.Attention{Code: "slow", Key: r.keyID(longest[0].name), Since: longest[0].Since})
+	}
+	problems = r.stuckKeys()
+
+	t := trendOf(r.samples.all(), c, now)
+	a := about(t.state, c.OldestQueued, c.Keys.Queued)
+	switch {
+	case c.State == behind:
+		a.Code = behind
+		a.PerSecond = &t.rates
+		problems = append(problems, a)
+	case t.state == catchingUp && c.State != stopped:
+		a.PerSecond = &t.rates
+		a.Left = t.left.Seconds()
+		notices = append(notices, a)
+	case c.State == backlog:
+		notices = append(notices, a)
+	}
+	return problems, notices
+}
