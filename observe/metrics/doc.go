@@ -35,7 +35,11 @@
 //	hark_failing_keys{controller}                      keys that have failed since their last success, and are not parked
 //	hark_waiting_keys{controller}                      keys that wait for a cache or the server; no reconcile and no error
 //	hark_queued_keys{controller,class}                 class: change (also urgent keys), routine
-//	hark_stuck_reconciles{controller}                  reconciles past their timeout, or 5 minutes without one
+//	hark_stuck_reconciles{controller}                  reconciles past their timeout, 5 minutes without one, or in a deadlock
+//	hark_all_workers_busy_seconds{controller}          how long no worker has been free or has finished; 0 below 30 s
+//	hark_missing_object_keys{controller}               keys whose tracked reads have not found an object
+//	hark_looping_keys{controller}                      keys that are slowed down for a hot loop
+//	hark_fights{controller}                            changes that another writer keeps undoing
 //	hark_informer_objects{informer}
 //	hark_informer_events_total{informer}
 //	hark_informer_relists_total{informer}

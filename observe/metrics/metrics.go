@@ -35,6 +35,7 @@ type Collector struct {
 type controller struct {
 	name   string
 	status func() observe.Status
+	reads  observe.ReadTracker // nil if it tracks none, or has stopped
 }
 
 // New returns a collector without controllers, and registers its metrics. Add it to hark.ManagerOptions.Observers.
@@ -82,6 +83,7 @@ func registerStandard(registry prometheus.Registerer, metrics prometheus.Collect
 func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	name := sanitizeLabel(to.Status().Name)
 	added := &controller{name: name, status: to.Status}
+	added.reads, _ = to.(observe.ReadTracker)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
@@ -156,7 +158,11 @@ var (
 	failing = newGauge("hark_failing_keys", "Keys that have failed since their last success, and are not parked", "controller")
 	waiting = newGauge("hark_waiting_keys", "Keys that wait for a cache or the API server, which is no failure", "controller")
 	queued  = newGauge("hark_queued_keys", "Queued keys by class; urgent ones count as changes", "controller", "class")
-	stuck   = newGauge("hark_stuck_reconciles", "Reconciles that run past their timeout, or for 5 minutes without one", "controller")
+	stuck   = newGauge("hark_stuck_reconciles", "Reconciles that run past their timeout, for 5 minutes without one, or in a deadlock", "controller")
+	allBusy = newGauge("hark_all_workers_busy_seconds", "How long all workers have been busy without finishing, from 30 seconds on", "controller")
+	missing = newGauge("hark_missing_object_keys", "Keys that have read an object which does not exist", "controller")
+	looping = newGauge("hark_looping_keys", "Keys that are slowed down because each reconcile causes the next one", "controller")
+	fights  = newGauge("hark_fights", "Changes that a key keeps making because another writer keeps undoing them", "controller")
 
 	objects       = newGauge("hark_informer_objects", "Objects in the informer's store", "informer")
 	events        = newCounter("hark_informer_events_total", "Events received from the API server", "informer")
@@ -174,7 +180,7 @@ var (
 		depth, adds, retries, waits, works, unfinished, longest, master,
 	}
 	ownMetrics = []metric{
-		synced, oldest, parked, failing, waiting, queued, stuck,
+		synced, oldest, parked, failing, waiting, queued, stuck, allBusy, looping, fights, missing,
 		objects, events, relists, watchFailures, stale, lastEvent, pending,
 		holder, acquired, reason,
 	}
@@ -220,6 +226,9 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 		status := controller.status()
 		if !status.InformersOnly {
 			collectController(out, controller.name, &status)
+		}
+		if controller.reads != nil {
+			sendMetric(out, missing, float64(len(controller.reads.MissingObjects())), controller.name)
 		}
 		for _, i := range status.Informers {
 			name := sanitizeLabel(i.Name) // informers may share a name: report the last one, but hide no failures
@@ -282,6 +291,13 @@ func collectController(out func(prometheus.Metric), name string, status *observe
 	send(queued, float64(q.Queued-q.QueuedRoutine), name, workqueue.Change.String())
 	send(queued, float64(q.QueuedRoutine), name, workqueue.Routine.String())
 	send(stuck, float64(status.Stuck), name)
+	busy := 0.0
+	if !status.AllBusySince.IsZero() {
+		busy = now.Sub(status.AllBusySince).Seconds()
+	}
+	send(allBusy, busy, name)
+	send(looping, float64(status.Looping), name)
+	send(fights, float64(len(status.Fights)), name)
 }
 
 func collectInformer(out func(prometheus.Metric), name string, status watch.InformerStatus) {
