@@ -107,7 +107,7 @@ compat: ## Hark beside client-go, with old servers and proxies, which it install
 compat-quick: ## the same with one old server and no proxy
 	GO="$(GO)" RUN="$(RUN)" suites/compat/run.sh quick
 
-browser: ## tests of the dashboard's page; they need Chromium, and npm for axe-core
+browser: ## tests of the dashboard's page and of the alert rules; they need Chromium, promtool, and npm for axe-core
 	cd e2e/browser && $(GO) test -count=1 -timeout 20m ./...
 
 compare: ## the Go tests of the checkout DIR on hark-apiserver and on a real server; prints those that differ. Optional: PKG, ASSETS

@@ -77,9 +77,32 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 
 var quit = func() {}
 
+// toolDir is a temporary folder for buildTool.
+var toolDir string
+
+var buildTool = sync.OnceValues(func() ([]byte, error) {
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(toolDir, "hark"), "./cmd/hark")
+	build.Dir = "../.."
+	return build.CombinedOutput()
+})
+
+// tool returns the path of the program hark.
+func tool(t *testing.T) string {
+	t.Helper()
+	if output, err := buildTool(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	return filepath.Join(toolDir, "hark")
+}
+
 func TestMain(m *testing.M) {
+	var err error
+	if toolDir, err = os.MkdirTemp("", "hark-tool-"); err != nil {
+		panic(err)
+	}
 	code := m.Run()
 	quit()
+	os.RemoveAll(toolDir)
 	os.Exit(code)
 }
 

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"syscall"
 	"testing"
@@ -13,13 +12,7 @@ import (
 // demo starts "hark demo" and returns its process and the address of its dashboard.
 func demo(t *testing.T) (*os.Process, string) {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "hark")
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hark")
-	build.Dir = "../.."
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	cmd := exec.Command(program, "demo", "--dash-actions", "--for", "20m")
+	cmd := exec.Command(tool(t), "demo", "--dash-actions", "--for", "20m")
 	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // it is killed, and leaves its kubeconfig
 	out, err := cmd.StdoutPipe()
 	if err != nil {

@@ -1,0 +1,250 @@
+package browser
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	typed "k8s.io/client-go/kubernetes/typed/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/observe/metrics"
+	"github.com/gocampus/hark/replicas"
+)
+
+// operator is a program with several replicas and two controllers, which share a Lease. The controller "sites" reconciles ConfigMaps,
+// whose data say how to misbehave.
+type operator struct {
+	*testing.T
+	server *harktest.Server
+	// held is locked while the test runs, and released is closed after it.
+	held     sync.Mutex
+	released chan struct{}
+
+	mu   sync.Mutex
+	pods []*pod // those that run, the oldest first
+}
+
+// pod is one replica.
+type pod struct {
+	name     string
+	board    *dash.Dashboard
+	registry *prometheus.Registry
+	log      lockedBuffer
+	stop     func()
+	// forbidden is a resource for which this pod gets 403, or "*" if it has crashed.
+	forbidden atomic.Value
+}
+
+type lockedBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (b *lockedBuffer) Write(line []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(line)
+}
+
+func (b *lockedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
+func newOperator(t *testing.T) *operator {
+	o := &operator{T: t, server: harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true}), released: make(chan struct{})}
+	o.held.Lock()
+	o.check(o.server.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"}}))
+	o.site("default/web", "")
+	return o
+}
+
+func (o *operator) check(err error) {
+	o.Helper()
+	if err != nil {
+		o.Fatal(err)
+	}
+}
+
+// site creates a site, and its namespace if that is new.
+func (o *operator) site(key, trouble string) *corev1.ConfigMap {
+	namespace, name, _ := strings.Cut(key, "/")
+	_ = o.server.Create(o.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
+	site := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: map[string]string{"trouble": trouble}}
+	o.check(o.server.Create(o.Context(), site))
+	return site
+}
+
+// sites creates numbered sites.
+func (o *operator) sites(prefix string, count int, trouble string) {
+	for n := range count {
+		o.site(fmt.Sprint(prefix, "-", n), trouble)
+	}
+}
+
+// every calls a function at an interval, until the test ends.
+func (o *operator) every(interval time.Duration, do func()) {
+	go func() {
+		for {
+			select {
+			case <-time.After(interval):
+				do()
+			case <-o.released:
+				return
+			}
+		}
+	}()
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// refuseForbidden wraps the transport of a pod.
+func (p *pod) refuseForbidden(next http.RoundTripper) http.RoundTripper {
+	return roundTripper(func(r *http.Request) (*http.Response, error) {
+		resource := p.forbidden.Load().(string)
+		if resource != "*" && (resource == "" || !strings.Contains(r.URL.Path, "/"+resource)) {
+			return next.RoundTrip(r)
+		}
+		status := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","code":403,"reason":"Forbidden","message":"%s is forbidden"}`, resource)
+		header := http.Header{"Content-Type": {"application/json"}}
+		return &http.Response{StatusCode: http.StatusForbidden, Header: header, Body: io.NopCloser(strings.NewReader(status)), Request: r}, nil
+	})
+}
+
+// start starts a replica, and gives it a second.
+func (o *operator) start(name, forbidden string) *pod {
+	p := &pod{name: name, board: dash.New(dash.Options{Program: "site-operator"}), registry: prometheus.NewRegistry()}
+	p.forbidden.Store(forbidden)
+	config := o.server.Config()
+	config.Wrap(p.refuseForbidden)
+	client, err := kube.New(config, kube.Options{})
+	o.check(err)
+	elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "operator", Identity: name})
+	o.check(err)
+	collector, err := metrics.New(p.registry, metrics.Options{})
+	o.check(err)
+	manager := hark.NewManager(client, hark.ManagerOptions{
+		Replicas: elector, Observers: []observe.Observer{p.board, collector}, DrainTimeout: 2 * time.Second,
+		Logger: slog.New(slog.NewTextHandler(&p.log, nil)),
+	})
+	api := kubernetes.NewForConfigOrDie(client.Config()).CoreV1()
+	hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Name: "sites", Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
+		Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, site *corev1.ConfigMap) (hark.Result, error) {
+			return hark.Result{}, o.reconcileSite(ctx, c, api, site)
+		},
+	})
+	hark.New(manager, hark.Options[corev1.Service]{
+		Name: "services",
+		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Service) (hark.Result, error) {
+			return hark.Result{}, nil
+		},
+	})
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = manager.Run(ctx) }) // it names the reconciles that it has interrupted
+	p.stop = func() {
+		cancel()
+		running.Wait()
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.pods = slices.DeleteFunc(o.pods, func(other *pod) bool { return other == p })
+	}
+	o.mu.Lock()
+	o.pods = append(o.pods, p)
+	o.mu.Unlock()
+	time.Sleep(time.Second)
+	return p
+}
+
+// stop ends all that the test has started.
+func (o *operator) stop() {
+	close(o.released)
+	o.held.Unlock()
+	for _, p := range o.runningPods() {
+		p.stop()
+	}
+}
+
+func (o *operator) runningPods() []*pod {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.pods)
+}
+
+func (o *operator) reconcileSite(ctx context.Context, c *hark.Cache, api typed.CoreV1Interface, site *corev1.ConfigMap) error {
+	if site == nil {
+		return nil
+	}
+	trouble := site.Data["trouble"]
+	secret := hark.Key{Namespace: "default", Name: "db"}
+	if strings.HasSuffix(trouble, "secret") {
+		secret.Name = "comments-db"
+		if _, err := hark.List[corev1.Secret](ctx, c, hark.InNamespace("kube-public")); err != nil {
+			return err
+		}
+	}
+	_, err := hark.Get[corev1.Secret](ctx, c, secret)
+	if apierrors.IsNotFound(err) && trouble == "quiet secret" {
+		return nil // its creation runs the key again
+	} else if err != nil {
+		return err
+	}
+	switch trouble {
+	case "fail":
+		return errors.New("dns provider: 503")
+	case "invalid":
+		return hark.Permanent(errors.New("data.host is missing"))
+	case "panic":
+		panic("index out of range")
+	case "loop":
+		site.Data["checked"] = site.ResourceVersion
+	case "fight":
+		site.Data["color"] = "blue"
+	case "deadlock":
+		o.waitForTheLock()
+		return nil
+	case "hang":
+		o.callWithoutTimeout()
+		return nil
+	default:
+		pause, _ := time.ParseDuration(trouble) // 0 for a healthy site
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+		return context.Cause(ctx)
+	}
+	_, err = api.ConfigMaps(site.Namespace).Update(ctx, site, metav1.UpdateOptions{})
+	return err
+}
+
+func (o *operator) waitForTheLock() {
+	o.held.Lock()
+	defer o.held.Unlock()
+}
+
+func (o *operator) callWithoutTimeout() { <-o.released }

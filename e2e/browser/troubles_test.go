@@ -1,0 +1,274 @@
+package browser
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+// onCall is something that goes wrong with an operator, or seems to, and what a person on call must then be told.
+type onCall struct {
+	// forbidden is the resource that the first two pods, a and b, may not read. a is the first leader.
+	forbidden string
+	plant     func(o *operator, a, b *pod)
+	// after is the time from plant until the person looks.
+	after time.Duration
+	// needsRealTime is set if goroutines wait for a mutex, which stops virtual time.
+	needsRealTime bool
+
+	leader, standby told
+	// keyPage has texts on the leader's page of the key default/x-0.
+	keyPage []string
+	// firing has the rules of alerts.yaml that fire within half an hour.
+	firing []string
+}
+
+// told is what one replica shows. A text that begins with "!" must not be there.
+type told struct {
+	alerts  int // on the overview
+	page    []string
+	inspect []string
+	log     []string
+}
+
+const (
+	allClear  = "Nothing needs attention"
+	noWarning = "!level=WARN"
+	noError   = "!level=ERROR"
+)
+
+// standsBy is a standby that does not know the trouble, and must not speak for the leader.
+var standsBy = told{
+	page:    []string{"This process is standing by", "does not show the runs and failures of", "!Nothing needs attention", "!Keeping up"},
+	inspect: []string{"This process is standing by", "!Nothing needs attention"},
+	log:     []string{noWarning, noError},
+}
+
+func one(trouble string) func(*operator, *pod, *pod) {
+	return func(o *operator, _, _ *pod) { o.sites("default/x", 1, trouble) }
+}
+
+func three(trouble string) func(*operator, *pod, *pod) {
+	return func(o *operator, _, _ *pod) { o.sites("default/x", 3, trouble) }
+}
+
+// failWatches makes all requests for a resource fail, also those that are under way. "" stands for all resources.
+func failWatches(f harktest.Fault) func(*operator, *pod, *pod) {
+	return func(o *operator, _, _ *pod) {
+		o.server.Inject(f)
+		o.server.CloseWatches()
+		time.Sleep(time.Minute)
+		o.sites("default/x", 1, "")
+	}
+}
+
+var troubles = map[string]onCall{
+	"nothing": {
+		plant: one(""), after: time.Minute, standby: standsBy,
+		leader:  told{page: []string{allClear}, inspect: []string{allClear}, log: []string{noWarning, noError}},
+		keyPage: []string{"Secret default/db", "!does not exist"},
+	},
+	"failing key": {
+		plant: one("fail"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
+		leader: told{1, []string{"default/x-0 fails and is retried", "dns provider: 503"}, []string{"fails and is retried"}, []string{"dns provider: 503"}},
+	},
+	"panic": {
+		plant: one("panic"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
+		leader: told{1, []string{"default/x-0 panics"}, []string{"panics"}, []string{"index out of range"}},
+	},
+	"parked key": {
+		plant: one("invalid"), after: time.Minute, standby: standsBy, firing: []string{"ControllerParkedKeys"},
+		leader: told{1, []string{"default/x-0 is parked", "data.host is missing"}, []string{"is parked"}, []string{"data.host is missing"}},
+	},
+	"hot loop": {
+		plant: one("loop"), after: time.Minute, standby: standsBy, firing: []string{"ControllerHotLoop"},
+		leader: told{1, []string{"runs in a loop of its own writes", "data.checked", "!by harktest"}, []string{"data.checked"}, []string{"hot loop"}},
+	},
+	"fight": {
+		plant: func(o *operator, _, _ *pod) {
+			site := o.site("default/x-0", "fight")
+			o.every(2*time.Second, func() { _ = o.server.Change(o.Context(), site, func() { site.Data["color"] = "red" }) })
+		},
+		after: 3 * time.Minute, standby: standsBy, firing: []string{"ControllerFight"},
+		leader: told{1, []string{"keep undoing each other", "data.color", "!loop"}, []string{"keep undoing each other"}, []string{"fight"}},
+	},
+	"missing Secret, returned as an error": {
+		plant: one("secret"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
+		leader:  told{1, []string{`"comments-db" not found`, "!Worth knowing"}, []string{"comments-db"}, []string{"comments-db"}},
+		keyPage: []string{"Secret default/comments-db does not exist"},
+	},
+	"missing Secret, handled": {
+		plant: three("quiet secret"), after: time.Minute, standby: standsBy, firing: []string{"ControllerMissingObjects"},
+		leader:  told{page: []string{"3 keys have read an object that does not exist", "Secret default/comments-db"}, inspect: []string{"Secret default/comments-db"}},
+		keyPage: []string{"Secret default/comments-db does not exist", "List of Secret in kube-public is empty"},
+	},
+	"deadlock": {
+		plant: three("deadlock"), after: 33 * time.Second, needsRealTime: true, standby: standsBy, firing: []string{"ControllerStuck"},
+		leader: told{
+			1, []string{"all workers are stuck; none has finished for 3", "default/x-0", "default/x-1", "!falling behind"},
+			[]string{"all workers are stuck", "waitForTheLock"}, []string{"level=ERROR", "deadlock", "default/x-0", "waitForTheLock"},
+		},
+		keyPage: []string{"Stuck", "waitForTheLock"},
+	},
+	"calls that hang, after 40 s": {
+		plant: three("hang"), after: 40 * time.Second, standby: standsBy, firing: []string{"ControllerStuck"},
+		leader: told{
+			0, []string{"all workers are busy; none has finished for 40s", "default/x-0", "!Keeping up", "!falling behind"},
+			[]string{"all workers are busy", "callWithoutTimeout"}, []string{"all workers are busy", "callWithoutTimeout"},
+		},
+		keyPage: []string{"callWithoutTimeout"},
+	},
+	"calls that hang, after 6 minutes": {
+		plant: three("hang"), after: 6 * time.Minute, standby: standsBy, firing: []string{"ControllerStuck"},
+		leader: told{1, []string{"all workers are stuck; none has finished for 6m0s"}, []string{"callWithoutTimeout"}, []string{"reconcile is stuck"}},
+	},
+	"one call that hangs": {
+		plant: one("hang"), after: time.Minute, standby: standsBy, firing: []string{"ControllerStuck"},
+		leader: told{page: []string{"The reconcile of default/x-0 has been running for 60s"}, inspect: []string{"is still running"}},
+	},
+	"work that takes minutes": {
+		plant: func(o *operator, _, _ *pod) { o.sites("default/x", 5, "3m") }, after: 4 * time.Minute, standby: standsBy,
+		leader: told{page: []string{"all workers are busy; none has finished for 60s", "!stuck", "!falling behind"}, log: []string{noWarning, noError}},
+	},
+	"slow tenant whose backlog shrinks": {
+		plant: func(o *operator, _, _ *pod) { o.sites("slow/x", 90, "20s") }, after: 3*time.Minute + time.Second, standby: standsBy, firing: []string{"ControllerBacklog"},
+		leader: told{page: []string{"sites is catching up; about 1", "slow", "!falling behind"}, inspect: []string{"is catching up"}, log: []string{noWarning, noError}},
+	},
+	"slow tenant whose backlog grows": {
+		plant: func(o *operator, _, _ *pod) {
+			n := 0
+			o.every(5*time.Second, func() {
+				n++
+				o.site(fmt.Sprint("slow/x-", n), "20s")
+			})
+		},
+		after: 3 * time.Minute, standby: standsBy, firing: []string{"ControllerBacklog"},
+		leader: told{alerts: 1, page: []string{"sites is falling behind", "0.2 keys/s come and 0.1", "!catching up"}, inspect: []string{"is falling behind"}},
+	},
+	"forbidden kind": {
+		forbidden: "services", plant: one(""), after: 4 * time.Minute, firing: []string{"ControllerNotSynced"},
+		leader:  told{1, []string{"services: forbidden", "services has not started", "!no leader", "!still starting"}, []string{"services: forbidden"}, []string{"RBAC"}},
+		standby: told{1, []string{"services: forbidden", "Standing by: a works", "!no leader", "!still starting"}, []string{"services: forbidden", "!no leader"}, []string{"RBAC"}},
+		keyPage: []string{"!took over"},
+	},
+	"revoked permission": {
+		plant: failWatches(harktest.Fault{Resource: "secrets", Code: 403}), after: time.Minute, firing: []string{"InformerStale"},
+		leader:  told{1, []string{"secrets: forbidden", "The cache is stale; 1 key waits in sites", "!fails and is retried"}, []string{"1 key waits"}, []string{"cache is stale"}},
+		standby: told{alerts: 1, page: []string{"secrets: forbidden", "!no leader"}},
+		keyPage: []string{"waits for a cache", "!does not exist"},
+	},
+	"throttled watch": {
+		plant: failWatches(harktest.Fault{Resource: "secrets", Code: 429}), after: time.Minute, firing: []string{"InformerStale"},
+		leader:  told{alerts: 1, page: []string{"secrets: throttled", "!fails and is retried"}},
+		standby: told{alerts: 1, page: []string{"secrets: throttled", "!no leader"}},
+	},
+	"unreachable server": {
+		plant: failWatches(harktest.Fault{Code: 503}), after: time.Minute, firing: []string{"InformerStale"},
+		leader:  told{alerts: 1, page: []string{"and 2 more informers: unreachable", "Lease default/operator"}, inspect: []string{"and 2 more"}},
+		standby: told{alerts: 1, page: []string{"and 2 more informers: unreachable"}},
+	},
+	"lost Lease": {
+		plant: func(o *operator, _, _ *pod) { o.server.Inject(harktest.Fault{Resource: "leases", Code: 500}) }, after: 40 * time.Second,
+		firing:  []string{"NobodyWorks"},
+		leader:  told{1, []string{"sites, services: no leader", "Lease default/operator", " 30s"}, []string{"no leader"}, []string{"lease lost"}},
+		standby: told{alerts: 1, page: []string{"no leader", "!a works"}},
+	},
+	"planned failover during a long reconcile": {
+		forbidden: "services",
+		plant: func(o *operator, a, b *pod) {
+			o.sites("default/x", 1, "3m")
+			b.forbidden.Store("")
+			time.Sleep(time.Minute)
+			a.forbidden.Store("")
+		},
+		after:   4 * time.Minute,
+		leader:  told{page: []string{allClear, "went from a to b: the caches of its holder were not synced"}, inspect: []string{"were not synced"}, log: []string{"lease has moved"}},
+		standby: told{page: []string{"went from a to b: the caches of its holder were not synced"}, log: []string{"handed over", "!not renewed", "!lease lost"}},
+	},
+	"rollout": {
+		plant: func(o *operator, a, b *pod) {
+			o.sites("default/x", 40, "1s")
+			o.start("c", "")
+			b.stop()
+			o.start("d", "")
+			a.stop()
+		},
+		after:   time.Minute,
+		leader:  told{page: []string{allClear, "its holder stopped and released it"}, log: []string{noWarning, noError}},
+		standby: told{page: []string{"This process is standing by", "its holder stopped and released it"}, log: []string{noWarning, noError}},
+	},
+	"crash and restart of the leader": {
+		plant: func(o *operator, a, _ *pod) {
+			a.forbidden.Store("*")
+			a.stop()
+			time.Sleep(20 * time.Second)
+			o.start("a2", "")
+		},
+		after: time.Minute, standby: standsBy,
+		leader: told{page: []string{allClear, "went from a to b: its holder did not renew it in time"}, log: []string{noWarning, noError}},
+	},
+}
+
+// Each trouble happens to an operator with two replicas. What they serve is recorded, and is then shown to a browser, to
+// hark inspect and to Prometheus.
+func TestOnCall_isToldTheTruth(t *testing.T) {
+	for name, c := range troubles {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var r *recording
+			if c.needsRealTime {
+				r = record(t, c)
+			} else {
+				synctest.Test(t, func(t *testing.T) { r = record(t, c) })
+			}
+			if r == nil {
+				return
+			}
+			t.Run("leader", func(t *testing.T) { r.leader.check(t, c.leader, c.keyPage) })
+			t.Run("standby", func(t *testing.T) { r.standby.check(t, c.standby, nil) })
+			t.Run("Prometheus", func(t *testing.T) { r.series.check(t, c.firing) })
+		})
+	}
+}
+
+func (r *recorded) check(t *testing.T, want told, keyPage []string) {
+	expect(t, "the log", r.log, want.log)
+	address := r.serve(t)
+	expect(t, "hark inspect", inspect(t, address), want.inspect)
+
+	p := open(t, address, desktop)
+	p.until("document.querySelector('.controller')")
+	overview := p.text("main")
+	expect(t, "the overview", overview, want.page)
+	if alerts := eval[int](p, "document.querySelectorAll('.alerts li').length"); alerts != want.alerts {
+		t.Errorf("the overview has %d alerts; want %d:\n%s", alerts, want.alerts, overview)
+	}
+	if !slices.Contains(want.page, allClear) && strings.Contains(overview, allClear) {
+		t.Errorf("the overview gives an all-clear:\n%s", overview)
+	}
+	p.picture(strings.NewReplacer("/", "-", ",", "").Replace(t.Name()))
+	p.look(view{390, 800, "zh", "dark"})
+	expect(t, "the overview in Chinese", p.text("main"), []string{"!undefined", "!{", "!NaN"})
+	if keyPage != nil {
+		p.look(desktop)
+		p.visit("#/keys/" + shownKey)
+		p.until("document.querySelector('.answer')")
+		expect(t, "the key's page", p.text("main"), keyPage)
+	}
+}
+
+// expect checks that a text has some others, and lacks those that begin with "!". It ignores the kind of white space.
+func expect(t *testing.T, what, text string, parts []string) {
+	t.Helper()
+	joined := strings.Join(strings.Fields(text), " ")
+	for _, part := range parts {
+		if wanted, isForbidden := strings.CutPrefix(part, "!"); strings.Contains(joined, wanted) == isForbidden {
+			t.Errorf("%s does not meet %q:\n%.3000s", what, part, text)
+		}
+	}
+}
