@@ -59,7 +59,7 @@ type Alarm struct {
 // The subtest fails if the objects differ from those without a fault and still do so 15 minutes later, if the controller has
 // created or deleted more of them or has failed to replace one, if it never comes to rest, if it panics, or if
 // Scenario.Invariant fails. Generated names, times, versions and the order of lists are no differences, and a condition that has
-// gone from True to False is the same as none. Each alarm is confirmed by two more runs, and is reported once.
+// gone from True to False is the same as none. Each alarm is confirmed by four more runs, and is reported once.
 //
 // A controller that has missed a state may lack what it also lacks if it starts only after the last step, such as an old revision.
 // If the controller keeps creating objects by a schedule, the plans that cut a step short do not compare the kinds that it changes then.
@@ -75,6 +75,7 @@ func Check(t *testing.T, s Scenario) Report {
 		t.Fatalf("harktest: %v", err)
 	}
 	s.Settle = cmp.Or(s.Settle, time.Minute)
+	s.JobDuration = cmp.Or(s.JobDuration, defaultJobDuration)
 	prepareResolver()
 	defer takeOverHandlers()()
 	defer collectLessOften()()
@@ -134,6 +135,9 @@ const (
 	patience = 15 * time.Minute
 	// references is the number of runs without a fault. Three tell a random value from one that is sometimes wrong.
 	references = 3
+	// confirmations is the number of runs that must show an alarm again, and of those without a fault that must not show it. A choice by
+	// the order of a Go map comes out the rare way in one of eight runs, and a check has a hundred.
+	confirmations = 4
 	// restlessRate is the time between two changes at which a controller counts as restless without a fault.
 	restlessRate = 3 * time.Second
 )
@@ -165,7 +169,8 @@ func (c *checker) play(t *testing.T, o trialOptions) *trial {
 		return c.play(t, o)
 	}
 	advice := "It waits for something outside of the test, such as a socket or a channel that was made before Check. " +
-		"Turn off the controller's servers for metrics, probes and webhooks, and give it fakes for other services."
+		"Turn off the controller's servers for metrics, probes and webhooks, and give it fakes for other services and for its pods. " +
+		"If it uses wait.NeverStop, set that variable to ctx.Done() in Scenario.Controller."
 	switch {
 	case stall.IsBusy():
 		advice = "It keeps computing without a pause or a request, as in an endless loop."
@@ -183,7 +188,7 @@ func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
 	r := c.play(t, o)
 	switch {
 	case r.failure != nil:
-		t.Fatalf("harktest: without any fault: %v", r.failure)
+		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s", r.failure, strings.Join(alone(r).LastChanges(), "\n    "))
 	case r.exit != nil && strings.Contains(r.exit.Error(), "name") && strings.Contains(r.exit.Error(), "already exists"):
 		t.Fatalf("harktest: the controller cannot start twice: %v\nSet Controller.SkipNameValidation in the manager's options.", r.exit)
 	case r.exit != nil:
@@ -216,6 +221,9 @@ func (c *checker) playWithoutFaults(t *testing.T) *trial {
 			break
 		}
 	}
+	for _, name := range c.baseline.NeverReady() {
+		t.Logf("note: %s is never True, also without a fault; so the controller may wait for something that Scenario.Others must provide", name)
+	}
 	c.report.Writes = len(first.writes)
 	for _, w := range first.writes {
 		if !w.hasChanged && w.code < http.StatusMultipleChoices {
@@ -225,14 +233,16 @@ func (c *checker) playWithoutFaults(t *testing.T) *trial {
 	return first
 }
 
+// alone returns the comparison of a run with itself, which can describe its changes.
+func alone(r *trial) history.Comparison {
+	return history.NewBaseline(&r.history, &r.history).Compare(&r.history, history.Rules{})
+}
+
 // findWithoutFault returns a defect that one run without a fault shows by itself, or nil.
 func (c *checker) findWithoutFault(t *testing.T, r *trial) *finding {
 	t.Helper()
 	isBusy := func(r *trial, step int, wait time.Duration) bool {
 		return len(r.history.LateChanges(step)) >= max(int(wait/4/restlessRate), 3)
-	}
-	alone := func(r *trial) history.Comparison {
-		return history.NewBaseline(&r.history, &r.history).Compare(&r.history, history.Rules{})
 	}
 	if f := findWithoutComparing(r, alone); f != nil {
 		return f
@@ -346,7 +356,7 @@ func (c *checker) findScheduled(t *testing.T, step int) (resources []string) {
 	return resources
 }
 
-// confirm plays a plan twice more, up to the step of a suspicion and with patience. It returns what both runs show, or nil.
+// confirm plays a plan again, up to the step of a suspicion and with patience. It returns what all these runs show, or nil.
 func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
 	t.Helper()
 	o := trialOptions{lastStep: suspicion.step, patience: patience}
@@ -354,23 +364,30 @@ func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
 		o.lastStep = max(o.lastStep, p.step+1)
 	}
 	if c.patient[o.lastStep] == nil {
-		shifted := o
-		shifted.variant = 1
-		c.patient[o.lastStep] = c.baseline.With(&c.playReference(t, o).history, &c.playReference(t, shifted).history)
+		var runs []*history.Run
+		for variant := range confirmations {
+			shifted := o
+			shifted.variant = variant
+			runs = append(runs, &c.playReference(t, shifted).history)
+		}
+		c.patient[o.lastStep] = c.baseline.With(runs...)
 	}
 	o.plan = p
 	first := c.find(c.play(t, o), c.patient[o.lastStep], o.lastStep)
 	if first == nil {
 		c.healed++
+		t.Logf("repaired later, or by chance: %s", suspicion.name)
 		return nil
 	}
 	if c.causeOf(first) != nil {
 		return first
 	}
-	if second := c.find(c.play(t, o), c.patient[o.lastStep], o.lastStep); second == nil || second.name != first.name {
-		c.unconfirmed++
-		t.Logf("not confirmed by a further run: %s", first.name)
-		return nil
+	for range confirmations - 1 {
+		if again := c.find(c.play(t, o), c.patient[o.lastStep], o.lastStep); again == nil || again.name != first.name {
+			c.unconfirmed++
+			t.Logf("not confirmed by a further run: %s", first.name)
+			return nil
+		}
 	}
 	return first
 }
@@ -398,6 +415,7 @@ func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding 
 		return nil
 	}
 	f.faultAt = r.faultAt
+	f.plan = r.plan
 	if r.plan.fault == foreground { // it has a cause of its own
 		f.name += " in the foreground"
 		f.symptoms = nil
@@ -405,11 +423,10 @@ func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding 
 	return f
 }
 
-// causeOf returns the earlier alarm that has the same name as a finding, or all of its symptoms. It returns nil if there is none.
+// causeOf returns the earlier alarm that a finding belongs to, or nil.
 func (c *checker) causeOf(f *finding) *cause {
 	for _, known := range c.causes {
-		isNew := func(symptom string) bool { return !slices.Contains(known.symptoms, symptom) }
-		if known.name == f.name || len(f.symptoms) > 0 && !slices.ContainsFunc(f.symptoms, isNew) {
+		if f.hasCauseOf(known.finding) {
 			return known
 		}
 	}
@@ -421,7 +438,7 @@ func (c *checker) raise(t *testing.T, p plan, f *finding) {
 	t.Helper()
 	if known := c.causeOf(f); known != nil {
 		known.plans++
-		t.Logf("the same alarm as before: %s", known.name)
+		t.Logf("%s: taken for the same cause as %s", f.name, known.name)
 		return
 	}
 	c.causes = append(c.causes, &cause{finding: f, plans: 1})
@@ -461,7 +478,8 @@ func (c *checker) summarize(t *testing.T) {
 	case r.Plans == 0:
 		t.Error("harktest: no fault was injected: does the pattern of -run name a plan?")
 	case r.Writes == r.NoOps && c.scenario.Outside == nil:
-		t.Error("harktest: the controller has changed nothing, so no write got a fault: does it use the config that it gets, and watch the objects of the steps?")
+		t.Error("harktest: the controller has changed nothing, so no write got a fault: does it use the config that it gets, and watch the objects of the steps? " +
+			"If it follows a schedule, see Scenario.Steps for the clock.")
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -239,6 +240,18 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 			return nil
 		}), []string{"missing secrets/default/authority"}, "crash-after-create-secrets-key"},
+		"one cause in two namespaces": {living(func(j job) error {
+			if j.app.Annotations["copied"] != "" {
+				return nil
+			}
+			if err := j.annotate("copied", "soon"); err != nil {
+				return err
+			}
+			for _, namespace := range []string{"kube-public", "kube-system"} {
+				_, _ = j.api.Secrets(namespace).Create(j.ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "copy"}}, metav1.CreateOptions{})
+			}
+			return nil
+		}), []string{"missing secrets/kube-public/copy"}, ""},
 		"a dropped conflict of a deletion": {living(func(j job) error {
 			if old, err := j.secrets.Get("old"); err == nil && j.app.Data["size"] == "2" && !j.has("done") {
 				options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: &old.ResourceVersion}}
@@ -361,6 +374,65 @@ func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 	if report.Plans < 30 || report.NoOps == 0 {
 		t.Errorf("got %+v", report)
 	}
+}
+
+func TestCheck_takesNoTimeOfAScheduleForADifference(t *testing.T) {
+	s := living(func(j job) error {
+		if j.has("backup") {
+			return nil
+		}
+		time.Sleep(time.Until(time.Now().Truncate(5 * time.Minute).Add(time.Minute + 40*time.Second))) // equal in all runs without a fault
+		now := time.Now().UTC()
+		return j.create("backup", map[string]string{
+			"a": now.Format(time.RFC3339), "b": now.Format(time.RFC1123), "c": fmt.Sprint(now.UnixMilli()), "d": now.Format("20060102150405"),
+		})
+	})
+	s.Steps = s.Steps[:1]
+	harktest.Check(t, s)
+}
+
+func TestCheck_takesARareChoiceForNoEffectOfAFault(t *testing.T) {
+	runs := 0
+	unlucky := []int{5, 10, 11, 12} // the first plan, and three of the runs that repeat it
+	s := living(func(j job) error { return j.annotate("first", fmt.Sprint(slices.Contains(unlucky, runs))) })
+	s.Setup = func(*harktest.Server) error { runs++; return nil }
+	harktest.Check(t, s)
+}
+
+func TestCheck_letsTheControllerSeeEachJobRunning(t *testing.T) {
+	s := living(nil)
+	s.Steps = s.Steps[:1]
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		api := kubernetes.NewForConfigOrDie(config)
+		backup := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "backup"}}
+		backup.Spec.Template.Spec.Containers = []corev1.Container{{Name: "main"}}
+		for ; ctx.Err() == nil; time.Sleep(time.Second) { // each round repeats what has failed
+			_, _ = api.BatchV1().Jobs("default").Create(ctx, backup, metav1.CreateOptions{})
+			pods, _ := api.CoreV1().Pods("default").List(ctx, metav1.ListOptions{})
+			if len(pods.Items) > 0 && pods.Items[0].Status.Phase == corev1.PodRunning {
+				_, _ = api.CoreV1().Secrets("default").Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "hosts"}}, metav1.CreateOptions{})
+			}
+		}
+		return nil
+	}
+	harktest.Check(t, s)
+}
+
+func TestCheck_givesOutNoAddressOfARealNetwork(t *testing.T) {
+	s := living(copySize)
+	s.Steps = append(s.Steps[:1], harktest.Step{Name: "look at the addresses", Do: func(ctx context.Context, s *harktest.Server) error {
+		meta := metav1.ObjectMeta{Namespace: "default", Name: "web"}
+		pod, service := &corev1.Pod{ObjectMeta: meta}, &corev1.Service{ObjectMeta: meta}
+		err := errors.Join(s.Create(ctx, pod), s.Create(ctx, service))
+		time.Sleep(2 * time.Second)
+		err = errors.Join(err, s.Get(ctx, pod), s.Update(ctx, &corev1.Service{ObjectMeta: meta}), s.Get(ctx, service))
+		addresses := fmt.Sprint(pod.Status.PodIP, " ", pod.Status.HostIP, " ", service.Spec.ClusterIPs)
+		if !regexp.MustCompile(`^192\.0\.2\.\d+ 203\.0\.113\.\d+ \[198\.51\.100\.\d+\]$`).MatchString(addresses) {
+			return errors.Join(err, errors.New(addresses))
+		}
+		return err
+	}})
+	harktest.Check(t, s)
 }
 
 // withConditions returns a scenario whose controller creates a Secret, and then sets the conditions of a Service.
@@ -568,7 +640,7 @@ var failingChecks = map[string]struct {
 		s := living(copySize)
 		s.Steps = s.Steps[1:]
 		return s
-	}, []string{"step 1 (grow)", "not found"}},
+	}, []string{"step 1 (grow)", "not found", "cluster     create nodes/node-1"}},
 }
 
 const failingVariable = "HARKTEST_FAILING_CHECK"

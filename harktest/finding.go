@@ -3,6 +3,7 @@ package harktest
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +21,20 @@ type finding struct {
 	// isDifference is set if it comes from the comparison at the checkpoint of step.
 	isDifference bool
 	comparison   history.Comparison
-	faultAt      time.Duration
+	// subject is history.Difference.Sort of the first difference, or "".
+	subject string
+	plan    plan
+	faultAt time.Duration
+}
+
+// hasCauseOf guesses whether a finding has the cause of an earlier one: it has the same name, or only symptoms of that one, or the same
+// sort of fault has harmed the same sort of object.
+func (f *finding) hasCauseOf(earlier *finding) bool {
+	isNew := func(symptom string) bool { return !slices.Contains(earlier.symptoms, symptom) }
+	isPartOf := len(f.symptoms) > 0 && !slices.ContainsFunc(f.symptoms, isNew)
+	isSameFault := f.plan.fault == earlier.plan.fault && f.plan.resource == earlier.plan.resource && f.plan.write.resource == earlier.plan.write.resource
+	isAlike := isSameFault && f.subject != "" && f.subject == earlier.subject
+	return f.name == earlier.name || isPartOf || isAlike
 }
 
 // maxShownDifferences bounds the lines of a finding.
@@ -28,7 +42,7 @@ const maxShownDifferences = 8
 
 // newFinding returns the finding for the differences at a checkpoint. There must be one at least.
 func newFinding(step int, differences []history.Difference, comparison history.Comparison) *finding {
-	f := &finding{name: differences[0].Name(), step: step, isDifference: true, comparison: comparison}
+	f := &finding{name: differences[0].Name(), subject: differences[0].Sort(), step: step, isDifference: true, comparison: comparison}
 	for _, d := range differences {
 		f.symptoms = append(f.symptoms, d.Name())
 	}
@@ -87,7 +101,8 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 	case p.fault != noFault:
 		section("The fault:", p.describe(s))
 	case f.isDifference:
-		section("There is no fault:", "The controller differs from itself, so it has a race or makes a random choice. For a choice, see Scenario.Ignore.")
+		section("There is no fault:", "The controller differs from itself, so it has a race, makes a random choice, or keeps state in a package variable.",
+			"For a choice, see Scenario.Ignore. Reset a variable in Scenario.Controller.")
 	default:
 		section("There is no fault:", "This happens in an ordinary run.")
 	}

@@ -26,7 +26,8 @@ type Scenario struct {
 	// It runs in virtual time, so it must not open a socket, as for metrics or probes. For controller-runtime set
 	// Metrics.BindAddress to "0", and Controller.SkipNameValidation.
 	Controller func(ctx context.Context, config *rest.Config) error
-	// Steps are what the user does, in this order. The controller has Settle for each of them.
+	// Steps are what the user does, in this order. The controller has Settle for its start, and for each of them.
+	// The clock begins at 2000-01-01 00:00:23 UTC, or up to 5 s later.
 	Steps []Step
 
 	// Outside returns the state outside of the cluster, such as the resources of a fake cloud. It is compared like an object, as JSON.
@@ -40,6 +41,8 @@ type Scenario struct {
 	// Settle is the virtual time from one step to the next. 0 means 1 minute. It must be enough for the controller to come to rest.
 	// If the controller waits for no timer, a run with a fault ends its other steps after 5 s of rest.
 	Settle time.Duration
+	// JobDuration is how long the pod of a Job runs until it succeeds. 0 means 25 s. For Jobs that keep running, set some hours.
+	JobDuration time.Duration
 
 	// Ignore has objects and fields that may differ, as a report names them: "configmaps/default/history", or
 	// "sites.example.com/* status.restarts". * stands for any text, and a field includes those below it.
@@ -94,7 +97,7 @@ func (s *Scenario) validate() error {
 	case slices.ContainsFunc(s.Steps, func(step Step) bool { return step.Do == nil }):
 		return errors.New("a step of Scenario.Steps has no Do")
 	}
-	return validateNonNegative("Scenario.Settle", s.Settle)
+	return errors.Join(validateNonNegative("Scenario.Settle", s.Settle), validateNonNegative("Scenario.JobDuration", s.JobDuration))
 }
 
 // describeStep names a step in a report. Steps count from 1, and 0 is the start of the controller.

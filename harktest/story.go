@@ -32,6 +32,8 @@ type StoryOptions struct {
 	// effects. ctx ends with the story. The object is shared and must not be
 	// changed. All calls come from one goroutine.
 	BeforeReaction func(ctx context.Context, resource schema.GroupVersionResource, object metav1.Object)
+
+	isUnroutable bool // see story.Options
 }
 
 func (o StoryOptions) validate() error {
@@ -70,6 +72,9 @@ func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {
 	if err := o.validate(); err != nil {
 		return fmt.Errorf("harktest: %w", err)
 	}
-	played := story.Options{Nodes: o.Nodes, Schedule: o.ScheduleDelay, Start: o.StartDelay, Stop: o.StopDelay, Job: o.JobDuration, Before: o.BeforeReaction}
+	played := story.Options{
+		Nodes: o.Nodes, Schedule: o.ScheduleDelay, Start: o.StartDelay, Stop: o.StopDelay, Job: o.JobDuration,
+		IsUnroutable: o.isUnroutable, Before: o.BeforeReaction,
+	}
 	return story.New(service.NewStoryCluster(s.service), played).Run(ctx)
 }

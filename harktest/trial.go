@@ -5,10 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -25,6 +28,8 @@ const (
 	// clockOffset keeps the ends of steps away from full minutes, at which a controller with a schedule is at work. A bubble
 	// begins at midnight.
 	clockOffset = 23 * time.Second
+	// defaultJobDuration outlasts each fault, so the controller sees every Job running, as it would in a cluster.
+	defaultJobDuration = watchOutage + 5*time.Second
 	// quietTime without a request or a change ends a step of a brief run.
 	quietTime = 5 * time.Second
 	// stepLimit ends a step that waits for something.
@@ -143,10 +148,27 @@ func (r *trial) startServer() (err error) {
 	lag := func(context.Context, schema.GroupVersionResource, metav1.Object) { time.Sleep(clusterLag) }
 	options := Options{
 		InMemory: true, NoCompression: true, StartVersion: uint64(r.variant) * 1000, Setup: r.scenario.Setup,
-		Story: &StoryOptions{BeforeReaction: lag},
+		Story: &StoryOptions{BeforeReaction: lag, JobDuration: r.scenario.JobDuration, isUnroutable: true},
 	}
-	r.server, err = newServer(options, service.Options{OnChange: r.noteChange, BeforeDelete: r.choosePropagation})
+	r.server, err = newServer(options, service.Options{BeforeStore: assignClusterIP, OnChange: r.noteChange, BeforeDelete: r.choosePropagation})
 	return err
+}
+
+// assignClusterIP gives a Service an address that is reserved for documentation. It follows from the name, so it is the same in each run.
+func assignClusterIP(object runtime.Object) {
+	s, isService := object.(*corev1.Service)
+	if !isService || s.Spec.Type == corev1.ServiceTypeExternalName {
+		return
+	}
+	if s.Spec.ClusterIP == "" {
+		s.Spec.ClusterIP = fmt.Sprintf("198.51.100.%d", crc32.ChecksumIEEE([]byte(s.Namespace+"/"+s.Name))%254+1)
+	}
+	if len(s.Spec.ClusterIPs) == 0 {
+		s.Spec.ClusterIPs = []string{s.Spec.ClusterIP}
+	}
+	if len(s.Spec.IPFamilies) == 0 {
+		s.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
+	}
 }
 
 // playStep does a step with its faults, and waits for the controller. It reports whether the run goes on.

@@ -24,8 +24,8 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	Restless Verdict = iota // the controller keeps changing an object
-	Surplus                 // more objects exist, or were created or deleted
+	Surplus  Verdict = iota // more objects exist, or were created or deleted
+	Restless                // the controller keeps changing an object
 	Missing                 // fewer objects exist
 	Kept                    // an object was not replaced
 	Differs                 // a field has another value
@@ -37,7 +37,17 @@ func (d Difference) Name() string {
 	if d.Verdict == Surplus {
 		d.Object = numberedSuffix.ReplaceAllString(d.Object, "-*")
 	}
-	return []string{"restless", "surplus", "missing", "kept", "differs"}[d.Verdict] + " " + d.subject()
+	return []string{"surplus", "restless", "missing", "kept", "differs"}[d.Verdict] + " " + d.subject()
+}
+
+// Sort returns the same text for objects that one piece of code probably writes: those of a kind that have the same name in any
+// namespace, or any generated name.
+func (d Difference) Sort() string {
+	resource, _, _ := strings.Cut(d.Object, "/")
+	if strings.HasSuffix(d.Object, "*") {
+		return resource + "/*"
+	}
+	return resource + "/" + d.Object[strings.LastIndex(d.Object, "/")+1:]
 }
 
 // numberedSuffix matches the last parts of a name that have a digit, or are generated.
@@ -126,6 +136,23 @@ func (b *Baseline) findRandomFields(step int) {
 	}
 }
 
+// NeverReady returns the conditions Ready and Available of the user's objects that are not True at any checkpoint.
+func (b *Baseline) NeverReady() []string {
+	run := b.runs[0]
+	wasTrue := map[string]bool{}
+	for step := range run.Checkpoints {
+		for id, g := range run.stateAt(step) {
+			for _, condition := range []string{"status.conditions[Ready]", "status.conditions[Available]"} {
+				if status := run.fieldsOf(g)[condition+".status"]; g.isOfUser && g.hasOwnStatus && status != nil {
+					wasTrue[id+" "+condition] = wasTrue[id+" "+condition] || slices.Contains(status, `"True"`)
+				}
+			}
+		}
+	}
+	maps.DeleteFunc(wasTrue, func(_ string, was bool) bool { return was })
+	return slices.Sorted(maps.Keys(wasTrue))
+}
+
 // IsStableName reports whether a name has no random part.
 func (b *Baseline) IsStableName(name string) bool { return b.words.canonical(name) == name }
 
@@ -186,8 +213,9 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 			continue
 		}
 		l := cmp.Or(lateState[id], &group{})
-		if len(l.objects) <= len(g.objects) && len(g.objects) < len(w.objects) {
-			continue // only earlier states call for these objects
+		have, wanted, afterLateStart := len(g.objects), len(w.objects), len(l.objects)
+		if have != wanted && min(wanted, afterLateStart) <= have && have <= max(wanted, afterLateStart) {
+			continue // their number depends on the earlier states
 		}
 		isHistory := c.rules.SkipsStates && slices.Contains(keepsHistory, g.resource)
 		if isHistory && len(w.objects) == 0 && got.count(g.resource) <= want.count(g.resource) {
@@ -201,7 +229,7 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 			}
 			found = append(found, d)
 		}
-		if len(g.objects) == len(w.objects) {
+		if have == wanted {
 			found = append(found, c.compareFields(id, run, g, reference, w, late.fieldsOf(l))...)
 		}
 	}
@@ -268,6 +296,7 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 		switch {
 		case slices.Equal(got[path], want[path]):
 		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
+		case strings.Contains(path, "conditions[") && strings.HasSuffix(path, "].message"): // it is for people, and often tells the history
 		case statusFollows && strings.HasPrefix(path, "status."):
 		case !slices.Equal(late[path], want[path]) && (recordPath.MatchString(path) || got[path] == nil && late[path] == nil):
 		case c.rules.ignores(d.subject()):

@@ -23,7 +23,7 @@ func vocabularyOf(runs []*Run) vocabulary {
 		for i := range r.Changes {
 			c := &r.Changes[i]
 			for _, w := range word.FindAllString(c.Key.Namespace+"/"+c.Key.Name+"/"+c.metadata().GetGenerateName(), -1) {
-				if common == nil || common[w] {
+				if (common == nil || common[w]) && !timestamp.MatchString(w) {
 					own[w] = true
 				}
 			}
@@ -65,7 +65,8 @@ func (v vocabulary) idOf(c *Change) string {
 }
 
 var (
-	timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?`)
+	// timestamp matches RFC 3339, and the other usual forms of the first day of virtual time: RFC 1123, digits alone, and Unix time.
+	timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?|01 Jan 2000 [\d:]+|\b20000101T?\d+|\b946[67]\d{5}(\d{3}){0,3}\b`)
 	uid       = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 )
 
@@ -97,7 +98,8 @@ func (v vocabulary) textCleaner(r *Run) func(string) string {
 	names := strings.NewReplacer(pairs...)
 	return func(text string) string {
 		text = names.Replace(text)
-		if strings.Count(text, "-") < 2 { // most texts, and the expressions are slow
+		mayMatch := strings.Count(text, "-") >= 2 || strings.Contains(text, "2000") || strings.Contains(text, "946")
+		if !mayMatch { // most texts, and the expressions are slow
 			return text
 		}
 		return uid.ReplaceAllString(timestamp.ReplaceAllString(text, "TIME"), "UID")

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -192,6 +193,12 @@ func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
 	if err != nil {
 		panic("history: a stored object does not encode: " + err.Error()) // the server has checked that
 	}
+	if secret, isSecret := version.Object().(*corev1.Secret); isSecret {
+		data, _ := content["data"].(map[string]any)
+		for name, value := range secret.Data {
+			data[name] = string(value) // base64 would hide times and names
+		}
+	}
 	delete(content, "apiVersion")
 	delete(content, "kind")
 	if metadata, isMap := content["metadata"].(map[string]any); isMap {
@@ -226,6 +233,8 @@ func (v *view) flatten(root any) map[string][]string {
 			}
 		case string:
 			fields[path] = append(fields[path], strconv.Quote(v.clean(value)))
+		case float64:
+			fields[path] = append(fields[path], v.clean(strconv.FormatFloat(value, 'f', -1, 64)))
 		default:
 			fields[path] = append(fields[path], fmt.Sprint(value))
 		}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -137,7 +138,7 @@ func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 		change := &c.run.Changes[i]
 		isRecent := change.Step >= step && change.At >= max(since, 1) // at 0 is the setup
 		if who := shownAuthors[change.Author]; who != "" && isRecent {
-			lines = append(lines, fmt.Sprintf("%9v  %-10s  %s", change.At.Round(time.Millisecond), who, c.run.describe(change)))
+			lines = append(lines, c.run.timelineLine(change, who))
 		}
 		if len(lines) == maxTimeline {
 			return append(lines, "…")
@@ -146,5 +147,18 @@ func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 	return lines
 }
 
-// maxTimeline bounds the lines of Timeline.
+// LastChanges describes the last changes by anybody.
+func (c Comparison) LastChanges() (lines []string) {
+	changes := c.run.Changes
+	for i := max(0, len(changes)-maxTimeline); i < len(changes); i++ {
+		lines = append(lines, c.run.timelineLine(&changes[i], cmp.Or(shownAuthors[changes[i].Author], "cluster")))
+	}
+	return lines
+}
+
+func (v *view) timelineLine(c *Change, who string) string {
+	return fmt.Sprintf("%9v  %-10s  %s", c.At.Round(time.Millisecond), who, v.describe(c))
+}
+
+// maxTimeline bounds the lines of Timeline and LastChanges.
 const maxTimeline = 15

@@ -110,6 +110,7 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err := prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
+	s.beforeStore(obj)
 	if err := validateCreate(t, obj); err != nil {
 		return nil, err
 	}

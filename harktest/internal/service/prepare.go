@@ -37,6 +37,12 @@ func prepareForCreate(t Target, obj runtime.Object) error {
 	return nil
 }
 
+func (s *Service) beforeStore(obj runtime.Object) {
+	if s.options.BeforeStore != nil {
+		s.options.BeforeStore(obj)
+	}
+}
+
 // generateJobSelector labels the pods of a job with its name and UID, and selects them by the UID.
 func generateJobSelector(j *batchv1.Job) {
 	if *j.Spec.ManualSelector {

@@ -15,7 +15,7 @@ import (
 // createNodes creates the nodes that do not exist yet.
 func (s *Story) createNodes() error {
 	for i := range cmp.Or(s.options.Nodes, 1) {
-		node := newNode(fmt.Sprintf("node-%d", i+1), i)
+		node := s.newNode(fmt.Sprintf("node-%d", i+1), i)
 		s.nodes = append(s.nodes, node.Name)
 		err := s.cluster.Load(refTo(nodeResource, node), node)
 		if err != nil && !apierrors.IsAlreadyExists(err) {
@@ -25,7 +25,7 @@ func (s *Story) createNodes() error {
 	return nil
 }
 
-func newNode(name string, index int) *corev1.Node {
+func (s *Story) newNode(name string, index int) *corev1.Node {
 	capacity := corev1.ResourceList{
 		corev1.ResourceCPU: resource.MustParse("8"), corev1.ResourceMemory: resource.MustParse("32Gi"), corev1.ResourcePods: resource.MustParse("110"),
 	}
@@ -40,7 +40,7 @@ func newNode(name string, index int) *corev1.Node {
 				Message: "kubelet is posting ready status", LastTransitionTime: now(), LastHeartbeatTime: now(),
 			}},
 			Addresses: []corev1.NodeAddress{
-				{Type: corev1.NodeInternalIP, Address: hostIP(index)}, {Type: corev1.NodeHostName, Address: name},
+				{Type: corev1.NodeInternalIP, Address: s.hostIP(index)}, {Type: corev1.NodeHostName, Address: name},
 			},
 			NodeInfo: corev1.NodeSystemInfo{
 				KubeletVersion: "v1.37.2", OperatingSystem: "linux", Architecture: "amd64", OSImage: "harktest",
@@ -65,7 +65,12 @@ func (s *Story) reconcileNode(it Ref) time.Duration {
 	return 0
 }
 
-func hostIP(index int) string { return fmt.Sprintf("172.18.0.%d", index+2) }
+func (s *Story) hostIP(index int) string {
+	if s.options.IsUnroutable {
+		return fmt.Sprintf("203.0.113.%d", index+2)
+	}
+	return fmt.Sprintf("172.18.0.%d", index+2)
+}
 
 // now is the time as the API writes it.
 func now() metav1.Time { return metav1.Time{Time: time.Now().UTC().Truncate(time.Second)} }

@@ -78,7 +78,7 @@ func (s *Story) startPod(it Ref, pod *corev1.Pod) time.Duration {
 	if left := s.timeLeftInStage(pod.UID, stageScheduled, s.options.Start); left > 0 {
 		return left
 	}
-	ip, host := s.nextIP(), hostIP(slices.Index(s.nodes, pod.Spec.NodeName))
+	ip, host := s.nextIP(), s.hostIP(slices.Index(s.nodes, pod.Spec.NodeName))
 	if !update(s, it, "status", func(started *corev1.Pod) { setRunningStatus(started, ip, host) }) {
 		return 0
 	}
@@ -90,9 +90,12 @@ func (s *Story) startPod(it Ref, pod *corev1.Pod) time.Duration {
 	return 0
 }
 
-// nextIP returns a pod address of 10.244.0.0/16.
+// nextIP returns a pod address of 10.244.0.0/16, or of 192.0.2.0/24.
 func (s *Story) nextIP() string {
 	s.address = max(s.address+1, 1)
+	if s.options.IsUnroutable {
+		return fmt.Sprintf("192.0.2.%d", (s.address-1)%254+1)
+	}
 	return fmt.Sprintf("10.244.%d.%d", s.address>>8, s.address&0xff)
 }
 

@@ -15,6 +15,8 @@ import (
 type Options struct {
 	Nodes                      int
 	Schedule, Start, Stop, Job time.Duration
+	// IsUnroutable gives pods and nodes addresses that are reserved for documentation, so a client that dials one reaches no real host.
+	IsUnroutable bool
 	// Before is called with each change before the story reacts to it.
 	Before func(context.Context, schema.GroupVersionResource, metav1.Object)
 }
