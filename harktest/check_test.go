@@ -399,6 +399,25 @@ func TestCheck_takesARareChoiceForNoEffectOfAFault(t *testing.T) {
 	harktest.Check(t, s)
 }
 
+func TestCheck_allowsAChildThatTheUserDeletesEarlyToBeMadeAgain(t *testing.T) {
+	s := living(func(j job) error {
+		switch {
+		case j.app.Annotations["done"] != "":
+			return nil
+		case !j.has("draft"):
+			return j.create("draft", nil)
+		case j.app.Annotations["seen"] == "":
+			return copySize(j)
+		}
+		return j.annotate("done", "yes")
+	})
+	s.Steps[1] = harktest.Step{Name: "delete the draft", Do: func(ctx context.Context, s *harktest.Server) error {
+		_ = s.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "draft"}}) // it may not exist yet
+		return nil
+	}}
+	harktest.Check(t, s)
+}
+
 func TestCheck_letsTheControllerSeeEachJobRunning(t *testing.T) {
 	s := living(nil)
 	s.Steps = s.Steps[:1]

@@ -32,7 +32,7 @@ type finding struct {
 func (f *finding) hasCauseOf(earlier *finding) bool {
 	isNew := func(symptom string) bool { return !slices.Contains(earlier.symptoms, symptom) }
 	isPartOf := len(f.symptoms) > 0 && !slices.ContainsFunc(f.symptoms, isNew)
-	isSameFault := f.plan.fault == earlier.plan.fault && f.plan.resource == earlier.plan.resource && f.plan.write.resource == earlier.plan.write.resource
+	isSameFault := f.plan.fault.family() == earlier.plan.fault.family() && f.plan.resource == earlier.plan.resource && f.plan.write.resource == earlier.plan.write.resource
 	isAlike := isSameFault && f.subject != "" && f.subject == earlier.subject
 	return f.name == earlier.name || isPartOf || isAlike
 }

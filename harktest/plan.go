@@ -41,6 +41,17 @@ const (
 	foreground
 )
 
+// family returns one fault for all that look alike to a controller: a write fails, or the process starts again.
+func (f faultType) family() faultType {
+	switch f {
+	case conflict, lostResponse:
+		return refused
+	case crashAfter, downForOneStep, downForTwoSteps:
+		return crashBefore
+	}
+	return f
+}
+
 var faultNames = []string{
 	"none", "refuse", "conflict", "lose-response", "crash-before", "crash-after", "next-step-before",
 	"late-watch", "broken-watch", "down", "down-for-two-steps", "foreground-deletion",

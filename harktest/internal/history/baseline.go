@@ -267,6 +267,10 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 		return g.created - g.orphaned
 	}
 	have, wanted := len(got.objects), len(want.objects)
+	usualRemovals := want.removed
+	if c.rules.SkipsStates { // the user may have deleted it while it was still needed, so that it was made once more
+		usualRemovals += got.deletedByUser
+	}
 	// A pod that was not restarted may look like a new one, but it runs with an old configuration.
 	isReplaced := wanted > 0 && want.lastCreation == step && want.deleted > got.deleted
 	switch {
@@ -274,9 +278,9 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
 	case have < wanted:
 		return Difference{Verdict: Missing, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
-	case created(got) > want.created && got.removed > want.removed:
+	case created(got) > want.created && got.removed > usualRemovals:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)}, true
-	case got.deleted > want.deleted && got.removed-got.orphaned > want.removed:
+	case got.deleted > want.deleted && got.removed-got.orphaned > usualRemovals:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has deleted %d instead of %d", got.deleted, want.deleted)}, true
 	case isReplaced && got.lastCreation < step && !c.rules.SkipsStates:
 		return Difference{Verdict: Kept, Text: "the old one is still there; without the fault the controller deletes it, and a new one is created"}, true

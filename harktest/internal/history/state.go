@@ -37,9 +37,10 @@ type group struct {
 
 	created int // by the controller
 	// orphaned is the part of created whose owner was gone or terminating already.
-	orphaned int
-	deleted  int // by the controller
-	removed  int // by anybody
+	orphaned      int
+	deleted       int // by the controller
+	removed       int // by anybody
+	deletedByUser int
 	// lastCreation is the step in which the newest of them was created.
 	lastCreation int
 
@@ -127,6 +128,9 @@ func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	}
 	if c.IsDeletion() {
 		g.removed++
+	}
+	if c.IsDeletion() && c.Author == service.User {
+		g.deletedByUser++
 	}
 	if c.Subresource == "status" && c.Author == service.Cluster {
 		g.hasClusterStatus = true
