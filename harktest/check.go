@@ -126,8 +126,9 @@ type checker struct {
 
 // cause is what Check knows about an alarm.
 type cause struct {
-	*finding     // the first one
-	plans    int // that have shown it
+	*finding          // the first one
+	plans    int      // that have shown it
+	names    []string // of all its findings
 }
 
 const (
@@ -290,7 +291,7 @@ func (c *checker) ignoresTime(t *testing.T, reference *trial) bool {
 // try plays one plan, and raises its alarm if that can be confirmed. The runs that confirm it are never brief.
 func (c *checker) try(t *testing.T, p plan) {
 	t.Helper()
-	r := c.play(t, trialOptions{plan: p, lastStep: len(c.scenario.Steps), isBrief: c.mayBeBrief})
+	r := c.play(t, trialOptions{plan: p, lastStep: len(c.scenario.Steps), isBrief: c.mayBeBrief, maxChanges: changeLimit(c.baseline)})
 	if !r.hasFault {
 		t.Skip("the controller has not sent this write in this run")
 	}
@@ -325,15 +326,19 @@ func (c *checker) try(t *testing.T, p plan) {
 	}
 }
 
+// changeLimit returns how many changes are a loop for sure. Playing that on would take minutes of CPU.
+func changeLimit(without *history.Baseline) int { return 300 + 5*without.Changes() }
+
 // playLateStart plays the run in which the controller starts only after a step. It returns false if it has done so before.
 func (c *checker) playLateStart(t *testing.T, step int) bool {
 	t.Helper()
 	if _, isPlayed := c.lateStarts[step]; isPlayed {
 		return false
 	}
-	r := c.play(t, trialOptions{lastStep: step, startsLate: true})
+	r := c.play(t, trialOptions{lastStep: step, startsLate: true, patience: patience})
 	c.lateStarts[step] = nil
-	if _, isReached := r.history.Checkpoints[step]; isReached {
+	hasFailed := r.exit != nil || r.problem != nil || r.isRunaway
+	if _, isReached := r.history.Checkpoints[step]; isReached && !hasFailed {
 		c.lateStarts[step] = &r.history
 	}
 	return true
@@ -373,6 +378,7 @@ func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
 		c.patient[o.lastStep] = c.baseline.With(runs...)
 	}
 	o.plan = p
+	o.maxChanges = changeLimit(c.patient[o.lastStep])
 	first := c.find(c.play(t, o), c.patient[o.lastStep], o.lastStep)
 	if first == nil {
 		c.healed++
@@ -383,7 +389,7 @@ func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
 		return first
 	}
 	for range confirmations - 1 {
-		if again := c.find(c.play(t, o), c.patient[o.lastStep], o.lastStep); again == nil || again.name != first.name {
+		if again := c.find(c.play(t, o), c.patient[o.lastStep], o.lastStep); again == nil || !again.repeats(first) {
 			c.unconfirmed++
 			t.Logf("not confirmed by a further run: %s", first.name)
 			return nil
@@ -426,7 +432,7 @@ func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding 
 // causeOf returns the earlier alarm that a finding belongs to, or nil.
 func (c *checker) causeOf(f *finding) *cause {
 	for _, known := range c.causes {
-		if f.hasCauseOf(known.finding) {
+		if slices.Contains(known.names, f.name) || f.hasCauseOf(known.finding) {
 			return known
 		}
 	}
@@ -438,10 +444,13 @@ func (c *checker) raise(t *testing.T, p plan, f *finding) {
 	t.Helper()
 	if known := c.causeOf(f); known != nil {
 		known.plans++
-		t.Logf("%s: taken for the same cause as %s", f.name, known.name)
+		if !slices.Contains(known.names, f.name) {
+			known.names = append(known.names, f.name)
+		}
+		t.Logf("the same alarm as before: %s", known.name)
 		return
 	}
-	c.causes = append(c.causes, &cause{finding: f, plans: 1})
+	c.causes = append(c.causes, &cause{finding: f, plans: 1, names: []string{f.name}})
 	alarm := Alarm{Name: f.name, Text: f.describe(c.scenario, p, t.Name())}
 	if p.fault != noFault {
 		alarm.Plan = p.name()
@@ -461,6 +470,9 @@ func (c *checker) summarize(t *testing.T) {
 	lines := []string{fmt.Sprintf("%d faults were injected; alarms: %d", r.Plans, len(r.Alarms))}
 	for _, known := range c.causes {
 		lines = append(lines, fmt.Sprintf("  %s (plans: %d)", known.name, known.plans))
+		for _, name := range known.names[1:] {
+			lines = append(lines, "    probably of the same cause: "+name)
+		}
 	}
 	note := func(count int, format string, args ...any) {
 		if count > 0 {

@@ -240,6 +240,17 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 			return nil
 		}), []string{"missing secrets/default/authority"}, "crash-after-create-secrets-key"},
+		"two causes in one object": {living(func(j job) error {
+			if j.has("done") {
+				return nil
+			}
+			_ = j.annotate("a", "yes")
+			if fresh, err := j.api.ConfigMaps("default").Get(j.ctx, "app", metav1.GetOptions{}); err == nil {
+				j.app = fresh
+				_ = j.annotate("b", "yes")
+			}
+			return j.create("done", nil)
+		}), []string{"metadata.annotations.a", "metadata.annotations.b"}, "refuse"},
 		"one cause in two namespaces": {living(func(j job) error {
 			if j.app.Annotations["copied"] != "" {
 				return nil
@@ -324,6 +335,60 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCheck_findsAHandlerThatTakesNoTombstone(t *testing.T) {
+	source := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "source"}}
+	s := harktest.Scenario{
+		Setup: func(s *harktest.Server) error {
+			return s.Put(source.DeepCopy(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "copy"}})
+		},
+		Controller: func(ctx context.Context, config *rest.Config) error {
+			api := kubernetes.NewForConfigOrDie(config)
+			secrets := informers.NewSharedInformerFactory(api, 0).Core().V1().Secrets().Informer()
+			_, err := secrets.AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: func(object any) {
+				if _, isSecret := object.(*corev1.Secret); isSecret {
+					_ = api.CoreV1().ConfigMaps("default").Delete(ctx, "copy", metav1.DeleteOptions{})
+				}
+			}})
+			secrets.RunWithContext(ctx)
+			return err
+		},
+		Steps:  []harktest.Step{harktest.DeleteStep(source)},
+		Accept: []string{"*"},
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.count=10", "-test.run", "^"+t.Name()+"$/broken-watch-secrets")
+	cmd.Env = append(os.Environ(), failingVariable+"=tombstone")
+	if os.Getenv(failingVariable) != "" { // only this plan, because others find it too
+		harktest.Check(t, s)
+	} else if output, err := cmd.CombinedOutput(); strings.Count(string(output), "accepted: surplus configmaps/default/copy") != 10 {
+		t.Errorf("want the alarm in each of 10 runs, got %v:\n%s", err, output)
+	}
+}
+
+func TestCheck_allowsAnyOfSeveralSiblingsToBeDeleted(t *testing.T) {
+	s := living(nil)
+	s.Steps = s.Steps[:2]
+	starts := 0 // in this run
+	s.Setup = func(*harktest.Server) error { starts = 0; return nil }
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		starts++
+		victim := fmt.Sprint(starts % 2)
+		return onClientGo(func(j job) error {
+			all, err := j.api.Secrets("default").List(ctx, metav1.ListOptions{})
+			switch {
+			case err != nil, j.isGone():
+				return err
+			case len(all.Items) == 0, len(all.Items) == 1 && j.app.Data["size"] == "1":
+				meta := metav1.ObjectMeta{GenerateName: "member-", Labels: map[string]string{"index": fmt.Sprint(len(all.Items))}}
+				_, err = j.api.Secrets("default").Create(ctx, &corev1.Secret{ObjectMeta: meta}, metav1.CreateOptions{})
+			case len(all.Items) == 2 && j.app.Data["size"] == "2":
+				err = j.api.Secrets("default").DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "index=" + victim})
+			}
+			return err
+		})(ctx, config)
+	}
+	harktest.Check(t, s)
 }
 
 func TestCheck_tellsOthersFromTheUser(t *testing.T) {
@@ -434,6 +499,17 @@ func TestCheck_letsTheControllerSeeEachJobRunning(t *testing.T) {
 		}
 		return nil
 	}
+	harktest.Check(t, s)
+}
+
+func TestCheck_keepsADeletedNamespaceUntilAllCachesKnow(t *testing.T) {
+	s := living(copySize)
+	s.Steps = append(s.Steps[:1], harktest.Step{Name: "delete a namespace", Do: func(ctx context.Context, s *harktest.Server) error {
+		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team"}}
+		err := errors.Join(s.Create(ctx, namespace), s.Delete(ctx, namespace))
+		time.Sleep(3500 * time.Millisecond)
+		return errors.Join(err, s.Get(ctx, namespace))
+	}})
 	harktest.Check(t, s)
 }
 

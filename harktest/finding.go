@@ -21,20 +21,29 @@ type finding struct {
 	// isDifference is set if it comes from the comparison at the checkpoint of step.
 	isDifference bool
 	comparison   history.Comparison
-	// subject is history.Difference.Sort of the first difference, or "".
-	subject string
-	plan    plan
-	faultAt time.Duration
+	first        history.Difference // the most telling one; zero for a panic or an invariant
+	plan         plan
+	faultAt      time.Duration
 }
 
-// hasCauseOf guesses whether a finding has the cause of an earlier one: it has the same name, or only symptoms of that one, or the same
-// sort of fault has harmed the same sort of object.
+// hasCauseOf guesses whether a finding has the cause of an earlier one: it has only symptoms of that one, or the same sort of fault
+// has done the same harm to the same sort of object.
 func (f *finding) hasCauseOf(earlier *finding) bool {
 	isNew := func(symptom string) bool { return !slices.Contains(earlier.symptoms, symptom) }
 	isPartOf := len(f.symptoms) > 0 && !slices.ContainsFunc(f.symptoms, isNew)
-	isSameFault := f.plan.fault.family() == earlier.plan.fault.family() && f.plan.resource == earlier.plan.resource && f.plan.write.resource == earlier.plan.write.resource
-	isAlike := isSameFault && f.subject != "" && f.subject == earlier.subject
-	return f.name == earlier.name || isPartOf || isAlike
+	isSameFault := f.plan.fault.family() == earlier.plan.fault.family() && f.plan.write.resource == earlier.plan.write.resource
+	isSameHarm := f.first.Verdict == earlier.first.Verdict && f.first.Path == earlier.first.Path
+	return isPartOf || isSameFault && isSameHarm && f.hasObjectOf(earlier)
+}
+
+// repeats reports whether a finding of the same plan confirms another one. A loop may show as restless or as surplus.
+func (f *finding) repeats(other *finding) bool {
+	isLoop := f.first.Verdict == history.Restless || other.first.Verdict == history.Restless
+	return f.name == other.name || isLoop && f.first.Object != "" && other.first.Object != ""
+}
+
+func (f *finding) hasObjectOf(other *finding) bool {
+	return f.first.Object != "" && f.first.Sort() == other.first.Sort()
 }
 
 // maxShownDifferences bounds the lines of a finding.
@@ -42,7 +51,7 @@ const maxShownDifferences = 8
 
 // newFinding returns the finding for the differences at a checkpoint. There must be one at least.
 func newFinding(step int, differences []history.Difference, comparison history.Comparison) *finding {
-	f := &finding{name: differences[0].Name(), subject: differences[0].Sort(), step: step, isDifference: true, comparison: comparison}
+	f := &finding{name: differences[0].Name(), first: differences[0], step: step, isDifference: true, comparison: comparison}
 	for _, d := range differences {
 		f.symptoms = append(f.symptoms, d.Name())
 	}
@@ -58,7 +67,7 @@ func newFinding(step int, differences []history.Difference, comparison history.C
 // restless returns the finding for the last changes of a controller that does not come to rest.
 func restless(step int, comparison history.Comparison, changes []history.Change) *finding {
 	d := comparison.Restless(changes)
-	return &finding{name: d.Name(), step: step, lines: []string{d.String()}, comparison: comparison}
+	return &finding{name: d.Name(), first: d, step: step, lines: []string{d.String()}, comparison: comparison}
 }
 
 // findWithoutComparing returns a panic, a violation of the invariant or a hot loop of a run, or nil.

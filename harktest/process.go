@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/direct"
 	"github.com/gocampus/hark/harktest/internal/httpapi"
 	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/chans"
 )
 
 // process is one life of the controller, from its start to its crash. It is the transport of all its clients, so it
@@ -154,14 +155,15 @@ func (r *trial) pause(latency time.Duration) {
 	r.burst.requests++
 	r.burst.last = time.Now()
 	requests := r.burst.requests
-	if requests >= maxBurst && !r.isRunaway && !r.isOver {
+	isExcessive := requests >= maxBurst || r.maxChanges > 0 && r.changes > r.maxChanges
+	if isExcessive && !r.isRunaway && !r.isOver {
 		r.isRunaway = true
 		close(r.runaway)
 	}
-	isEnding := r.isRunaway || r.isOver
+	isSlowed := r.isRunaway || r.isOver && requests > maxBurst
 	r.mu.Unlock()
 	switch {
-	case isEnding && requests > maxBurst:
+	case isSlowed:
 		time.Sleep(time.Second)
 	case !r.isHasty || requests%hastyRequests == 0:
 		time.Sleep(latency)
@@ -345,13 +347,8 @@ type openWatch struct {
 // would log a warning for that.
 func (w *openWatch) Read(data []byte) (int, error) {
 	n, err := w.ReadCloser.Read(data)
-	select {
-	case <-w.ended:
-		return n, io.EOF
-	default:
-	}
-	if err != nil && w.isBroken.Load() {
-		err = io.EOF
+	if w.isBroken.Load() || chans.IsClosed(w.ended) {
+		return 0, io.EOF // the server may have sent one more event
 	}
 	return n, err
 }

@@ -33,7 +33,9 @@ type StoryOptions struct {
 	// changed. All calls come from one goroutine.
 	BeforeReaction func(ctx context.Context, resource schema.GroupVersionResource, object metav1.Object)
 
-	isUnroutable bool // see story.Options
+	// Check sets these: see story.Options.
+	isUnroutable   bool
+	namespaceDelay time.Duration
 }
 
 func (o StoryOptions) validate() error {
@@ -74,7 +76,7 @@ func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {
 	}
 	played := story.Options{
 		Nodes: o.Nodes, Schedule: o.ScheduleDelay, Start: o.StartDelay, Stop: o.StopDelay, Job: o.JobDuration,
-		IsUnroutable: o.isUnroutable, Before: o.BeforeReaction,
+		Namespace: o.namespaceDelay, IsUnroutable: o.isUnroutable, Before: o.BeforeReaction,
 	}
 	return story.New(service.NewStoryCluster(s.service), played).Run(ctx)
 }

@@ -1,6 +1,7 @@
 package harktest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,6 +31,8 @@ const (
 	clockOffset = 23 * time.Second
 	// defaultJobDuration outlasts each fault, so the controller sees every Job running, as it would in a cluster.
 	defaultJobDuration = watchOutage + 5*time.Second
+	// namespaceDelay is how long Kubernetes leaves a deleted namespace alone, so that all caches see it terminating.
+	namespaceDelay = 5 * time.Second
 	// quietTime without a request or a change ends a step of a brief run.
 	quietTime = 5 * time.Second
 	// stepLimit ends a step that waits for something.
@@ -47,6 +50,8 @@ type trialOptions struct {
 	patience time.Duration
 	// startsLate keeps the controller down until the last step is done. Steps that need it then fail, which is ignored.
 	startsLate bool
+	// maxChanges ends the run as a hot loop if the controller makes more; 0 means no limit.
+	maxChanges int
 	// variant shifts the clock and the resourceVersions.
 	variant int
 	// isHasty leaves out the latency of requests: see trial.pause.
@@ -64,7 +69,7 @@ type trial struct {
 	began    time.Time
 	// writing lets the controller's writes pass one at a time. Waiting for a mutex would stop the clock.
 	writing chan struct{}
-	// runaway is closed when the controller has sent maxBurst requests without a pause.
+	// runaway is closed when the controller has sent maxBurst requests without a pause, or has exceeded maxChanges.
 	runaway chan struct{}
 
 	mu      sync.Mutex
@@ -148,17 +153,27 @@ func (r *trial) startServer() (err error) {
 	lag := func(context.Context, schema.GroupVersionResource, metav1.Object) { time.Sleep(clusterLag) }
 	options := Options{
 		InMemory: true, NoCompression: true, StartVersion: uint64(r.variant) * 1000, Setup: r.scenario.Setup,
-		Story: &StoryOptions{BeforeReaction: lag, JobDuration: r.scenario.JobDuration, isUnroutable: true},
+		Story: &StoryOptions{BeforeReaction: lag, JobDuration: r.scenario.JobDuration, isUnroutable: true, namespaceDelay: namespaceDelay},
 	}
 	r.server, err = newServer(options, service.Options{BeforeStore: assignClusterIP, OnChange: r.noteChange, BeforeDelete: r.choosePropagation})
 	return err
 }
 
 // assignClusterIP gives a Service an address that is reserved for documentation. It follows from the name, so it is the same in each run.
-func assignClusterIP(object runtime.Object) {
-	s, isService := object.(*corev1.Service)
-	if !isService || s.Spec.Type == corev1.ServiceTypeExternalName {
+// An update without an address keeps the old one.
+func assignClusterIP(next, old runtime.Object) {
+	s, isService := next.(*corev1.Service)
+	if !isService {
 		return
+	}
+	if s.Spec.Type == corev1.ServiceTypeExternalName {
+		s.Spec.ClusterIP = ""
+		s.Spec.ClusterIPs = nil
+		s.Spec.IPFamilies = nil
+		return
+	}
+	if before, isUpdate := old.(*corev1.Service); isUpdate {
+		s.Spec.ClusterIP = cmp.Or(s.Spec.ClusterIP, before.Spec.ClusterIP)
 	}
 	if s.Spec.ClusterIP == "" {
 		s.Spec.ClusterIP = fmt.Sprintf("198.51.100.%d", crc32.ChecksumIEEE([]byte(s.Namespace+"/"+s.Name))%254+1)

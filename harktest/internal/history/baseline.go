@@ -153,6 +153,9 @@ func (b *Baseline) NeverReady() []string {
 	return slices.Sorted(maps.Keys(wasTrue))
 }
 
+// Changes returns the number of changes in a run.
+func (b *Baseline) Changes() int { return len(b.runs[0].Changes) }
+
 // IsStableName reports whether a name has no random part.
 func (b *Baseline) IsStableName(name string) bool { return b.words.canonical(name) == name }
 
@@ -214,7 +217,9 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		}
 		l := cmp.Or(lateState[id], &group{})
 		have, wanted, afterLateStart := len(g.objects), len(w.objects), len(l.objects)
-		if have != wanted && min(wanted, afterLateStart) <= have && have <= max(wanted, afterLateStart) {
+		isRecordMissing := afterLateStart <= have && have < wanted
+		isMadeInstead := wanted < have && have <= afterLateStart && !g.isOfUser
+		if isRecordMissing || isMadeInstead {
 			continue // their number depends on the earlier states
 		}
 		isHistory := c.rules.SkipsStates && slices.Contains(keepsHistory, g.resource)
@@ -267,10 +272,9 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 		return g.created - g.orphaned
 	}
 	have, wanted := len(got.objects), len(want.objects)
-	usualRemovals := want.removed
-	if c.rules.SkipsStates { // the user may have deleted it while it was still needed, so that it was made once more
-		usualRemovals += got.deletedByUser
-	}
+	// A controller that has missed a state may take another way to the same end, on which it needs other objects for a while.
+	countsCreations := !c.rules.SkipsStates
+	countsDeletions := countsCreations || wanted > 0
 	// A pod that was not restarted may look like a new one, but it runs with an old configuration.
 	isReplaced := wanted > 0 && want.lastCreation == step && want.deleted > got.deleted
 	switch {
@@ -278,9 +282,9 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
 	case have < wanted:
 		return Difference{Verdict: Missing, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
-	case created(got) > want.created && got.removed > usualRemovals:
+	case countsCreations && created(got) > want.created && got.removed > want.removed:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)}, true
-	case got.deleted > want.deleted && got.removed-got.orphaned > usualRemovals:
+	case countsDeletions && got.deleted > want.deleted && got.removed-got.orphaned > want.removed:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has deleted %d instead of %d", got.deleted, want.deleted)}, true
 	case isReplaced && got.lastCreation < step && !c.rules.SkipsStates:
 		return Difference{Verdict: Kept, Text: "the old one is still there; without the fault the controller deletes it, and a new one is created"}, true
@@ -289,7 +293,7 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 }
 
 // recordPath matches the fields in which controllers usually keep records.
-var recordPath = regexp.MustCompile(`^status\.|(^|\.)metadata\.(annotations|labels)\.|(?i:revision)`)
+var recordPath = regexp.MustCompile(`^status\.|(^|\.)metadata\.(annotations|labels)\.|^revision$`)
 
 // compareFields compares two groups of the same size. late has the fields after a late start.
 func (c Comparison) compareFields(id string, run *view, g *group, reference *view, w *group, late map[string][]string) (found []Difference) {
@@ -301,6 +305,8 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 		case slices.Equal(got[path], want[path]):
 		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
 		case strings.Contains(path, "conditions[") && strings.HasSuffix(path, "].message"): // it is for people, and often tells the history
+		case strings.HasSuffix(id, "*") && strings.HasPrefix(path, "metadata.") && reference.haveHad(w, path, got[path]):
+			// Another one of several equal siblings was deleted.
 		case statusFollows && strings.HasPrefix(path, "status."):
 		case !slices.Equal(late[path], want[path]) && (recordPath.MatchString(path) || got[path] == nil && late[path] == nil):
 		case c.rules.ignores(d.subject()):

@@ -27,6 +27,7 @@ type group struct {
 	resource string
 	objects  []*object.Version
 	versions []*object.Version // all that they have had
+	gone     []*object.Version // the last version of each one that the controller has deleted
 	example  string            // the real name of one of them, or of one that is gone
 	// matters is set unless only the simulated cluster has ever written these objects: they then follow from others.
 	matters bool
@@ -37,10 +38,9 @@ type group struct {
 
 	created int // by the controller
 	// orphaned is the part of created whose owner was gone or terminating already.
-	orphaned      int
-	deleted       int // by the controller
-	removed       int // by anybody
-	deletedByUser int
+	orphaned int
+	deleted  int // by the controller
+	removed  int // by anybody
 	// lastCreation is the step in which the newest of them was created.
 	lastCreation int
 
@@ -129,9 +129,6 @@ func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	if c.IsDeletion() {
 		g.removed++
 	}
-	if c.IsDeletion() && c.Author == service.User {
-		g.deletedByUser++
-	}
 	if c.Subresource == "status" && c.Author == service.Cluster {
 		g.hasClusterStatus = true
 	}
@@ -149,6 +146,7 @@ func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 		}
 	case c.IsDeletion():
 		g.deleted++
+		g.gone = append(g.gone, c.Old)
 	case c.Subresource == "status":
 		g.hasOwnStatus = true
 	}
@@ -165,6 +163,23 @@ func (v *view) hasEnded(g *group, item string) bool {
 	return isFalse && slices.ContainsFunc(g.versions, func(version *object.Version) bool {
 		return slices.Contains(v.fieldsOfObject(version)[status], `"True"`)
 	})
+}
+
+// haveHad reports whether each of some values is that of a field in another object of a group, counting those that the controller has
+// deleted. It is false without values.
+func (v *view) haveHad(g *group, path string, values []string) bool {
+	known := slices.Clone(v.fieldsOf(g)[path])
+	for _, version := range g.gone {
+		known = append(known, v.fieldsOfObject(version)[path]...)
+	}
+	for _, value := range values {
+		i := slices.Index(known, value)
+		if i < 0 {
+			return false
+		}
+		known = slices.Delete(known, i, i+1)
+	}
+	return len(values) > 0 && len(values) == len(v.fieldsOf(g)[path])
 }
 
 // fieldsOf returns the fields of a group's objects.

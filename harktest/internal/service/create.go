@@ -110,7 +110,7 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err := prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
-	s.beforeStore(obj)
+	s.beforeStore(obj, nil)
 	if err := validateCreate(t, obj); err != nil {
 		return nil, err
 	}

@@ -37,9 +37,9 @@ func prepareForCreate(t Target, obj runtime.Object) error {
 	return nil
 }
 
-func (s *Service) beforeStore(obj runtime.Object) {
+func (s *Service) beforeStore(next, old runtime.Object) {
 	if s.options.BeforeStore != nil {
-		s.options.BeforeStore(obj)
+		s.options.BeforeStore(next, old)
 	}
 }
 

@@ -28,8 +28,9 @@ type Options struct {
 	// TrackFields records managedFields for every write, as a real server does. By
 	// default only objects changed by server-side apply have them.
 	TrackFields bool
-	// BeforeStore may change each object that is created or updated. It may be nil.
-	BeforeStore func(runtime.Object)
+	// BeforeStore may change each object that is created or updated. old is nil for a creation, and must not be changed. BeforeStore
+	// may be nil.
+	BeforeStore func(next, old runtime.Object)
 	// OnChange is called after each change of an object, by the goroutine that has made it. old is nil for a creation,
 	// and new for a removal. OnChange may be nil.
 	OnChange func(t Target, old, new *object.Version)

@@ -200,7 +200,7 @@ func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Versi
 		if err := prepareKindForUpdate(t, next, old.Object()); err != nil {
 			return err
 		}
-		s.beforeStore(next)
+		s.beforeStore(next, old.Object())
 	}
 	if t.affectsGeneration() && specChanged(t.Kind, next, old.Object()) {
 		m.SetGeneration(old.Meta().GetGeneration() + 1)

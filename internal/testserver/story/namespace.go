@@ -21,6 +21,9 @@ func (s *Story) reconcileNamespace(it Ref) time.Duration {
 	if namespace == nil || namespace.DeletionTimestamp == nil {
 		return 0
 	}
+	if wait := time.Until(namespace.DeletionTimestamp.Add(s.options.Namespace)); s.options.Namespace > 0 && wait > 0 {
+		return wait
+	}
 	left := 0
 	for _, resource := range s.cluster.Resources() {
 		for _, ref := range s.cluster.List(resource, namespace.Name) {

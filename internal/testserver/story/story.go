@@ -15,6 +15,8 @@ import (
 type Options struct {
 	Nodes                      int
 	Schedule, Start, Stop, Job time.Duration
+	// Namespace is the time from the deletion of a namespace until that of its contents begins.
+	Namespace time.Duration
 	// IsUnroutable gives pods and nodes addresses that are reserved for documentation, so a client that dials one reaches no real host.
 	IsUnroutable bool
 	// Before is called with each change before the story reacts to it.
