@@ -3,6 +3,7 @@ package harktest
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +21,29 @@ type finding struct {
 	// isDifference is set if it comes from the comparison at the checkpoint of step.
 	isDifference bool
 	comparison   history.Comparison
+	first        history.Difference // the most telling one; zero for a panic or an invariant
+	plan         plan
 	faultAt      time.Duration
+}
+
+// hasCauseOf guesses whether a finding has the cause of an earlier one: it has only symptoms of that one, or the same sort of fault
+// has done the same harm to the same sort of object.
+func (f *finding) hasCauseOf(earlier *finding) bool {
+	isNew := func(symptom string) bool { return !slices.Contains(earlier.symptoms, symptom) }
+	isPartOf := len(f.symptoms) > 0 && !slices.ContainsFunc(f.symptoms, isNew)
+	isSameFault := f.plan.fault.family() == earlier.plan.fault.family() && f.plan.write.resource == earlier.plan.write.resource
+	isSameHarm := f.first.Verdict == earlier.first.Verdict && f.first.Path == earlier.first.Path
+	return isPartOf || isSameFault && isSameHarm && f.hasObjectOf(earlier)
+}
+
+// repeats reports whether a finding of the same plan confirms another one. A loop may show as restless or as surplus.
+func (f *finding) repeats(other *finding) bool {
+	isLoop := f.first.Verdict == history.Restless || other.first.Verdict == history.Restless
+	return f.name == other.name || isLoop && f.first.Object != "" && other.first.Object != ""
+}
+
+func (f *finding) hasObjectOf(other *finding) bool {
+	return f.first.Object != "" && f.first.Sort() == other.first.Sort()
 }
 
 // maxShownDifferences bounds the lines of a finding.
@@ -28,7 +51,7 @@ const maxShownDifferences = 8
 
 // newFinding returns the finding for the differences at a checkpoint. There must be one at least.
 func newFinding(step int, differences []history.Difference, comparison history.Comparison) *finding {
-	f := &finding{name: differences[0].Name(), step: step, isDifference: true, comparison: comparison}
+	f := &finding{name: differences[0].Name(), first: differences[0], step: step, isDifference: true, comparison: comparison}
 	for _, d := range differences {
 		f.symptoms = append(f.symptoms, d.Name())
 	}
@@ -44,7 +67,7 @@ func newFinding(step int, differences []history.Difference, comparison history.C
 // restless returns the finding for the last changes of a controller that does not come to rest.
 func restless(step int, comparison history.Comparison, changes []history.Change) *finding {
 	d := comparison.Restless(changes)
-	return &finding{name: d.Name(), step: step, lines: []string{d.String()}, comparison: comparison}
+	return &finding{name: d.Name(), first: d, step: step, lines: []string{d.String()}, comparison: comparison}
 }
 
 // findWithoutComparing returns a panic, a violation of the invariant or a hot loop of a run, or nil.
@@ -87,7 +110,8 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 	case p.fault != noFault:
 		section("The fault:", p.describe(s))
 	case f.isDifference:
-		section("There is no fault:", "The controller differs from itself, so it has a race or makes a random choice. For a choice, see Scenario.Ignore.")
+		section("There is no fault:", "The controller differs from itself, so it has a race, makes a random choice, or keeps state in a package variable.",
+			"For a choice, see Scenario.Ignore. Reset a variable in Scenario.Controller.")
 	default:
 		section("There is no fault:", "This happens in an ordinary run.")
 	}

@@ -24,8 +24,8 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	Restless Verdict = iota // the controller keeps changing an object
-	Surplus                 // more objects exist, or were created or deleted
+	Surplus  Verdict = iota // more objects exist, or were created or deleted
+	Restless                // the controller keeps changing an object
 	Missing                 // fewer objects exist
 	Kept                    // an object was not replaced
 	Differs                 // a field has another value
@@ -37,7 +37,17 @@ func (d Difference) Name() string {
 	if d.Verdict == Surplus {
 		d.Object = numberedSuffix.ReplaceAllString(d.Object, "-*")
 	}
-	return []string{"restless", "surplus", "missing", "kept", "differs"}[d.Verdict] + " " + d.subject()
+	return []string{"surplus", "restless", "missing", "kept", "differs"}[d.Verdict] + " " + d.subject()
+}
+
+// Sort returns the same text for objects that one piece of code probably writes: those of a kind that have the same name in any
+// namespace, or any generated name.
+func (d Difference) Sort() string {
+	resource, _, _ := strings.Cut(d.Object, "/")
+	if strings.HasSuffix(d.Object, "*") {
+		return resource + "/*"
+	}
+	return resource + "/" + d.Object[strings.LastIndex(d.Object, "/")+1:]
 }
 
 // numberedSuffix matches the last parts of a name that have a digit, or are generated.
@@ -126,6 +136,26 @@ func (b *Baseline) findRandomFields(step int) {
 	}
 }
 
+// NeverReady returns the conditions Ready and Available of the user's objects that are not True at any checkpoint.
+func (b *Baseline) NeverReady() []string {
+	run := b.runs[0]
+	wasTrue := map[string]bool{}
+	for step := range run.Checkpoints {
+		for id, g := range run.stateAt(step) {
+			for _, condition := range []string{"status.conditions[Ready]", "status.conditions[Available]"} {
+				if status := run.fieldsOf(g)[condition+".status"]; g.isOfUser && g.hasOwnStatus && status != nil {
+					wasTrue[id+" "+condition] = wasTrue[id+" "+condition] || slices.Contains(status, `"True"`)
+				}
+			}
+		}
+	}
+	maps.DeleteFunc(wasTrue, func(_ string, was bool) bool { return was })
+	return slices.Sorted(maps.Keys(wasTrue))
+}
+
+// Changes returns the number of changes in a run.
+func (b *Baseline) Changes() int { return len(b.runs[0].Changes) }
+
 // IsStableName reports whether a name has no random part.
 func (b *Baseline) IsStableName(name string) bool { return b.words.canonical(name) == name }
 
@@ -186,8 +216,11 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 			continue
 		}
 		l := cmp.Or(lateState[id], &group{})
-		if len(l.objects) <= len(g.objects) && len(g.objects) < len(w.objects) {
-			continue // only earlier states call for these objects
+		have, wanted, afterLateStart := len(g.objects), len(w.objects), len(l.objects)
+		isRecordMissing := afterLateStart <= have && have < wanted
+		isMadeInstead := wanted < have && have <= afterLateStart && !g.isOfUser
+		if isRecordMissing || isMadeInstead {
+			continue // their number depends on the earlier states
 		}
 		isHistory := c.rules.SkipsStates && slices.Contains(keepsHistory, g.resource)
 		if isHistory && len(w.objects) == 0 && got.count(g.resource) <= want.count(g.resource) {
@@ -201,7 +234,7 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 			}
 			found = append(found, d)
 		}
-		if len(g.objects) == len(w.objects) {
+		if have == wanted {
 			found = append(found, c.compareFields(id, run, g, reference, w, late.fieldsOf(l))...)
 		}
 	}
@@ -239,6 +272,9 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 		return g.created - g.orphaned
 	}
 	have, wanted := len(got.objects), len(want.objects)
+	// A controller that has missed a state may take another way to the same end, on which it needs other objects for a while.
+	countsCreations := !c.rules.SkipsStates
+	countsDeletions := countsCreations || wanted > 0
 	// A pod that was not restarted may look like a new one, but it runs with an old configuration.
 	isReplaced := wanted > 0 && want.lastCreation == step && want.deleted > got.deleted
 	switch {
@@ -246,9 +282,9 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
 	case have < wanted:
 		return Difference{Verdict: Missing, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
-	case created(got) > want.created && got.removed > want.removed:
+	case countsCreations && created(got) > want.created && got.removed > want.removed:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)}, true
-	case got.deleted > want.deleted && got.removed-got.orphaned > want.removed:
+	case countsDeletions && got.deleted > want.deleted && got.removed-got.orphaned > want.removed:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has deleted %d instead of %d", got.deleted, want.deleted)}, true
 	case isReplaced && got.lastCreation < step && !c.rules.SkipsStates:
 		return Difference{Verdict: Kept, Text: "the old one is still there; without the fault the controller deletes it, and a new one is created"}, true
@@ -257,7 +293,7 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 }
 
 // recordPath matches the fields in which controllers usually keep records.
-var recordPath = regexp.MustCompile(`^status\.|(^|\.)metadata\.(annotations|labels)\.|(?i:revision)`)
+var recordPath = regexp.MustCompile(`^status\.|(^|\.)metadata\.(annotations|labels)\.|^revision$`)
 
 // compareFields compares two groups of the same size. late has the fields after a late start.
 func (c Comparison) compareFields(id string, run *view, g *group, reference *view, w *group, late map[string][]string) (found []Difference) {
@@ -268,6 +304,9 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 		switch {
 		case slices.Equal(got[path], want[path]):
 		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
+		case strings.Contains(path, "conditions[") && strings.HasSuffix(path, "].message"): // it is for people, and often tells the history
+		case strings.HasSuffix(id, "*") && strings.HasPrefix(path, "metadata.") && reference.haveHad(w, path, got[path]):
+			// Another one of several equal siblings was deleted.
 		case statusFollows && strings.HasPrefix(path, "status."):
 		case !slices.Equal(late[path], want[path]) && (recordPath.MatchString(path) || got[path] == nil && late[path] == nil):
 		case c.rules.ignores(d.subject()):

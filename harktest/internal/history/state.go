@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -26,6 +27,7 @@ type group struct {
 	resource string
 	objects  []*object.Version
 	versions []*object.Version // all that they have had
+	gone     []*object.Version // the last version of each one that the controller has deleted
 	example  string            // the real name of one of them, or of one that is gone
 	// matters is set unless only the simulated cluster has ever written these objects: they then follow from others.
 	matters bool
@@ -144,6 +146,7 @@ func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 		}
 	case c.IsDeletion():
 		g.deleted++
+		g.gone = append(g.gone, c.Old)
 	case c.Subresource == "status":
 		g.hasOwnStatus = true
 	}
@@ -160,6 +163,23 @@ func (v *view) hasEnded(g *group, item string) bool {
 	return isFalse && slices.ContainsFunc(g.versions, func(version *object.Version) bool {
 		return slices.Contains(v.fieldsOfObject(version)[status], `"True"`)
 	})
+}
+
+// haveHad reports whether each of some values is that of a field in another object of a group, counting those that the controller has
+// deleted. It is false without values.
+func (v *view) haveHad(g *group, path string, values []string) bool {
+	known := slices.Clone(v.fieldsOf(g)[path])
+	for _, version := range g.gone {
+		known = append(known, v.fieldsOfObject(version)[path]...)
+	}
+	for _, value := range values {
+		i := slices.Index(known, value)
+		if i < 0 {
+			return false
+		}
+		known = slices.Delete(known, i, i+1)
+	}
+	return len(values) > 0 && len(values) == len(v.fieldsOf(g)[path])
 }
 
 // fieldsOf returns the fields of a group's objects.
@@ -191,6 +211,12 @@ func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
 	}
 	if err != nil {
 		panic("history: a stored object does not encode: " + err.Error()) // the server has checked that
+	}
+	if secret, isSecret := version.Object().(*corev1.Secret); isSecret {
+		data, _ := content["data"].(map[string]any)
+		for name, value := range secret.Data {
+			data[name] = string(value) // base64 would hide times and names
+		}
 	}
 	delete(content, "apiVersion")
 	delete(content, "kind")
@@ -226,6 +252,8 @@ func (v *view) flatten(root any) map[string][]string {
 			}
 		case string:
 			fields[path] = append(fields[path], strconv.Quote(v.clean(value)))
+		case float64:
+			fields[path] = append(fields[path], v.clean(strconv.FormatFloat(value, 'f', -1, 64)))
 		default:
 			fields[path] = append(fields[path], fmt.Sprint(value))
 		}
