@@ -59,7 +59,7 @@ type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Res
 // Options of a Controller for objects of the Go type T, such as appsv1.Deployment. Reconcile is required. What all
 // controllers of a process have in common is in ManagerOptions.
 type Options[T any] struct {
-	// Name for logs, errors and metrics; "" means the Go type's name.
+	// Name for logs, errors and metrics; "" means the kind in lower case, such as "deployment", as in controller-runtime.
 	Name string
 	// Reconcile is called for each key that has changed.
 	Reconcile Reconcile[T]
@@ -153,7 +153,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	o.Finalizer.check()
 	c := &Controller[T]{reconcile: o.Reconcile}
 	r := &c.runner
-	r.name = cmp.Or(o.Name, reflect.TypeFor[T]().Name())
+	r.name = nameOf(&o, m.client)
 	r.manager = m
 	r.client = m.client
 	r.resync = o.Resync
@@ -204,6 +204,19 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	return c
 }
 
+// nameOf returns Options.Name, or else the kind in lower case. The name of the Go type stands in for an unknown kind, which
+// Run reports.
+func nameOf[T any](o *Options[T], client *kube.Client) string {
+	if o.Name != "" {
+		return o.Name
+	}
+	gvk := o.GVK
+	if gvk.Empty() {
+		gvk, _ = client.GVKFor(new(T))
+	}
+	return strings.ToLower(cmp.Or(gvk.Kind, reflect.TypeFor[T]().Name()))
+}
+
 func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconcile) (Result, error) {
 	return c.call(ctx, c.reconcile, r, r.Object)
 }
@@ -249,7 +262,7 @@ func (c *Controller[T]) Run(ctx context.Context) error {
 	return r.manager.run(ctx, []*untypedController{r})
 }
 
-// Name returns Options.Name, or the name of the Go type.
+// Name returns Options.Name, or else the kind in lower case.
 func (c *Controller[T]) Name() string { return c.runner.name }
 
 // Cache returns the objects of all kinds that the controller watches, for use outside of Reconcile.

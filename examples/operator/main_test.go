@@ -62,8 +62,8 @@ func TestRun_servesASiteUntilItIsDeleted(t *testing.T) {
 		want("gone", 0, 0)
 
 		request(t, public, "GET", "/readyz", "")
-		request(t, public, "GET", "/metrics", `controller_runtime_reconcile_errors_total{controller="Site"} 0`)
-		request(t, admin, "GET", "/api/keys/Site/shop/web", `"deleted"`)
+		request(t, public, "GET", "/metrics", `controller_runtime_reconcile_errors_total{controller="site"} 0`)
+		request(t, admin, "GET", "/api/keys/site/shop/web", `"deleted"`)
 	})
 }
 

@@ -697,7 +697,7 @@ func logsFailures(t *testing.T, resource string, shared bool) {
 	done := make(chan error)
 	go func() { done <- manager.Run(ctx) }()
 	settle(8 * time.Second)
-	const started = `msg="controller started" controller=ConfigMap`
+	const started = `msg="controller started" controller=configmap`
 	failed := fmt.Sprintf(`msg="watch failed, retrying" watch="%s in all namespaces (v1)" reason="list %s in all namespaces: no permission`, resource, resource)
 	if n := strings.Count(log.String(), failed); n != 1 || strings.Contains(log.String(), started) {
 		t.Errorf("%d lines with %s; want 1 in:\n%s", n, failed, log.String())

@@ -226,7 +226,7 @@ func TestLogger_namesControllerAndKey(t *testing.T) {
 		stop := f.start()
 		settle(time.Minute)
 		must(t, stop())
-		if !strings.Contains(log.String(), "msg=hello controller=ConfigMap key=default/a\n") {
+		if !strings.Contains(log.String(), "msg=hello controller=configmap key=default/a\n") {
 			t.Error(log.String())
 		}
 	})

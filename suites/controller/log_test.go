@@ -69,7 +69,7 @@ func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
 				stop := startFunc(t, func(ctx context.Context) error { return c.Run(klog.NewContext(ctx, logger)) })
 				settle(time.Minute)
 				must(t, stop())
-				const key = "[controller ConfigMap key default/a]"
+				const key = "[controller configmap key default/a]"
 				log := strings.Join(seen.all, "\n")
 				for _, want := range []string{
 					"info by klog" + key, "error by logr" + key + " broken", "info by slog" + key,
@@ -93,7 +93,7 @@ func TestLogr_writesToTheSlogLoggerOfTheOptions(t *testing.T) {
 		settle(time.Minute)
 		must(t, stop())
 		for _, want := range []string{`INFO msg="by klog"`, `ERROR msg="by logr"`, `ERROR msg="reconcile failed"`} {
-			want += " controller=ConfigMap key=default/a"
+			want += " controller=configmap key=default/a"
 			if !strings.Contains(log.String(), want) {
 				t.Errorf("the log lacks %q:\n%s", want, &log)
 			}

@@ -13,10 +13,13 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/kube"
 )
 
 func TestManager_electsForAllControllersButThoseOfEveryReplica(t *testing.T) {
@@ -113,7 +116,7 @@ func TestProbes_areReadyOnlyWhileAllControllersRun(t *testing.T) {
 		}
 		want("503 there is no controller yet")
 		hark.New(manager, idle)
-		want("503 ConfigMap: waiting for the call of Run")
+		want("503 configmap: waiting for the call of Run")
 		stop := startFunc(t, manager.Run)
 		want("200 ok")
 		late := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "late", Reconcile: nothing})
@@ -132,5 +135,27 @@ func wantError(t *testing.T, err error, want string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got the error %v; want %q", err, want)
+	}
+}
+
+func TestName_isTheKindInLowerCase(t *testing.T) {
+	client, err := kube.New(&rest.Config{}, kube.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	manager := hark.NewManager(client, hark.ManagerOptions{})
+	typed := hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+			return hark.Result{}, nil
+		},
+	})
+	partial := hark.New(manager, hark.Options[metav1.PartialObjectMetadata]{
+		GVK: corev1.SchemeGroupVersion.WithKind("ServiceAccount"),
+		Reconcile: func(context.Context, *hark.Cache, hark.Key, *metav1.PartialObjectMetadata) (hark.Result, error) {
+			return hark.Result{}, nil
+		},
+	})
+	if typed.Name() != "configmap" || partial.Name() != "serviceaccount" {
+		t.Errorf("the names are %q and %q", typed.Name(), partial.Name())
 	}
 }
