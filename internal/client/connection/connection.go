@@ -6,10 +6,12 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
+	clientmetrics "k8s.io/client-go/tools/metrics"
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/internal/informer/restore"
@@ -31,6 +33,18 @@ type Connection struct {
 	Writes *writes.Hub
 	// Restores is shared by the informers of the connection.
 	Restores *restore.Notifier
+}
+
+// Do sends a request with HTTP, and reports it to client-go's global counter, as a rest.Request does. controller-runtime and
+// k8s.io/component-base export that counter as rest_client_requests_total.
+func (c *Connection) Do(request *http.Request) (*http.Response, error) {
+	response, err := c.HTTP.Do(request)
+	code := "<error>"
+	if err == nil {
+		code = strconv.Itoa(response.StatusCode)
+	}
+	clientmetrics.RequestResult.Increment(request.Context(), code, request.Method, c.Base.Host)
+	return response, err
 }
 
 // Discovery explains why a server does not find a resource.

@@ -72,7 +72,7 @@ func (f *Factory) fetchSchemas(ctx context.Context, kind kube.Kind) (*view.Docum
 		return nil, err
 	}
 	request.Header.Set("Accept", "application/json")
-	response, err := c.HTTP.Do(request)
+	response, err := c.Do(request)
 	if err != nil {
 		return nil, err
 	}

@@ -57,7 +57,7 @@ func (s *Source) send(ctx context.Context, r connection.Request, target *url.URL
 		Host:   target.Host,
 		Header: http.Header{"Accept": {accept}},
 	}).WithContext(ctx)
-	response, err := s.connection.HTTP.Do(httpRequest)
+	response, err := s.connection.Do(httpRequest)
 	if err != nil {
 		return nil, r.TransportError(err)
 	}
