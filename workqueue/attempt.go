@@ -190,8 +190,6 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 		}
 	}
 	s.Runs++
-	s.Durations.add(r.Duration)
-	s.Waits.add(r.Waited)
 	if p.isOverdue(r.Duration) && !run.Stuck { // reportStuck has counted that one
 		s.Timeouts++
 	}

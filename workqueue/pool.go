@@ -211,8 +211,6 @@ type Counts struct {
 	Failures, Panics uint64
 	// Timeouts are the runs that were still running after PoolOptions.Timeout, also stuck ones that have not ended.
 	Timeouts uint64
-	// Durations of the runs, and how long their items had been queued.
-	Durations, Waits Histogram
 }
 
 // PoolStats are the counts, and the current numbers and runs.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,3 +69,59 @@ func countSeries(t *testing.T, registry *prometheus.Registry) int {
 	}
 	return n
 }
+
+// Prometheus estimates a quantile from the bounds of its bucket, so these must be close to a long wait.
+func TestCollector_showsAWaitOfSixMinutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		collector, registry := newCollector(t)
+		queue := workqueue.New(workqueue.Options[string]{})
+		work := func(context.Context, string) (workqueue.Result, error) { return workqueue.Result{}, nil }
+		pool := standalone.NewPool(queue, work, workqueue.PoolOptions[string]{}, standalone.Options{Observers: []observe.Observer{collector}})
+		queue.Add("a")
+		time.Sleep(6 * time.Minute)
+		go pool.Run(t.Context())
+		synctest.Wait()
+
+		families, err := registry.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var classic, native float64 // the upper bounds of the buckets that have the wait
+		for _, family := range families {
+			if family.GetName() != "workqueue_queue_duration_seconds" {
+				continue
+			}
+			h := family.GetMetric()[0].GetHistogram()
+			for _, bucket := range slices.Backward(h.GetBucket()) {
+				if bucket.GetCumulativeCount() == 1 {
+					classic = bucket.GetUpperBound()
+				}
+			}
+			for _, span := range h.GetPositiveSpan() {
+				native = math.Exp2(math.Ldexp(float64(span.GetOffset()), -int(h.GetSchema())))
+			}
+		}
+		if classic != 1000 || native < 360 || native > 1.1*360 {
+			t.Errorf("the wait is in the classic bucket up to %g s, and in the native one up to %g s", classic, native)
+		}
+	})
+}
+
+func TestCollector_neverLowersTheAdds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		collector, registry := newCollector(t)
+		source := &fixedStatus{}
+		collector.Attach(source)
+		for _, queue := range []workqueue.Stats{{Delivered: 2, Queued: 3}, {Delivered: 2}} { // as after the loss of a Lease
+			source.queue = queue
+			expect(t, registry, "workqueue_adds_total", `workqueue_adds_total{controller="x",name="x"} 5`)
+		}
+	})
+}
+
+type fixedStatus struct {
+	observe.Controller
+	queue workqueue.Stats
+}
+
+func (f *fixedStatus) Status() observe.Status { return observe.Status{Name: "x", Queue: f.queue} }

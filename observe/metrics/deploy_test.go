@@ -11,16 +11,13 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-var (
-	metricName = regexp.MustCompile(`\b(?:hark|workqueue|controller_runtime|rest_client|leader_election)_[a-z_]+`)
-	described  = regexp.MustCompile(`fqName: "([a-z_]+)"`)
-)
+var metricName = regexp.MustCompile(`\b(?:hark|workqueue|controller_runtime|rest_client|leader_election)_[a-z_]+`)
 
 // The dashboard and the alerts must use only existing metrics.
 func TestDeploy_usesExistingMetrics(t *testing.T) {
 	known := []string{"rest_client_requests_total"}
 	for _, m := range slices.Concat(standardMetrics, ownMetrics) {
-		known = append(known, described.FindStringSubmatch(m.String())[1])
+		known = append(known, m.name)
 	}
 	for _, expr := range append(boardQueries(t), alertQueries(t)...) {
 		names := metricName.FindAllString(expr, -1)

@@ -6,10 +6,11 @@
 // Package standalone gives informers and a workqueue.Pool the same metrics, without a controller. No label has a
 // key, a lane or the namespace of an object, so the number of series does not grow with them.
 //
-// The names are those of controller-runtime and client-go, so existing dashboards and alerts
-// keep working. In a registry that has these names already, they get the prefix "hark_":
+// The names, labels, types and buckets of these metrics are those of controller-runtime, so existing dashboards and alerts
+// keep working. docs/controller-runtime.md lists the few differences. In a registry that has these names already, they get the
+// prefix "hark_":
 //
-//	controller_runtime_reconcile_total{controller,result}   result: success, error, requeue_after
+//	controller_runtime_reconcile_total{controller,result}   result: success, error, requeue_after, requeue
 //	controller_runtime_reconcile_errors_total{controller}
 //	controller_runtime_terminal_reconcile_errors_total{controller}
 //	controller_runtime_reconcile_panics_total{controller}
@@ -17,7 +18,7 @@
 //	controller_runtime_reconcile_time_seconds{controller}
 //	controller_runtime_max_concurrent_reconciles{controller}
 //	controller_runtime_active_workers{controller}
-//	workqueue_depth{name,controller}
+//	workqueue_depth{name,controller,priority}               priority: -100 for routine work, otherwise 0
 //	workqueue_adds_total{name,controller}
 //	workqueue_retries_total{name,controller}
 //	workqueue_queue_duration_seconds{name,controller}
@@ -26,6 +27,11 @@
 //	workqueue_longest_running_processor_seconds{name,controller}
 //	leader_election_master_status{name}
 //	rest_client_requests_total{code,method,host}
+//
+// The classic buckets of the reconcile time end at 60 s. Those of the queue are powers of ten up to 1,000 s, so a quantile is
+// coarse: the p99 of waits of 6 minutes is 991 s. If Prometheus scrapes native histograms, it is within 10 % at any length.
+//
+// For the series process_… and go_…, add the collectors of github.com/prometheus/client_golang/prometheus/collectors to the registry.
 //
 // These metrics have no counterpart in controller-runtime:
 //

@@ -24,8 +24,8 @@ type Options struct {
 	OmitStandard bool
 }
 
-// Collector is an observe.Observer that exports metrics. It reads the state of its controllers
-// when Prometheus asks, and costs nothing in between. It is safe for concurrent use.
+// Collector is an observe.Observer that exports metrics. It adds each reconcile to three histograms, and
+// reads everything else from its controllers when Prometheus asks. It is safe for concurrent use.
 type Collector struct {
 	mu          sync.Mutex
 	controllers []*controller
@@ -33,8 +33,21 @@ type Collector struct {
 }
 
 type controller struct {
-	name   string
-	status func() observe.Status
+	name       string
+	status     func() observe.Status
+	histograms histograms
+
+	mu   sync.Mutex
+	adds uint64 // the highest result of countAdds
+}
+
+// countAdds counts a key when it is due, as controller-runtime does. The result never falls, although a key can leave the
+// queue without a reconcile, because Prometheus would take that for a restart.
+func (c *controller) countAdds(q *workqueue.Stats) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.adds = max(c.adds, q.Delivered+uint64(q.Queued))
+	return c.adds
 }
 
 // New returns a collector without controllers, and registers its metrics. Add it to hark.ManagerOptions.Observers.
@@ -92,16 +105,22 @@ func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	for n := 2; slices.ContainsFunc(c.controllers, sameName); n++ {
 		added.name = name + "-" + strconv.Itoa(n)
 	}
+	added.histograms = newHistograms(added.name)
 	c.controllers = append(c.controllers, added)
-	return observe.Hooks{Run: func(ctx context.Context) {
-		<-ctx.Done()
-		c.remove(added)
-	}}
+	return observe.Hooks{
+		Started: added.histograms.observeStart,
+		Ended:   added.histograms.observeEnd,
+		Run: func(ctx context.Context) {
+			<-ctx.Done()
+			c.remove(added)
+		},
+	}
 }
 
 // remove drops a controller. Of the last one it keeps the status, but not the caches.
 func (c *Collector) remove(stopped *controller) {
 	last := stopped.status()
+	added := stopped.countAdds(&last.Queue)
 	for i := range last.Informers {
 		last.Informers[i].All = nil
 	}
@@ -109,7 +128,9 @@ func (c *Collector) remove(stopped *controller) {
 	defer c.mu.Unlock()
 	if len(c.controllers) == 1 {
 		c.stopped = true
-		c.controllers = []*controller{{name: stopped.name, status: func() observe.Status { return last }}}
+		c.controllers = []*controller{{
+			name: stopped.name, status: func() observe.Status { return last }, histograms: stopped.histograms, adds: added,
+		}}
 		return
 	}
 	c.controllers = slices.DeleteFunc(c.controllers, func(other *controller) bool { return other == stopped })
@@ -121,15 +142,16 @@ func sanitizeLabel(text string) string { return strings.ToValidUTF8(text, "\uFFF
 // metric describes a metric and its type.
 type metric struct {
 	*prometheus.Desc
+	name string
 	kind prometheus.ValueType
 }
 
 func newCounter(name, help string, labels ...string) metric {
-	return metric{prometheus.NewDesc(name, help, labels, nil), prometheus.CounterValue}
+	return metric{prometheus.NewDesc(name, help, labels, nil), name, prometheus.CounterValue}
 }
 
 func newGauge(name, help string, labels ...string) metric {
-	return metric{prometheus.NewDesc(name, help, labels, nil), prometheus.GaugeValue}
+	return metric{prometheus.NewDesc(name, help, labels, nil), name, prometheus.GaugeValue}
 }
 
 var (
@@ -142,7 +164,7 @@ var (
 	workers    = newGauge("controller_runtime_max_concurrent_reconciles", "Maximum number of concurrent reconciles per controller", "controller")
 	active     = newGauge("controller_runtime_active_workers", "Number of currently used workers per controller", "controller")
 
-	depth      = newGauge("workqueue_depth", "Current depth of workqueue", "name", "controller")
+	depth      = newGauge("workqueue_depth", "Current depth of workqueue by priority", "name", "controller", "priority")
 	adds       = newCounter("workqueue_adds_total", "Total number of adds handled by workqueue", "name", "controller")
 	retries    = newCounter("workqueue_retries_total", "Total number of retries handled by workqueue", "name", "controller")
 	waits      = newGauge("workqueue_queue_duration_seconds", "How long in seconds an item stays in workqueue before being requested", "name", "controller")
@@ -219,7 +241,7 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 	for _, controller := range controllers {
 		status := controller.status()
 		if !status.InformersOnly {
-			collectController(out, controller.name, &status)
+			controller.collect(out, &status)
 		}
 		for _, i := range status.Informers {
 			name := sanitizeLabel(i.Name) // informers may share a name: report the last one, but hide no failures
@@ -242,11 +264,19 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 	collectLeases(out, leases)
 }
 
-func collectController(out func(prometheus.Metric), name string, status *observe.Status) {
+// The priorities that controller-runtime gives to changes, and to the objects of a first list or a resync.
+const (
+	changePriority  = "0"
+	routinePriority = "-100"
+)
+
+func (c *controller) collect(out func(prometheus.Metric), status *observe.Status) {
+	name := c.name
 	w, q := &status.Counts, &status.Queue
 	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
 	send(reconciles, float64(w.Succeeded), name, "success")
-	send(reconciles, float64(w.Runs-w.Succeeded-w.Failures), name, "requeue_after") // also outcome.ErrAgain
+	send(reconciles, float64(w.Requeued), name, "requeue_after")
+	send(reconciles, float64(w.Runs-w.Succeeded-w.Requeued-w.Failures), name, "requeue") // outcome.ErrAgain
 	send(reconciles, float64(w.Failures), name, "error")
 	send(failures, float64(w.Failures), name)
 	send(terminal, float64(w.Parked), name)
@@ -254,13 +284,14 @@ func collectController(out func(prometheus.Metric), name string, status *observe
 	send(timeouts, float64(w.Timeouts), name)
 	send(workers, float64(status.Workers), name)
 	send(active, float64(len(status.Running)), name)
-	out(histogram(durations, &w.Durations, name))
+	out(c.histograms.durations)
 
-	send(depth, float64(q.Queued), name, name)
-	send(adds, float64(q.Added), name, name)
-	send(retries, float64(q.Retries), name, name)
-	out(histogram(waits, &w.Waits, name, name))
-	out(histogram(works, &w.Durations, name, name))
+	send(depth, float64(q.Queued-q.QueuedRoutine), name, name, changePriority)
+	send(depth, float64(q.QueuedRoutine), name, name, routinePriority)
+	send(adds, float64(c.countAdds(q)), name, name)
+	send(retries, float64(q.Retries+w.Requeued), name, name)
+	out(c.histograms.waits)
+	out(c.histograms.works)
 	now, sum, most := time.Now(), 0.0, 0.0
 	for _, started := range status.Running {
 		running := now.Sub(started).Seconds()
@@ -301,17 +332,6 @@ func collectInformer(out func(prometheus.Metric), name string, status watch.Info
 	for handler, n := range byHandler {
 		send(pending, float64(n), name, handler)
 	}
-}
-
-func histogram(m metric, h *workqueue.Histogram, labels ...string) prometheus.Metric {
-	buckets, count := make(map[float64]uint64, len(h.Counts)-1), uint64(0)
-	for i, n := range h.Counts {
-		count += n
-		if i < len(h.Counts)-1 {
-			buckets[h.Bound(i).Seconds()] = count
-		}
-	}
-	return prometheus.MustNewConstHistogram(m.Desc, count, h.Sum.Seconds(), buckets, labels...)
 }
 
 func boolToFloat(set bool) float64 {

@@ -116,8 +116,8 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		for _, want := range []string{
 			`controller_runtime_reconcile_total{controller="example",result="success"} 1`,
 			`controller_runtime_reconcile_total{controller="example",result="requeue_after"} 1`,
-			`controller_runtime_reconcile_time_seconds_bucket{controller="example",le="0.004"}`,
-			`workqueue_depth{controller="example",name="example"} 0`,
+			`controller_runtime_reconcile_time_seconds_bucket{controller="example",le="0.005"}`,
+			`workqueue_depth{controller="example",name="example",priority="0"} 0`,
 			`workqueue_queue_duration_seconds_count{controller="example",name="example"}`,
 			`rest_client_requests_total{code="200",host="`,
 		} {
@@ -226,7 +226,7 @@ func TestCollector_countsRetriesOfControllersWithOneName(t *testing.T) {
 				}
 				c := newController(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}}), "x")
 				go func() { _ = c.Run(ctx) }()
-				for _, result := range []string{`"error"} 0`, `"requeue_after"} 1`, `"success"} 1`} {
+				for _, result := range []string{`"error"} 0`, `"requeue"} 1`, `"requeue_after"} 0`, `"success"} 1`} {
 					want = append(want, `controller_runtime_reconcile_total{controller="`+label+`",result=`+result)
 				}
 			}

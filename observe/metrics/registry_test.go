@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 )
 
-// newRegistryOfAManager returns a registry with some metrics of controller-runtime. Its workqueue_depth has a further label.
+// newRegistryOfAManager returns a registry with some metrics of controller-runtime.
 func newRegistryOfAManager() *prometheus.Registry {
 	registry := prometheus.NewPedanticRegistry()
 	depth := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "workqueue_depth", Help: "Depth"}, []string{"name", "controller", "priority"})
@@ -43,7 +43,8 @@ func TestNew_prefixesTheStandardNamesIfOneIsTaken(t *testing.T) {
 	registry := newRegistryOfAManager()
 	observeController(t, registry, metrics.Options{})
 	expect(t, registry, "workqueue_depth", `workqueue_depth{controller="stock",name="stock",priority="0"} 7`)
-	expect(t, registry, "hark_workqueue_depth", `hark_workqueue_depth{controller="x",name="x"} 0`)
+	expect(t, registry, "hark_workqueue_depth",
+		`hark_workqueue_depth{controller="x",name="x",priority="-100"} 0`, `hark_workqueue_depth{controller="x",name="x",priority="0"} 0`)
 	expect(t, registry, "controller_runtime_active_workers")
 	expect(t, registry, "hark_controller_runtime_active_workers", `hark_controller_runtime_active_workers{controller="x"} 0`)
 	expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`)

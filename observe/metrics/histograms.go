@@ -1,0 +1,71 @@
+package metrics
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/gocampus/hark/observe"
+)
+
+// The bounds of controller-runtime's buckets, in seconds. Queries name them in the label "le", so they must be equal to the last digit.
+var (
+	queueBuckets     = prometheus.ExponentialBuckets(1e-8, 10, 12)
+	reconcileBuckets = []float64{
+		0.005, 0.01, 0.025, 0.05,
+		0.1, 0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45,
+		0.5, 0.6, 0.7, 0.8, 0.9,
+		1, 1.25, 1.5, 1.75,
+		2, 2.5, 3, 3.5, 4, 4.5,
+		5, 6, 7, 8, 9,
+		10, 15, 20, 25,
+		30, 40, 50, 60,
+	}
+)
+
+// histogram is the series of one controller in a metric.
+type histogram struct {
+	prometheus.Histogram
+	of metric
+}
+
+// newHistogram returns a histogram that has both classic buckets and those of a native histogram.
+func newHistogram(of metric, buckets []float64, labels prometheus.Labels) histogram {
+	return histogram{of: of, Histogram: prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name:                            of.name,
+		ConstLabels:                     labels,
+		Buckets:                         buckets,
+		NativeHistogramBucketFactor:     1.1,
+		NativeHistogramMaxBucketNumber:  100,
+		NativeHistogramMinResetDuration: time.Hour,
+	})}
+}
+
+// Desc implements prometheus.Metric. It returns the description that the Collector has registered.
+func (h histogram) Desc() *prometheus.Desc { return h.of.Desc }
+
+// histograms are those of one controller. waits and works count each key that leaves the queue, and durations only
+// the reconciles.
+type histograms struct{ waits, works, durations histogram }
+
+func newHistograms(name string) histograms {
+	queue := prometheus.Labels{"name": name, "controller": name}
+	return histograms{
+		waits:     newHistogram(waits, queueBuckets, queue),
+		works:     newHistogram(works, queueBuckets, queue),
+		durations: newHistogram(durations, reconcileBuckets, prometheus.Labels{"controller": name}),
+	}
+}
+
+func (h *histograms) observeStart(ctx context.Context, r *observe.Reconcile) context.Context {
+	h.waits.Observe(r.Waited.Seconds())
+	return ctx
+}
+
+func (h *histograms) observeEnd(_ context.Context, r *observe.Reconcile) {
+	h.works.Observe(r.Duration.Seconds())
+	if r.IsCounted() {
+		h.durations.Observe(r.Duration.Seconds())
+	}
+}
