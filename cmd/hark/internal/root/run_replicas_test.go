@@ -176,7 +176,7 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"controller_runtime_reconcile_total" + self + `,result="requeue_after"} 2`,
+		"controller_runtime_reconcile_total" + self + `,result="requeue"} 2`,
 		"controller_runtime_reconcile_errors_total" + self + "} 1",
 		"controller_runtime_max_concurrent_reconciles" + self + "} 2",
 		"hark_parked_keys" + self + "} 1",
@@ -184,6 +184,11 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 	} {
 		if !strings.Contains(scraped, want+"\n") {
 			t.Errorf("/metrics lacks %s", want)
+		}
+	}
+	for _, name := range []string{"process_cpu_seconds_total", "process_resident_memory_bytes", "go_goroutines", "go_sched_latencies_seconds"} {
+		if !strings.Contains(scraped, "\n# TYPE "+name+" ") {
+			t.Errorf("/metrics lacks %s", name)
 		}
 	}
 	for _, file := range []string{"grafana.json", "alerts.yaml"} {

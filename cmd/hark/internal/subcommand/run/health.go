@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -34,6 +35,10 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 		return func() {}, nil
 	}
 	registry := prometheus.NewRegistry()
+	registry.MustRegister( // as controller-runtime does
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(collectors.MetricsAll)),
+	)
 	collector, err := metrics.New(registry, metrics.Options{})
 	if err != nil {
 		return nil, err
