@@ -9,6 +9,7 @@ import (
 	"github.com/gocampus/hark/controllerruntime/internal/stock"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // updateInterval is that of the unfinished work in controller-runtime and client-go.
@@ -18,22 +19,20 @@ const updateInterval = 500 * time.Millisecond
 type queueMetrics struct {
 	adds, retries       clientqueue.CounterMetric
 	waits, durations    clientqueue.HistogramMetric
-	depth               clientqueue.GaugeMetric
+	depth               *stock.Depth
 	unfinished, longest clientqueue.SettableGaugeMetric
 
-	// These are the values that were last written. Only updateUntilEnd uses them.
-	shownAdds  uint64
-	shownDepth int
+	shownAdds uint64 // the value that was last written; only updateUntilEnd uses it
 }
 
-func newQueueMetrics(name string) *queueMetrics {
+func newQueueMetrics(name string, depth *stock.Depth) *queueMetrics {
 	provider := stock.QueueMetrics()
 	return &queueMetrics{
 		adds:       provider.NewAddsMetric(name),
 		retries:    provider.NewRetriesMetric(name),
 		waits:      provider.NewLatencyMetric(name),
 		durations:  provider.NewWorkDurationMetric(name),
-		depth:      provider.NewDepthMetric(name),
+		depth:      depth,
 		unfinished: provider.NewUnfinishedWorkSecondsMetric(name),
 		longest:    provider.NewLongestRunningProcessorSecondsMetric(name),
 	}
@@ -52,19 +51,13 @@ func (m *queueMetrics) updateUntilEnd(ctx context.Context, core *controller.Cont
 			total += time.Since(r.Started)
 			longest = max(longest, time.Since(r.Started))
 		}
-		m.setGauges(queue.Queued, total, longest)
+		m.setGauges(queue, total, longest)
 	}
-	m.setGauges(0, 0, 0)
+	m.setGauges(workqueue.Stats{}, 0, 0)
 }
 
-func (m *queueMetrics) setGauges(depth int, unfinished, longest time.Duration) {
-	for range depth - m.shownDepth {
-		m.depth.Inc()
-	}
-	for range m.shownDepth - depth {
-		m.depth.Dec()
-	}
-	m.shownDepth = depth
+func (m *queueMetrics) setGauges(queue workqueue.Stats, unfinished, longest time.Duration) {
+	m.depth.Set(queue)
 	m.unfinished.Set(unfinished.Seconds())
 	m.longest.Set(longest.Seconds())
 }

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/gocampus/hark/controllerruntime/internal/stock"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/observe"
@@ -28,7 +29,11 @@ var _ priorityqueue.PriorityQueue[reconcile.Request] = queue{}
 // newQueue is controller.Options.NewQueue.
 func (c *harkController) newQueue(name string, limiter clientqueue.TypedRateLimiter[reconcile.Request]) requestQueue {
 	c.limiter = limiter
-	c.metrics = newQueueMetrics(name)
+	if c.builder.usesPriorityQueue() {
+		c.metrics = newQueueMetrics(name, stock.NewDepthByPriority(name, c.builder.cache.logger))
+	} else {
+		c.metrics = newQueueMetrics(name, stock.NewDepth(name))
+	}
 	return queue{harkController: c}
 }
 

@@ -1,13 +1,11 @@
 package harkqueue
 
 import (
-	"reflect"
 	"sync"
 	"time"
 
 	"github.com/go-logr/logr"
 	clientqueue "k8s.io/client-go/util/workqueue"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 
 	"github.com/gocampus/hark/controllerruntime/internal/stock"
 	"github.com/gocampus/hark/workqueue"
@@ -18,45 +16,29 @@ const updateInterval = 500 * time.Millisecond
 
 // metrics writes to the collectors that controller-runtime has registered. It registers nothing.
 type metrics[T comparable] struct {
-	depth               depthMetric // nil if controller-runtime has none
+	depth               *stock.Depth
 	adds, retries       clientqueue.CounterMetric
 	waits, durations    clientqueue.HistogramMetric
 	unfinished, longest clientqueue.SettableGaugeMetric
 
-	// These are the values that update has last written. Only updateUntil's goroutine uses them.
-	shownAdds  uint64
-	shownDepth map[int]int // by priority
+	shownAdds uint64 // the value that was last written; only updateUntil's goroutine uses it
 
 	mu      sync.Mutex
 	started map[T]time.Time // of the items between Get and Done
 }
 
-// depthMetric is workqueue_depth, with the label priority.
-type depthMetric interface {
-	Inc(priority int)
-	Dec(priority int)
-}
-
 func newMetrics[T comparable](name string, logger logr.Logger) *metrics[T] {
 	provider := stock.QueueMetrics()
-	m := &metrics[T]{
+	return &metrics[T]{
+		depth:      stock.NewDepthByPriority(name, logger),
 		adds:       provider.NewAddsMetric(name),
 		retries:    provider.NewRetriesMetric(name),
 		waits:      provider.NewLatencyMetric(name),
 		durations:  provider.NewWorkDurationMetric(name),
 		unfinished: provider.NewUnfinishedWorkSecondsMetric(name),
 		longest:    provider.NewLongestRunningProcessorSecondsMetric(name),
-		shownDepth: map[int]int{},
 		started:    map[T]time.Time{},
 	}
-	// The method's result has an internal type, so no interface can name the method.
-	if method := reflect.ValueOf(provider).MethodByName("NewDepthMetricWithPriority"); method.IsValid() {
-		m.depth, _ = reflect.TypeAssert[depthMetric](method.Call([]reflect.Value{reflect.ValueOf(name)})[0])
-	}
-	if m.depth == nil {
-		logger.Error(nil, "workqueue_depth is not reported with this version of controller-runtime")
-	}
-	return m
 }
 
 func (m *metrics[T]) begin(run workqueue.Attempt[T]) {
@@ -86,13 +68,11 @@ func (m *metrics[T]) updateUntil(stopped <-chan struct{}, q *workqueue.Queue[T])
 		case <-ticker.C:
 			stats := q.Stats()
 			m.countAdds(stats)
-			m.setDepth(handler.LowPriority, stats.QueuedRoutine)
-			m.setDepth(0, stats.Queued-stats.QueuedRoutine)
+			m.depth.Set(stats)
 			m.setUnfinished(m.unfinishedWork())
 		case <-stopped:
 			m.countAdds(q.Stats())
-			m.setDepth(handler.LowPriority, 0)
-			m.setDepth(0, 0)
+			m.depth.Set(workqueue.Stats{})
 			m.setUnfinished(0, 0)
 			return
 		}
@@ -105,19 +85,6 @@ func (m *metrics[T]) countAdds(stats workqueue.Stats) {
 		m.adds.Inc()
 		m.shownAdds++
 	}
-}
-
-func (m *metrics[T]) setDepth(priority, depth int) {
-	if m.depth == nil {
-		return
-	}
-	for range depth - m.shownDepth[priority] {
-		m.depth.Inc(priority)
-	}
-	for range m.shownDepth[priority] - depth {
-		m.depth.Dec(priority)
-	}
-	m.shownDepth[priority] = depth
 }
 
 func (m *metrics[T]) unfinishedWork() (total, longest time.Duration) {

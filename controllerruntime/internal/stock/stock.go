@@ -1,4 +1,4 @@
-// Package stock finds out two things about controller-runtime that its API offers only indirectly.
+// Package stock reaches the parts of controller-runtime that its API offers only indirectly.
 package stock
 
 import (
