@@ -30,6 +30,7 @@
 //
 // The classic buckets of the reconcile time end at 60 s. Those of the queue are powers of ten up to 1,000 s, so a quantile is
 // coarse: the p99 of waits of 6 minutes is 991 s. If Prometheus scrapes native histograms, it is within 10 % at any length.
+// grafana.json works with both. Boards that ask for …_bucket, such as kubebuilder's, then need always_scrape_classic_histograms.
 //
 // For the series process_… and go_…, add the collectors of github.com/prometheus/client_golang/prometheus/collectors to the registry.
 //
