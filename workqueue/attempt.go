@@ -190,8 +190,6 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 		}
 	}
 	s.Runs++
-	s.Durations.add(r.Duration)
-	s.Waits.add(r.Waited)
 	p.countTimeout(run, r.Duration)
 	if r.Err == nil {
 		p.longestSuccess = max(p.longestSuccess, r.Duration)
