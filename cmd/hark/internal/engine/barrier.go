@@ -107,12 +107,14 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 	primary := cmp.Or(r.Object, r.Last)
 	var groups []relatedGroup
 	for _, relation := range e.options.Relations {
+		hasName := relation.namesIn(*r.Kind, primary)
 		for _, s := range e.related[relation] {
 			objects, err := relation.relatedObjects(ctx, b, s, primary)
 			isMissing := errors.Is(err, errKindMissing)
 			if err != nil && !isMissing {
 				return nil, err
 			}
+			objects = slices.DeleteFunc(objects, func(o *watch.Object) bool { return !hasName(o.Key().Name) })
 			group := relatedGroup{relation: relation, kind: s.selection.Kind(), objects: objects, optional: s.optional, isMissing: isMissing}
 			if !slices.ContainsFunc(groups, group.repeats) {
 				groups = append(groups, group)

@@ -25,15 +25,22 @@ type Relation string
 const (
 	Owned     Relation = "owned"     // those that it controls
 	Namespace Relation = "namespace" // those of its namespace; for a Namespace, those in it
-	All       Relation = "all"
+	// Referenced is like Namespace, but has only those whose name is a string in the primary object. Each update
+	// must pass Options.On and Options.When as a creation would: a related change finds no reference that the cache
+	// still lacks, so the run for the update that brings it must make up for that.
+	Referenced Relation = "referenced"
+	All        Relation = "all"
 )
+
+// IsByNamespace reports whether the relation joins objects of one namespace, whoever owns them.
+func (r Relation) IsByNamespace() bool { return r == Namespace || r == Referenced }
 
 // primaryValue and relatedValue are equal for objects that belong together.
 func (r Relation) primaryValue(o *watch.Object) string {
 	switch r {
 	case Owned:
 		return o.UID()
-	case Namespace:
+	case Namespace, Referenced:
 		return cmp.Or(o.Key().Namespace, o.Key().Name)
 	}
 	return string(All)
@@ -51,7 +58,7 @@ func (r Relation) namespaceOf(primary *watch.Object) string {
 	switch r {
 	case Owned:
 		return primary.Key().Namespace
-	case Namespace:
+	case Namespace, Referenced:
 		return r.primaryValue(primary)
 	}
 	return ""
@@ -60,6 +67,39 @@ func (r Relation) namespaceOf(primary *watch.Object) string {
 // allows rejects an owner in another namespace, as the garbage collector does.
 func (r Relation) allows(primary, related *watch.Object) bool {
 	return r != Owned || primary.Key().Namespace == "" || primary.Key().Namespace == related.Key().Namespace
+}
+
+// namesIn returns a test for the names of the related objects that a primary object can have. All names pass for an
+// object that cannot be decoded, because its run reports that.
+func (r Relation) namesIn(kind kube.Kind, primary *watch.Object) func(name string) bool {
+	everyName := func(string) bool { return true }
+	if r != Referenced {
+		return everyName
+	}
+	object, err := follow.Decode(kind, primary)
+	if err != nil {
+		return everyName
+	}
+	unstructured.RemoveNestedField(object, "metadata", "managedFields")
+	found := map[string]bool{}
+	collectStrings(object, found)
+	return func(name string) bool { return found[name] }
+}
+
+// collectStrings adds the strings in a JSON value to a set, without the names of fields.
+func collectStrings(value any, set map[string]bool) {
+	switch value := value.(type) {
+	case string:
+		set[value] = true
+	case []any:
+		for _, item := range value {
+			collectStrings(item, set)
+		}
+	case map[string]any:
+		for _, field := range value {
+			collectStrings(field, set)
+		}
+	}
 }
 
 func (r Relation) addIndex(i *informer.Informer, value func(*watch.Object) string) error {
@@ -125,14 +165,21 @@ func (e *Engine) followRelated(ctx context.Context) error {
 // keysRelatedTo returns the keys of the primary objects that either state of an event belongs to.
 func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Key {
 	var keys []controller.Key
-	for _, related := range []*watch.Object{event.Old, event.New} {
+	states := []*watch.Object{event.Old, event.New}
+	if r == Referenced { // both have the same name, and each would decode the primary objects
+		states = []*watch.Object{cmp.Or(event.New, event.Old)}
+	}
+	for _, related := range states {
 		if related == nil {
 			continue
 		}
 		for _, p := range e.primarySources() {
 			resource := p.selection.Kind().String()
 			for o := range p.informer.Store().Indexed(string(r), r.relatedValue(related)) {
-				if r.allows(o, related) && o.UID() != related.UID() { // its own change has its own event
+				if !r.allows(o, related) || o.UID() == related.UID() { // its own change has its own event
+					continue
+				}
+				if hasName := r.namesIn(p.selection.Kind(), o); hasName(event.Key.Name) {
 					keys = append(keys, controller.Key{Resource: resource, Key: o.Key()})
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -85,6 +86,56 @@ func TestRelated_runsTheObjectsOfEachRelation(t *testing.T) {
 	}
 }
 
+// usingSecret returns a pod that references a Secret.
+func usingSecret(name, secret string) *corev1.Pod {
+	p := pod(name)
+	p.Spec.ImagePullSecrets = []corev1.LocalObjectReference{{Name: secret}}
+	return p
+}
+
+func TestReferenced_givesAndFollowsOnlyTheNamedObjects(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	a := usingSecret("a", "one")
+	c.do(c.Create(t.Context(), a))
+	c.do(c.Create(t.Context(), usingSecret("b", "two")))
+	one := c.createSecret("default", "one")
+	c.createSecret("default", "on")   // a part of a string
+	c.createSecret("default", "spec") // the name of a field
+	hark := c.runRelated("pods -A --related referenced=secrets")
+	hark.prints("/a ADDED | map[referenced:[one]] ADDED <nil>\n")
+	hark.prints("/b ADDED | map[] ADDED <nil>\n")
+	c.createSecret("default", "unused")
+	c.createSecret("kube-system", "one")
+	two := c.createSecret("default", "two")
+	hark.prints("/b MODIFIED | map[referenced:[two]] ADDED secrets/default/two\n")
+	c.do(c.Change(t.Context(), a, func() { a.Annotations = map[string]string{"also": "two"} }))
+	hark.prints("/a MODIFIED | map[referenced:[one two]] MODIFIED <nil>\n")
+	c.do(c.Delete(t.Context(), one))
+	hark.prints("/a MODIFIED | map[referenced:[two]] DELETED secrets/default/one\n")
+	c.do(c.Change(t.Context(), two, func() { two.Data = nil }))
+	hark.prints("/a MODIFIED | map[referenced:[two]] MODIFIED secrets/default/two\n")
+	hark.prints("/b MODIFIED | map[referenced:[two]] MODIFIED secrets/default/two\n")
+	if code := hark.interrupt(); code != cmdutil.ExitDone || strings.Count(hark.lines(), "\n") != 7 {
+		t.Errorf("exit %d; want 0 and 7 runs\n%s%s", code, hark.out, hark.err)
+	}
+}
+
+func TestReferenced_losesNoChangeThatOvertakesItsReference(t *testing.T) {
+	for _, late := range []string{"pods", "secrets"} {
+		t.Run(late, func(t *testing.T) {
+			c := newCluster(t, harktest.Options{})
+			a := pod("a")
+			c.do(c.Create(t.Context(), a))
+			hark := c.runRelated("pods --related referenced=secrets")
+			hark.prints("/a ADDED | map[] ADDED <nil>\n")
+			c.Inject(harktest.Fault{Resource: late, EventDelay: 500 * time.Millisecond})
+			c.do(c.Change(t.Context(), a, func() { a.Annotations = map[string]string{"uses": "one"} }))
+			c.createSecret("default", "one")
+			hark.prints("/a MODIFIED | map[referenced:[one]] ")
+		})
+	}
+}
+
 func TestRelated_runsNothingUntilTheObjectsAreKnown(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createPod("a")
@@ -118,12 +169,15 @@ func TestRelated_hidesSecretsAndKeepsObjectsParked(t *testing.T) {
 func TestRelated_rejectsWhatCannotWork(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for args, want := range map[string]string{
-		"pods --related secrets":                   "must be owned=TYPE",
-		"pods --related all=cm:x=1":                "unknown option",
-		"pods --related all=cm --on delete":        "needs add",
-		"pods --related all=cm --related all=cm/a": "can select the same",
-		"pods --related owned=nodes":               "cluster-scoped",
-		"nodes --related namespace=pods":           "cluster-scoped",
+		"pods --related secrets":                        "must be owned=TYPE",
+		"pods --related all=cm:x=1":                     "unknown option",
+		"pods --related all=cm --on delete":             "needs add",
+		"pods --related all=cm --related all=cm/a":      "can select the same",
+		"pods --related referenced=cm --on add":         "put update into --on",
+		"pods --related referenced=cm --when old==null": "do not use old",
+		"pods --related referenced=nodes":               "cluster-scoped",
+		"pods --related owned=nodes":                    "cluster-scoped",
+		"nodes --related namespace=pods":                "cluster-scoped",
 	} {
 		hark := c.runRelated(args)
 		if code := hark.exit(); code != cmdutil.ExitUsage || !strings.Contains(hark.err.String(), want) {

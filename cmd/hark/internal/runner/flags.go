@@ -88,6 +88,18 @@ func (f *Flags) Filters() string {
 	return strings.Join(slices.Sorted(slices.Values(f.on)), ",") + " " + f.when
 }
 
+// SkipsUpdates reports whether --on or --when may skip the update of an object that a start would run.
+func (f *Flags) SkipsUpdates() bool {
+	if !slices.Contains(f.on, "update") {
+		return true
+	}
+	if f.when == "" {
+		return false
+	}
+	expression, err := when.Compile(f.when)
+	return err == nil && expression.UsesOld() // EngineOptions reports the error
+}
+
 // EngineOptions returns the engine's options that depend only on the flags.
 func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	o := engine.Options{Resync: f.resync, Once: f.Once, Options: controller.Options{

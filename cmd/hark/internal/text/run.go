@@ -180,9 +180,11 @@ DELETED 为止。对象不再匹配选择器不算删除。
 
 // Messages of --related.
 var (
-	BadRelated      = message("--{flag} must be owned=TYPE, namespace=TYPE or all=TYPE, not {value}", "--{flag} 应写成 owned=TYPE、namespace=TYPE 或 all=TYPE，而不是 {value}")
+	BadRelated      = message("--{flag} must be owned=TYPE, referenced=TYPE, namespace=TYPE or all=TYPE, not {value}", "--{flag} 应写成 owned=TYPE、referenced=TYPE、namespace=TYPE 或 all=TYPE，而不是 {value}")
 	RelatedNeedsAdd = message("--related needs add in --on: a related change runs the objects that a start would run",
 		"使用 --related 时 --on 必须包含 add：关联对象变化后，只处理启动时会处理的对象")
+	ReferencedNeedsUpdates = message("--{flag} referenced= must run every update, because it may add a reference: put update into --on, and do not use old in --when",
+		"任何一次更新都可能新增引用，所以 --{flag} referenced= 不能跳过更新：请在 --on 中加上 update，并且不要在 --when 中使用 old")
 	OptionalNeedsGroup = message("--related-optional needs the plural and the group of a type, such as podmonitors.monitoring.coreos.com, not {type}",
 		"--related-optional 需要资源类型的复数名和 API 组，如 podmonitors.monitoring.coreos.com，而不是 {type}")
 	RelatedScope = message("--related {relation} cannot join {kind} and {other}: a type is cluster-scoped", "--related {relation} 无法关联 {kind} 和 {other}：其中有不属于命名空间的类型")

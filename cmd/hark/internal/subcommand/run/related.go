@@ -30,7 +30,7 @@ type Related struct {
 func (f *Options) parseRelated(env *cmdutil.Env, cmd *cobra.Command) error {
 	f.related = map[Related][]selection.Target{}
 	for _, value := range f.relatedArgs {
-		relation, targets, err := parseRelation(env, cmd, "related", value)
+		relation, targets, err := f.parseRelation(env, cmd, "related", value)
 		if err != nil {
 			return err
 		}
@@ -38,7 +38,7 @@ func (f *Options) parseRelated(env *cmdutil.Env, cmd *cobra.Command) error {
 		f.related[list] = append(f.related[list], targets...)
 	}
 	for _, value := range f.optionalArgs {
-		relation, targets, err := parseRelation(env, cmd, "related-optional", value)
+		relation, targets, err := f.parseRelation(env, cmd, "related-optional", value)
 		if err != nil {
 			return err
 		}
@@ -54,11 +54,11 @@ func (f *Options) parseRelated(env *cmdutil.Env, cmd *cobra.Command) error {
 }
 
 // parseRelation reads RELATION=TYPE, the value of a flag.
-func parseRelation(env *cmdutil.Env, cmd *cobra.Command, flag, value string) (engine.Relation, []selection.Target, error) {
+func (f *Options) parseRelation(env *cmdutil.Env, cmd *cobra.Command, flag, value string) (engine.Relation, []selection.Target, error) {
 	on, _ := cmd.Flags().GetStringSlice("on") // the flag exists
 	word, arg, _ := strings.Cut(value, "=")
 	relation := engine.Relation(word)
-	isRelation := slices.Contains([]engine.Relation{engine.Owned, engine.Namespace, engine.All}, relation)
+	isRelation := slices.Contains([]engine.Relation{engine.Owned, engine.Namespace, engine.Referenced, engine.All}, relation)
 	targets, err := selection.ParseTargets([]string{arg})
 	switch {
 	case arg == "" || !isRelation:
@@ -67,6 +67,8 @@ func parseRelation(env *cmdutil.Env, cmd *cobra.Command, flag, value string) (en
 		return "", nil, cmdutil.UsageError("--"+flag+": "+err.Error(), env.TryHelp(cmd))
 	case !slices.Contains(on, "add"):
 		return "", nil, cmdutil.UsageError(env.Say(text.RelatedNeedsAdd), env.TryHelp(cmd))
+	case relation == engine.Referenced && f.Program.SkipsUpdates():
+		return "", nil, cmdutil.UsageError(env.Say(text.ReferencedNeedsUpdates, "flag", flag), env.TryHelp(cmd))
 	}
 	return relation, targets, nil
 }
@@ -102,7 +104,7 @@ func (f *Options) RelatedCluster(c *selection.Cluster, list Related, primary []s
 		if !p.Scope.BySelector {
 			related.Scope.BySelector = false
 		}
-		sharesShard := list.Relation == engine.Namespace && p.Kind.GVK == listwatch.NamespaceKind.GVK // with its objects
+		sharesShard := list.Relation.IsByNamespace() && p.Kind.GVK == listwatch.NamespaceKind.GVK // with its objects
 		if !p.Scope.ByShards && !sharesShard {
 			related.Scope.ByShards = false
 		}
@@ -119,7 +121,7 @@ func CheckScopes(env *cmdutil.Env, r engine.Relation, primary, related []selecti
 	for _, p := range primary {
 		for _, s := range related {
 			hasNamespace := p.Kind.Namespaced || p.Kind.String() == "namespaces"
-			if r == engine.Namespace && !(hasNamespace && s.Kind.Namespaced) || r == engine.Owned && p.Kind.Namespaced && !s.Kind.Namespaced {
+			if r.IsByNamespace() && !(hasNamespace && s.Kind.Namespaced) || r == engine.Owned && p.Kind.Namespaced && !s.Kind.Namespaced {
 				return cmdutil.UsageError(env.Say(text.RelatedScope, "relation", string(r), "kind", p.Kind.String(), "other", s.Kind.String()),
 					"--related all="+s.Kind.String())
 			}

@@ -51,11 +51,11 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 	f := &Options{Selection: selection.AddFlags(env, cmd), Program: &runner.Flags{}, Dash: dashserver.AddFlags(env, cmd, "", false)}
 	cmd.Flags().StringVar(&f.health, "health", "", env.Pick("Serve /healthz, /readyz and /metrics at this `address`, such as :8080; hark is ready when all objects are known",
 		"在此`地址`（如 :8080）提供 /healthz、/readyz 和 /metrics；列出全部对象后即为就绪"))
-	cmd.Flags().StringArrayVar(&f.relatedArgs, "related", nil, env.Pick("Give CMD further objects, and run it when they change: `RELATION=TYPE`; RELATION is owned, namespace or all; can be repeated",
-		"把关联对象一并传给 CMD，它们变化时也会运行：`RELATION=TYPE`；RELATION 为 owned、namespace 或 all；可重复指定"))
+	cmd.Flags().StringArrayVar(&f.relatedArgs, "related", nil, env.Pick("Give CMD further objects, and run it when they change: `RELATION=TYPE`; RELATION is owned, referenced, namespace or all; can be repeated",
+		"把关联对象一并传给 CMD，它们变化时也会运行：`RELATION=TYPE`；RELATION 为 owned、referenced、namespace 或 all；可重复指定"))
 	cmd.Flags().StringArrayVar(&f.optionalArgs, "related-optional", nil, env.Pick("Like --related for a type that the server may lack: `RELATION=PLURAL.GROUP`; its list is then null; can be repeated",
 		"同 --related，但 API server 可以没有该类型：`RELATION=PLURAL.GROUP`；没有时其列表为 null；可重复指定"))
-	relations := cobra.FixedCompletions([]string{"owned=", "namespace=", "all="}, cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp)
+	relations := cobra.FixedCompletions([]string{"owned=", "referenced=", "namespace=", "all="}, cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp)
 	cmdutil.CompleteFlag(cmd, "related", relations)
 	cmdutil.CompleteFlag(cmd, "related-optional", relations)
 	cmd.Flags().StringVar(&f.Finalizer, "finalizer", "", env.Pick("Keep each object until CMD has handled its deletion, with a finalizer of this `name`",
