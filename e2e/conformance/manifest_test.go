@@ -103,6 +103,7 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 	must(t, listener.Close())
 	args = append(args[:len(args)-2], "sh", "-c", `echo "$HARK_KEY"`)
 	args[slices.Index(args, "--health=:8080")] = "--health=" + health
+	args[slices.Index(args, "--dash=127.0.0.1:8088")] = "--dash=127.0.0.1:0"
 	account := filepath.Join(dir, "account")
 	groups := []string{"system:serviceaccounts", "system:serviceaccounts:default"}
 	credentials, err := c.Kubeconfig("system:serviceaccount:default:sync", groups...)

@@ -1,13 +1,17 @@
 package root
 
 import (
+	"encoding/json"
 	"fmt"
 	"path"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -29,6 +33,7 @@ func TestManifest_passesFlagsOn(t *testing.T) {
         - --grace=1m0s
         - --on=add,delete
         - --shards=2
+        - --dash=127.0.0.1:8088
         - --leader-elect
         - --leader-elect-resource-name=sync-all-configmaps
         - --health=:8080
@@ -65,6 +70,95 @@ rules:
 		if strings.Contains(got.out, noise) {
 			t.Errorf("%q in\n%s", noise, got.out)
 		}
+	}
+}
+
+// manifestPod returns the pod of a manifest for ConfigMaps in the namespace ops, and all output.
+func (c *cluster) manifestPod(flags string) (pod corev1.PodSpec, out, said string) {
+	c.t.Helper()
+	args := append([]string{"hark", "manifest", "--kubeconfig", c.kubeconfig, "cm", "-n", "ops", "--image", "i", "--name", "job"}, strings.Fields(flags)...)
+	got := run(c.t.Context(), nil, append(args, "--", "/bin/x")...)
+	if got.code != cmdutil.ExitDone {
+		c.t.Fatalf("exit %d; want 0\n%s", got.code, got.err)
+	}
+	var deployment appsv1.Deployment
+	c.do(yaml.UnmarshalStrict([]byte(got.out[strings.LastIndex(got.out, "---\n"):]), &deployment))
+	return deployment.Spec.Template.Spec, got.out, got.err
+}
+
+func TestManifest_givesVariablesAndFiles(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "ops"}}))
+	c.createSecret("ops", "token")
+	got, out, said := c.manifestPod(`-e A=1 --env B=a,b=$(A) -e A= -e HOME=/tmp/home --from secret/token --from cm/settings
+		--mount secrets/token=/etc/token/ --mount configmap/ca.crt=/etc/ca --script doc.go`)
+	var want corev1.PodSpec
+	c.do(yaml.UnmarshalStrict([]byte(`
+containers:
+- env:
+  - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  - {name: B, value: "a,b=$$(A)"}
+  - {name: A}
+  - {name: HOME, value: /tmp/home}
+  envFrom: [{secretRef: {name: token}}, {configMapRef: {name: settings}}]
+  volumeMounts:
+  - {name: mount-0, mountPath: /etc/token, readOnly: true}
+  - {name: mount-1, mountPath: /etc/ca, readOnly: true}
+  - {name: scripts, mountPath: /scripts}
+  args: [run, cm, "--dash=127.0.0.1:8088", --leader-elect, --leader-elect-resource-name=job, "--health=:8080", --, /bin/x]
+volumes:
+- {name: mount-0, secret: {secretName: token}}
+- {name: mount-1, configMap: {name: ca.crt}}
+- {name: scripts, configMap: {name: job-scripts, defaultMode: 0555}}`), &want))
+	container := got.Containers[0]
+	got = corev1.PodSpec{Volumes: got.Volumes, Containers: []corev1.Container{
+		{Env: container.Env, EnvFrom: container.EnvFrom, VolumeMounts: container.VolumeMounts, Args: container.Args},
+	}}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Errorf("-want +got:\n%s", d)
+	}
+	for _, leak := range []string{"opensesame12", "b3BlbnNlc2FtZTEy", "- secrets\n"} { // the last one would be a permission
+		if strings.Contains(out+said, leak) {
+			t.Errorf("%q in\n%s%s", leak, out, said)
+		}
+	}
+}
+
+func TestManifest_setsResources(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	for flags, want := range map[string]string{
+		"":                           `{"requests":{"cpu":"100m","memory":"128Mi"}}`,
+		"--requests memory=1Gi":      `{"requests":{"cpu":"100m","memory":"1Gi"}}`,
+		"--limits cpu=2,memory=64Mi": `{"limits":{"cpu":"2","memory":"64Mi"},"requests":{"cpu":"100m","memory":"64Mi"}}`,
+		"--requests cpu=1 --requests memory=0 --limits cpu=1000m": `{"limits":{"cpu":"1"},"requests":{"cpu":"1","memory":"0"}}`,
+	} {
+		pod, _, _ := c.manifestPod(flags)
+		got, err := json.Marshal(pod.Containers[0].Resources)
+		if err != nil || string(got) != want {
+			t.Errorf("%s: %s, %v; want %s", flags, got, err, want)
+		}
+	}
+}
+
+func TestManifest_saysHowToReachMetricsAndDashboard(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	const forward = `  kubectl -n ops port-forward "$(kubectl -n ops get lease job -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1)" `
+	for flags, want := range map[string]string{
+		"":             "8080 8088\nMetrics: http://localhost:8080/metrics\nDashboard: http://localhost:8088/\n",
+		"--dash :8080": "8081 8080\nMetrics: http://localhost:8081/metrics\nDashboard: http://localhost:8080/\n",
+		"--dash off":   "8080\nMetrics: http://localhost:8080/metrics\n",
+	} {
+		_, out, said := c.manifestPod(flags)
+		if !strings.HasSuffix(said, forward+want) || !strings.Contains(strings.ReplaceAll(out, "\n# ", "\n"), said+"---\n") {
+			t.Errorf("%s: want %s%s on stderr and as a comment:\n%s%s", flags, forward, want, said, out)
+		}
+	}
+}
+
+func TestManifest_doesNotRepeatAWrongVariable(t *testing.T) {
+	got := run(t.Context(), nil, "hark", "manifest", "cm", "--image", "i", "--env", "opensesame12", "--", "./x")
+	if got.code != cmdutil.ExitUsage || !strings.Contains(got.err, "--from secret/NAME") || strings.Contains(got.err, "opensesame12") {
+		t.Errorf("exit %d\n%s", got.code, got.err)
 	}
 }
 
@@ -108,6 +202,22 @@ func TestManifest_rejectsFlagsThatCannotWorkInAPod(t *testing.T) {
 		"cm --image i --script absent -- ./x":                         "--script: open absent",
 		"cm --image i --script doc.go --script ../hook/doc.go -- ./x": "names must differ",
 		"cm --image i --script ../hook/doc.go -- ../hook/doc.go":      "the script is ./doc.go",
+		"cm --image i --env 1=a -- ./x":                               "--env must be",
+		"cm --image i --from token -- ./x":                            "--from must be",
+		"cm --image i --from pod/a -- ./x":                            "--from must be",
+		"cm --image i --from secret/A -- ./x":                         "--from must be",
+		"cm --image i --mount secret/a -- ./x":                        "--mount must be",
+		"cm --image i --mount secret/a=etc -- ./x":                    "--mount must be",
+		"cm --image i --mount secret/a=/tmp -- ./x":                   "overlaps /tmp",
+		"cm --image i --mount secret/a=/ -- ./x":                      "overlaps",
+		"cm --image i --mount secret/a=/scripts/a -- ./x":             "overlaps /scripts",
+		"cm --image i --mount cm/a=/a --mount cm/b=/a/ -- ./x":        "overlaps /a",
+		"cm --image i --requests mem=1Gi -- ./x":                      "--requests takes",
+		"cm --image i --limits memory=1GB -- ./x":                     "--limits takes",
+		"cm --image i --limits cpu=-1 -- ./x":                         "--limits takes",
+		"cm --image i --requests cpu=2 --limits cpu=1 -- ./x":         "more cpu than --limits",
+		"cm --image i --dash :0 -- ./x":                               "a fixed port",
+		"cm --image i --dash 8088 -- ./x":                             "a fixed port",
 		"configmaps --image i":                                        "error: a program to run is missing",
 		"configmaps --image i --state s -- ./x":                       "error: unknown flag: --state",
 		"configmaps --image i --workers 0 -- ./x":                     "error: --workers",

@@ -10,19 +10,25 @@ for the leader election, and a disruption budget.
 The image must have hark in its PATH, and CMD unless --script ships it.
 The flags of "hark run" are passed on.
 The namespace is that of --namespace or the context. hark asks the cluster for the types.
-Name the permissions that CMD itself needs with --allow.`,
+Name the permissions that CMD itself needs with --allow. Give it a credential with
+--from or --mount: the manifest names the Secret, and never contains its values.`,
 		`输出一个 Deployment 的清单，它在集群中运行 "hark run TYPE -- CMD"。清单还包括：
 service account 和 hark 处理这些类型所需的权限、选主用的 Lease、PodDisruptionBudget。
 
 镜像的 PATH 中必须有 hark。CMD 可以放在镜像里，也可以用 --script 随清单发布。
 "hark run" 的选项会原样传给它。
-命名空间由 --namespace 或 context 决定。资源类型从集群中查询。CMD 需要的权限用 --allow 指定。`)
+命名空间由 --namespace 或 context 决定。资源类型从集群中查询。CMD 需要的权限用 --allow 指定。
+凭据用 --from 或 --mount 传给 CMD：清单里只有 Secret 的名字，没有它的内容。`)
 	ManifestExamples = message(`# Two replicas: one works, the other stands by
 {command} manifest deployments --image example.com/sync:1 -- ./sync.sh | kubectl apply -f -
+# Ship a script, with the keys of a Secret as its variables
+{command} manifest deployments --image example.com/hark:1 --script sync.sh --from secret/token -- ./sync.sh
 # All three work, each on a part of the ConfigMaps of all namespaces
 {command} manifest configmaps -A --replicas 3 --shards 8 --image example.com/sync:1 -- ./sync.sh`,
 		`# 两个副本：一个工作，另一个待命
 {command} manifest deployments --image example.com/sync:1 -- ./sync.sh | kubectl apply -f -
+# 随清单发布脚本，并把 Secret 的各个键作为它的环境变量
+{command} manifest deployments --image example.com/hark:1 --script sync.sh --from secret/token -- ./sync.sh
 # 三个副本同时工作，分担所有命名空间的 ConfigMap
 {command} manifest configmaps -A --replicas 3 --shards 8 --image example.com/sync:1 -- ./sync.sh`)
 
@@ -33,6 +39,24 @@ To limit them, leave it out, and bind the role in each selected namespace:
 		`ClusterRoleBinding {role} 把所选命名空间需要的权限授予了所有命名空间。
 如需收紧，请去掉它，改为在每个所选的命名空间中绑定该角色：
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`)
+	ManifestForward   = message("When the pods run, forward the ports of the leader:", "Pod 运行后，用这条命令转发 leader 的端口：")
+	ManifestMetrics   = message("Metrics: {url}", "指标：{url}")
+	ManifestDashboard = message("Dashboard: {url}", "仪表盘：{url}")
+
+	BadPodDashAddr = message("--dash must be off, or an address with a fixed port such as 127.0.0.1:8088, not {addr}",
+		"--dash 应为 off，或端口固定的地址（如 127.0.0.1:8088），而不是 {addr}")
+	BadEnv = message("--env must be NAME=VALUE, with a name such as API_URL; for a credential use --from secret/NAME",
+		"--env 应写成 NAME=VALUE，变量名形如 API_URL；凭据请用 --from secret/NAME")
+	BadFrom  = message("--from must be secret/NAME or configmap/NAME, not {value}", "--from 应写成 secret/NAME 或 configmap/NAME，而不是 {value}")
+	BadMount = message("--mount must be secret/NAME=/DIRECTORY or configmap/NAME=/DIRECTORY, not {value}",
+		"--mount 应写成 secret/NAME=/DIRECTORY 或 configmap/NAME=/DIRECTORY，而不是 {value}")
+	MountOverlaps = message("--mount {value} overlaps {directory}, which the pod needs; take a directory of its own, such as /etc/credentials",
+		"--mount {value} 与 Pod 要用的 {directory} 重叠；请单独指定一个目录，如 /etc/credentials")
+	BadResources = message("--{flag} takes amounts of cpu, memory and ephemeral-storage, such as cpu=200m,memory=256Mi, not {value}",
+		"--{flag} 用于指定 cpu、memory 和 ephemeral-storage 的用量，如 cpu=200m,memory=256Mi，而不是 {value}")
+	RequestAboveLimit = message("--requests has more {resource} than --limits: lower the request, or raise the limit",
+		"--requests 中的 {resource} 超过了 --limits：请调低请求量，或调高上限")
+
 	NoName   = message("--name NAME is missing: {program} does not tell this job from others", "缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
 	BadAllow = message("--allow must be VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE], not {value}; the verbs are {verbs}",
 		"--allow 应写成 VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE]，而不是 {value}；可用的动词：{verbs}")

@@ -4,11 +4,14 @@ package manifest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,7 +22,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -45,6 +47,7 @@ type options struct {
 	name, image        string
 	replicas           int32
 	allow, scriptPaths []string
+	container          containerFlags
 }
 
 // notInPod are flags of "hark run" that make no sense in a Deployment, or that the
@@ -53,6 +56,9 @@ var notInPod = []string{
 	"once", "for", "dry-run", "state", "retry-parked", "wait", "no-wait",
 	"health", "leader-elect", "leader-elect-resource-name", "leader-elect-resource-namespace",
 }
+
+// defaultDashAddr can be reached by "kubectl port-forward", and not from other pods.
+const defaultDashAddr = "127.0.0.1:8088"
 
 // NewCommand is "hark manifest".
 func NewCommand(env *cmdutil.Env) *cobra.Command {
@@ -80,6 +86,11 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 	cmd.Flags().StringArrayVar(&f.scriptPaths, "script", nil, env.Pick("Ship this `file` in a ConfigMap, into the working directory of CMD; can be repeated",
 		"通过 ConfigMap 把此`文件`放入 CMD 的工作目录；可重复指定"))
 	cmdutil.CompletePaths(cmd, "script")
+	f.container.add(env, cmd)
+	f.run.Dash.Addr = defaultDashAddr
+	cmd.Flags().Lookup("dash").DefValue = defaultDashAddr
+	cmd.Flags().Lookup("dash").Usage = env.Pick("Serve the dashboard at this `address` in each pod; off serves none",
+		"每个 Pod 在此`地址`提供仪表盘；off 表示不提供")
 	cmd.Flags().Lookup("namespace").Usage = env.Pick("`Namespaces` to watch; the pods run in the alphabetically first. By default that of the context",
 		"要监听的`命名空间`，Pod 部署在按字母排序的第一个里；默认用 context 中的")
 	cmd.ValidArgsFunction = all.ValidArgsFunction
@@ -127,6 +138,14 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 	if err != nil {
 		return cmdutil.AsUsageError(env, cmd, err)
 	}
+	m.settings, err = f.container.parse(env)
+	if err != nil {
+		return cmdutil.AsUsageError(env, cmd, err)
+	}
+	m.dashPort, err = parseDashPort(env, f.run.Dash.Addr)
+	if err != nil {
+		return cmdutil.AsUsageError(env, cmd, err)
+	}
 	cluster, err := selection.Connect(env, f.run.Selection, targets)
 	if err != nil {
 		return err
@@ -149,8 +168,38 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 	if err != nil {
 		return err
 	}
-	_, err = env.Stdout.Write(documents)
-	return err
+	if _, err := env.Stdout.Write(documents); err != nil {
+		return err
+	}
+	env.Log(m.accessAdvice(env)) // nobody reads a comment that is piped to kubectl
+	return nil
+}
+
+// parseDashPort returns the port of --dash, or 0 if the dashboard is off.
+func parseDashPort(env *cmdutil.Env, addr string) (int, error) {
+	if addr == "" || addr == "off" {
+		return 0, nil
+	}
+	_, digits, _ := net.SplitHostPort(addr) // the port is then empty
+	port, err := strconv.Atoi(digits)
+	if err != nil || len(validation.IsValidPortNum(port)) > 0 {
+		return 0, errors.New(env.Say(text.BadPodDashAddr, "addr", addr))
+	}
+	return port, nil
+}
+
+// accessAdvice says how to reach the metrics and the dashboard of the pod that holds the Lease.
+func (b *manifestBuilder) accessAdvice(env *cmdutil.Env) string {
+	ports := strconv.Itoa(int(b.healthPort()))
+	addresses := env.Say(text.ManifestMetrics, "url", "http://localhost:"+ports+"/metrics")
+	if b.dashPort != 0 {
+		port := strconv.Itoa(b.dashPort)
+		ports += " " + port
+		addresses += "\n" + env.Say(text.ManifestDashboard, "url", "http://localhost:"+port+"/")
+	}
+	kubectl := "kubectl -n " + b.namespace
+	leader := kubectl + " get lease " + b.name + " -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1"
+	return fmt.Sprintf("%s\n  %s port-forward \"$(%s)\" %s\n%s", env.Say(text.ManifestForward), kubectl, leader, ports, addresses)
 }
 
 // healthPort returns the port for the probes. It differs from the dashboard's
@@ -167,7 +216,7 @@ func (f *options) podArguments(cmd *cobra.Command, types, program []string) []st
 	args := append([]string{"run"}, types...)
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		switch flag.Name {
-		case "namespace", "name", "image", "replicas", "allow", "script":
+		case "namespace", "name", "image", "replicas", "allow", "script", "env", "from", "mount", "requests", "limits":
 			return
 		}
 		if flag.Annotations[connect.FlagAnnotation] != nil {
@@ -187,14 +236,23 @@ func (f *options) podArguments(cmd *cobra.Command, types, program []string) []st
 	if namespaces := f.run.Selection.Connection.Namespaces; len(namespaces) > 1 { // one is the pod's own
 		args = append(args, "--namespace="+strings.Join(namespaces, ","))
 	}
+	if !cmd.Flags().Changed("dash") {
+		args = append(args, "--dash="+defaultDashAddr)
+	}
 	args = append(args, "--leader-elect", "--leader-elect-resource-name="+f.name, fmt.Sprintf("--health=:%d", f.healthPort()), "--")
 	args = append(args, program...)
 	for i, arg := range args {
-		if strings.Contains(arg, "$(") || strings.Contains(arg, "$$") { // Kubernetes would replace them
-			args[i] = strings.ReplaceAll(arg, "$", "$$")
-		}
+		args[i] = escapeReferences(arg)
 	}
 	return args
+}
+
+// escapeReferences keeps Kubernetes from replacing $(NAME) and $$ in an argument or a variable.
+func escapeReferences(value string) string {
+	if strings.Contains(value, "$(") || strings.Contains(value, "$$") {
+		return strings.ReplaceAll(value, "$", "$$")
+	}
+	return value
 }
 
 // manifestBuilder makes the objects of a manifest.
@@ -204,6 +262,8 @@ type manifestBuilder struct {
 	labels    map[string]string
 	grants    []grant
 	scripts   map[string]string // contents by file name
+	settings  containerSettings
+	dashPort  int // 0 without a dashboard
 }
 
 // definitionKind is watched while an optional type is missing.
@@ -295,6 +355,7 @@ func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 		addClusterRole(role, selected)
 		comment += "\n" + env.Say(text.ManifestSelected, "role", role, "account", b.namespace+":"+b.name)
 	}
+	comment += "\n" + b.accessAdvice(env)
 	deployment := b.deploymentObject(args)
 	if len(b.scripts) > 0 {
 		objects = append(objects, b.mountScripts(&deployment.Spec.Template))
@@ -401,12 +462,7 @@ func (b *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 	}
 	container := corev1.Container{
 		Name: "hark", Image: b.image, Command: []string{"hark"}, Args: args,
-		Env: []corev1.EnvVar{{Name: "POD_NAME", ValueFrom: &corev1.EnvVarSource{
-			FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"},
-		}}, {Name: "HOME", Value: "/tmp"}}, // for the cache of kubectl
-		Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{
-			corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi"),
-		}},
+		Env: b.settings.variables, EnvFrom: b.settings.sources, VolumeMounts: b.settings.mounts, Resources: b.settings.resources,
 		SecurityContext: &corev1.SecurityContext{ // the Pod Security Standard "restricted"
 			RunAsNonRoot: new(true), RunAsUser: new(int64(65532)), AllowPrivilegeEscalation: new(false),
 			Capabilities:   &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
@@ -433,6 +489,7 @@ func (b *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 						MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway, LabelSelector: selector,
 					}},
 					Containers: []corev1.Container{container},
+					Volumes:    b.settings.volumes,
 				},
 			},
 		},

@@ -103,17 +103,19 @@ func checkProgram(env *cmdutil.Env, scripts map[string]string, program string) e
 	return nil
 }
 
+const scriptsDir = "/scripts"
+
 // mountScripts makes the scripts the working directory of the pods, and returns their ConfigMap.
 // A change of a script starts a rollout.
 func (b *manifestBuilder) mountScripts(pod *corev1.PodTemplateSpec) *corev1.ConfigMap {
 	scripts := &corev1.ConfigMap{TypeMeta: typeMeta("v1", "ConfigMap"), ObjectMeta: b.objectMeta(), Data: b.scripts}
 	scripts.Name += "-scripts"
 	pod.Annotations = map[string]string{"checksum/scripts": fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", b.scripts)))}
-	pod.Spec.Volumes = []corev1.Volume{{Name: "scripts", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
+	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "scripts", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 		LocalObjectReference: corev1.LocalObjectReference{Name: scripts.Name}, DefaultMode: new(int32(0o555)),
-	}}}}
+	}}})
 	container := &pod.Spec.Containers[0]
-	container.WorkingDir = "/scripts"
-	container.VolumeMounts = []corev1.VolumeMount{{Name: "scripts", MountPath: "/scripts"}}
+	container.WorkingDir = scriptsDir
+	container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{Name: "scripts", MountPath: scriptsDir})
 	return scripts
 }
