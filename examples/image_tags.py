@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Reports Deployments whose images have no fixed tag.
+"""Reports Deployments whose images have no fixed tag. It changes nothing.
 
     hark run deployments -A --stream -- python3 image_tags.py
 
@@ -23,6 +23,8 @@ def floating(image):
 def answer(request):
     if request["object"] is None:
         return {}
+    if request["key"]["resource"] != "deployments.apps":
+        return {"park": "not a Deployment"}
     containers = request["object"]["spec"]["template"]["spec"]["containers"]
     wrong = [c["name"] for c in containers if floating(c.get("image", ""))]
     if wrong:
@@ -30,6 +32,10 @@ def answer(request):
     print(len(containers), "images checked", file=sys.stderr)
     return {}
 
+
+if "HARK_STREAM" not in os.environ:
+    print("run this program with --stream", file=sys.stderr)
+    sys.exit(100)
 
 with open(os.environ["HARK_RESULT"], "w") as results:
     for line in sys.stdin:

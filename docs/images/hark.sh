@@ -19,5 +19,9 @@ kubectl run web --image=nginx >/dev/null
 sleep 3
 kubectl delete pod web >/dev/null
 wait $watch
-type_ hark run namespaces --once -- ./label-namespaces.sh
-hark run namespaces --once -- ./label-namespaces.sh 2>&1 | tail -n +2
+for name in blog shop; do
+  kubectl create namespace $name >/dev/null
+  kubectl label namespace $name example.com/tenant=$name >/dev/null
+done
+type_ hark run namespaces -l example.com/tenant --once -- ./label-namespaces.sh
+hark run namespaces -l example.com/tenant --once -- ./label-namespaces.sh 2>&1 | tail -n +2

@@ -3,24 +3,29 @@
 package conformance
 
 import (
-	"bytes"
+	"encoding/json"
 	"fmt"
+	"maps"
+	"net"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/gocampus/hark/e2e/cluster"
-	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // jobs runs the example scripts from their manifests. A process stands in for each pod.
@@ -39,118 +44,209 @@ func startJobs(t *testing.T) jobs {
 	return jobs{T: t, cluster: c}
 }
 
-func TestJobs_workUnderTheirManifests(t *testing.T) {
+// startExample is like startJobs, with hark and the namespace ops.
+func startExample(t *testing.T) jobs {
 	hark, j := buildHark(t), startJobs(t)
-	c := j.cluster
+	j.hark = hark
 	j.kubectl("create namespace ops")
 	j.kubectl("label namespace ops pod-security.kubernetes.io/enforce=restricted pod-security.kubernetes.io/warn=restricted")
-	t.Run("copy", func(t *testing.T) { jobs{t, c, hark}.testCopy() })
-	t.Run("restart", func(t *testing.T) { jobs{t, c, hark}.testRestart() })
-	t.Run("cleanup", func(t *testing.T) { jobs{t, c, hark}.testCleanup() })
+	return j
 }
 
-func (j jobs) testCopy() {
-	awaitCopies := func(value string) {
-		want := strings.Repeat(value, len(strings.Fields(j.kubectl("get namespaces -o name"))))
-		j.await("copies of "+value, func() bool { return j.kubectl("get secrets -A -o jsonpath={range.items[*]}{.data.v}{end}") == want })
-	}
-	j.kubectl("-n ops create secret generic pull --from-literal v=one")
-	j.install("copy-secret.sh")()
-	awaitCopies("b25l")
-	j.kubectl("create namespace new")
-	j.kubectl("-n default delete secret pull --wait=false")
-	awaitCopies("b25l")
-	j.kubectl(`-n ops patch secret pull -p {"stringData":{"v":"two"}}`)
-	awaitCopies("dHdv")
-	j.kubectl("-n ops delete secret pull")
-	awaitCopies("")
-}
-
-func (j jobs) testRestart() {
-	j.kubectl("create configmap settings --from-literal V=one")
-	j.kubectl("create deployment other --image web")
-	j.kubectl("create deployment web --image web")
-	j.kubectl("set env deployment/web --from configmap/settings")
-	generations := func() string { return j.kubectl("get deployments -o jsonpath={.items[*].metadata.generation}") }
-	j.install("restart-on-change.sh")()
-	j.await("the first checksum", func() bool { return generations() == "1 3" })
-	j.kubectl(`patch configmap settings -p {"data":{"V":"two"}}`)
-	j.await("one restart", func() bool { return generations() == "1 4" })
-}
-
-// testCleanup deletes 200 objects while it kills replicas. For the first ones both are down.
-func (j jobs) testCleanup() {
-	dir := j.TempDir()
-	j.Setenv("BUCKETS", dir)
-	buckets := func() int {
-		entries, err := os.ReadDir(dir)
-		must(j.T, err)
-		return len(entries)
-	}
-	var objects strings.Builder
-	for i := range 201 {
-		fmt.Fprintf(&objects, `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"b%d","labels":{"bucket":"%d"}}}`, i, i/40)
-	}
-	j.output(objects.String(), "kubectl", "create", "-f", "-")
-	start := j.install("buckets.sh", "--leader-elect-lease-duration=3s", "--leader-elect-renew-deadline=2s", "--leader-elect-retry-period=200ms")
-	kill := []func(){start(), start()}
-	j.await("all buckets", func() bool { return buckets() == 201 })
-	kill[0]()
-	kill[1]()
-	rng := randtest.New(j)
-	for batch := range 5 {
-		before := buckets()
-		j.kubectl(fmt.Sprint("delete --raw /api/v1/namespaces/default/configmaps?labelSelector=bucket%3D", batch))
-		if batch == 0 {
-			kill = []func(){start(), start()}
-		}
-		j.await("a clean-up", func() bool { return buckets() < before })
-		i := rng.IntN(2)
-		j.Logf("killing replica %d with %d buckets left", i, buckets())
-		kill[i]()
-		kill[i] = start()
-	}
-	j.await("the end of all deletions", func() bool { return j.kubectl("get configmaps -l bucket -o name") == "configmap/b200\n" })
-	if _, err := os.Stat(filepath.Join(dir, "default.b200")); err != nil || buckets() != 1 {
-		j.Errorf("%d buckets, %v; want only that of the living object", buckets(), err)
-	}
-}
-
-// install applies the manifest that the comment of a script describes. start starts a replica.
-func (j jobs) install(name string, flags ...string) (start func() (kill func())) {
-	script, err := os.ReadFile(filepath.Join("../../examples", name))
+func (j jobs) readExample(name string) string {
+	content, err := os.ReadFile(filepath.Join("../../examples", name))
 	must(j.T, err)
-	if n := bytes.Count(script, []byte("\n")); n > 12 {
-		j.Errorf("%s has %d lines; want at most 12", name, n)
-	}
-	command := regexp.MustCompile(`# hark (manifest .*)`).FindStringSubmatch(strings.ReplaceAll(string(script), "\\\n#", ""))[1]
-	manifest := j.output("", j.hark, slices.Insert(strings.Fields(command), 1, flags...)...)
-	j.output(manifest, "kubectl", "apply", "--warnings-as-errors", "-f", "-") // Pod Security warns of a Deployment
+	return string(content)
+}
 
+// install applies the manifest that the comment of a script describes, with short Leases. It returns the function of podsOf.
+func (j jobs) install(script string, replacements ...string) (start func() *jobPod) {
+	command := regexp.MustCompile(`# hark (manifest .*)`).FindStringSubmatch(strings.ReplaceAll(j.readExample(script), "\\\n#", ""))[1]
+	args := slices.Insert(strings.Fields(strings.NewReplacer(replacements...).Replace(command)), 1,
+		"--leader-elect-lease-duration=3s", "--leader-elect-renew-deadline=2s", "--leader-elect-retry-period=200ms")
+	j.output(j.output("", j.hark, args...), "kubectl", "apply", "--warnings-as-errors", "-f", "-") // Pod Security warns of a Deployment
+	return j.podsOf(j.kubectl("-n ops get deployments -o jsonpath={.items[0].metadata.name}"))
+}
+
+// jobPod is a process that stands in for a pod.
+type jobPod struct {
+	name, health, dash string
+	log                string // the file with its output
+	// end sends a signal and waits. Further calls do nothing.
+	end func(syscall.Signal)
+}
+
+// podsOf returns a function that starts a pod of a Deployment in ops, as a kubelet would. The pod has only its
+// ServiceAccount's token, its variables and scripts, and the programs of the image.
+func (j jobs) podsOf(name string) (start func() *jobPod) {
 	var deployment appsv1.Deployment
-	must(j.T, yaml.Unmarshal([]byte(manifest[strings.LastIndex(manifest, "---\n"):]), &deployment))
-	pod, dir := deployment.Spec.Template.Spec, j.TempDir()
+	j.get("-n ops deployment "+name, &deployment)
+	spec, dir := deployment.Spec.Template.Spec, j.TempDir()
 	var scripts corev1.ConfigMap
-	volume := pod.Volumes[0].ConfigMap
-	must(j.T, yaml.Unmarshal([]byte(j.kubectl("-n ops get configmap -o yaml "+volume.Name)), &scripts))
+	volume := spec.Volumes[0].ConfigMap
+	j.get("-n ops configmap "+volume.Name, &scripts)
 	for file, content := range scripts.Data {
 		must(j.T, os.WriteFile(filepath.Join(dir, file), []byte(content), os.FileMode(*volume.DefaultMode)))
 	}
-	credentials, err := j.cluster.Kubeconfig("system:serviceaccount:ops:"+pod.ServiceAccountName, "system:serviceaccounts")
-	must(j.T, err)
-	account := filepath.Join(dir, "account")
-	must(j.T, os.WriteFile(account, credentials, 0o600))
-	j.output("", "kubectl", "--kubeconfig", account, "config", "set-context", "--current", "--namespace=ops")
-	args := pod.Containers[0].Args
-	args[slices.Index(args, "--health=:8080")] = "--health=127.0.0.1:0"
-	return func() func() {
-		run := exec.CommandContext(j.Context(), j.hark, args...)
-		run.Dir, run.Env, run.Stderr = dir, append(os.Environ(), "KUBECONFIG="+account), j.Output()
+	env := append(j.variablesOf(&spec.Containers[0]), "KUBECONFIG="+j.kubeconfigOf(spec.ServiceAccountName), "PATH="+j.imagePath(), "HOME="+j.TempDir())
+	started := 0
+	return func() *jobPod {
+		started++
+		p := &jobPod{name: fmt.Sprint(name, "-", started), health: j.freeAddress(), dash: j.freeAddress(), log: filepath.Join(j.TempDir(), "log")}
+		args := slices.Clone(spec.Containers[0].Args)
+		args[slices.Index(args, "--health=:8080")] = "--health=" + p.health
+		args[slices.Index(args, "--dash=127.0.0.1:8088")] = "--dash=" + p.dash
+		log, err := os.Create(p.log)
+		must(j.T, err)
+		defer log.Close()
+		run := exec.Command(j.hark, args...)
+		run.Dir, run.Env, run.Stdout, run.Stderr = dir, append(slices.Clone(env), "POD_NAME="+p.name), log, log
 		must(j.T, run.Start())
-		kill := sync.OnceFunc(func() { _, _ = run.Process.Kill(), run.Wait() })
-		j.Cleanup(kill)
-		return kill
+		var once sync.Once
+		p.end = func(signal syscall.Signal) { once.Do(func() { _, _ = run.Process.Signal(signal), run.Wait() }) }
+		j.Cleanup(func() {
+			p.end(syscall.SIGKILL)
+			said := j.logs(p)
+			if strings.Contains(said, "orbidden") || strings.Contains(said, "command not found") {
+				j.Errorf("%s lacks a permission or a program", p.name)
+			}
+			j.Logf("%s:\n%s", p.name, said)
+		})
+		return p
 	}
+}
+
+// variablesOf returns the variables of a container, from plain values and Secrets.
+func (j jobs) variablesOf(container *corev1.Container) (env []string) {
+	for _, source := range container.EnvFrom {
+		var secret corev1.Secret
+		j.get("-n ops secret "+source.SecretRef.Name, &secret)
+		for name, value := range secret.Data {
+			env = append(env, name+"="+string(value))
+		}
+	}
+	for _, v := range container.Env {
+		env = append(env, v.Name+"="+v.Value)
+	}
+	return env
+}
+
+// kubeconfigOf returns a file with the token of a ServiceAccount in ops.
+func (j jobs) kubeconfigOf(account string) string {
+	config, err := clientcmd.LoadFromFile(j.cluster.KubeconfigPath())
+	must(j.T, err)
+	current := config.Contexts[config.CurrentContext]
+	current.Namespace = "ops"
+	config.AuthInfos[current.AuthInfo] = &clientcmdapi.AuthInfo{Token: strings.TrimSpace(j.kubectl("-n ops create token " + account))}
+	file := filepath.Join(j.TempDir(), "account")
+	must(j.T, clientcmd.WriteToFile(*config, file))
+	return file
+}
+
+// imagePath returns a directory with the packages of examples/Dockerfile, and those programs of BusyBox that the scripts call.
+func (j jobs) imagePath() string {
+	packages := regexp.MustCompile(`apk add --no-cache (.*)`).FindStringSubmatch(j.readExample("Dockerfile"))[1]
+	dir := j.TempDir()
+	for program := range strings.FieldsSeq(packages + " cat mktemp rm sha256sum") {
+		path, err := exec.LookPath(program)
+		must(j.T, err)
+		must(j.T, os.Symlink(path, filepath.Join(dir, program)))
+	}
+	return dir
+}
+
+func (j jobs) freeAddress() string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(j.T, err)
+	defer listener.Close()
+	return listener.Addr().String()
+}
+
+func (j jobs) logs(pods ...*jobPod) (all string) {
+	for _, p := range pods {
+		content, err := os.ReadFile(p.log)
+		must(j.T, err)
+		all += string(content)
+	}
+	return all
+}
+
+// awaitLog waits until one of the pods has printed a text.
+func (j jobs) awaitLog(pods []*jobPod, text string) {
+	j.Helper()
+	j.await(text, func() bool { return strings.Contains(j.logs(pods...), text) })
+}
+
+// stopPods lets current runs finish.
+func stopPods(pods []*jobPod) {
+	for _, p := range pods {
+		p.end(syscall.SIGTERM)
+	}
+}
+
+// runOnce runs "hark run ARGS" with --once as the administrator, and returns all output, whatever the result is.
+func (j jobs) runOnce(args string) string {
+	cmd := exec.CommandContext(j.Context(), j.hark, append([]string{"run", "--once", "--max-tries=1"}, strings.Fields(args)...)...)
+	cmd.Dir = "../../examples"
+	out, _ := cmd.CombinedOutput()
+	return string(out)
+}
+
+// wantOutput checks the output of runOnce.
+func (j jobs) wantOutput(args, want string) {
+	j.Helper()
+	if out := j.runOnce(args); !strings.Contains(out, want) {
+		j.Errorf("hark run %s: no %q in\n%s", args, want, out)
+	}
+}
+
+// wantConflict runs a script for one object, and calls change after hark has made the input. The script's write must fail.
+func (j jobs) wantConflict(flags, script string, change func()) {
+	j.Helper()
+	dir := j.TempDir()
+	paused := fmt.Sprintf("#!/bin/sh\ntouch %[1]s/paused\nuntil [ -e %[1]s/changed ]; do sleep 0.05; done\nexec ./%s\n", dir, script)
+	must(j.T, os.WriteFile(dir+"/script", []byte(paused), 0o700))
+	output := make(chan string, 1)
+	go func() { output <- j.runOnce(flags + " -- " + dir + "/script") }()
+	j.await("the run", func() bool { _, err := os.Stat(dir + "/paused"); return err == nil })
+	change()
+	must(j.T, os.WriteFile(dir+"/changed", nil, 0o600))
+	if out := <-output; !strings.Contains(out, "(Conflict)") && !strings.Contains(out, "(AlreadyExists)") {
+		j.Errorf("hark run %s: no conflict in\n%s", flags, out)
+	}
+}
+
+// versions returns the resourceVersions of all objects that a script could harm, by KIND/NAMESPACE/NAME.
+func (j jobs) versions() map[string]string {
+	var list metav1.PartialObjectMetadataList
+	j.get("-A namespaces,secrets,configmaps,deployments", &list)
+	versions := map[string]string{}
+	for _, o := range list.Items {
+		versions[path.Join(o.Kind, o.Namespace, o.Name)] = o.ResourceVersion
+	}
+	return versions
+}
+
+// wantChanged checks that exactly these objects were created, changed or deleted since a call of versions.
+func (j jobs) wantChanged(before map[string]string, want ...string) {
+	j.Helper()
+	var changed []string
+	now := j.versions()
+	all := maps.Clone(before)
+	maps.Copy(all, now)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if before[name] != now[name] {
+			changed = append(changed, name)
+		}
+	}
+	if !slices.Equal(changed, want) {
+		j.Errorf("changed: %v; want %v", changed, want)
+	}
+}
+
+func (j jobs) get(args string, into any) {
+	j.Helper()
+	must(j.T, json.Unmarshal([]byte(j.kubectl("get -o json "+args)), into))
 }
 
 func (j jobs) kubectl(args string) string {

@@ -30,7 +30,7 @@ func TestRun_survivesFaults(t *testing.T) {
 func expireIn(d time.Duration) harktest.Step {
 	return harktest.Step{Name: "expire in " + d.String(), Do: func(ctx context.Context, s *harktest.Server) error {
 		session := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "session"}}
-		annotate := func() { session.Annotations = map[string]string{"expires": time.Now().Add(d).Format(time.RFC3339)} }
+		annotate := func() { session.Annotations = map[string]string{annotation: time.Now().Add(d).Format(time.RFC3339)} }
 		if err := s.Change(ctx, session, annotate); !apierrors.IsNotFound(err) {
 			return err
 		}
@@ -48,6 +48,9 @@ func likeHarkRun(resultFile string) func(context.Context, *rest.Config) error {
 		}
 		loadConfig := func() (*rest.Config, error) { return config, nil }
 		reconcile := func(ctx context.Context, _ *hark.Cache, _ hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+			if object != nil {
+				object.Kind = "ConfigMap" // a typed object has none
+			}
 			request, err := json.Marshal(map[string]any{"object": object})
 			if err != nil {
 				return hark.Result{}, err

@@ -1,4 +1,4 @@
-// Command expire deletes ConfigMaps at the time in their annotation "expires",
+// Command expire deletes ConfigMaps at the time in their annotation "example.com/expires",
 // such as 2026-01-02T15:04:05Z.
 //
 //	hark run configmaps -A --on add,update -- expire
@@ -23,6 +23,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
+// annotation has a prefix, because other programs may give a plain "expires" another meaning.
+const annotation = "example.com/expires"
+
 // permanent is the exit code that parks the object.
 const permanent = 100
 
@@ -43,10 +46,11 @@ func run(ctx context.Context, in io.Reader, resultFile string, loadConfig func()
 	if err := json.NewDecoder(in).Decode(&request); err != nil {
 		return err
 	}
-	if request.Object == nil || request.Object.Annotations["expires"] == "" {
+	isConfigMap := request.Object != nil && request.Object.Kind == "ConfigMap"
+	if !isConfigMap || request.Object.Annotations[annotation] == "" {
 		return nil
 	}
-	expires, err := time.Parse(time.RFC3339, request.Object.Annotations["expires"])
+	expires, err := time.Parse(time.RFC3339, request.Object.Annotations[annotation])
 	if err != nil {
 		return err
 	}

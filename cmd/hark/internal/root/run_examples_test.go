@@ -26,37 +26,85 @@ func example(t *testing.T, name string) string {
 	return path
 }
 
-func TestBashExample_keepsALabelOnEveryNamespace(t *testing.T) {
-	needs(t, "bash", "grep", "kubectl")
-	c := newCluster(t, harktest.Options{TrackManagedFields: true})
-	hark := c.run("namespaces", "--", example(t, "label-namespaces.sh")).listens(1)
-	labelled := func(name string) func(string) bool {
-		return func(string) bool {
-			ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
-			return c.Get(t.Context(), ns) == nil && ns.Labels["team"] == "unknown"
+func tenant(name string) *corev1.Namespace {
+	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"example.com/tenant": ""}}}
+}
+
+// keepsVersions returns a check that no object has changed since this call.
+func (c *cluster) keepsVersions(objects ...*corev1.Namespace) (check func()) {
+	c.t.Helper()
+	for _, o := range objects {
+		c.do(c.Get(c.t.Context(), o))
+	}
+	return func() {
+		c.t.Helper()
+		for _, before := range objects {
+			now := before.DeepCopy()
+			c.do(c.Get(c.t.Context(), now))
+			if now.ResourceVersion != before.ResourceVersion {
+				c.t.Errorf("the namespace %s has changed: %v", now.Name, now.Labels)
+			}
 		}
 	}
+}
+
+func TestBashExample_labelsOnlyTenantsWithoutATeam(t *testing.T) {
+	needs(t, "bash", "jq", "kubectl")
+	c := newCluster(t, harktest.Options{TrackManagedFields: true})
+	shop, blog := tenant("shop"), tenant("blog")
+	shop.Annotations = map[string]string{"team": "no label"}
+	blog.Labels["team"] = "writers"
+	c.do(c.Create(t.Context(), blog))
+	defer c.keepsVersions(blog, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system"}})()
+	hark := c.run("namespaces", "--", example(t, "label-namespaces.sh")).listens(1)
 	// Each label causes one more run, which prints nothing. A change during a run could be in its input and
 	// still wait for a run of its own. So the test goes on only when the key is idle.
-	awaitIdle := func(name string, labels int) {
+	awaitIdle := func(labels int) {
 		t.Helper()
-		line := "namespaces/" + name + " MODIFIED: done in "
-		hark.until(hark.err, "run for the label of "+name, func(said string) bool { return strings.Count(said, line) == labels })
+		hark.until(hark.err, "run for the label", func(said string) bool { return strings.Count(said, "namespaces/shop MODIFIED: done in ") == labels })
 	}
-	for _, name := range []string{"default", "kube-node-lease", "kube-public", "kube-system"} {
-		hark.prints("namespaces/" + name + " ADDED | namespace/" + name + " labeled\n")
-		hark.until(hark.out, "label on "+name, labelled(name))
-		awaitIdle(name, 1)
-	}
-	shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
+	hark.says("namespaces/blog ADDED: done in ")
+	hark.says("namespaces/kube-system ADDED: done in ")
 	c.do(c.Create(t.Context(), shop))
 	hark.prints("namespaces/shop ADDED | namespace/shop labeled\n")
-	awaitIdle("shop", 1)
+	awaitIdle(1)
 	c.do(c.Change(t.Context(), shop, func() { delete(shop.Labels, "team") }))
 	hark.until(hark.out, "the label again", func(out string) bool { return strings.Count(out, "| namespace/shop labeled\n") == 2 })
-	awaitIdle("shop", 2)
+	awaitIdle(2)
+	c.do(c.Get(t.Context(), shop))
+	if shop.Labels["team"] != "unknown" {
+		t.Errorf("labels %v; want team=unknown", shop.Labels)
+	}
+	c.do(c.Delete(t.Context(), shop))
 	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
+	}
+}
+
+func TestBashExample_ignoresAnotherObjectOfTheSameName(t *testing.T) {
+	needs(t, "bash", "jq", "kubectl")
+	c := newCluster(t, harktest.Options{})
+	shop := tenant("shop")
+	c.do(c.Create(t.Context(), shop))
+	outdated := c.run("namespace/shop", "--once", "--", "cat")
+	outdated.exit()
+	_, input, _ := strings.Cut(outdated.out.String(), " | ")
+	c.do(c.Change(t.Context(), shop, func() { shop.Labels = nil }))
+	defer c.keepsVersions(shop)()
+
+	namesake := &corev1.ConfigMap{ObjectMeta: tenant("shop").ObjectMeta}
+	namesake.Namespace = "default"
+	c.do(c.Create(t.Context(), namesake))
+	hark := c.run("configmaps", "--once", "--", example(t, "label-namespaces.sh"))
+	if code := hark.exit(); code != cmdutil.ExitDone {
+		t.Errorf("for a ConfigMap: exit %d; want 0\n%s", code, hark.err)
+	}
+
+	late := exec.CommandContext(t.Context(), example(t, "label-namespaces.sh"))
+	late.Stdin = strings.NewReader(input)
+	late.Env = append(os.Environ(), "KUBECONFIG="+c.kubeconfig, "HARK_NAME=shop", "HARK_FIELD_MANAGER=test")
+	if out, _ := late.CombinedOutput(); !strings.Contains(string(out), "Conflict") {
+		t.Errorf("for a namespace that has just opted out: %q; want a conflict", out)
 	}
 }
 
@@ -84,9 +132,20 @@ func TestPythonExample_answersAStream(t *testing.T) {
 	outlastOwnWrites()
 	c.do(c.Change(t.Context(), bad, func() { bad.Spec.Template.Spec.Containers[0].Image = "nginx:1.27" }))
 	hark.says("deployments.apps/default/bad MODIFIED | 1 images checked\n")
+	c.do(c.Delete(t.Context(), bad))
+	hark.says("deployments.apps/default/bad DELETED: done in ")
 	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
+}
+
+func TestPythonExample_explainsOtherFlags(t *testing.T) {
+	needs(t, "python3")
+	c := newCluster(t, harktest.Options{})
+	c.do(c.Create(t.Context(), web()))
+	c.createPod("web")
+	c.run("pods", "--stream", "--", "python3", example(t, "image_tags.py")).says("parked until the object changes: not a Deployment\n")
+	c.run("deployments", "--", "python3", example(t, "image_tags.py")).says("| run this program with --stream\n")
 }
 
 func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
@@ -96,7 +155,7 @@ func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 	}
 	c := newCluster(t, harktest.Options{})
 	create := func(name, expires string) *corev1.ConfigMap {
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Annotations: map[string]string{"expires": expires}}}
+		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Annotations: map[string]string{"example.com/expires": expires}}}
 		c.do(c.Create(t.Context(), m))
 		return m
 	}
@@ -104,7 +163,14 @@ func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 	soon := create("soon", time.Now().Add(1500*time.Millisecond).UTC().Format(time.RFC3339))
 	later := create("later", time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
 	create("wrong", "tomorrow")
-	hark := c.run("configmaps", "--on", "add,update", "--", binary)
+	foreign := create("foreign", "")
+	c.do(c.Change(t.Context(), foreign, func() { foreign.Annotations = map[string]string{"expires": "2020-01-02T15:04:05Z"} }))
+	namesake := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "foreign", Annotations: past.Annotations}}
+	c.do(c.Create(t.Context(), namesake))
+	hark := c.run("configmaps,secrets", "--", binary) // other flags than in its comment
+	hark.says("configmaps/default/foreign ADDED: done in ")
+	hark.says("secrets/default/foreign ADDED: done in ")
+	hark.says("configmaps/default/past DELETED: done in ")
 	hark.says("configmaps/default/past ADDED | deleted\n")
 	hark.says("configmaps/default/soon MODIFIED | deleted\n")
 	hark.says("configmaps/default/wrong ADDED | parsing time")
@@ -115,6 +181,7 @@ func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 		}
 	}
 	c.do(c.Get(t.Context(), later))
+	c.do(c.Get(t.Context(), foreign))
 	if code := hark.interrupt(); code != cmdutil.ExitError { // because one object is parked
 		t.Errorf("exit %d; want 1\n%s", code, hark.err)
 	}
