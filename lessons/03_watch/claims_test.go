@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -39,6 +40,60 @@ func TestClaim_sharedWatch(t *testing.T) {
 		}
 		printed.logAndCheck(t, "回调收到 tmp", "回调收到 tmp", "回调收到 tmp", "服务器收到 watch pods")
 	})
+}
+
+func TestClaim_listThenWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		must(t, server.Create(t.Context(), pod("old")))
+		var printed output
+		config := server.Config()
+		config.Wrap(func(next http.RoundTripper) http.RoundTripper { return requestPrinter{next, &printed} })
+		client, err := kube.New(config, kube.Options{})
+		must(t, err)
+		t.Cleanup(client.CloseIdle)
+		f := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
+		start(t, func(ctx context.Context) { _ = f.Run(ctx) })
+		addHandler(t, f, func(pod *corev1.Pod) { printed.print("回调收到 " + pod.Name) })
+		printed.logAndCheck(t, "请求：全量，然后继续监听", "回调收到 old")
+
+		time.Sleep(time.Minute)
+		t.Log("连接断开")
+		server.CloseWatches()
+		time.Sleep(time.Second)
+		must(t, server.Create(t.Context(), pod("new")))
+		time.Sleep(time.Minute)
+		printed.logAndCheck(t, "请求：从上次的版本继续监听", "回调收到 new")
+
+		t.Log("连接再次断开；期间创建了 missed，服务器也丢弃了历史")
+		lift := server.Inject(harktest.Fault{Verb: "watch", Delay: time.Second})
+		server.CloseWatches()
+		synctest.Wait()
+		must(t, server.Create(t.Context(), pod("missed")))
+		server.Compact()
+		time.Sleep(time.Minute)
+		lift()
+		printed.logAndCheck(t, "请求：从上次的版本继续监听", "请求：全量，然后继续监听", "回调收到 missed")
+	})
+}
+
+// requestPrinter prints what each request for pods asks for.
+type requestPrinter struct {
+	next    http.RoundTripper
+	printed *output
+}
+
+func (p requestPrinter) RoundTrip(r *http.Request) (*http.Response, error) {
+	switch query := r.URL.Query(); {
+	case !strings.HasSuffix(r.URL.Path, "/pods"):
+	case query.Has("sendInitialEvents"):
+		p.printed.print("请求：全量，然后继续监听")
+	case query.Has("watch"):
+		p.printed.print("请求：从上次的版本继续监听")
+	default:
+		p.printed.print("请求：List")
+	}
+	return p.next.RoundTrip(r)
 }
 
 func TestClaim_slowCallback(t *testing.T) {
@@ -138,6 +193,37 @@ func TestClaim_deltaFIFO(t *testing.T) {
 			must(t, err)
 		}
 		printed.logAndCheck(t, "取出：Added a、Updated a、Deleted a", "取出：Added b")
+	})
+}
+
+func TestClaim_deltaQueueOfHark(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, f := startFactory(t)
+		pods, err := informer.For[corev1.Pod](t.Context(), f)
+		must(t, err)
+		var roomy, full output
+		for printed, maxPending := range map[*output]int{&roomy: 0, &full: -1} {
+			registration, err := pods.AddHandler(informer.Handler[corev1.Pod]{MaxPending: maxPending, OnEvent: func(e informer.Event) {
+				printed.print(fmt.Sprint(e.Type, " ", e.Key.Name))
+				time.Sleep(time.Second) // so the next changes must wait
+			}})
+			must(t, err)
+			must(t, registration.WaitSync(t.Context()))
+		}
+		must(t, server.Create(t.Context(), pod("busy")))
+		synctest.Wait()
+		t.Log("回调正忙时：创建 a，创建 b，修改 a 两次，删除 b")
+		a, b := pod("a"), pod("b")
+		must(t, errors.Join(server.Create(t.Context(), a), server.Create(t.Context(), b)))
+		for _, value := range []string{"1", "2"} {
+			must(t, server.Change(t.Context(), a, func() { a.Labels = map[string]string{"n": value} }))
+		}
+		must(t, server.Delete(t.Context(), b))
+		time.Sleep(time.Minute)
+		t.Log("队列有空位：每个变化都送达")
+		roomy.logAndCheck(t, "ADDED busy", "ADDED a", "ADDED b", "MODIFIED a", "MODIFIED a", "DELETED b")
+		t.Log("队列已满：同一个对象的变化被合并")
+		full.logAndCheck(t, "ADDED busy", "ADDED a")
 	})
 }
 
