@@ -148,7 +148,7 @@ bench-go: ## benchmarks of speed and memory, package by package
 	$(GO) test -run '^$$' -bench . -benchmem $(PACKAGES)
 
 images: ## the images in the README, from the real program; needs kubectl and Chromium
-	cd e2e/browser && $(GO) test -count=1 -run UnderLoad -pictures ../../docs/images
+	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
 	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark ./cmd/hark-apiserver && PATH=$$bin:$$PATH $(GO) run ./e2e/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
 build: ## bin/hark, bin/kubectl-hark and bin/hark-apiserver

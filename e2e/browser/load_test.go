@@ -30,7 +30,7 @@ func publishSite(_ context.Context, _ *hark.Cache, _ hark.Key, site *corev1.Conf
 	return hark.Result{}, nil
 }
 
-// A real controller gets more changes than it can handle. With -pictures, this test takes those of the READMEs.
+// A real controller gets more changes than it can handle.
 func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
@@ -57,7 +57,7 @@ func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 	}
 	checkout := named("checkout", map[string]string{"host": "shop.example.com"})
 	check(server.Create(t.Context(), checkout))
-	p := open(t, web.URL, view{1280, 590, "en", "light"})
+	p := open(t, web.URL, view{1280, 720, "en", "light"})
 	p.until(`document.querySelector('a[href$="/checkout"]') !== null`)
 	p.visit("#/keys/sites/default/checkout")
 	p.until("document.querySelectorAll('.run').length === 1")
@@ -69,12 +69,28 @@ func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 	}
 	check(server.Change(t.Context(), checkout, func() { checkout.Data = map[string]string{"host": "shop.example.com"} }))
 	p.says(".answer", "keys are ahead of it")
+}
+
+// With -pictures, this test takes those of the READMEs.
+func TestOverview_showsALiveOperator(t *testing.T) {
+	o := newOperator(t)
+	defer o.stop()
+	o.sites("imports/site", 600, "200ms")
+	leader := o.start("operator-0", "")
+	o.site("shop/checkout", "fail")
+	o.site("blog/comments", "quiet secret")
+	web := httptest.NewServer(leader.board)
+	t.Cleanup(web.Close)
+	p := open(t, web.URL, view{1280, 720, "en", "light"})
+	p.says(".alerts", "shop/checkout fails and is retried")
+	p.says(".notices", "blog/comments has read Secret default/comments-db, which does not exist")
+	p.says(".notices", "sites is catching up")
 	if *pictures != "" {
-		time.Sleep(10 * time.Second) // so that the page knows the rate
+		time.Sleep(15 * time.Second) // so that the charts have some points
 	}
 	for name, look := range map[string]view{
-		"dash": {1280, 590, "en", "light"}, "dash-dark": {1280, 590, "en", "dark"},
-		"dash.zh": {1280, 590, "zh", "light"}, "dash-dark.zh": {1280, 590, "zh", "dark"},
+		"dash": {1280, 720, "en", "light"}, "dash-dark": {1280, 720, "en", "dark"},
+		"dash.zh": {1280, 720, "zh", "light"}, "dash-dark.zh": {1280, 720, "zh", "dark"},
 	} {
 		p.look(look)
 		p.picture(name)
