@@ -75,7 +75,7 @@ func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 func TestOverview_showsALiveOperator(t *testing.T) {
 	o := newOperator(t)
 	defer o.stop()
-	o.sites("imports/site", 600, "200ms")
+	o.sites("imports/site", 1500, "200ms")
 	leader := o.start("operator-0", "")
 	o.site("shop/checkout", "fail")
 	o.site("blog/comments", "quiet secret")

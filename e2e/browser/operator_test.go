@@ -117,29 +117,31 @@ func (o *operator) every(interval time.Duration, do func()) {
 	}()
 }
 
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
-// refuseForbidden wraps the transport of a pod.
-func (p *pod) refuseForbidden(next http.RoundTripper) http.RoundTripper {
-	return roundTripper(func(r *http.Request) (*http.Response, error) {
-		resource := p.forbidden.Load().(string)
-		if resource != "*" && (resource == "" || !strings.Contains(r.URL.Path, "/"+resource)) {
-			return next.RoundTrip(r)
-		}
-		status := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","code":403,"reason":"Forbidden","message":"%s is forbidden"}`, resource)
-		header := http.Header{"Content-Type": {"application/json"}}
-		return &http.Response{StatusCode: http.StatusForbidden, Header: header, Body: io.NopCloser(strings.NewReader(status)), Request: r}, nil
-	})
+// podTransport refuses the requests that are forbidden to a pod.
+type podTransport struct {
+	pod  *pod
+	next http.RoundTripper
 }
+
+func (t podTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resource := t.pod.forbidden.Load().(string)
+	isForbidden := resource == "*" || resource != "" && strings.Contains(r.URL.Path, "/"+resource)
+	if !isForbidden {
+		return t.next.RoundTrip(r)
+	}
+	status := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","code":403,"reason":"Forbidden","message":"%s is forbidden"}`, resource)
+	header := http.Header{"Content-Type": {"application/json"}}
+	return &http.Response{StatusCode: http.StatusForbidden, Header: header, Body: io.NopCloser(strings.NewReader(status)), Request: r}, nil
+}
+
+func (t podTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 // start starts a replica, and gives it a second.
 func (o *operator) start(name, forbidden string) *pod {
 	p := &pod{name: name, board: dash.New(dash.Options{Program: "site-operator"}), registry: prometheus.NewRegistry()}
 	p.forbidden.Store(forbidden)
 	config := o.server.Config()
-	config.Wrap(p.refuseForbidden)
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return podTransport{p, next} })
 	client, err := kube.New(config, kube.Options{})
 	o.check(err)
 	elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "operator", Identity: name})

@@ -164,7 +164,7 @@ const texts = {
   of: ['{n} of {all}', '{n}/{all}'],
   rate: ['Reconciles', '调谐'],
   perSecond: ['/s', '/秒'],
-  handled: ['Last handled', '最近处理'],
+  handled: ['Last change', '最近的变化'],
   ago: ['{age} ago', '{age} 前'],
 
   // Runs and their causes
