@@ -127,7 +127,7 @@ func withOptionalKind(use func(*PodMonitor, error) error) hark.Options[Site] {
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, site *Site) (hark.Result, error) {
 			monitor, err := hark.Get[PodMonitor](ctx, c, k)
 			if errors.Is(err, hark.ErrKindMissing) {
-				return hark.Result{}, nil // the key runs again when the definition is installed
+				return hark.Result{}, nil // the Site is requeued when the CRD is installed
 			}
 			return hark.Result{}, use(monitor, err)
 		},
