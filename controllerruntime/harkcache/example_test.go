@@ -20,7 +20,13 @@ func ExampleNew() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	err = ctrl.NewControllerManagedBy(mgr).For(&appsv1.Deployment{}).WithOptions(controller.Options{NewQueue: harkqueue.New}).Complete(r)
+	err = ctrl.NewControllerManagedBy(mgr).
+		For(&appsv1.Deployment{}).
+		WithOptions(controller.Options{
+			MaxConcurrentReconciles: 4, // a second call of WithOptions would drop this
+			NewQueue:                harkqueue.New,
+		}).
+		Complete(r)
 	if err != nil {
 		log.Fatal(err)
 	}
