@@ -9,7 +9,18 @@
 //   - stop at once;
 //   - log no warning if the cluster is healthy.
 //
-// A situation also fails if client-go does not work in it, unless it says so.
+// A situation also fails if client-go does not work in it, unless it says so. Two do: nginx with its
+// defaults, and a credential plugin that never answers. There Hark must still sync if client-go does so within
+// 50 s, and may send 6 requests and one more for each 20 s.
+//
+// A delay lasts from the start or a write until user code sees it. Each is compared with client-go's for the same
+// change, and the larger margin counts. Where random pauses decide, 20 clients of each side run, and the longest
+// delays of any change are compared. On a busy machine, each limit in real time grows by the longest time that a
+// small request to the same server has taken meanwhile.
+//
+// A real server takes a different time for each restart, so these situations have fixed limits: Hark must see the
+// next change within 30 s and the margin, and may send two more requests for each second of the outage. The
+// situations in virtual time compare how fast both sides recover.
 //
 // "go test" runs the situations in virtual time. "make compat" adds those with real servers and
 // proxies: see run.sh.
