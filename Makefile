@@ -28,7 +28,7 @@ oldest: ## the library's tests with the versions in go.mod, the oldest that it s
 	cd controllerruntime && GOWORK=off $(GO) test -vet=off ./...
 
 .PHONY: recipes
-recipes: ## build modules outside the clone by the commands in the READMEs and docs/adopt.md; asks the module proxy
+recipes: ## build modules outside the clone by the commands in the READMEs and docs/adopt.md, and follow the tutorial; asks the module proxy
 	$(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
 
 test-rest: ## the tests of the other modules that need no real server or browser

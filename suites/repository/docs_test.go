@@ -61,6 +61,9 @@ func TestDocs_showOnlyCodeThatIsCompiled(t *testing.T) {
 		compiled += withoutLayout(readFile(t, file))
 	}
 	for _, page := range pages(t) {
+		if page == tutorial || page == chineseTutorial { // TestRecipes_followTheTutorial compiles their code
+			continue
+		}
 		for _, block := range goBlock.FindAllStringSubmatch(readFile(t, page), -1) {
 			pieces := omittedCode.Split(goImport.ReplaceAllString(block[1], ""), -1)
 			for _, imports := range goImport.FindAllStringSubmatch(block[1], -1) {

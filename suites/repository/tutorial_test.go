@@ -1,0 +1,135 @@
+package repository
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const (
+	tutorial        = "docs/tutorial.md"
+	chineseTutorial = "docs/tutorial.zh.md"
+)
+
+var (
+	codeFence    = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
+	fileHeader   = regexp.MustCompile(`^(?://|#) (\S+)\n`)
+	hunkHeader   = regexp.MustCompile(`(?m)^@@ (\S+) @@\n`)
+	needsCluster = regexp.MustCompile(`(?m)^(docker|kind|kubectl) `)
+	testDuration = regexp.MustCompile(`\d+\.\d+s\b`)
+	downloadLine = regexp.MustCompile(`(?m)^go: downloading .*\n`)
+	// An explanation is a comment of several words, so it is not the name of a file.
+	explanation = regexp.MustCompile(`// \S+ .*|// .*\p{Han}.*`)
+)
+
+// codeBlock is a fenced block of a page.
+type codeBlock struct{ language, text string }
+
+func codeBlocks(t *testing.T, page string) (blocks []codeBlock) {
+	t.Helper()
+	for _, m := range codeFence.FindAllStringSubmatch(readFile(t, page), -1) {
+		blocks = append(blocks, codeBlock{m[1], m[2]})
+	}
+	return blocks
+}
+
+func TestTutorial_hasTheSameCodeInChinese(t *testing.T) {
+	english, chinese := codeBlocks(t, tutorial), codeBlocks(t, chineseTutorial)
+	if len(english) != len(chinese) {
+		t.Fatalf("%s has %d code blocks, and %s has %d", tutorial, len(english), chineseTutorial, len(chinese))
+	}
+	for i, want := range english {
+		got := chinese[i]
+		if got.language != want.language || explanation.ReplaceAllString(got.text, "") != explanation.ReplaceAllString(want.text, "") {
+			t.Errorf("%s has:\n%s\n%s has:\n%s", chineseTutorial, got.text, tutorial, want.text)
+		}
+	}
+}
+
+// TestRecipes_followTheTutorial does what the code blocks of the tutorial say, in their order:
+//
+//   - A block that begins with a file's name in a comment is that file.
+//   - A diff block edits files.
+//   - An sh block is run, unless it needs Docker or a cluster. It must print the text block that follows it, or else nothing.
+//
+// Without -recipes it only writes and edits the files: make recipes sets the flag.
+func TestRecipes_followTheTutorial(t *testing.T) {
+	// The first commands make this folder and enter it.
+	parent := t.TempDir()
+	dir := filepath.Join(parent, "site-operator")
+	if !*buildRecipes {
+		must(t, os.Mkdir(dir, 0o700))
+	}
+	workDir := parent
+	blocks := codeBlocks(t, tutorial)
+	for i, block := range blocks {
+		switch header := fileHeader.FindStringSubmatch(block.text); {
+		case header != nil:
+			must(t, os.WriteFile(filepath.Join(dir, header[1]), []byte(block.text), 0o600))
+		case block.language == "go":
+			t.Fatalf("this code does not name its file:\n%s", block.text)
+		case block.language == "diff":
+			applyDiff(t, dir, block.text)
+		case block.language == "sh" && *buildRecipes && !needsCluster.MatchString(block.text):
+			output := ""
+			if i+1 < len(blocks) && blocks[i+1].language == "text" {
+				output = blocks[i+1].text
+			}
+			runCommands(t, workDir, block.text, output)
+			workDir = dir
+		}
+	}
+}
+
+// applyDiff edits the files in dir. Each hunk must fit exactly one place, so that a reader cannot pick the wrong one.
+func applyDiff(t *testing.T, dir, diff string) {
+	t.Helper()
+	hunks := hunkHeader.Split(diff, -1)
+	if hunks[0] != "" {
+		t.Fatalf("this edit does not name its file:\n%s", diff)
+	}
+	for i, header := range hunkHeader.FindAllStringSubmatch(diff, -1) {
+		var before, after string
+		for line := range strings.Lines(hunks[i+1]) {
+			if line[0] != '+' {
+				before += line[1:]
+			}
+			if line[0] != '-' {
+				after += line[1:]
+			}
+		}
+		file := filepath.Join(dir, header[1])
+		text := readFile(t, file)
+		if places := strings.Count(text, before); places != 1 {
+			t.Fatalf("%s has these lines %d times, want once:\n%s", header[1], places, before)
+		}
+		must(t, os.WriteFile(file, []byte(strings.Replace(text, before, after, 1)), 0o600))
+	}
+}
+
+// runCommands compares the output of commands with want. They must fail if and only if want shows a failed test.
+func runCommands(t *testing.T, dir, commands, want string) {
+	t.Helper()
+	clone, err := os.Getwd()
+	must(t, err)
+	cmd := exec.Command("bash", "-ec", strings.ReplaceAll(commands, "/path/to/hark", clone))
+	cmd.Dir = dir
+	// Without -vet=off, the first go test would analyse all of client-go.
+	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly -vet=off")
+	output, err := cmd.CombinedOutput()
+	got := downloadLine.ReplaceAllString(string(output), "")
+	shouldFail := strings.Contains(want, "--- FAIL")
+	if (err != nil) != shouldFail || !matchesOutput(got, want) {
+		t.Fatalf("%sended with the error %v and printed:\n%s\nThe page shows:\n%s", commands, err, got, want)
+	}
+}
+
+// matchesOutput reports whether got equals want, except for durations. In want, "…" stands for any text.
+func matchesOutput(got, want string) bool {
+	pattern := regexp.QuoteMeta(testDuration.ReplaceAllString(want, "0s"))
+	pattern = "(?s)^" + strings.ReplaceAll(pattern, "…", ".*") + "$"
+	return regexp.MustCompile(pattern).MatchString(testDuration.ReplaceAllString(got, "0s"))
+}
