@@ -23,24 +23,28 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// These errors say that the cache does not know an answer. None of them proves that an object is absent.
+// Get and List return these errors if the cache cannot answer. Unlike "not found", none of them means that the object is
+// absent, so do not create or delete anything because of them.
 var (
-	// ErrNotWatched: the controller does not watch the type.
+	// ErrNotWatched means that the controller does not watch the type. Add Reads or Owns for it to Options.Watches.
 	ErrNotWatched = errors.New("the controller does not watch this type")
-	// ErrNotSynced: the cache will know the answer later. Its first list is not complete, its watch has been failing for
-	// 40 s, it lacks the result of a write that concerns the read, or an optional kind or a namespace cannot be listed.
-	// If Reconcile returns this error, it counts as no failure, and the key runs as soon as the cache can answer.
+	// ErrNotSynced means that the cache cannot answer yet. Return it from Reconcile: it is not counted as a failure, and the
+	// object is requeued as soon as the cache can answer.
+	//
+	// It occurs before the first list is complete, when the watch has been failing for 40 s (a stale cache), while the
+	// result of one of your writes to the objects is not known, and while a namespace or an optional kind cannot be listed.
 	ErrNotSynced = factory.ErrNotSynced
-	// ErrKindMissing: the server does not have the kind of a Watch.Optional.
+	// ErrKindMissing means that the server does not have the kind of a Watch.Optional, as when its CRD is not installed.
 	ErrKindMissing = factory.ErrKindMissing
-	// ErrStopped: Run has returned, so the cache would be out of date.
+	// ErrStopped means that Run has returned, so the cache is no longer updated.
 	ErrStopped = informer.ErrStopped
-	// ErrOutsideSelection: the namespaces, shards or selectors leave the object out, if it exists.
+	// ErrOutsideSelection means that the object may exist, but not in the namespaces, shards or selectors that are watched.
 	ErrOutsideSelection = factory.ErrOutsideSelection
 )
 
-// Cache has the objects of all kinds that a controller watches. Get and List read it without a request, except for kinds
-// on demand. It is safe for concurrent use. Reconcile gets one, and NewCache makes one for a test.
+// Cache holds the objects of all kinds that a controller watches. Get and List read it without a request to the API
+// server, except for the kinds of Watch.OnDemand. It is safe for concurrent use. Reconcile gets one, and NewCache makes
+// one for a test.
 type Cache struct {
 	*stores
 	only   schema.GroupVersionKind // set by OfKind
@@ -152,8 +156,9 @@ func (c *Cache) addIndex(index Index) {
 	}
 }
 
-// OfKind returns the part of the cache with one kind. The functions Get and List need it for a Go type that is
-// watched with several GVKs, such as unstructured.Unstructured. Without it they return an error.
+// OfKind returns a Cache that reads only the given kind. Pass it to the functions Get and List if one Go type, such as
+// unstructured.Unstructured, is watched for several kinds. Otherwise they cannot tell which kind you mean, and return an
+// error.
 func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 	part := *c
 	part.only = gvk
@@ -227,19 +232,20 @@ func (c *Cache) queueKey(k Key) controller.Key {
 
 // Get returns a copy of one object, which the caller may modify.
 //
-// If the cache has no such object, apierrors.IsNotFound reports true for the error. Under a selector the object may exist
-// all the same, so that error also wraps ErrOutsideSelection. For a namespace or name that is not watched, it wraps only
-// ErrOutsideSelection. Other errors wrap ErrNotWatched, ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object
-// cannot be decoded, or that a request of Watch.OnDemand has failed.
+// If the cache has no such object, apierrors.IsNotFound reports true for the error. If the kind is watched with a
+// selector, the object may exist and not match, so the error then also wraps ErrOutsideSelection. For a namespace or
+// name that is not watched, it wraps only ErrOutsideSelection. Other errors wrap ErrNotWatched, ErrNotSynced,
+// ErrKindMissing or ErrStopped, or say that the object cannot be decoded, or that a request of Watch.OnDemand has
+// failed.
 //
-// Get blocks only on demand, and for a moment after a write whose response does not show the new state: see docs/reads.md.
-// The end of ctx ends both.
+// Get blocks in two cases: while it fetches an object of Watch.OnDemand, and briefly after a write whose response did
+// not have the new state, such as an eviction. It returns when ctx ends. See docs/reads.md.
 func Get[T any](ctx context.Context, c *Cache, k Key) (*T, error) {
 	return get(ctx, c, k, decoded.Take[T])
 }
 
-// GetReadOnly is like Get, but readers share the result, so do not modify it. A version is decoded once as long as one of
-// them holds it. For a kube.View, GetReadOnly decodes nothing.
+// GetReadOnly is like Get, but makes no copy, so you must not modify the result. All readers share one decoded object
+// for as long as any of them holds it. For a kube.View, GetReadOnly decodes nothing.
 func GetReadOnly[T any](ctx context.Context, c *Cache, k Key) (*T, error) {
 	return get(ctx, c, k, decoded.Get[T])
 }

@@ -30,30 +30,34 @@ import (
 // Key is the namespace and name of an object: see watch.Key.
 type Key = watch.Key
 
-// Result of a successful reconcile. RequeueAfter asks for another one after exactly that time.
+// Result is what a successful reconcile returns. Set RequeueAfter to reconcile the object again after that time.
 type Result = workqueue.Result
 
-// Permanent marks an error that a retry cannot cure. The key is parked: it is reconciled again when
-// another writer changes its object or a related one, or when Unpark is called. A reconcile that changes an object
-// by a patch each time is still repeated, after a minute or more: see docs/reads.md.
+// Permanent marks an error that a retry cannot fix, like controller-runtime's TerminalError. The object is then
+// "parked": it is not retried until another writer changes it or a related object, or until Unpark is called.
+//
+// There is one exception: if each failing reconcile patches something new into an object, such as a timestamp, it is
+// still repeated after a minute or more. See docs/reads.md.
 func Permanent(err error) error { return workqueue.Permanent(err) }
 
-// RetryAfter marks an error with the pause before its retry, in the place of QueueOptions.Backoff. A change of the
-// object ends the pause.
+// RetryAfter marks an error so that the object is retried after the given pause, and not after QueueOptions.Backoff. If
+// the object changes meanwhile, it is reconciled at once.
 func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAfter(err, pause) }
 
-// Reconcile brings the cluster to the state that an object describes.
+// Reconcile brings the cluster to the state that an object describes. It must be idempotent, because it may be called
+// again for the same state.
 //
 // object is a copy of the newest version, which Reconcile may modify. It is nil if the cache has no such object: the object
 // is deleted, does not match the selectors, or never existed. Work that must follow a deletion needs Options.Finalizer.
 // Without a finalizer the object may also be terminating: check its deletionTimestamp before you create its children.
 //
-// c has the objects of all kinds that the controller watches. Reconciles of one key never overlap. After an
-// error or a panic the key is retried with a growing pause.
+// c has the objects of all kinds that the controller watches. Two reconciles of one object never run at the same time.
+// After an error or a panic the object is retried with exponential backoff.
 //
-// Write with clients that are made from kube.Client.Config, and pass ctx to them. Reads then show these writes,
-// and writing the status after an error does not defeat the backoff. Return the errors of Get and List: ErrNotSynced
-// is no failure, and the key runs again as soon as the cache can answer. See docs/reads.md.
+// Write with clients that are made from kube.Client.Config, and pass ctx to them. The cache then shows your writes at
+// once, and writing the status after an error does not bypass the backoff. Return the errors of Get and List:
+// ErrNotSynced is not counted as a failure, and the object is requeued as soon as the cache can answer. See
+// docs/reads.md.
 type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Result, error)
 
 // Options of a Controller for objects of the Go type T, such as appsv1.Deployment. Reconcile is required. What all
@@ -61,39 +65,39 @@ type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Res
 type Options[T any] struct {
 	// Name for logs, errors and metrics; "" means the kind in lower case, such as "deployment", as in controller-runtime.
 	Name string
-	// Reconcile is called for each key that has changed.
+	// Reconcile is called for each existing object at the start, and then for each object that has changed.
 	Reconcile Reconcile[T]
-	// Finalizer calls a clean-up before an object is deleted. The zero value means none.
+	// Finalizer runs your cleanup before an object is deleted. The zero value adds no finalizer.
 	Finalizer Finalizer[T]
 
 	// GVK is needed for types that the client's scheme does not have, such as unstructured.Unstructured.
 	GVK schema.GroupVersionKind
-	// LabelSelector and FieldSelector in the API's text form; "" selects all. An object that leaves
-	// the selection is reconciled once more, as nil.
+	// LabelSelector and FieldSelector limit the watched objects, in kubectl's syntax, such as "app=web"; "" selects all.
+	// When an object stops matching, Reconcile is called once more with a nil object.
 	LabelSelector string
 	FieldSelector string
-	// Filter reports whether an update leads to a reconcile. Nil means that every update does. It must neither modify
-	// nor keep the objects: Reconcile may get the new one. Creation and deletion always lead to one, and so does the
-	// update that sets deletionTimestamp. See GenerationChanged.
+	// Filter reports whether an update triggers a reconcile, like a predicate in controller-runtime: see GenerationChanged.
+	// Nil means that every update does. A creation, a deletion and the update that sets deletionTimestamp always do. Filter
+	// must neither modify nor keep the objects, because Reconcile may get the new one.
 	Filter func(old, new *T) bool
-	// Resync is the interval at which every object is reconciled again, unless it fails. It causes
-	// no requests. Each object has its own phase, so its first resync is late by up to half the interval,
-	// and by 10 minutes at most. 0 means never.
+	// Resync is the interval at which every object is reconciled again from the cache, without a request to the server. 0
+	// means never. Failing objects are left out. To spread the load, the first resync of each object is delayed by up to
+	// half the interval, and by 10 minutes at most.
 	Resync time.Duration
 
-	// Watches are further kinds to watch and to read: see Owns, Reads and Watches.
+	// Watches are the other kinds that trigger reconciles and that Reconcile can read: see Owns, Reads and Watches.
 	Watches []Watch
 	// Indexes find objects of any watched kind by a value: see IndexField.
 	Indexes []Index
 
-	// Workers is the number of reconciles at a time; 0 means 2.
+	// Workers is the number of concurrent reconciles; 0 means 2.
 	Workers int
-	// Timeout ends the context of a reconcile; 0 means never.
+	// Timeout cancels the context of a reconcile that takes longer; 0 means never.
 	Timeout time.Duration
-	// Queue says when keys run, and when again.
+	// Queue configures the work queue: backoff, retry limits and debouncing.
 	Queue QueueOptions
-	// EveryReplica runs the controller in each process, without regard to ManagerOptions.Replicas. It is for work that
-	// concerns only the process, such as loading a configuration.
+	// EveryReplica runs the controller in each process, whether or not that is the leader of ManagerOptions.Replicas. It is
+	// for work that concerns only the process, such as loading a configuration.
 	EveryReplica bool
 }
 
@@ -102,21 +106,22 @@ type QueueOptions struct {
 	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s. Jitter makes each pause longer by
 	// up to 10 %, and by 1 minute at most.
 	Backoff workqueue.Backoff
-	// MaxTries is the number of failures in a row after which a key is parked, as by Permanent. 0 means no limit.
+	// MaxTries is the number of failures in a row after which an object is no longer retried, as after a Permanent error. 0
+	// means no limit.
 	MaxTries int
-	// RetryLimit limits the retries of all keys together, such as rate.NewLimiter(10, 100). It never delays a
-	// change. Controllers may share it. Nil means no limit.
+	// RetryLimit is a rate limit for the retries of all objects together, such as rate.NewLimiter(10, 100). It never delays
+	// the reconcile of a change. Controllers may share it. Nil means no limit.
 	RetryLimit *rate.Limiter
-	// Debounce delays the reconcile of a change until its key has had no further change for this time, but at
-	// most ten times as long. 0 means no delay.
+	// Debounce merges a burst of changes into one reconcile: an object waits until it has not changed for this time, but for
+	// ten times this time at most. 0 means no delay.
 	Debounce time.Duration
-	// Pace slows down a key whose every reconcile causes the next one by its own writes. Nil means that after 1,000 of
-	// them in a row the key rests for 1 s after each. A zero Pace slows down no key. It never delays another writer's
-	// change or a RequeueAfter.
+	// Pace slows down a hot loop, in which each reconcile of an object triggers the next one by its own writes. Nil means
+	// that after 1,000 such reconciles in a row, the object waits for 1 s after each further one. &workqueue.Pace{} turns
+	// that off. Another writer's change and a RequeueAfter are never delayed.
 	Pace *workqueue.Pace
-	// Lane returns the lane of a key, such as its tenant. Lanes share the workers' time equally. Nil, or the
-	// result "", means the key's namespace. Lane is called for each change, so it must be quick. It may read
-	// the cache, and must be safe for concurrent use.
+	// Lane assigns an object to a group, such as its tenant. All groups ("lanes") get an equal share of the workers' time,
+	// so that a busy one cannot starve the others. Nil, or the result "", means the object's namespace. Lane is called for
+	// each change, so it must be quick. It may read the cache, and must be safe for concurrent use.
 	Lane func(ctx context.Context, c *Cache, k Key) string
 }
 
@@ -134,8 +139,8 @@ func (o *QueueOptions) forCore() controller.Queue {
 	return q
 }
 
-// Controller watches objects of type T and calls Reconcile for each key that has changed. Its
-// methods are safe for concurrent use. Only Run blocks.
+// Controller watches objects of type T and calls Reconcile for each one that has changed. Its methods are safe for
+// concurrent use. Only Run blocks.
 type Controller[T any] struct {
 	runner    untypedController
 	reconcile Reconcile[T]
@@ -250,8 +255,9 @@ func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.
 }
 
 // Run is like Manager.Run for this controller alone. It may be called at any time, so controllers can come and go while
-// others run: they share informers and Leases all the same. The last call that ends releases the Leases, so it also waits for
-// the reconciles of calls that are still ending. Controllers of different calls may have the same name.
+// others run: they share informers and Leases all the same. The last Run to end releases the Leases, so it also waits
+// for the reconciles of other controllers that are still stopping. Controllers that are started by different calls of
+// Run may have the same name.
 //
 // Run returns the errors of Manager.Run, and an error if the controller has been run before.
 func (c *Controller[T]) Run(ctx context.Context) error {
@@ -268,15 +274,16 @@ func (c *Controller[T]) Name() string { return c.runner.name }
 // Cache returns the objects of all kinds that the controller watches, for use outside of Reconcile.
 func (c *Controller[T]) Cache() *Cache { return c.runner.cache }
 
-// Synced is closed when the cache is complete.
+// Synced returns a channel that is closed when the first list of each watched kind is in the cache.
 func (c *Controller[T]) Synced() <-chan struct{} { return c.runner.core.Synced() }
 
-// ErrNotWorking is wrapped by the error of Enqueue if this process stands by for the key, or stops.
+// ErrNotWorking is wrapped by the error of Enqueue if this process is not the leader for the object, or is stopping.
 var ErrNotWorking = controller.ErrNotWorking
 
-// Enqueue reconciles a key, after a delay if that is positive. An earlier reconcile of the key takes the
-// place of a delayed one. Enqueue does not pass the key to another process. Reconcile gets nil for an object
-// that does not match the selectors. With a Finalizer it is not called then.
+// Enqueue requests a reconcile of an object, for example after an event outside of the cluster. If after is positive,
+// the request is delayed by that time, and is dropped if the object is reconciled earlier. Enqueue does not forward the
+// request to another replica. If the object does not match the selectors, Reconcile gets nil, or is not called if the
+// controller has a Finalizer.
 //
 // The error wraps ErrNotWorking, ErrOutsideSelection, or ErrNotSynced before the namespace of the key is listed.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
@@ -286,11 +293,11 @@ func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
 	return nil
 }
 
-// Parked returns the last reconcile of each parked key, the oldest first. Of parked keys without an
-// object the controller keeps the newest 1,000.
+// Parked returns the last reconcile of each object that is no longer retried (see Permanent), the oldest first. Of those
+// whose objects do not exist, the controller remembers only the newest 1,000.
 func (c *Controller[T]) Parked() []workqueue.Attempt[Key] { return c.runner.core.Parked() }
 
-// Unpark reconciles a parked key again, and reports whether it was parked.
+// Unpark retries an object that is parked (see Permanent), and reports whether it was parked.
 func (c *Controller[T]) Unpark(k Key) bool {
 	r := &c.runner
 	if !chans.IsClosed(r.core.Synced()) {

@@ -15,8 +15,8 @@
 //
 //	Watch → Reflector → Store → handlers → work queue → workers
 //
-// docs/guarantees.md lists what Hark promises, and the tests that check it. docs/scale.md
-// describes how several processes share the work.
+// Start with docs/tutorial.md, and see docs/troubleshooting.md if something does not work. docs/guarantees.md lists what
+// Hark promises, and the tests that check it. docs/scale.md describes how several processes share the work.
 //
 // # Packages
 //
@@ -24,11 +24,11 @@
 //
 //	informer          shared informers of Go types, with handlers, reads and indexes
 //	informer/compact  client-go's informer with compact objects, for the module controllerruntime
-//	workqueue         the keys that need work, with delays, backoff and workers
+//	workqueue         the work queue, with delays, backoff and workers
 //	watch             keys, objects, errors, and the status of a list and watch
 //	kube              connects to a server, finds kinds and decodes objects
 //	replicas          leader election and shards
-//	observe           the interface of observers; below it are dash, metrics, tracing, and standalone for a Pool
+//	observe           the hooks for observers; its subpackages have the dashboard, metrics and tracing
 //	harktest          an in-process API server for tests
 //
 // ARCHITECTURE.md describes the internal ones.

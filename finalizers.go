@@ -11,28 +11,29 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Finalizer guarantees that each object gets a clean-up before it is deleted. The zero value means no finalizer. See
-// docs/finalizers.md.
+// Finalizer keeps a deleted object in Terminating until your Cleanup has succeeded, so that no deletion is missed, even
+// while the controller is down. The zero value means no finalizer. See docs/finalizers.md.
 //
-// The controller adds the finalizer to an object before the first reconcile, so it needs the permission to patch. Reconcile
-// then gets only living objects, and never nil.
+// The controller adds the finalizer to an object before the first reconcile, so it needs the RBAC verb patch. Reconcile
+// then gets only objects that are not being deleted, and never nil.
 type Finalizer[T any] struct {
-	// Name is one that no other controller uses, such as "example.com/dns".
+	// Name is the entry in metadata.finalizers, such as "example.com/dns". No other controller may use it.
 	Name string
-	// Cleanup is required with Name. It gets an object whose deletion has begun, also if that has left the selectors. It is
-	// retried like Reconcile, and may be repeated after a success. The controller removes the finalizer when Cleanup returns
-	// no error and no RequeueAfter.
+	// Cleanup is called for an object that is being deleted, even if the object no longer matches the selectors. The
+	// controller removes the finalizer when Cleanup returns no error and no RequeueAfter. Cleanup is retried like Reconcile,
+	// and must be idempotent, because it may be called again after a success. It is required if Name is set.
 	Cleanup Reconcile[T]
 	// Needed reports whether an object gets the finalizer, for example because it has your loadBalancerClass. Nil means that
 	// all do. The others are reconciled without it, and get no Cleanup. An object that has the finalizer keeps it, whatever
 	// Needed says later. Needed must depend on the object alone, and must neither modify nor keep it.
 	Needed func(object *T) bool
-	// SelectedOnly is for selectors that no object ever leaves, such as those of a node's agent. The controller then never
-	// touches an object outside of them, so the agents of all nodes can use the same Name. Without it, a controller with
-	// selectors also watches the metadata of all objects, to clean up those that have left.
+	// SelectedOnly makes the controller ignore all objects that do not match its selectors. Set it only if no object ever
+	// stops matching, as for an agent that selects the pods of its node; the agents of all nodes can then use the same Name.
+	// Without it, a controller with selectors also watches the metadata of all objects of the kind, so that it can clean up
+	// those that no longer match.
 	SelectedOnly bool
 	// FormerNames are names that earlier versions of the program have used. Objects with such a name get their Cleanup too.
-	// On living objects the controller replaces the name by Name.
+	// On objects that are not being deleted, the controller replaces the name by Name.
 	FormerNames []string
 }
 
@@ -94,7 +95,7 @@ func (r *untypedController) reportLeftSelection(k controller.Key) {
 }
 
 // finalizerUsers has the running controllers with a finalizer, of all calls of Run. Two controllers with one
-// finalizer on one object would each remove it before the clean-up of the other.
+// finalizer on one object would each remove it before the cleanup of the other.
 var finalizerUsers struct {
 	mu      sync.Mutex
 	running []*untypedController // each from claimFinalizer until releaseFinalizer
@@ -162,7 +163,7 @@ func (r *untypedController) sharesFinalizer(other *untypedController) bool {
 }
 
 // sharesObjects reports whether two controllers of one kind may work on the same object. Selectors do not
-// separate them, because a clean-up also runs for an object that has left its selectors.
+// separate them, because a cleanup also runs for an object that has left its selectors.
 func (r *untypedController) sharesObjects(other *untypedController) bool {
 	bothElect := r.elector != nil && other.elector != nil
 	if bothElect && r.elector != other.elector { // they are replicas of each other

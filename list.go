@@ -25,13 +25,14 @@ import (
 // List returns copies of the watched objects that match all options, sorted by namespace and name. The caller may
 // modify them.
 //
-// Namespaces, owners, and labels with = or in need no look at other objects: the cache indexes them at their first use.
+// Selecting by namespace, by owner, or by labels with = or in does not scan the cache, because List builds an index for
+// each when it is first used.
 //
-// The error wraps ErrNotWatched, ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
-// watched. In a reconcile, a List of all namespaces fails while one of them is not listed, and always under
-// replicas.Options.DivideCache. The error may name an unknown index. If an object that may match cannot be decoded or indexed,
-// List returns the others and an error. If a request of Watch.OnDemand fails, it returns only the error.
-// List blocks as Get does.
+// The error wraps ErrNotWatched, ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that
+// is not watched. In a reconcile, a List of all namespaces fails while one of them is not synced, and always with
+// replicas.Options.DivideCache. List also fails if MatchingField names an unknown index. If an object that may match
+// cannot be decoded or indexed, List returns the others and an error. If a request of Watch.OnDemand fails, it returns
+// only the error. List blocks as Get does.
 func List[T any](ctx context.Context, c *Cache, options ...ListOption) ([]*T, error) {
 	return list(ctx, c, options, decoded.Take[T])
 }
@@ -143,8 +144,8 @@ func MatchingLabelsSelector(selector labels.Selector) ListOption {
 	}
 }
 
-// ControlledBy selects the objects whose controlling owner is this one. For an owner that is a kube.View, pass a
-// metav1.ObjectMeta with its namespace and UID.
+// ControlledBy selects the objects that have an owner reference to owner with controller: true. For an owner that is a
+// kube.View, pass a metav1.ObjectMeta with its namespace and UID.
 func ControlledBy(owner metav1.Object) ListOption {
 	return func(q *listQuery) {
 		InNamespace(owner.GetNamespace())(q) // owners in other namespaces are invalid

@@ -25,18 +25,18 @@ import (
 type ManagerOptions struct {
 	// Namespaces to watch, such as informer.NamedNamespaces("shop", "blog"). The zero value means all. See docs/scope.md.
 	Namespaces informer.Namespaces
-	// Replicas elects a leader, or divides the keys among several processes. Nil means that this process works alone.
-	// The Manager runs the Elector. See docs/scale.md.
+	// Replicas turns on leader election, or divides the objects among several processes. Nil means that this process
+	// reconciles all objects, without a Lease. The Manager runs the Elector. See docs/scale.md.
 	Replicas *replicas.Elector
 	// Observers, such as a dashboard, metrics or traces.
 	Observers []observe.Observer
-	// Logger for changes of state and failures. Nil means the logr logger in the context of Run, or else slog.Default().
-	// In Reconcile, klog.FromContext and logr.FromContext return it with the key. If there is no such logger, they
-	// return klog's own with the key.
+	// Logger for changes of state and failures. Nil means the logr logger in the context of Run, or else slog.Default(). In
+	// Reconcile, klog.FromContext and logr.FromContext return this logger with the attribute "key", which names the object.
+	// If neither this field nor the context has a logger, they return klog's own with that attribute.
 	Logger *slog.Logger
-	// DrainTimeout limits the work after the context of Run has ended. 0 means 30 s, and a negative
-	// value interrupts it at once. Run returns at most 1 s later, also if a reconcile ignores its context.
-	// Without Options.Timeout it also limits the work on a shard that is handed over.
+	// DrainTimeout is how long running reconciles may continue after the context of Run has ended. 0 means 30 s, and a
+	// negative value cancels them at once. Run returns at most 1 s later, even if a reconcile ignores its context. Without
+	// Options.Timeout, it also limits how long reconciles may continue when their shard moves to another replica.
 	DrainTimeout time.Duration
 	// Cache has the options of all informers.
 	Cache CacheOptions
@@ -47,12 +47,12 @@ type CacheOptions struct {
 	// DropManagedFields removes metadata.managedFields from all objects, which saves memory. client-go's Extract
 	// functions need them, and so does the dashboard to name writers.
 	DropManagedFields bool
-	// AllowStale is for a program that must go on with an old cache, for example to keep configuring a proxy while the
-	// API server is down. Without it, keys wait while a kind that they need is stale: see watch.Status.Stale. With it, a
-	// controller may also start from an old list, if the API server has lost etcd.
+	// AllowStale is for a program that must go on with a stale cache, for example to keep configuring a proxy while the API
+	// server is down. Without it, an object is not reconciled while the cache of a kind that it needs is stale: see
+	// watch.Status.Stale. With it, a controller may also start from an old list, if the API server has lost etcd.
 	AllowStale bool
-	// MaxPending bounds the events that wait for a slow filter or mapping: see informer.Handler. At the bound all keys
-	// are reconciled, so no change is lost.
+	// MaxPending limits the events that are buffered for a slow filter or a slow function of Watches: see informer.Handler.
+	// If the buffer is full, all objects are reconciled, so no change is lost.
 	MaxPending int
 	// Factory shares the informers with other users, such as handlers or another Manager. It must have the same client.
 	// A controller starts only the informers that it needs. Nil means that only the Manager's controllers share them.
@@ -88,26 +88,27 @@ func (m *Manager) add(r *untypedController) {
 	m.controllers = append(m.controllers, r)
 }
 
-// ErrUnfinished is wrapped by the error of Run if work was not done. The error names the keys.
+// ErrUnfinished is wrapped by the error of Run if reconciles were interrupted or stuck, or if a cleanup was given up.
+// The error names the objects.
 var ErrUnfinished = controller.ErrUnfinished
 
 // Run runs the controllers that New has made so far, until ctx ends. The workers of a controller start when all of its
-// kinds are listed. If the server does not answer, or a kind or a permission is missing that is not optional, Run logs
-// the reason and waits. A controller that is made later, or that is to stop on its own, has Controller.Run.
+// kinds are listed. If the server does not answer, or a required CRD or RBAC permission is missing, Run logs the reason
+// and keeps trying; it does not fail. To start a controller later, or to stop it separately, use Controller.Run.
 //
 // When ctx ends, no further reconcile starts. The running ones may finish within ManagerOptions.DrainTimeout. Then their
-// contexts end, and Run waits for one more second. If a reconcile is still running, the program should exit: its Lease is
-// left to expire. Run returns nil after a clean end. If one controller cannot start or go on, Run stops the others too.
-// Errors:
+// contexts end, and Run waits for one more second. If a reconcile is still running, the program should exit, because its
+// Lease is not released and will expire. Run returns nil after a clean end. If one controller cannot start or go on, Run
+// stops the others too. Errors:
 //
-//   - There is no controller that has not run yet.
+//   - The Manager has no controllers, or all of them have been run before.
 //   - A Go type is not in the client's scheme, or a kube.View has a field that its kind lacks.
 //   - A selector, a namespace or the name of a finalizer is invalid.
 //   - Two of the controllers have the same name.
 //   - Two controllers with the same client, kind and finalizer may get the same objects. If the other one belongs to an
 //     earlier call and is stopping, the new one waits for it instead.
 //   - ctx ended before the caches were complete. The error has the reason.
-//   - Reconciles were interrupted or stuck, or the clean-up of an object that is gone was given up: ErrUnfinished.
+//   - Reconciles were interrupted or stuck, or the cleanup of an object that is gone was given up: ErrUnfinished.
 //   - A Lease of ManagerOptions.Replicas could not be released.
 func (m *Manager) Run(ctx context.Context) error {
 	var fresh []*untypedController
@@ -224,12 +225,12 @@ func (m *Manager) check(controllers []*untypedController) error {
 	return nil
 }
 
-// Probes returns a handler for the probes of a Pod. /healthz always answers 200. /readyz answers 503 until each
-// controller has the first list of each kind, and says what is missing and why. It also answers 503 while all watches of a
-// kind are stale, unless CacheOptions.AllowStale is set, and after the last controller has stopped.
+// Probes returns a handler for the probes of a Pod. /healthz always answers 200. /readyz answers 503 until the caches of
+// all controllers are synced, and says what is missing and why. It also answers 503 while all watches of a kind are
+// stale, unless CacheOptions.AllowStale is set, and after the last controller has stopped.
 //
-// Do not use /readyz as the readiness probe of a Pod that serves the conversion webhook of a watched kind. The first list
-// needs the webhook, and a Service leads only to Pods that are ready.
+// Do not use /readyz as the readiness probe of a Pod that serves the conversion webhook of a watched kind. The first
+// list needs the webhook, and a Service sends requests only to Pods that are ready.
 func (m *Manager) Probes() http.Handler { return probes.Handler(m.whyUnready) }
 
 // whyUnready returns the reason for a 503 of /readyz, or "".

@@ -15,12 +15,15 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Reads watches a kind that Reconcile reads, which may be the controller's own. A Get or List of the kind in
-// Reconcile or Cleanup makes the key depend on the result. The key is reconciled again when an object that it has
-// read changes or is deleted, when a missing one is created, and when one enters or leaves a list. An update leads
-// to reconciles only if all filters return true: see Options.Filter.
+// Reads watches a kind that Reconcile reads, and requeues an object when something that its reconcile has read changes.
+// For example, if Reconcile gets a Secret, a change of that Secret reconciles the object again, without an index or a
+// mapping function. The kind may be the controller's own.
 //
-// A key depends on the reads of its last successful reconcile, and of the failed ones since. See docs/reads.md.
+// Hark records each Get and List of the kind in Reconcile and Cleanup. It requeues the object when an object that was
+// read changes or is deleted, when one that was not found is created, and when one enters or leaves the result of a
+// List. An update does so only if all filters return true: see Options.Filter.
+//
+// The reads that count are those of the last successful reconcile, and of the failed ones since. See docs/reads.md.
 func Reads[T any](filters ...func(old, new *T) bool) Watch {
 	return Watch{goType: reflect.TypeFor[T](), reads: true, filter: combineFilters(filters...)}
 }
@@ -70,11 +73,15 @@ func (r *untypedController) connectReads(k *cachedKind, own []*factory.Informer)
 	return tracked
 }
 
-// OnDemand returns a Watch that keeps only the objects that are read. It is for Reads, and for Owns. The watch gets
-// only metadata. Get and List fetch the objects that they lack, so they may block and return the error of a request. An
-// object is kept while a key depends on it and it has not changed. See docs/reads.md.
+// OnDemand returns a Watch that caches the content only of the objects that are read, which saves memory for Secrets and
+// ConfigMaps. Use it with Reads or Owns.
 //
-// New panics if the type has an index, or a Watch with a filter or a mapping: they need every object.
+// The watch then receives only metadata, and Get and List fetch an object from the server when it is first read. So they
+// may block, and may return the error of that request. The content is kept until the object changes, or no reconciled
+// object depends on it any more. See docs/reads.md.
+//
+// New panics if the type has an index, or a Watch with a filter or a mapping function, because these need the content of
+// every object.
 func (w Watch) OnDemand() Watch {
 	w.onDemand = true
 	return w

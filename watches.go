@@ -51,8 +51,8 @@ type Watch struct {
 	allowStale        bool
 }
 
-// InNamespaces returns a Watch of other namespaces than ManagerOptions.Namespaces. metav1.NamespaceAll means all. Each
-// replica has all their objects, also with replicas.Options.DivideCache.
+// InNamespaces returns a Watch of the given namespaces, in place of ManagerOptions.Namespaces. metav1.NamespaceAll means
+// all. Each replica caches all their objects, even with replicas.Options.DivideCache.
 func (w Watch) InNamespaces(names ...string) Watch {
 	w.namespaces = slices.Clone(names)
 	return w
@@ -78,9 +78,9 @@ func (w Watch) OfKind(gvk schema.GroupVersionKind) Watch {
 	return w
 }
 
-// AnyOwner returns a Watch for Owns that reconciles every owner of the controller's kind, and not only the controlling one.
-// It is controller-runtime's builder.MatchEveryOwner. New panics if the Watch is not made by Owns, is on demand, or has a
-// kube.View: these keep only the controlling owner.
+// AnyOwner returns a Watch for Owns that reconciles every owner of the controller's kind, and not only the controlling
+// one. It is controller-runtime's builder.MatchEveryOwner. New panics if the Watch is not made by Owns, is OnDemand, or
+// is of a kube.View, because the last two store only the controlling owner.
 func (w Watch) AnyOwner() Watch {
 	w.anyOwner = true
 	w.keys = keysOfAllOwners
@@ -101,9 +101,9 @@ func (k *cachedKind) checkAnyOwner() {
 	}
 }
 
-// Optional returns a Watch whose kind the server may lack, such as a PodMonitor. The controller works without
-// it, and Get and List return ErrKindMissing. If the kind is forbidden, they return ErrNotSynced with the reason. All
-// keys are reconciled when the kind appears, and when it goes. See docs/scope.md.
+// Optional returns a Watch for a kind whose CRD may not be installed, such as a PodMonitor. The controller starts
+// without it, and Get and List return ErrKindMissing. If RBAC forbids the kind, they return ErrNotSynced with the
+// reason. All objects are reconciled again when the CRD is installed or removed. See docs/scope.md.
 func (w Watch) Optional() Watch {
 	w.optional = true
 	return w
@@ -304,9 +304,9 @@ func watchOf(example runtime.Object) Watch {
 	return Watch{goType: t.Elem(), gvk: kindNamedBy(example)}
 }
 
-// Owns watches the objects that the controller's objects own. A change reconciles the key of the
-// controlling owner, unless the selectors in Options leave the owner out. An update leads to a
-// reconcile only if all filters return true: see Options.Filter. See also Watch.AnyOwner.
+// Owns watches a kind of children, like Owns in controller-runtime. When a child changes, its controlling owner is
+// reconciled, unless the owner does not match the selectors in Options. An update does so only if all filters return
+// true: see Options.Filter. See also Watch.AnyOwner.
 func Owns[T any](filters ...func(old, new *T) bool) Watch {
 	return Watch{goType: reflect.TypeFor[T](), owns: true, keys: keyOfController, filter: combineFilters(filters...)}
 }
@@ -320,14 +320,15 @@ func OwnsObject(example runtime.Object) Watch {
 	return w
 }
 
-// Watches watches another kind, or the controller's own kind if its objects refer to
-// each other. A change calls keys for the old object and for the new one. keys returns
-// the keys to reconcile, and must neither modify nor keep the object. Watches panics if keys is nil: use
-// Reads then. An update leads to reconciles only if all filters return true: see Options.Filter.
+// Watches watches a kind with a mapping function, like EnqueueRequestsFromMapFunc in controller-runtime. When an object
+// changes, keys is called for its old and its new version, and returns the objects to reconcile. The kind may be the
+// controller's own. An update is mapped only if all filters return true: see Options.Filter.
 //
-// keys must be safe for concurrent use. Its context ends with that of Run. If it fails or panics, or the object cannot be decoded, the
-// controller logs that and reconciles all keys. If that happens again, it pauses between these rounds: for 5 s
-// at first, and for 2 minutes at most.
+// keys must be safe for concurrent use, and must neither modify nor keep the object. Its context ends with that of Run.
+// If it fails or panics, or the object cannot be decoded, the controller logs that and reconciles all objects. If that
+// happens again, it pauses between these rounds: for 5 s at first, and for 2 minutes at most.
+//
+// Watches panics if keys is nil. To watch a kind without a mapping function, use Reads.
 func Watches[T any](keys func(ctx context.Context, c *Cache, object *T) ([]Key, error), filters ...func(old, new *T) bool) Watch {
 	if keys == nil {
 		panic(fmt.Sprintf("hark: Watches needs a mapping: use hark.Reads[%s]() for a kind that Reconcile reads", reflect.TypeFor[T]()))

@@ -25,11 +25,12 @@ import (
 
 // Report is the result of Check.
 type Report struct {
-	// Plans is the number of faults that were injected, each in a run of its own.
+	// Plans is the number of faults that were tried. Each fault has a subtest, which plays the scenario again.
 	Plans int
-	// Alarms has one for each cause, also the accepted ones.
+	// Alarms are the defects that were found, one for each cause, including those of Scenario.Accept.
 	Alarms []Alarm
-	// Writes is the number of the controller's writes in a run without a fault. NoOps of them have succeeded and changed nothing.
+	// Writes is the number of the controller's writes in a run without a fault. NoOps is the number of those that succeeded
+	// but changed nothing.
 	Writes, NoOps int
 }
 
@@ -56,13 +57,15 @@ type Alarm struct {
 //   - The process is down during one step, or during two.
 //   - An owner is deleted in the foreground.
 //
-// The subtest fails if the objects differ from those without a fault and still do so 15 minutes later, if the controller has
-// created or deleted more of them or has failed to replace one, if it never comes to rest, if it panics, or if
-// Scenario.Invariant fails. Generated names, times, versions and the order of lists are no differences, and a condition that has
-// gone from True to False is the same as none. Each alarm is confirmed by four more runs, and is reported once.
+// The subtest fails if the objects differ from those without a fault and still do so 15 minutes later, if the controller
+// has created or deleted more objects or has failed to replace one, if it never stops writing, if it panics, or if
+// Scenario.Invariant fails. The comparison ignores generated names, times, versions and the order of lists, and treats a
+// condition that has gone from True to False as absent. Each alarm is confirmed by four more runs, and is reported once.
 //
-// A controller that has missed a state may lack what it also lacks if it starts only after the last step, such as an old revision.
-// If the controller keeps creating objects by a schedule, the plans that cut a step short do not compare the kinds that it changes then.
+// Two differences are allowed. If a fault makes the controller miss an intermediate state, an object may be missing that
+// is also missing when the controller starts only after the last step, such as an old revision. And if the controller
+// creates objects on a schedule, like that of CronJobs, faults that shorten a step do not compare the kinds that it
+// changes on that schedule.
 //
 // The test also fails if runs without a fault differ from each other, if the controller cannot run in virtual time, and if no fault
 // could be injected. A panic that neither the controller's library nor utilruntime.HandleCrash recovers from ends the test program.

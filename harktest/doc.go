@@ -19,11 +19,10 @@
 //
 // # What it does
 //
-// Versions: each change increases the server's one resourceVersion. An update that changes
-// nothing makes no new version. Lists and watches support resourceVersion,
-// resourceVersionMatch, limit, continue, allowWatchBookmarks, sendInitialEvents and
-// timeoutSeconds. A watch delivers every change once and in order. The server closes a watch
-// that falls too far behind.
+// ResourceVersions: each change increases the server's one resourceVersion. An update that changes nothing makes no new
+// version. Lists and watches support resourceVersion, resourceVersionMatch, limit, continue, allowWatchBookmarks,
+// sendInitialEvents and timeoutSeconds. A watch delivers every change once and in order. The server closes a watch that
+// falls too far behind.
 //
 // Kinds: the stable ones of k8s.io/api, kinds added with [Server.Register], and
 // CustomResourceDefinitions. Requests and answers may be in JSON, YAML or protobuf, watches
@@ -41,9 +40,9 @@
 //
 // # What it validates
 //
-// The server validates the metadata of all objects. It does not validate the rest of a
-// built-in kind: it accepts a pod without containers, and a change of an immutable field.
-// It rejects only what it cannot work with: negative replicas, and definitions that it cannot serve.
+// The server validates the metadata of all objects. It does not validate the rest of a built-in kind: it accepts a pod
+// without containers, and a change of an immutable field. It rejects only what it cannot work with: negative replicas,
+// and CRDs that it cannot serve.
 //
 // Custom resources get the defaults of their schema. They are not validated or pruned. A
 // conversion between their versions changes only apiVersion. A CustomResourceDefinition must
@@ -61,10 +60,10 @@
 // It assigns no cluster IPs or node ports, and knows no priority or storage classes. Pods lack
 // the subresources resize and ephemeralcontainers. An eviction ignores disruption budgets.
 //
-// The only authentication is [Options].Token. Requests that a browser sends for other web
-// pages are refused. There is no CBOR. Controllers run only with the story
-// ([Server.RunStory]). Without it nothing removes finalizers, owned objects or the
-// contents of a deleted namespace, as with a real API server that runs alone.
+// The only authentication is [Options].Token. Requests that a browser sends for other web pages are refused. There is no
+// CBOR. Kubernetes' built-in controllers are simulated only with [Options].Story or [Server.RunStory]. Without that
+// nothing removes finalizers, owned objects or the contents of a deleted namespace, as with a real API server that runs
+// alone.
 //
 // The behaviour follows
 // https://kubernetes.io/docs/reference/using-api/api-concepts/ and kube-apiserver.

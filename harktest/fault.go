@@ -136,8 +136,8 @@ func validateHTTPCode(field string, code int) error {
 	return nil
 }
 
-// FaultsMet returns how often injected faults were applied to requests. A test can
-// use it to check that its fault has happened.
+// FaultsMet returns how often an injected fault was applied to a request. A test can use it to check that its fault has
+// happened.
 func (s *Server) FaultsMet() int { return s.faults.AppliedCount() }
 
 // Compact forgets all past versions. A list or watch from one of them gets 410.

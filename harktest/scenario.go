@@ -11,7 +11,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Scenario is a controller and what a user does to it: see Check. Controller and Steps are required.
+// Scenario describes a test for Check: the controller, and the steps that a user takes, such as creating and changing an
+// object. Controller and Steps are required.
 //
 // Check plays a scenario hundreds of times, one run after the other. So its functions must not keep anything from an earlier
 // run: make the state that they share in Setup.
@@ -20,14 +21,14 @@ type Scenario struct {
 	// resets the state of Outside. It may be nil.
 	Setup func(*Server) error
 	// Controller runs the controller until ctx ends, as main would. All its clients must be made from config. It is called
-	// again after a crash, so it must make everything anew that a process keeps in memory. If it returns an error, that counts
-	// as the exit of the process.
+	// again after a crash, so it must create all its in-memory state anew. If it returns an error, that counts as the exit
+	// of the process.
 	//
 	// It runs in virtual time, so it must not open a socket, as for metrics or probes. For controller-runtime set
 	// Metrics.BindAddress to "0", and Controller.SkipNameValidation.
 	Controller func(ctx context.Context, config *rest.Config) error
-	// Steps are what the user does, in this order. The controller has Settle for its start, and for each of them.
-	// The clock begins at 2000-01-01 00:00:23 UTC, or up to 5 s later.
+	// Steps are what the user does, in this order. The controller gets the time of Settle after its start, and after each
+	// step. The clock begins at 2000-01-01 00:00:23 UTC, or up to 5 s later.
 	Steps []Step
 
 	// Outside returns the state outside of the cluster, such as the resources of a fake cloud. It is compared like an object, as JSON.
@@ -36,10 +37,12 @@ type Scenario struct {
 	// Invariant returns an error for a state that must never occur. It is called after each change by the controller, and at the
 	// end of each step. It may be nil.
 	Invariant func(*Server) error
-	// Others stands in for controllers that the simulated cluster lacks, until ctx ends. It gets no faults. It may be nil.
+	// Others runs your stand-ins for controllers that the simulated cluster lacks, such as that of another operator, until
+	// ctx ends. No faults are injected into it. It may be nil.
 	Others func(ctx context.Context, s *Server)
-	// Settle is the virtual time from one step to the next. 0 means 1 minute. It must be enough for the controller to come to rest.
-	// If the controller waits for no timer, a run with a fault ends its other steps after 5 s of rest.
+	// Settle is the virtual time from one step to the next, which must be enough for the controller to finish its work. 0
+	// means 1 minute. If the controller waits for no timer, a run with a fault saves time: it ends the steps without the
+	// fault once the controller has been idle for 5 s.
 	Settle time.Duration
 	// JobDuration is how long the pod of a Job runs until it succeeds. 0 means 25 s. For Jobs that keep running, set some hours.
 	JobDuration time.Duration
@@ -53,7 +56,7 @@ type Scenario struct {
 
 // Step is one thing that a user does. See also CreateStep, ChangeStep and DeleteStep.
 type Step struct {
-	// Name says what, such as "scale to 3".
+	// Name describes the step in reports, such as "scale to 3".
 	Name string
 	// Do must use new objects each time, because the server's methods write into them. It should not wait for the controller.
 	Do func(ctx context.Context, s *Server) error

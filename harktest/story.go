@@ -27,10 +27,9 @@ type StoryOptions struct {
 	StopDelay time.Duration
 	// JobDuration is the time that the pod of a Job runs until it succeeds. Default 2 s.
 	JobDuration time.Duration
-	// BeforeReaction is called with each change before the story reacts to it. The
-	// story waits until it returns, so a demonstration can show a cause before its
-	// effects. ctx ends with the story. The object is shared and must not be
-	// changed. All calls come from one goroutine.
+	// BeforeReaction is called with each change before the simulated cluster reacts to it. The simulation waits until it
+	// returns, so a demonstration can show a cause before its effects. ctx ends with the simulation. The object is shared
+	// and must not be changed. All calls come from one goroutine.
 	BeforeReaction func(ctx context.Context, resource schema.GroupVersionResource, object metav1.Object)
 
 	// Check sets these: see story.Options.

@@ -11,20 +11,21 @@
 //
 // # Events
 //
-// Each handler has its own queue and goroutine, so a slow handler delays no other. A handler gets every
-// change of the store, in order. Only at the bound of its queue are several changes merged into one
-// event: see Handler.MaxPending. The handler always gets the newest state.
+// Each handler has its own queue and goroutine, so a slow handler delays no other. A handler gets every change of the
+// store, in order. Several changes are merged into one event only if its queue is full: see Handler.MaxPending. The
+// handler always gets the newest state.
 //
 // An object that was deleted and created again, with another UID, gives a deletion and an addition,
 // never an update.
 //
-// A handler gets an older state only after a complete list: when the server was restored from a
+// A handler can get a state that is older than the previous one only after a relist: when the server was restored from a
 // backup, or when the watch missed a change.
 //
 // # Own writes
 //
-// Make your clients from kube.Client.Config. After a successful write, no read then shows an older state, however
-// late the watch is. After a few writes, such as an eviction, the reads of that object block for a moment. Handlers get the change from the watch. See docs/reads.md.
+// Make your clients from kube.Client.Config. Reads then show each successful write at once, however late the watch is.
+// If the response to a write lacks the new state, as for an eviction, reads of that object block for a moment. Handlers
+// get the change from the watch. See docs/reads.md.
 //
 // The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/informers.
 package informer

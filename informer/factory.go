@@ -26,10 +26,11 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Factory has one informer for each kind and selection. It is safe for concurrent use.
+// Factory shares informers: it has one for each combination of kind, namespaces and selectors. It is safe for concurrent
+// use.
 //
-// An informer counts its users, and runs until the last one has stopped. Factory.Run is the user of the
-// informers that For and Select return. A hark.Controller is the user of its own informers.
+// An informer runs as long as anything uses it. Factory.Run uses the informers that For and Select return, and a
+// hark.Controller uses those of the kinds that it watches.
 type Factory struct {
 	factoryWrapper
 	options Options

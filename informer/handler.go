@@ -19,8 +19,9 @@ type Handler[T any] struct {
 	// OnDelete gets the last known state, also of an object that has left the selectors. That state may be
 	// out of date: see Event.FinalStateUnknown.
 	OnDelete func(last *T)
-	// OnLeave gets each object of a namespace that is no longer watched: see LabeledNamespaces. That is no
-	// deletion, and no other function is called for it. If the namespace returns, its objects are added again.
+	// OnLeave is called for each object of a namespace that is no longer watched: see LabeledNamespaces. The objects were
+	// not deleted, so OnDelete and the other functions are not called. If the namespace is watched again, its objects are
+	// added again.
 	OnLeave func(last *T)
 	// OnKey is called for each addition, update and deletion, and decodes nothing. Set it to the Add of a work queue.
 	OnKey func(watch.Key)
@@ -31,15 +32,17 @@ type Handler[T any] struct {
 	Name string
 	// Resync replaces Options.Resync for this handler unless it is 0. A negative value means never.
 	Resync time.Duration
-	// MaxPending bounds the events that wait behind an earlier one of the same key. 0 means 65,536, and a
-	// negative value none. The states between them may take 64 MiB, with their decoded views. One change of each
-	// key counts for neither bound, so a relist of any size fits. Below these bounds the handler gets every
-	// event. At a bound, a change is merged into the last waiting event of its key. The handler misses an
-	// object completely if its creation and its deletion are merged.
+	// MaxPending limits the events that are buffered for a slow handler. 0 means 65,536. The first waiting event of each
+	// object does not count, so a relist of any size fits; a negative value buffers only these. The further events are also
+	// limited to 64 MiB, including their decoded views.
+	//
+	// Below these limits the handler gets every event. At a limit, a change is merged into the last waiting event of its
+	// object. If a creation and a deletion are merged, the handler never sees the object.
 	MaxPending int
-	// OnMissedChanges is called when readers of the store may have seen states that the handler has missed: after
-	// a merge, when a list has replaced an object that this process has written, and when an optional kind
-	// comes or goes. It must not panic.
+	// OnMissedChanges is called when Get or List may have returned a state for which the handler gets no event, so that you
+	// can requeue everything that depends on the informer. That happens after events were merged (see MaxPending), when a
+	// relist has replaced an object that this process has written, and when an optional kind is installed or removed. It
+	// must not panic.
 	OnMissedChanges func()
 }
 
@@ -50,7 +53,8 @@ type Event struct {
 	Key  watch.Key
 	// Cause says why the handler gets the event.
 	Cause watch.Cause
-	// FinalStateUnknown is set on a deletion that only a list has shown. client-go passes a tombstone then.
+	// FinalStateUnknown is set if the watch missed the deletion and a relist found it, so the last known state may be out of
+	// date. client-go passes a DeletedFinalStateUnknown then.
 	FinalStateUnknown bool
 }
 

@@ -21,17 +21,18 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// These errors say that a store does not know an answer.
+// Get and List return these errors if the informer cannot answer. None of them means that the object is absent.
 var (
-	// ErrNotSynced: the first list is not complete, or Factory.Run was not called. It also occurs while the
-	// watch has been failing for 40 s, unless SourceOptions.AllowStale is set, and if the result of a write that concerns
-	// the read is still not known after 5 s. Retry later.
+	// ErrNotSynced means that the informer cannot answer yet, so retry later. It occurs before Factory.Run has completed the
+	// first list, when the watch has been failing for 40 s unless SourceOptions.AllowStale is set, and when the result of
+	// one of your writes to the objects is still not known after 5 s.
 	ErrNotSynced = factory.ErrNotSynced
-	// ErrKindMissing: the server does not have a kind that is watched with SourceOptions.Optional.
+	// ErrKindMissing means that the server does not have a kind that is watched with SourceOptions.Optional, as when its CRD
+	// is not installed.
 	ErrKindMissing = factory.ErrKindMissing
-	// ErrStopped: the context of Factory.Run has ended, so the store would be out of date.
+	// ErrStopped means that the context of Factory.Run has ended, so the store is no longer updated.
 	ErrStopped = untyped.ErrStopped
-	// ErrOutsideSelection: the namespace or the selectors leave the object out, if it exists.
+	// ErrOutsideSelection means that the object may exist, but not in the namespaces or selectors that are watched.
 	ErrOutsideSelection = factory.ErrOutsideSelection
 )
 
@@ -126,10 +127,10 @@ func (i *Informer[T]) awaitKnown(ctx context.Context, k watch.Key) error {
 // Get returns a copy of one object, which the caller may modify. It blocks only after a write of this process to that
 // object, if the response did not show the new state: for 5 s at most, or until ctx ends.
 //
-// If the store has no such object, apierrors.IsNotFound reports true for the error, as for client-go's
-// listers. Under a selector the object may exist all the same, so that error also wraps
-// ErrOutsideSelection. For a namespace or name that is not watched, the error wraps only
-// ErrOutsideSelection. Other errors wrap ErrNotSynced, ErrKindMissing or ErrStopped, or say that the object cannot be decoded.
+// If the store has no such object, apierrors.IsNotFound reports true for the error, as for client-go's listers. If the
+// informer has a selector, the object may exist and not match, so the error then also wraps ErrOutsideSelection. For a
+// namespace or name that is not watched, the error wraps only ErrOutsideSelection. Other errors wrap ErrNotSynced,
+// ErrKindMissing or ErrStopped, or say that the object cannot be decoded.
 func (i *Informer[T]) Get(ctx context.Context, k watch.Key) (*T, error) {
 	return i.get(ctx, k, decoded.Take[T])
 }
@@ -158,7 +159,7 @@ func (i *Informer[T]) get(ctx context.Context, k watch.Key, decode decodeFunc[T]
 }
 
 // List returns copies of the objects of a namespace that match a selector, sorted by namespace and name. "" and nil
-// select all. The informer indexes a label at its first use with = or in. List blocks as Get does.
+// select all. A label is indexed automatically when a selector first uses it with = or in. List blocks as Get does.
 //
 // The error wraps ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
 // watched. If an object cannot be decoded, or one of several namespaces is not listed yet, List returns the others

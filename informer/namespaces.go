@@ -9,21 +9,22 @@ import (
 )
 
 // Namespaces says which namespaces informers and controllers watch. The zero value means all. Make other values with
-// NamedNamespaces, LabeledNamespaces or NamespaceSet.Namespaces. A namespace that is forbidden stops no other one, and one
-// that is no longer watched causes no deletions. See docs/scope.md.
+// NamedNamespaces, LabeledNamespaces or NamespaceSet.Namespaces. If RBAC forbids one namespace, the others are still
+// watched. If a namespace is no longer watched, its objects are not reported as deleted. See docs/scope.md.
 type Namespaces struct{ ruleWrapper }
 
 // ruleWrapper makes the embedded field of Namespaces private.
 type ruleWrapper = factory.RuleWrapper
 
-// NamedNamespaces returns some namespaces. Each has its own watch, so Roles in them are enough. No name, or
-// metav1.NamespaceAll among them, means all namespaces.
+// NamedNamespaces selects namespaces by their names. Each has its own watch, so a Role in each is enough, without a
+// ClusterRole. No name, or metav1.NamespaceAll among them, means all namespaces.
 func NamedNamespaces(names ...string) Namespaces {
 	return Namespaces{factory.WrapRule(factory.Rule{Names: factory.NamesOf(names...)})}
 }
 
-// LabeledNamespaces returns the namespaces that match a label selector at each moment, such as "team=shop". That needs the
-// permission to list and watch Namespaces, and a Role in each namespace or a ClusterRole. "" means all namespaces.
+// LabeledNamespaces selects namespaces by a label selector, such as "team=shop", and follows changes of their labels.
+// That needs the permission to list and watch Namespaces, and a Role in each namespace or a ClusterRole. "" means all
+// namespaces.
 func LabeledNamespaces(selector string) Namespaces {
 	return Namespaces{factory.WrapRule(factory.Rule{Selector: selector})}
 }
@@ -39,7 +40,7 @@ func NewNamespaceSet() *NamespaceSet {
 	return &NamespaceSet{s}
 }
 
-// Namespaces returns the namespaces that the set has at each moment.
+// Namespaces returns the value for an option Namespaces. It follows later calls of Set.
 func (s *NamespaceSet) Namespaces() Namespaces {
 	return Namespaces{factory.WrapRule(factory.Rule{Set: s.set})}
 }

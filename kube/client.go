@@ -108,9 +108,9 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	return &Client{owner: owned, scheme: cmp.Or(o.Scheme, scheme.Scheme), discovery: kinds}, nil
 }
 
-// Config returns a copy of the configuration, for other clients of the same server. Make your clients from it:
-// the informers of this Client then show their writes at once. See docs/reads.md. Add to its WrapTransport only
-// by Wrap, and do not change its Host.
+// Config returns a copy of the configuration, for other clients of the same server. Make every client that writes from
+// it, so that the caches of this Client show these writes at once. See docs/reads.md. Add to its WrapTransport only by
+// Wrap, and do not change its Host.
 func (c *Client) Config() *rest.Config { return rest.CopyConfig(connection.Of(c).Config) }
 
 // HTTP returns the http.Client, so that a typed clientset can share its connections: see

@@ -142,8 +142,8 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 	})
 }
 
-// DiscoverKind is like KindFor, but always asks the server, by one request for the group and version. So it
-// notices a definition that was just added or removed.
+// DiscoverKind is like KindFor, but always asks the server, by one request for the group and version. So it notices a
+// CRD that was just added or removed.
 func (c *Client) DiscoverKind(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
 	return c.discovery.discoverKind(ctx, gvk)
 }

@@ -23,15 +23,15 @@ type SourceOptions struct {
 	DropManagedFields bool
 	// MaxObject limits the bytes of one object; 0 means 16 MiB.
 	MaxObject int
-	// AnyVersion continues with another version of the kind if the server removes
-	// this one. Objects that do not change keep the form of the old version. So only JSON can
-	// be decoded, and a kind in an alpha or beta version is read in JSON.
+	// AnyVersion continues with another version of the kind if the server removes this one. Cached objects stay in the old
+	// version until they change. Only JSON can be decoded across versions, so a kind in an alpha or beta version is then
+	// read in JSON.
 	AnyVersion bool
-	// Optional says that the server may lack the kind, or refuse it. The informer then counts as synced, and its
-	// reads return an error. It begins to watch when the kind appears, and calls each handler's OnMissedChanges at both
-	// changes. See docs/scope.md.
+	// Optional lets the informer count as synced even if the CRD of the kind is not installed, or RBAC forbids it. Its reads
+	// then return an error. It begins to watch when the kind becomes available, and calls each handler's OnMissedChanges
+	// whenever the kind comes or goes. See docs/scope.md.
 	Optional bool
-	// AllowStale is for a program that must go on with an old cache. Reads then also succeed while the watch has been
+	// AllowStale is for a program that must go on with a stale cache. Reads then also succeed while the watch has been
 	// failing for a long time, and the first list may come from the API server's cache if etcd does not answer.
 	AllowStale bool
 	// JSON asks for JSON instead of protobuf. informer.Select sets it for a Go type without generated

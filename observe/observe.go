@@ -1,7 +1,7 @@
 // Package observe is the interface between a controller and its observers: dashboard, metrics
 // and traces. Observers import this package. The controller imports none of them.
 //
-//	hark.Options[appsv1.Deployment]{Observers: []observe.Observer{board, collector}, …}
+//	hark.ManagerOptions{Observers: []observe.Observer{board, collector}}
 //
 // Package standalone shows informers and a workqueue.Pool to the same observers, without a controller.
 //
@@ -50,19 +50,20 @@ type Hooks struct {
 type Controller interface {
 	// Status returns the current state. Its cost does not grow with the number of keys.
 	Status() Status
-	// Keys returns all keys but the idle ones of this process. Queued keys are in their expected order.
+	// Keys returns the state of each object, except for the idle ones that this process is responsible for. Queued objects
+	// are in the order in which they are expected to run.
 	Keys() []KeyStatus
 	// Objects iterates over the keys of all objects of the controller's own kind.
 	Objects(yield func(watch.Key) bool)
 	// Object returns the newest version of such an object, and whether the controller has it.
 	Object(watch.Key) (*watch.Object, bool)
-	// Requeue reconciles a key before all others. It returns an error if this process does not work on it.
+	// Requeue reconciles an object before all others. It returns an error if this process is not the leader for it.
 	Requeue(watch.Key) error
 }
 
 // ReadTracker is an optional interface of Controller.
 type ReadTracker interface {
-	// Reads returns the reads that a key depends on, sorted: see hark.Reads.
+	// Reads returns the Gets and Lists whose results requeue an object when they change, sorted: see hark.Reads.
 	Reads(watch.Key) []Read
 	// MissingObjects returns the keys that depend on an object which does not exist, each with the first of these Gets. Its cost grows
 	// with the number of reads.
@@ -90,7 +91,7 @@ type Reconcile struct {
 	// Object is nil if Absence is set.
 	Object  *watch.Object
 	Absence Absence
-	// Last is the object of a clean-up, or for "hark run" the last known state of a removed object.
+	// Last is the object of a cleanup, or for "hark run" the last known state of a removed object.
 	Last *watch.Object
 	// Causes since the last success, the oldest first: eight at most. Further ones are merged
 	// into the last.
@@ -101,8 +102,8 @@ type Reconcile struct {
 const (
 	// OutcomeSkipped: the controller had nothing to do for the key.
 	OutcomeSkipped workqueue.Outcome = outcome.Skipped
-	// OutcomeWaiting: the cache could not answer a read. The key keeps its tries, and runs again when the cache
-	// can answer, or after 5 minutes.
+	// OutcomeWaiting: the cache could not answer a read. That does not count as a try, and the object is reconciled again
+	// when the cache can answer, or after 5 minutes.
 	OutcomeWaiting workqueue.Outcome = outcome.Waiting
 )
 
@@ -110,7 +111,7 @@ const (
 // OutcomeWaiting, whose errors are no failures.
 func (r *Reconcile) IsCounted() bool { return outcome.IsCounted(r.Outcome) }
 
-// Absence says why a key has no object.
+// Absence says why a reconcile has no object.
 type Absence uint8
 
 const (
@@ -152,7 +153,7 @@ type Cause struct {
 	Reason Reason
 	// Received is when the informer had the change, and Queued when the controller had it.
 	Received, Queued time.Time
-	// Merged is the number of earlier causes that this one stands for.
+	// Merged is the number of earlier causes that were merged into this one.
 	Merged int
 	// Tried is set if an earlier, failed reconcile had this cause too.
 	Tried bool

@@ -27,8 +27,8 @@ type Status struct {
 	Informers []Informer
 	// InformersOnly is set for informers without a queue. The fields below are then zero.
 	InformersOnly bool
-	// Replicas says which processes work. It has no Leases if this process works alone. A Lease
-	// whose term still waits for current caches is not Working, with the reason CatchingUp.
+	// Replicas is the state of the leader election. It has no Leases if there is none. After this process has acquired a
+	// Lease, and until its caches are known to be current, the Lease is not Working and has the reason CatchingUp.
 	Replicas replicas.Status
 
 	Queue workqueue.Stats
@@ -47,7 +47,8 @@ type Status struct {
 	Fights []Fight
 }
 
-// Fight is a key that makes the same change again and again, because another writer keeps undoing it.
+// Fight describes an object whose reconcile makes the same change again and again, because another writer keeps undoing
+// it.
 type Fight struct {
 	Key watch.Key
 	// Since is when the controller has noticed it.

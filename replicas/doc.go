@@ -1,9 +1,10 @@
-// Package replicas lets several processes run one controller. One of them works and the others stand by,
-// or they share the keys in shards. They agree by Leases, in the format of client-go's leader election
+// Package replicas provides leader election and sharding for a controller that runs in several processes. Either one
+// process is the leader and the others stand by, or the objects are divided into shards and each shard has its own
+// leader. The processes coordinate through Leases, in the format of client-go's leader election
 // (https://kubernetes.io/docs/concepts/architecture/leases/).
 //
 //	elector, err := replicas.New(client, replicas.Options{Name: "my-operator"})
 //	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector})
 //
-// Other work can use the same Leases: see [Elector.Lead]. docs/scale.md has the promises and the rights.
+// Other work can use the same Leases: see [Elector.Lead]. docs/scale.md has the guarantees and the RBAC permissions.
 package replicas

@@ -33,47 +33,46 @@ type Options struct {
 	// Identity in the Leases, unique for each process. "" means $POD_NAME or the host's
 	// name, with random characters.
 	Identity string
-	// Shards is the number of parts that the keys are divided into, 100 at most. Each part
-	// has a Lease. The replicas share the parts evenly, so it should be twice the number
-	// of replicas or more. 0 and 1 mean that one process works on all keys and the others
-	// stand by.
+	// Shards is the number of parts that the objects are divided into, 100 at most. Each shard has its own Lease, and the
+	// replicas share the shards evenly, so use at least twice the number of replicas. 0 and 1 mean plain leader election:
+	// one process reconciles all objects, and the others stand by.
 	Shards int
-	// ByNamespace keeps the keys of a namespace in one shard.
+	// ByNamespace puts all objects of a namespace into the same shard.
 	ByNamespace bool
-	// DivideCache makes a controller keep only the namespaced objects of the shards of its process. So N replicas
-	// need about 1/N of the memory each, but all receive all events. It needs ByNamespace.
-	// A reconcile can then read only the namespace of its key, cluster-scoped kinds, and Watches with their own
-	// Namespaces: see docs/scale.md.
+	// DivideCache makes each process cache only the namespaced objects of its own shards. So N replicas need about 1/N of
+	// the memory each, but all receive all events. It needs ByNamespace. A reconcile can then read only the namespace of its
+	// own object, cluster-scoped kinds, and Watches with their own Namespaces: see docs/scale.md.
 	DivideCache bool
 	// LeaseDuration is how long a Lease must stay unchanged before another process may
 	// take it: 15 s by default.
 	LeaseDuration time.Duration
-	// RenewDeadline is how long a process may work without a renewal: 10 s by default.
-	// It is also the timeout of a request. Work is interrupted if requests take half of it.
+	// RenewDeadline is how long the leader may keep reconciling without renewing its Lease: 10 s by default. It is also the
+	// timeout of a request for the Lease. If these requests take half of it or more, reconciles are interrupted.
 	RenewDeadline time.Duration
-	// RetryPeriod is the time between two tries: 2 s by default.
+	// RetryPeriod is the time between two attempts to acquire or renew a Lease: 2 s by default.
 	RetryPeriod time.Duration
-	// Logger for changes of the holder and for failures; nil means that of the hark.Manager, the logr logger
-	// in the context of Run, or else slog.Default(). A blocked Logger delays no Lease. While 1,000 lines wait for it, further ones are dropped.
+	// Logger for changes of the holder and for failures; nil means that of the hark.Manager, the logr logger in the context
+	// of Run, or else slog.Default(). A Logger that blocks does not delay the renewal of a Lease: up to 1,000 lines are
+	// buffered, and further ones are dropped.
 	Logger *slog.Logger
 }
 
 const maxShards = 100
 
-// ErrLeaseLost is the cause of the context of a reconcile, or of the work of Lead, when the process has lost the right
-// to work on the shard.
+// ErrLeaseLost is the context.Cause of a reconcile, or of the work of Lead, that is cancelled because this process has
+// lost its Lease.
 var ErrLeaseLost = errors.New("replicas: the lease was not renewed in time")
 
-// ErrHandedOver is the cause of the context of a reconcile that is interrupted because its shard moves to another process as planned.
+// ErrHandedOver is the context.Cause of a reconcile that is cancelled by a planned failover, in which its shard moves to
+// another process.
 var ErrHandedOver = errors.New("replicas: the lease is handed over to another process, and the reconcile has not ended in time")
 
-// Elector divides the keys of a program among its processes, or lets one of them work
-// and the others stand by. The processes agree by Leases, which client-go's leader
-// election understands too. Several controllers of a process may share one Elector, and
-// come and go at any time. It is safe for concurrent use.
+// Elector elects one leader among the processes of a program, or one for each shard of its objects. It uses Leases that
+// are compatible with client-go's leader election. Several controllers of a process may share one Elector, and come and
+// go at any time. It is safe for concurrent use.
 //
-// A process that cannot renew a Lease stops working on its keys before another one may
-// start. It resumes when it has the Lease again.
+// A process that cannot renew a Lease stops reconciling before another one may start. It does not exit, and resumes when
+// it has the Lease again.
 type Elector struct {
 	membershipHolder
 	client  *leaseClient

@@ -7,14 +7,15 @@ import (
 )
 
 // Lead is like Run, and calls work in a new goroutine each time this process gets the Lease of a shard. Without
-// Options.Shards, the shard is 0. It is for work that is no controller, as OnStartedLeading is in client-go.
+// Options.Shards, the shard is 0. Use it like client-go's OnStartedLeading, for work other than a controller that only
+// the leader may do.
 //
 // The context of work ends with ctx, when the shard moves to another process, or with the cause ErrLeaseLost. work
 // must then return quickly. After a loss, another process may start when LeaseDuration minus RenewDeadline has passed.
 // Otherwise the Lease is renewed until work has returned. If work returns early, the process keeps the Lease.
 //
-// The process applies for the Leases at once, so call Lead when the caches of work are synced. Lead returns after ctx
-// has ended and all calls of work have returned. The error is that of Run.
+// The process tries to acquire the Leases at once, so call Lead when the caches of work are synced. Lead returns after
+// ctx has ended and all calls of work have returned. The error is that of Run.
 func (e *Elector) Lead(ctx context.Context, work func(ctx context.Context, shard int)) error {
 	m := e.join(func(termCtx context.Context, t *membership.Term) {
 		workCtx, cancel := context.WithCancelCause(ctx)

@@ -6,7 +6,7 @@ import (
 	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
-// Move says that a Lease has got a new holder.
+// Move records a failover: a Lease has got a new holder.
 type Move struct {
 	// Time is when this process has seen it.
 	Time  time.Time

@@ -27,10 +27,10 @@ type election struct {
 // Run acquires and renews Leases for the controllers of the Elector until ctx ends. It may be called at any time, and by
 // several goroutines. The Elector works until the contexts of all calls have ended.
 //
-// The last call releases each Lease when the work on its shard has ended. It
-// returns an error if a Lease could not be released. Other processes must then wait until the Lease expires.
-// The other calls return nil when their contexts end. A call that comes during the hand-over waits for its
-// end, and then starts again.
+// The last call to end releases each Lease when the reconciles of its shard have ended. It returns an error if a Lease
+// could not be released. Other processes must then wait until the Lease expires. The other calls return nil when their
+// contexts end. A call that begins while the Leases are being released waits for that, and then starts the election
+// again.
 //
 // hark.Manager calls it for hark.ManagerOptions.Replicas.
 func (e *Elector) Run(ctx context.Context) error {

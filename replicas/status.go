@@ -13,7 +13,7 @@ import (
 	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
-// Status is the state of Elector.
+// Status is the state of an Elector.
 type Status struct {
 	// Identity of this process in Leases.
 	Identity string
@@ -30,16 +30,15 @@ type LeaseStatus struct {
 	Holder string
 	// Since is when the holder took the Lease, by its own clock.
 	Since time.Time
-	// Working is set while this process may work.
+	// Working is set while this process is the leader for the Lease, and may reconcile its objects.
 	Working bool
-	// Vacant is set if this process does not work, and no other one holds the Lease and renews it.
+	// Vacant is set if there is no leader: this process is not Working, and no other one holds the Lease and renews it.
 	Vacant bool
 	// Changed is when Working or Vacant has last changed, by the clock of this process.
 	Changed time.Time
-	// Reason is one word that says why no process works, why this one is about to stop, or why it could not take
-	// over: NotStarted, Forbidden, RequestFailed, Stopping, ShardsDiffer, Moving,
-	// NotRenewed, NotSynced or NoHolder. It is "" if one process works and the others
-	// stand by. NotSynced means that this process or the holder is not ready.
+	// Reason says in one word why there is no leader, why this process is about to stop leading, or why it could not take
+	// over: NotStarted, Forbidden, RequestFailed, Stopping, ShardsDiffer, Moving, NotRenewed, NotSynced or NoHolder. It is
+	// "" if one process leads and the others stand by. docs/troubleshooting.md explains each reason.
 	Reason string
 	// Message explains the Reason.
 	Message string

@@ -22,7 +22,7 @@ const (
 	CauseRelist
 	// CauseResync: nothing changed; handlers get all objects again.
 	CauseResync
-	// CauseScope: nothing changed; the object's namespace has entered or left the scope of the informer.
+	// CauseScope: the object has not changed, but the informer has begun or ceased to watch its namespace.
 	CauseScope
 )
 

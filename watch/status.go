@@ -7,8 +7,8 @@ import (
 
 // InformerStatus is the state of an informer.
 type InformerStatus struct {
-	// Reflector is the state of its watch. If it has several, it is that of the one with the worst problem, and
-	// the counts of all.
+	// Reflector is the state of its watch. If it has several watches, Reflector describes the one with the worst problem,
+	// and has the sums of their counts.
 	Reflector Status
 	// Scope describes the namespaces of an informer, such as "namespaces with team=web". It is "" for all, and for a single
 	// named one.
@@ -21,7 +21,8 @@ type InformerStatus struct {
 	Objects int
 	// Bytes is the size of the objects as the server sent them. The store usually takes less memory.
 	Bytes int
-	// Assumed is the number of objects that this process has written, and whose versions the watch has not reached.
+	// Assumed is the number of objects that the store shows as this process has written them, because the watch has not
+	// delivered these versions yet.
 	Assumed int
 	// Unconfirmed is the number of writes of this process whose results the store does not have yet. Their readers wait.
 	Unconfirmed int
@@ -31,12 +32,12 @@ type InformerStatus struct {
 	LastIndexError error
 }
 
-// PartStatus is the state of the watch for a part of an informer.
+// PartStatus is the state of one watch of an informer, which may have one for each namespace.
 type PartStatus struct {
 	// Namespace is "" for a watch of all that the informer selects.
 	Namespace string
-	// Unavailable is set if the informer goes on without the part: its list is forbidden, its first list fails, or its
-	// optional kind is missing.
+	// Unavailable is set if the informer goes on without the objects of this watch, because its list is forbidden, its first
+	// list fails, or its optional kind is missing.
 	Unavailable bool
 	Status
 }

@@ -22,7 +22,7 @@ type Result struct {
 // Attempt is one call of a pool's function for an item.
 type Attempt[T comparable] struct {
 	Item T
-	// Class and Lane are those of the delivery, and Waited is how long the item was queued.
+	// Class and Lane are those with which the item was queued, and Waited is how long it was queued.
 	Class    Class
 	Lane     string
 	Waited   time.Duration
@@ -37,7 +37,7 @@ type Attempt[T comparable] struct {
 	Outcome  Outcome
 	// Next is the pause before the next run, for Requeued and Retried. The queue's RetryLimit may add to it.
 	Next time.Duration
-	// Loop has the runs in a row that the item has caused itself, with this one.
+	// Loop counts the runs in a row that the item has triggered by its own writes, including this one: see Pace.
 	Loop Loop
 }
 

@@ -1,24 +1,28 @@
-// Package workqueue holds the keys that need work until a worker has done it.
+// Package workqueue is a work queue with deduplication, delays and backoff, and a pool of workers for it. An item is
+// usually the key of an object, and a "run" is one call of the worker's function for an item.
 //
 // A [Queue] has the methods of client-go's TypedRateLimitingInterface and works in the
 // same way. An item that is added many times before it is handed out is handed out
 // once. An item that is added while it is being processed is handed out again after
 // Done, and never to two workers at once.
 //
-// An item has at most one pending delivery. It is due now or after a delay. A further
-// request is merged into it: the earlier time counts, unless [AddOptions].Replace is
-// set, and the higher [Class]. [Queue.Remove] withdraws it.
+// An item is in the queue at most once, either ready now or after a delay; this is its "pending delivery". If it is
+// added again, the two requests are merged: the higher [Class] wins, and so does the earlier time, unless
+// [AddOptions].Replace is set. [Queue.Remove] takes the item out.
 //
 // With zero [Options] the queue is first in, first out, and its pauses are exact.
 // Under load a controller also needs [Options].Fair for the order below, and Jitter for the backoff.
 //
 // # Order
 //
-// With [Options].Fair the queue divides the time between Get and Done, not the turns:
+// With [Options].Fair, a new change does not wait behind a backlog, and one tenant cannot starve the others. Each item
+// has a [Class], and belongs to a "lane", which is a group such as its namespace: see [Options].Lane. The queue shares
+// the workers' time, measured from Get to Done, and not the number of items:
 //
-//   - Changes go before [Routine] work. They may take 10 s of worker time at once. While both keep waiting,
-//     changes then get three quarters of the time, and routine work one quarter. So neither starves.
-//   - Within a class, the lanes that have items share the time equally. A lane earns no credit while it is
+//   - Changes go before [Routine] work, such as the first list or a resync. If both keep waiting after changes have
+//     had 10 s of worker time, changes get three quarters of the time, and routine work one quarter. So neither
+//     starves.
+//   - Within a class, the lanes that have items share the time equally. A lane does not save up time while it is
 //     empty. A lane is first in, first out.
 //   - [Urgent] items go before all others.
 //
@@ -31,8 +35,8 @@
 // An item that is added again during its pause is handed out at once. If it fails
 // again, that failure does not count, and the retry keeps its time.
 //
-// [Queue.Forget] ends the count. The queue also forgets the oldest counts of items that are
-// neither pending, being processed nor parked, when there are more than 4096 of them.
+// [Queue.Forget] ends the count. The queue also forgets the oldest failure counts if it has more than 4096 for items
+// that are neither pending, being processed nor parked.
 //
 // # Workers
 //

@@ -21,8 +21,8 @@ var (
 // permanentError marks an error that a retry cannot fix.
 type permanentError struct{ Err error }
 
-// Permanent marks err as an error that a retry cannot fix: the item is parked.
-// Permanent(nil) is nil.
+// Permanent marks err as an error that a retry cannot fix: the item is "parked", which means that it is not retried
+// until it is added again. Permanent(nil) is nil.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -42,9 +42,9 @@ type retryAfterError struct {
 	delay time.Duration
 }
 
-// RetryAfter marks err with the pause before its retry, such as the Retry-After of a response. The pause takes
-// the place of the backoff, for this failure. The failure counts as any other, and a change ends the pause.
-// For a nil error, or a delay of 0 or less, RetryAfter returns err.
+// RetryAfter marks err so that the item is retried after delay, such as the Retry-After of a response, and not after the
+// backoff. The failure is counted like any other, and the item runs at once if it is added meanwhile. For a nil error,
+// or a delay of 0 or less, RetryAfter returns err.
 func RetryAfter(err error, delay time.Duration) error {
 	if err == nil || delay <= 0 {
 		return err

@@ -13,21 +13,22 @@ import (
 type Options[T comparable] struct {
 	// Backoff of AddRateLimited; the zero value is 10 ms, doubled up to 1000 s.
 	Backoff Backoff
-	// Fair makes classes and lanes share the workers' time: see "Order" in the package's documentation.
-	// Without it the order ignores both.
+	// Fair lets changes go before a backlog, and gives each lane an equal share of the workers' time: see "Order" in the
+	// package's documentation. Without it the order ignores both.
 	Fair bool
-	// Lane returns the lane of an item, such as its namespace or its tenant. It must return the same lane for
-	// the same item. It is called without a lock. Nil means one lane. A Lane turns Fair on.
+	// Lane assigns an item to a group, such as its namespace or its tenant. All groups ("lanes") get an equal share of the
+	// workers' time. Lane must return the same result for the same item. It is called without a lock. Nil means one lane. A
+	// Lane turns Fair on.
 	Lane func(item T) string
-	// Jitter makes each pause of the Backoff longer by a random time of up to 10 %, and of 1 minute at most. A time
-	// that the caller names is always exact.
+	// Jitter makes each pause of the Backoff longer by a random time of up to 10 %, and of 1 minute at most. An explicit
+	// delay, as of AddAfter, gets no jitter.
 	Jitter bool
 	// Debounce delays a change until its item has had no further change for this time, but at most ten
 	// times as long. It delays neither retries nor routine work. 0 or less means no delay.
 	Debounce time.Duration
-	// RetryLimit limits the retries of all items together. A retry takes a token when its pause has passed. The
-	// classes and lanes take turns for the tokens. A change needs none, also if its item has failed.
-	// Queues may share a limiter. Nil means no limit.
+	// RetryLimit limits the retries of all items together. A retry takes a token when its pause has passed. The classes and
+	// lanes take turns for the tokens. An item that is added because it has changed needs no token, even if it has failed
+	// before. Queues may share a limiter. Nil means no limit.
 	RetryLimit *rate.Limiter
 
 	paceHolder //nolint:unused // only Hark's controller sets a Pace
@@ -67,23 +68,26 @@ func (o Options[T]) normalize() Options[T] {
 	return o
 }
 
-// Pace is the type of hark.Options.Pace, the cure for hot loops: items whose every run makes a change that causes the
-// next one. Only a controller knows who has made a change, so other queues have no Pace.
+// Pace slows down a hot loop, in which each run of an item makes a change that triggers its next run. It is the type of
+// hark.QueueOptions.Pace. Other queues have no Pace, because only a controller knows who has made a change.
 //
-// The queue counts the runs in a row for which only such changes have asked, during the previous run or less than Rest
-// after it. After Burst of them, a further one waits until Rest after the previous run.
+// The queue counts the runs in a row that only the item's own changes have triggered, during the previous run or less
+// than Rest after it. After Burst such runs, each further one waits until Rest has passed since the previous run.
 //
-// No other request is ever delayed, and a run for it ends the count. So does a delay that is shorter than Rest,
-// because the item has then asked for that speed. A Pace has no effect unless both fields are positive.
+// A run that is requested in any other way is never delayed, and resets the count. So does a requeue with a delay that
+// is shorter than Rest, because the item has then asked for that speed. A Pace has no effect unless both fields are
+// positive.
 type Pace struct {
 	Burst int
 	Rest  time.Duration
 }
 
-// DefaultPace returns a Burst of 1,000 and a Rest of 1 s. So 500 steps with two writes each are not slowed down.
+// DefaultPace returns a Burst of 1,000 and a Rest of 1 s. So even a reconciler that takes 500 steps in a row, with two
+// writes each, is not slowed down.
 func DefaultPace() Pace { return Pace{Burst: 1000, Rest: time.Second} }
 
-// Class says why an item needs work. If requests are merged, the higher class counts.
+// Class is the priority of an item, which follows from why it needs work. If an item is added twice, the higher class
+// wins.
 type Class int8
 
 const (
@@ -112,20 +116,21 @@ func (c Class) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
 // AddOptions are the options of AddWith. With the zero value AddWith is the same as Add.
 type AddOptions struct {
-	// Class of the delivery. A retry or a delayed delivery is of the class Change only if it is due within 10 s
-	// of the run for the item's last change. Otherwise it is polling, and so Routine.
+	// Class is the priority. A retry or a delayed item keeps the class Change only if it is due within 10 s of the run for
+	// the item's last change. A later one counts as polling, and gets the class Routine.
 	Class Class
-	// Lane takes the place of Options.Lane, unless it is "". It counts from the next time the item is queued.
+	// Lane overrides Options.Lane, unless it is "". It applies from the next time the item is queued.
 	Lane string
 	// After is the delay; 0 or less means now.
 	After time.Duration
-	// Spread adds a delay of up to this time, which is always the same for one item. So items that are added
-	// together at an interval run at that interval, but not together.
+	// Spread adds a delay of up to this time, which is always the same for one item. Use it for a resync, so that each item
+	// keeps the interval but not all are due at once.
 	Spread time.Duration
 	// RateLimited counts a failure and delays the item by the backoff, as
 	// AddRateLimited does. If After is positive and shorter, After is the delay.
 	RateLimited bool
-	// Replace postpones a pending delivery. Without it the earlier one counts.
+	// Replace lets this delay replace that of an item that is already pending, even if it is longer. Without it the earlier
+	// time wins.
 	Replace bool
 
 	originHolder //nolint:unused // only Hark's controller sets it

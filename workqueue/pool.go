@@ -15,14 +15,13 @@ import (
 
 // PoolOptions of a pool. The zero value is ready to use.
 type PoolOptions[T comparable] struct {
-	// Workers is the number of runs at a time; 0 or less means 2.
+	// Workers is the number of concurrent runs; 0 or less means 2.
 	Workers int
 	// Timeout ends the context of a run; 0 or less, the default, means none. A run
 	// that ignores its context keeps its worker and its item until it returns. It is logged as stuck.
 	Timeout time.Duration
-	// MaxTries is the number of tries in a row that may fail before the item is
-	// parked; 0 or less, the default, means no limit. Runs that fail during one pause
-	// of the backoff count once.
+	// MaxTries is the number of failures in a row after which an item is parked, and so no longer retried; 0 or less, the
+	// default, means no limit. If the item is added and fails again during its backoff, that failure is not counted.
 	MaxTries int
 	// DrainTimeout is how long runs may continue after the context of Pool.Run has
 	// ended. 0 means 30 s; a negative value interrupts them at once. Run returns at most StuckGrace later.

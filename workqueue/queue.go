@@ -159,9 +159,9 @@ func (q *Queue[T]) newEntry(item T, laneName string) *entry[T] {
 	return e
 }
 
-// Remove withdraws the pending delivery of an item, whether it is queued, delayed, or due
-// after Done. It also clears the item's failures, as Forget does. For an item that is being
-// processed, Done must still be called. Unknown items are ignored.
+// Remove takes an item out of the queue, whether it is ready, delayed, or to be queued again after Done. It also clears
+// the item's failures, as Forget does. For an item that is being processed, Done must still be called. Unknown items are
+// ignored.
 func (q *Queue[T]) Remove(item T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -8,8 +8,7 @@ import (
 
 // Stats are the counts since New, and the numbers of items at this moment.
 type Stats struct {
-	// Added counts deliveries that were asked for. A request that is merged into a
-	// pending delivery does not count.
+	// Added counts the times that an item was added. Adding an item that is already pending does not count.
 	Added uint64
 	// Delivered counts items that were handed out.
 	Delivered uint64
@@ -35,7 +34,7 @@ type Stats struct {
 	OldestQueued time.Time
 }
 
-// Loop describes the runs in a row that an item has caused itself: see Pace. It is zero without a Pace.
+// Loop describes a hot loop: the runs in a row that an item has triggered by its own writes. It is zero without a Pace.
 type Loop struct {
 	// Runs is their number, and Since the start of the first.
 	Runs  int

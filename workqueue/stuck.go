@@ -26,9 +26,9 @@ const (
 type Running[T comparable] struct {
 	Item    T
 	Started time.Time
-	// Stuck is set if the run has not returned PoolOptions.StuckGrace after its context has ended. Without a timeout it is set after
-	// 5 minutes, and it is set after 30 s if all workers wait for a mutex. Both times are at least twice the longest run that has
-	// succeeded, so work that is always slow is not stuck.
+	// Stuck is set in three cases: the run has not returned PoolOptions.StuckGrace after its context has ended; it has no
+	// timeout and has taken 5 minutes; or all workers have waited for a mutex for 30 s. The last two times are raised to
+	// twice the longest successful run, so work that is always slow does not count as stuck.
 	Stuck bool
 	// Stack is where the run was when it became Stuck, or else when the pool last found all workers busy: see PoolStats.AllBusySince.
 	// It has two lines for each call, as in a panic. It is "" for other runs.

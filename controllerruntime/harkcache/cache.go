@@ -34,8 +34,8 @@ import (
 	"github.com/gocampus/hark/informer/compact"
 )
 
-// New is like cache.New, with the same options and errors. These kinds stay decoded, and the logger
-// "harkcache" says so once for each:
+// New is like cache.New, with the same options and errors. These kinds are stored decoded, as in the stock cache, so
+// they save no memory, and the logger "harkcache" says so once for each:
 //   - objects of custom types that cannot be copied exactly, such as those with private pointers;
 //   - kinds whose transform adds over 512 bytes of text to an object, as interning does;
 //   - kinds with UnsafeDisableDeepCopy in the options;

@@ -94,18 +94,19 @@ func (b *Builder) WatchesMetadata(object client.Object, h handler.EventHandler, 
 	return b.Watches(object, h, append(slices.Clip(options), builder.OnlyMetadata)...)
 }
 
-// WatchesRawSource adds a source, as builder.Builder.WatchesRawSource does. Its requests count as changes of other writers, so
-// each of them ends a backoff.
+// WatchesRawSource adds a source, as builder.Builder.WatchesRawSource does. Hark cannot tell whether your own write has
+// caused a request from it, so each request reconciles the object at once, even during a backoff.
 func (b *Builder) WatchesRawSource(s source.Source) *Builder {
 	b.hasOtherSources = true
 	b.stock.WatchesRawSource(s)
 	return b
 }
 
-// Reads tracks the reads of a kind, so that it needs no handler, mapping or index. A Get or List of the kind with the context of
-// Reconcile makes the request depend on the result. It is reconciled again when an object that it has read changes or is
-// deleted, when a missing one is created, and when one enters or leaves a list. An event does so only if all predicates
-// accept it. Those of WithEventFilter are not asked.
+// Reads requeues an object when something of this kind that its reconcile has read changes, such as a Secret, without a
+// handler, a mapping function or an index. It records each Get and List of the kind that has the context of Reconcile.
+// The object is reconciled again when an object that was read changes or is deleted, when a missing one is created, and
+// when one enters or leaves a list. An event does so only if all predicates accept it. The predicates of WithEventFilter
+// do not apply.
 //
 // Reads needs For, and a kind that the manager's client reads from the cache. Other kinds can be read too, but their
 // changes cause a reconcile only by Owns or Watches. See docs/reads.md.
@@ -118,9 +119,10 @@ func (b *Builder) Reads(object client.Object, predicates ...predicate.Predicate)
 	return b
 }
 
-// ReadsOnDemand is like Reads, but the cache keeps only the objects that are read, which suits Secrets. It watches the metadata
-// of the kind, and fetches an object when a reconcile first reads it and after each change. That needs the permissions list and
-// watch. This holds for the whole manager: a read elsewhere, such as in a webhook, sends a request unless the object is missing.
+// ReadsOnDemand is like Reads, but the cache keeps only the objects that are read, which suits Secrets. It watches the
+// metadata of the kind, and fetches an object when a reconcile first reads it and after each change. That needs the
+// permissions list and watch. It changes the cache of the whole manager: a read elsewhere, such as in a webhook, sends a
+// request unless the object does not exist.
 //
 // The kind can have no field index. Owns without predicates works; other watches need builder.OnlyMetadata.
 func (b *Builder) ReadsOnDemand(object client.Object) *Builder {
@@ -144,7 +146,8 @@ func (b *Builder) WithEventFilter(p predicate.Predicate) *Builder {
 }
 
 // WithOptions replaces the options, as builder.Builder.WithOptions does. NewQueue cannot be set. If UsePriorityQueue is
-// false, the order is still Hark's, but the default RateLimiter is the old one, and a reconcile cancels no delayed request.
+// false, Hark still decides the order. As with client-go's queue, the default RateLimiter is then client-go's, and a
+// reconcile does not cancel a delayed request for its object.
 func (b *Builder) WithOptions(options controller.Options) *Builder {
 	b.options = options
 	return b
@@ -162,8 +165,8 @@ func (b *Builder) Named(name string) *Builder {
 	return b
 }
 
-// Unwrap returns controller-runtime's builder, for code that takes one in order to add watches. Their requests count as those
-// of WatchesRawSource do. Set the options and the name on b, and call b's Complete.
+// Unwrap returns controller-runtime's builder, for code that takes one in order to add watches. These watches behave
+// like those of WatchesRawSource. Set the options and the name on b, and call b's Complete.
 func (b *Builder) Unwrap() *builder.Builder {
 	b.hasOtherSources = true
 	b.hasEventFilter = true

@@ -10,13 +10,14 @@
 //		Owns(&appsv1.Deployment{}).
 //		Complete(r)
 //
-// The manager's cache is then Hark's. It keeps objects as compact bytes, and its reads show the creations, updates and deletions
-// of the manager's clients at once. A controller that is built here also takes changes before a backlog, and a status that it writes
-// after each error does not defeat its backoff. Builder.Reads reconciles an object again when something that it has read changes, and
-// Builder.ReadsOnDemand keeps only the Secrets that are read. Controllers that are built by controller-runtime go on working beside them.
+// The manager's cache is then Hark's. It keeps objects as compact bytes, and its reads show the creations, updates and
+// deletions of the manager's clients at once. A controller that is built here also handles new changes before the
+// startup backlog, and keeps its backoff even if it writes the status after each error. Builder.Reads reconciles an
+// object again when something that it has read changes, and Builder.ReadsOnDemand keeps only the Secrets that are read.
+// Controllers that are built by controller-runtime go on working beside them.
 //
-// Pass the context of Reconcile to each read and write. A read with it fails with hark.ErrNotSynced while the cache knows that it is
-// stale. Return that error: the object is reconciled again as soon as the cache can answer.
+// Pass the context of Reconcile to each read and write. A read with that context fails with hark.ErrNotSynced while the
+// cache is stale. Return that error: the object is reconciled again as soon as the cache can answer.
 //
 // The guide lists all differences: https://github.com/gocampus/hark/blob/main/docs/adopt.md. Require this module and
 // github.com/gocampus/hark at the same version.

@@ -19,8 +19,9 @@ import (
 // dashboard of package observe/dash, see all controllers of NewControllerManagedBy. Hark's metrics hark_… are added to controller-runtime's registry.
 //
 // Reads of the cache show the writes of the manager's client, and those of all clients that are made from the manager's
-// GetConfig or GetHTTPClient. A client that is made from config itself is not seen. Some responses lack the new state, such as
-// those of an eviction or a scale. Only the reads in a Reconcile of NewControllerManagedBy wait for the events of these writes.
+// GetConfig or GetHTTPClient. The cache learns of the writes of a client that is made from config itself only from the
+// watch. Some responses lack the new state, such as those of an eviction or a scale. Only the reads in a Reconcile of
+// NewControllerManagedBy wait for the events of these writes.
 //
 // Besides the errors of manager.New, it returns one for each option that cannot work with this cache: NewCache,
 // Cache.NewInformer, Cache.DefaultWatchErrorHandler, Cache.HTTPClient, Client.HTTPClient and Client.Cache.Reader.

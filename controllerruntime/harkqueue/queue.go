@@ -1,4 +1,5 @@
-// Package harkqueue gives a controller of controller-runtime the order of Hark's workqueue:
+// Package harkqueue is a work queue for controller-runtime that handles new changes before a backlog, and is fair to
+// namespaces:
 //
 //	ctrl.NewControllerManagedBy(mgr).For(&appsv1.Deployment{}).
 //		WithOptions(controller.Options{NewQueue: harkqueue.New}).Complete(r)
@@ -8,10 +9,12 @@
 // controller's RateLimiter decides the pause after each failure. The queue cannot know who has made a change, so
 // it does not detect hot loops.
 //
-// There are two priorities. One below 0 is routine work, and all others are changes. The first priority that
-// is neither 0 nor handler.LowPriority is logged. UsePriorityQueue has no effect.
+// The queue has only two priorities: a request with a priority below 0 is treated like one of the first list, and any
+// other like a change. The first priority that is neither 0 nor handler.LowPriority is logged. UsePriorityQueue has no
+// effect.
 //
-// The first list runs in the order of its events, and not newest first: the queue gets keys without versions.
+// The first list runs in the order of its events, and not newest first as in a hark.Controller, because the queue does
+// not see resourceVersions.
 //
 // The metrics workqueue_… are those of controller-runtime's own queue. The depth, the adds and the unfinished
 // work are updated twice a second.
@@ -37,8 +40,8 @@ import (
 
 // Options of a queue for requests of the type T. The zero value is ready to use.
 type Options[T comparable] struct {
-	// Lane returns the lane of a request, such as its tenant: see workqueue.Options. Nil means the namespace
-	// for a reconcile.Request, and one lane for other types.
+	// Lane assigns a request to a group, such as its tenant. All groups get an equal share of the workers' time: see
+	// workqueue.Options. Nil means the namespace for a reconcile.Request, and one lane for other types.
 	Lane func(request T) string
 	// Debounce and RetryLimit are those of workqueue.Options.
 	Debounce   time.Duration

@@ -2,10 +2,9 @@
 // It is the part of github.com/gocampus/hark/controllerruntime/harkcache that needs no
 // controller-runtime. Most programs use that package.
 //
-// Each object is decoded on arrival. So one that cannot be decoded fails its list or watch, as in
-// client-go. The store then holds a handle, and the garbage collector frees the decoded object.
-// Later reads decode it again. That is too slow for client-go's listers: see
-// docs/decisions/0020-handles-in-client-go.md.
+// Each object is decoded on arrival. So one that cannot be decoded fails its list or watch, as in client-go. The store
+// then holds a small placeholder with the object's bytes, and the garbage collector frees the decoded object. Later
+// reads decode it again. That is too slow for client-go's listers: see docs/decisions/0020-handles-in-client-go.md.
 //
 // This package is not stable: its API may change in any minor release. See docs/compatibility.md.
 package compact
@@ -39,9 +38,9 @@ type Options struct {
 	// StripsManagedFields reports whether a transform only removes managedFields. The informer then
 	// removes them from the bytes, which is faster. It may be nil.
 	StripsManagedFields func(cache.TransformFunc) bool
-	// OnKeptDecoded is called for each object that the informer stores as it is. That is an object that encoding
-	// would change, such as a transform's result of another type. It is also each object after a
-	// transform has added over 512 bytes of text to one, because objects might share that text. It may be nil.
+	// OnKeptDecoded is called for each object that the informer stores decoded, because it cannot be stored as bytes. That
+	// happens if encoding would change the object, as when a transform returns another type. It also happens to all further
+	// objects once a transform has added over 512 bytes of text to one, because they might share that text. It may be nil.
 	OnKeptDecoded func(reason string)
 }
 
@@ -73,9 +72,9 @@ type Informer struct {
 	indexers cache.Indexers
 }
 
-// New returns an informer for objects of the type of example. An unstructured or metadata-only
-// example must name its kind. The error says why the caller should use client-go's informer: the
-// type has no metadata, or one of client-go's detectors is on.
+// New returns an informer for objects of the type of example. An unstructured or metadata-only example must name its
+// kind. New returns an error if the type has no metadata, or if client-go's mutation detector or inconsistency detector
+// is on. Use client-go's informer then.
 func New(lw cache.ListerWatcher, example runtime.Object, o Options) (*Informer, error) {
 	for _, name := range []string{"KUBE_CACHE_MUTATION_DETECTOR", "KUBE_WATCHLIST_INCONSISTENCY_DETECTOR"} {
 		if on, _ := strconv.ParseBool(os.Getenv(name)); on {

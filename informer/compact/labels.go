@@ -105,10 +105,10 @@ type labelIndexes struct {
 	found map[labelIndex]int
 }
 
-// ByLabels returns items as LazyIndexer does. Among them are all that have a
-// namespace and match a selector. "" selects all namespaces.
-// The caller must check their labels. The informer indexes a label at its first use with = or in.
-// ok is false if no index helps. An informer with few objects, or with any that stay decoded, adds no index.
+// ByLabels uses an index to find candidates for a label selector in a namespace; "" means all namespaces. The result has
+// all matching items, as LazyIndexer returns them, and maybe others, so the caller must check their labels. A label is
+// indexed when it is first used with = or in. ok is false if no index helps. An informer with few objects, or with any
+// that stay decoded, adds no index.
 func (i *Informer) ByLabels(namespace string, selector labels.Selector) (items []any, ok bool) {
 	x, values, ok := i.chooseLabelIndex(namespace != "", selector)
 	if !ok {

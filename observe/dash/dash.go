@@ -27,7 +27,7 @@ import (
 type Options struct {
 	// Program is the program's name; "" means the name of the executable.
 	Program string
-	// Actions allows requests with the Token to requeue keys.
+	// Actions lets users requeue objects from the page. Such a request needs Dashboard.Token.
 	Actions bool
 	// Hosts are further host names that the dashboard accepts, such as
 	// "dash.example.com" behind a proxy. It always accepts IP addresses and localhost.

@@ -1,4 +1,5 @@
-// Package dash shows what the controllers of a program do, and why. It serves a web page.
+// Package dash serves a web dashboard that shows what the controllers of a program do: the state of each object, why it
+// was reconciled, and its errors. The command "hark inspect" prints the same in a terminal.
 //
 //	board := dash.New(dash.Options{})
 //	server := &http.Server{Addr: "127.0.0.1:8088", Handler: board, ReadTimeout: 10 * time.Second}
@@ -14,11 +15,11 @@
 // field manager. Times and changes are those of the last minute. Above 5 changes a second, their writers are
 // estimated from a random sample.
 //
-// It lists the problems, one for each cause, and below them what may be fine, such as a backlog that shrinks. It says that all is well
-// only if there is neither. See docs/oncall.md.
+// The overview also lists the problems, one for each cause, and below them what may be fine, such as a backlog that
+// shrinks. It says that all is well only if there is neither. See docs/oncall.md.
 //
-// A Dashboard knows only the runs of its own process. With replicas it names the processes that
-// work on the other keys.
+// A Dashboard knows only the reconciles of its own process. With leader election or shards, it names the replicas that
+// reconcile the other objects.
 //
 // Programs can read the same data as JSON, for example from /api/state. This command describes
 // the documents:

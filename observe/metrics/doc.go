@@ -3,8 +3,8 @@
 //	collector, err := metrics.New(registry, metrics.Options{}) // for hark.ManagerOptions.Observers
 //	config, err = metrics.CountRequests(config, registry)
 //
-// Package standalone gives informers and a workqueue.Pool the same metrics, without a controller. No label has a
-// key, a lane or the namespace of an object, so the number of series does not grow with them.
+// Package standalone gives informers and a workqueue.Pool the same metrics, without a controller. No label has the name,
+// the namespace or the tenant of an object, so the cardinality does not grow with the cluster.
 //
 // The names, labels, types and buckets of these metrics are those of controller-runtime, so existing dashboards and alerts
 // keep working. docs/controller-runtime.md lists the few differences. In a registry that has these names already, they get the
@@ -18,7 +18,7 @@
 //	controller_runtime_reconcile_time_seconds{controller}
 //	controller_runtime_max_concurrent_reconciles{controller}
 //	controller_runtime_active_workers{controller}
-//	workqueue_depth{name,controller,priority}               priority: -100 for routine work, otherwise 0
+//	workqueue_depth{name,controller,priority}               priority: -100 for routine work (first list, resync, polling), otherwise 0
 //	workqueue_adds_total{name,controller}
 //	workqueue_retries_total{name,controller}
 //	workqueue_queue_duration_seconds{name,controller}
@@ -34,17 +34,17 @@
 //
 // For the series process_… and go_…, add the collectors of github.com/prometheus/client_golang/prometheus/collectors to the registry.
 //
-// These metrics have no counterpart in controller-runtime:
+// These metrics have no counterpart in controller-runtime. A key is an object in the work queue:
 //
 //	hark_controller_synced{controller}                 1 once the first lists are complete
 //	hark_oldest_queued_seconds{controller}             how long the oldest queued key has waited
 //	hark_parked_keys{controller}                       keys that are not retried any more
 //	hark_failing_keys{controller}                      keys that have failed since their last success, and are not parked
-//	hark_waiting_keys{controller}                      keys that wait for a cache or the server; no reconcile and no error
+//	hark_waiting_keys{controller}                      keys that wait for a cache or the server; counted neither as reconciles nor as errors
 //	hark_queued_keys{controller,class}                 class: change (also urgent keys), routine
 //	hark_stuck_reconciles{controller}                  reconciles past their timeout, 5 minutes without one, or in a deadlock
 //	hark_all_workers_busy_seconds{controller}          how long no worker has been free or has finished; 0 below 30 s
-//	hark_missing_object_keys{controller}               keys whose tracked reads have not found an object
+//	hark_missing_object_keys{controller}               keys whose Get of a kind of hark.Reads has found no object
 //	hark_looping_keys{controller}                      keys that are slowed down for a hot loop
 //	hark_fights{controller}                            changes that another writer keeps undoing
 //	hark_informer_objects{informer}
@@ -60,7 +60,7 @@
 //
 //	hark_lease_holder_info{name,holder}                1 for the process that holds the Lease
 //	hark_lease_acquired_timestamp_seconds{name}        when the holder took it
-//	hark_lease_status_reason{name,reason}              why no process works, or why this one is about to stop
+//	hark_lease_status_reason{name,reason}              why there is no leader, or why this process is about to stop leading
 //
 // replicas.LeaseStatus lists the reasons.
 //

@@ -35,8 +35,8 @@ type typed = factory.Typed
 type Options struct {
 	// Name is shown as the name of a controller, and is the label of the metrics; "" means "workqueue".
 	Name string
-	// Informers are shown, but not run: see informer.Factory.Run. The items of a pool are taken for the keys of
-	// the first one, so observers get its objects and their changes.
+	// Informers are shown, but not run: see informer.Factory.Run. The items of a pool are assumed to be keys of the first
+	// informer's objects, so observers show these objects and their changes.
 	Informers []Informer
 	Observers []observe.Observer
 }
