@@ -148,7 +148,7 @@ var troubles = map[string]onCall{
 			})
 		},
 		after: 3 * time.Minute, standby: standsBy, firing: []string{"ControllerBacklog"},
-		leader: told{alerts: 1, page: []string{"sites is falling behind", "0.2 keys/s come and 0.1", "!catching up"}, inspect: []string{"is falling behind"}},
+		leader: told{alerts: 1, page: []string{"sites is falling behind", "0.2 keys/s are added and 0.1", "!catching up"}, inspect: []string{"is falling behind"}},
 	},
 	"forbidden kind": {
 		forbidden: "services", plant: one(""), after: 4 * time.Minute, firing: []string{"ControllerNotSynced"},

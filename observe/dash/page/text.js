@@ -92,7 +92,7 @@ const texts = {
   'all-busy.why': ['If the work is not that slow, open a key for its stack: {keys}', '如果任务本不该这么慢，请点开 key 查看调用栈：{keys}'],
   runsLong: ['The reconcile of {key} has been running for {age}', '{key} 的调谐已运行 {age}'],
   'stopped.heading': ['{controllers} has stopped', '{controllers} 已停止'],
-  'starting.heading': ['{controllers} has not started: it waits for its first lists', '{controllers} 尚未启动，正在等待首次列出对象'],
+  'starting.heading': ['{controllers} has not started: it waits for its caches to sync', '{controllers} 尚未启动，正在等待首次列出对象'],
   lacksOne: ['{key} has read {object}, which does not exist', '{key} 读取的 {object} 不存在'],
   lacksWhy: ['It runs again when that is created.', '该对象创建后会再次运行。'],
   lacksMany: ['{controllers}: {n} keys have read an object that does not exist', '{controllers}：{n} 个 key 读取的对象不存在'],
@@ -115,7 +115,7 @@ const texts = {
   'backlog.heading': ['{controllers} has a backlog', '{controllers} 有积压'],
   backlogWhy: ['{n} {n:key waits|keys wait}, the oldest for {age}', '{n} 个 key 在排队，最久的已等 {age}'],
   backlogRates: [
-    '{come} keys/s come and {done} keys/s are done; {n} {n:waits|wait}, the oldest for {age}',
+    '{come} keys/s are added and {done} keys/s are finished; {n} {n:waits|wait}, the oldest for {age}',
     '每秒新增 {come} 个 key，处理完 {done} 个；{n} 个在排队，最久的已等 {age}'],
   overrun: ['{informer}: changes come faster than they are handled', '{informer}：变化来得太快，来不及处理'],
   overrunWhy: ['{n} changes wait for a handler of {controllers}', '{n} 个变化在等待 {controllers} 的回调'],

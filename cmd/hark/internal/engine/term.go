@@ -125,7 +125,7 @@ func (e *Engine) TermEnded(t *controller.Term) {
 	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool { return t.Has(k) })
 	if !e.isStopping() {
 		for _, k := range left {
-			e.abandon(Failure{Key: k, Error: "not run before the hand-over"})
+			e.abandon(Failure{Key: k, Error: "not run before this process gave up its Lease"})
 		}
 		for k, box := range e.mailboxes.All() {
 			if t.Has(k) {

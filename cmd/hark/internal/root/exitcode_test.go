@@ -21,7 +21,7 @@ func TestRun_failsIfNoProcessWasKnownToWork(t *testing.T) {
 		hark := c.run("configmaps", flag, "--", program(t, "quiet")).listens(1)
 		hark.says("no leases for you")
 		hark.cancel(cmdutil.ErrTimeUp)
-		if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "error: no process") {
+		if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "error: no leader was ever seen") {
 			t.Errorf("%s: exit %d; want 1\n%s", flag, code, hark.err)
 		}
 	}

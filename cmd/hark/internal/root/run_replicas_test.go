@@ -65,7 +65,7 @@ func TestRun_showsWhyNoProcessWorks(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.Inject(harktest.Fault{Resource: "leases", Code: 403, Message: "no leases for you"})
 	hark := c.run("configmaps", "--leader-elect", "--leader-elect-resource-name", "x", "--leader-elect-resource-namespace", "team", "--", program(t, "env"))
-	hark.says("Lease team/x: this process does not work: no leases for you\n")
+	hark.says("Lease team/x: this process runs nothing: no leases for you\n")
 }
 
 func TestRun_rejectsFlagsThatConflictWithReplicas(t *testing.T) {
@@ -234,7 +234,7 @@ func TestRun_endsRunsWithoutTheLease(t *testing.T) {
 	hark.prints("| begun\n")
 	lift := c.Inject(harktest.Fault{Resource: "leases", Code: 503, Message: "the store is away"})
 	hark.says("configmaps/default/a ADDED: ended after ")
-	hark.says("this process does not work: the store is away\n")
+	hark.says("this process runs nothing: the store is away\n")
 	lift()
 	hark.until(hark.out, "a second run", func(out string) bool { return strings.Count(out, "| begun\n") == 2 })
 }

@@ -132,7 +132,7 @@ func TestNamespaces_oneThatIsForbiddenStopsOnlyItsKeys(t *testing.T) {
 			args := "configmaps --related namespace=secrets " + namespaces
 
 			once := c.runRelated(args + " --once")
-			once.wantExit(once.exit(), cmdutil.ExitError, "1 done", "a type is not listed there: blog")
+			once.wantExit(once.exit(), cmdutil.ExitError, "1 done", "a type could not be listed there: blog")
 			once.wantNoOutput("blog")
 			strict := c.runRelated(args + " --no-wait")
 			strict.wantExit(strict.exit(), cmdutil.ExitError, "can-i list "+resource+" -n blog")

@@ -82,7 +82,7 @@ func TestRun_namesASlowCheckOfItsInput(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.impatient("run", "configmaps", "--backoff", "10ms..10ms", "--grace", "10ms", "--", program(t, "refusing")).listens(1)
 	c.Inject(harktest.Fault{Verb: "list", Resource: "configmaps", Silent: true})
-	hark.says("waiting for the server: a run begins when its input is checked\n")
+	hark.says("waiting for the server to confirm that the input of a run is up to date\n")
 }
 
 func TestRun_namesASlowPatchOfItsFinalizer(t *testing.T) {
@@ -97,7 +97,7 @@ func TestRun_doesNotCallAnUnreadLeaseFree(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	defer c.Inject(harktest.Fault{Resource: "leases", Silent: true})()
 	hark := c.run("configmaps", "--leader-elect", "--", program(t, "quiet"))
-	hark.says("this process does not work: waiting for the server to return the lease\n")
+	hark.says("this process runs nothing: waiting for the server to return the lease\n")
 }
 
 func TestRun_namesASlowReleaseOfItsLease(t *testing.T) {

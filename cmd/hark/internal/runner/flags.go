@@ -47,8 +47,8 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	flags.IntVar(&f.workers, "workers", 2, env.Pick("`Number` of parallel runs", "同时运行的`个数`"))
 	flags.DurationVar(&f.timeout, "timeout", time.Minute, env.Pick("Maximum time of a run; its processes then get TERM, and later KILL; 0 means none",
 		"单次运行的时限；到时向其全部进程发 TERM，随后 KILL；0 表示不限"))
-	flags.IntVar(&f.maxTries, "max-tries", 0, env.Pick("Park an object after this many failures in a row; 0 means never; by default 5 with --once, otherwise 0",
-		"连续失败多少次后搁置；0 表示不限；默认为 0，使用 --once 时为 5"))
+	flags.IntVar(&f.maxTries, "max-tries", 0, env.Pick("Stop retrying (park) an object after this many failures in a row, until it changes; 0 means never; by default 5 with --once, otherwise 0",
+		"连续失败多少次后停止重试（搁置），直到对象变化；0 表示不限；默认为 0，使用 --once 时为 5"))
 	flags.StringVar(&f.backoff, "backoff", "1s..1000s", env.Pick("Pauses between tries, `MIN..MAX`; each failure doubles the pause",
 		"重试的间隔，`MIN..MAX`；每次失败后加倍"))
 	flags.StringVar(&f.retryLimit, "retry-limit", "0", env.Pick("Limit the retries of all objects together to `RUNS/TIME`, such as 10/1s; 0 means no limit",
@@ -57,8 +57,8 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 		"每隔多久对所有对象再运行一次，如 10m；0 表示从不"))
 	flags.DurationVar(&f.debounce, "debounce", 0, env.Pick("Wait until an object has not changed for this time, such as 200ms, but at most ten times as long",
 		"对象在此时间内没有新变化才运行，如 200ms；最多等待十倍时间"))
-	flags.StringVar(&f.fairBy, "fair-by", "namespace", env.Pick("Share the workers' time equally by this `key`: namespace, label:NAME or none",
-		"按此`字段`平分 worker 的时间：namespace、label:NAME 或 none"))
+	flags.StringVar(&f.fairBy, "fair-by", "namespace", env.Pick("Group objects by this `key`, and give each group an equal share of the workers' time: namespace, label:NAME or none",
+		"按此`字段`给对象分组，各组平分 worker 的时间：namespace、label:NAME 或 none"))
 	flags.StringSliceVar(&f.on, "on", onWords[:3:3], env.Pick("`Types` of changes that cause runs: add,update,delete,unselect; by default all but unselect",
 		"引起运行的变化`类型`：add,update,delete,unselect；默认为 unselect 以外的全部"))
 	flags.Lookup("on").DefValue = "" // the help names it
@@ -73,10 +73,10 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	flags.BoolVar(&f.retryParked, "retry-parked", false, env.Pick("Run the parked objects of --state again", "重新运行 --state 中搁置的对象，即使它们没有变化"))
 	flags.BoolVar(&f.stream, "stream", false, env.Pick("Keep one program per worker running, and send it one request per line",
 		"每个 worker 保持一个常驻程序，每行发送一个请求"))
-	flags.DurationVar(&f.Grace, "grace", 30*time.Second, env.Pick("Maximum time of current runs after Ctrl+C", "按 Ctrl+C 后，正在进行的运行还可持续多久"))
+	flags.DurationVar(&f.Grace, "grace", 30*time.Second, env.Pick("How long current runs may continue after Ctrl+C", "按 Ctrl+C 后，正在进行的运行还可持续多久"))
 	flags.StringVar(&f.fieldManager, "field-manager", "", env.Pick("Field `manager` for the program's writes, in HARK_FIELD_MANAGER; each job needs its own; by default it depends on types, selectors and CMD",
 		"程序写入时使用的`名字`；通过 HARK_FIELD_MANAGER 传给它；各任务不能同名；默认由资源类型、选择器和 CMD 得出"))
-	flags.StringVar(&f.hotLoop, "hot-loop", "1000/1s", env.Pick("After `RUNS/TIME`, that many runs in a row for its own changes, an object rests for TIME between runs; 0 means never",
+	flags.StringVar(&f.hotLoop, "hot-loop", "1000/1s", env.Pick("Hot-loop limit `RUNS/TIME`: once an object's own writes have triggered RUNS runs in a row, wait TIME between its runs; 0 means no limit",
 		"按`次数/时间`限制热循环：对象因自己的写入连续运行达到该次数后，每次运行之间等待该时间；0 表示从不"))
 	cmdutil.CompleteWords(cmd, "on", onWords...)
 	cmdutil.CompleteWords(cmd, "fair-by", "namespace", "label:", "none")

@@ -73,7 +73,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	AttentionUnusable = message("{controllers}: this process could not take over the Lease {leases}", "{controllers}：本进程无法接管 Lease {leases}")
 
 	NoticeStopped        = message("{controllers} has stopped", "{controllers} 已停止")
-	NoticeStarting       = message("{controllers} has not started: it waits for its first lists", "{controllers} 尚未启动，正在等待首次列出对象")
+	NoticeStarting       = message("{controllers} has not started: it waits for its caches to sync", "{controllers} 尚未启动，正在等待首次列出对象")
 	NoticeTakingOver     = message("{controllers}: the Lease {leases} is changing hands", "{controllers}：Lease {leases} 正在交接")
 	NoticeAllBusy        = message("{controllers}: all workers are busy, and none has finished", "{controllers}：所有 worker 都在忙，没有完成任何调谐")
 	NoticeSlow           = message("the reconcile of {key} is still running", "{key} 的调谐仍在运行")
@@ -82,7 +82,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	NoticeMissingObjects = message("{controllers}: {keys} keys have read an object that does not exist, such as {object}", "{controllers}：{keys} 个 key 读取的对象不存在，例如 {object}")
 	OneMissingObject     = message("{key} has read {object}, which does not exist", "{key} 读取的 {object} 不存在")
 	DashListing          = message("The informers are listing their objects.", "Informer 正在列出对象。")
-	DashRates            = message("{come} keys/s come and {done} keys/s are done", "每秒新增 {come} 个 key，处理完 {done} 个")
+	DashRates            = message("{come} keys/s are added and {done} keys/s are finished", "每秒新增 {come} 个 key，处理完 {done} 个")
 	DashMoreInformers    = message("{informer} and {count} more", "{informer} 及另外 {count} 个")
 	DashIsMissing        = message("{read} (does not exist)", "{read}（不存在）")
 	DashIsEmpty          = message("{read} (empty)", "{read}（为空）")

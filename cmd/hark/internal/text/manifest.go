@@ -32,8 +32,8 @@ service account 和 hark 处理这些类型所需的权限、选主用的 Lease�
 # 三个副本同时工作，分担所有命名空间的 ConfigMap
 {command} manifest configmaps -A --replicas 3 --shards 8 --image example.com/sync:1 -- ./sync.sh`)
 
-	ManifestRights   = message("The roles have what hark needs, and the rights of --allow for the program.", "这些角色包含 hark 需要的权限，以及 --allow 授予程序的权限。")
-	ManifestSelected = message(`The ClusterRoleBinding {role} gives the rights for the selected namespaces in ALL namespaces.
+	ManifestRights   = message("The roles grant the permissions that hark needs, and those of --allow for the program.", "这些角色包含 hark 需要的权限，以及 --allow 授予程序的权限。")
+	ManifestSelected = message(`The ClusterRoleBinding {role} grants its permissions in ALL namespaces, not only in the selected ones.
 To limit them, leave it out, and bind the role in each selected namespace:
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`,
 		`ClusterRoleBinding {role} 把所选命名空间需要的权限授予了所有命名空间。

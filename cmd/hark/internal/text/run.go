@@ -107,7 +107,7 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	TryWhen           = message("object != null && has(object.spec.x), or object.?spec.?x.orValue(0); object is null after a deletion, old before a creation", "object != null && has(object.spec.x)，或 object.?spec.?x.orValue(0)；删除后 object 为 null，新建时 old 为 null")
 	WaitingForTraces  = message("waiting for the collector to take the last traces", "等待 collector 接收最后的 trace")
 	WaitingForProgram = message("waiting for {command} to end: its stdin is closed", "已关闭 {command} 的 stdin，等待它退出")
-	WaitingForCheck   = message("waiting for the server: a run begins when its input is checked", "等待 API server 响应：核对输入之后才会开始运行")
+	WaitingForCheck   = message("waiting for the server to confirm that the input of a run is up to date", "等待 API server 响应：核对输入之后才会开始运行")
 	WaitingForPatch   = message("waiting for the server to patch a finalizer; an admission webhook may be slow", "等待 API server 修改 finalizer；可能是准入 webhook 响应慢")
 	TracesFailed      = message("traces cannot be sent: {reason}", "无法发送 trace：{reason}")
 	StateFailed       = message("the state could not be saved, retrying: {reason}", "无法保存状态，会继续尝试：{reason}")
@@ -121,17 +121,17 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	DrySummary     = message("dry run: the program would run for {objects} {objects:object|objects}, nothing was run", "试运行：程序会处理 {objects} 个对象，实际没有运行")
 	SummaryParked  = message("parked: {key}, after {tries} {tries:try|tries}: {reason}", "搁置：{key}，尝试 {tries} 次：{reason}")
 	SummaryFailing = message("failing: {key}, after {tries} {tries:try|tries}: {reason}", "未成功：{key}，尝试 {tries} 次：{reason}")
-	SummaryCleanup = message("not run: {key}: the clean-up has not finished, so the finalizer stays", "未运行：{key}：清理尚未完成，finalizer 仍然保留")
+	SummaryCleanup = message("not run: {key}: the cleanup has not finished, so the finalizer stays", "未运行：{key}：清理尚未完成，finalizer 仍然保留")
 	SummaryMore    = message("  and {number} more", "  还有 {number} 个")
 
 	NotAllDone         = message("{left} of {objects} {objects:object|objects} {left:is|are} not done", "{objects} 个对象中有 {left} 个没有完成")
 	ChangesLeft        = message("Not run, and the next process may not see the change: {keys} ({number} in all)", "以下对象的变化没有处理，下一个进程可能看不到：{keys}（共 {number} 个）")
-	NoWorker           = message("no process was known to work under Lease {lease}", "没有发现任何进程持有 Lease {lease} 并工作")
+	NoWorker           = message("no leader was ever seen for the Lease {lease}", "没有发现任何进程持有 Lease {lease} 并工作")
 	TryLease           = message("see the lines about the Lease above; hark needs get, create and update on leases", "查看上面关于 Lease 的输出；hark 需要 leases 的 get、create 和 update 权限")
-	HandOverFailed     = message("some changes were not run before the hand-over", "交接之前有些变化没有处理")
-	TryLongerGrace     = message("fix failing runs, or give a longer --grace; only a finalizer guarantees a clean-up", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
+	HandOverFailed     = message("some changes were not handled before this process gave up its Lease", "交接之前有些变化没有处理")
+	TryLongerGrace     = message("fix failing runs, or give a longer --grace; only a finalizer guarantees cleanup", "修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
 	RunIncomplete      = message("hark ended before it had listed all objects: some were not run", "hark 还没有列出全部对象就结束了：有些对象没有运行")
-	NamespacesUnlisted = message("the objects of {number} {number:namespace|namespaces} were not run, because a type is not listed there: {namespaces}",
+	NamespacesUnlisted = message("the objects of {number} {number:namespace|namespaces} were not run, because a type could not be listed there: {namespaces}",
 		"有 {number} 个命名空间的对象没有运行，因为其中有类型未能列出：{namespaces}")
 	TryNamespaceRights = message("see the lines about these namespaces above; hark needs list and watch in each", "查看上面关于这些命名空间的输出；hark 在每个命名空间都需要 list 和 watch 权限")
 	TryMoreGrace       = message("run it again, and give a longer --grace", "重新运行，并加大 --grace")
@@ -160,7 +160,7 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	WaitingForRelease = message("Lease {lease}: waiting for the server to release it", "Lease {lease}：等待 API server 确认释放")
 	LeaseWorking      = message("Lease {lease}: held by this process since {since}, as {identity}", "Lease {lease}：自 {since} 起由本进程持有，标识为 {identity}")
 	LeaseStandby      = message("Lease {lease}: held by {holder} since {since}, standing by", "Lease {lease}：自 {since} 起由 {holder} 持有，本进程待命")
-	LeaseUnused       = message("Lease {lease}: this process does not work: {reason}", "Lease {lease}：本进程没有工作：{reason}")
+	LeaseUnused       = message("Lease {lease}: this process runs nothing: {reason}", "Lease {lease}：本进程没有工作：{reason}")
 	LeaseFailing      = message("Lease {lease}: this process may have to stop: {reason}", "Lease {lease}：本进程可能要停止工作：{reason}")
 	LeaseMoved        = message("Lease {lease}: went from {from} to {to}, because {why}", "Lease {lease}：从 {from} 转到 {to}，因为{why}")
 	LeaseReleased     = message("Lease {lease}: released, another process may work", "Lease {lease}：已释放，其他进程可以接替")
@@ -183,7 +183,7 @@ DELETED 为止。对象不再匹配选择器不算删除。
 // Messages of --related.
 var (
 	BadRelated      = message("--{flag} must be owned=TYPE, referenced=TYPE, namespace=TYPE or all=TYPE, not {value}", "--{flag} 应写成 owned=TYPE、referenced=TYPE、namespace=TYPE 或 all=TYPE，而不是 {value}")
-	RelatedNeedsAdd = message("--related needs add in --on: a related change runs the objects that a start would run",
+	RelatedNeedsAdd = message("--related needs add in --on, because a change of a related object runs only the objects that would also run at startup",
 		"使用 --related 时 --on 必须包含 add：关联对象变化后，只处理启动时会处理的对象")
 	ReferencedNeedsUpdates = message("--{flag} referenced= must run every update, because it may add a reference: put update into --on, and do not use old in --when",
 		"任何一次更新都可能新增引用，所以 --{flag} referenced= 不能跳过更新：请在 --on 中加上 update，并且不要在 --when 中使用 old")
@@ -197,7 +197,7 @@ var (
 	BadFinalizer       = message(`--finalizer must be a name such as example.com/cleanup, not "{value}"`, `--finalizer 应是 example.com/cleanup 这样的名字，而不是 "{value}"`)
 	BadFormerFinalizer = message(`--former-finalizer "{value}" needs --finalizer, and must be a valid name`, `--former-finalizer "{value}" 必须与 --finalizer 一起使用，并且是合法的名字`)
 	LookupFailed       = message("cannot tell whether a failed object was deleted, so it counts as parked: {reason}", "无法确认失败的对象是否已删除，按已搁置统计：{reason}")
-	CheckFailed        = message("runs wait, because a request to the server keeps failing; they count as no tries: {reason}", "对 API server 的请求持续失败，相关运行暂缓，不计入尝试次数：{reason}")
+	CheckFailed        = message("runs wait, because a request to the server keeps failing; this does not count as a failed try: {reason}", "对 API server 的请求持续失败，相关运行暂缓，不计入尝试次数：{reason}")
 	CacheStale         = message("{kind}: the cache is stale, because the watch keeps failing; runs that need it wait until the watch is back", "{kind}：监听持续失败，缓存已过期；依赖它的运行暂缓，监听恢复后继续")
 	CacheStaleAllowed  = message("{kind}: the cache is stale, because the watch keeps failing; runs get old objects, as --allow-stale says", "{kind}：监听持续失败，缓存已过期；已指定 --allow-stale，运行将使用旧数据")
 	FinalizerFailed    = message("a request for --finalizer failed, retrying: {reason}", "--finalizer 的请求失败，稍后重试：{reason}")

@@ -32,11 +32,11 @@ type ReplicaFlags struct {
 
 func (f *ReplicaFlags) add(env *cmdutil.Env, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.Elect, "leader-elect", false, env.Pick("Only one of the processes with this command works; the others stand by",
+	flags.BoolVar(&f.Elect, "leader-elect", false, env.Pick("Use leader election: only one replica of this command runs CMD, and the others stand by",
 		"运行此命令的多个进程中只有一个工作，其余待命"))
-	flags.IntVar(&f.Options.Shards, "shards", 0, env.Pick("Divide the objects into `N` parts for all processes with this command; use at least twice their number",
+	flags.IntVar(&f.Options.Shards, "shards", 0, env.Pick("Divide the objects into `N` shards, which the replicas share; use at least twice the number of replicas",
 		"把对象分成 `N` 份，由运行此命令的所有进程分担；N 至少取进程数的两倍"))
-	flags.BoolVar(&f.Options.DivideCache, "divide-cache", false, env.Pick("Divide whole namespaces among the --shards; a process keeps only the objects of its own in memory",
+	flags.BoolVar(&f.Options.DivideCache, "divide-cache", false, env.Pick("Assign whole namespaces to the --shards, so that each replica caches only the objects of its own shards",
 		"按命名空间划分 --shards；每个进程只在内存中保留自己分片的对象"))
 	flags.DurationVar(&f.Options.LeaseDuration, "leader-elect-lease-duration", 15*time.Second, env.Pick("Time without a renewal after which another process may take the Lease",
 		"Lease 多久没有续期后，其他进程才可接管"))
