@@ -141,12 +141,9 @@ func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 	p.queue.Done(r.Item)
 }
 
-// logAttempt logs a run that has ended with an error, and the first run of a loop that is slowed down.
+// logAttempt logs a run that has ended with an error.
 func (p *Pool[T]) logAttempt(r *Attempt[T]) {
 	log := p.options.Logger
-	if pace := p.queue.pace; r.Loop.Runs == pace.Burst+1 {
-		log.Warn("item keeps waking itself, slowing it down", "item", r.Item, "runs", r.Loop.Runs, "rest", pace.Rest)
-	}
 	if r.Err == nil || !outcome.IsCounted(r.Outcome) {
 		return
 	}

@@ -249,9 +249,6 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 		if !status.InformersOnly {
 			controller.collect(out, &status)
 		}
-		if controller.reads != nil {
-			sendMetric(out, missing, float64(len(controller.reads.MissingObjects())), controller.name)
-		}
 		for _, i := range status.Informers {
 			name := sanitizeLabel(i.Name) // informers may share a name: report the last one, but hide no failures
 			if i.IsMissingOptional() {
@@ -327,6 +324,11 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 		busy = now.Sub(status.AllBusySince).Seconds()
 	}
 	send(allBusy, busy, name)
+	var lacking map[watch.Key]observe.Read
+	if c.reads != nil {
+		lacking = c.reads.MissingObjects()
+	}
+	send(missing, float64(len(lacking)), name)
 	send(looping, float64(status.Looping), name)
 	send(fights, float64(len(status.Fights)), name)
 }

@@ -69,7 +69,7 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 		want []string
 	}{
 		{"inspect " + addr, []string{`^web-operator  up \d+ms  \d\d:`, `! rollout/shop/checkout is parked, not retried any more +60m +spec.image: Required value`,
-			`rollout +falling behind|rollout +keeping up`, `rollout/shop/checkout +parked +60m +3`}},
+			`rollout +has a backlog|rollout +keeping up`, `rollout/shop/checkout +parked +60m +3`}},
 		{"inspect --lang zh http://" + addr + "/#token=x", []string{`rollout/shop/checkout 已搁置，不再重试`}},
 		{"inspect " + addr + " checkout", []string{`^rollout/shop/checkout  ConfigMap  parked`, `ERROR +spec.image: Required value`, `kind: ConfigMap`}},
 		{"inspect " + addr + " data/cart", []string{`^rollout/data/cart  ConfigMap  queued`, `AHEAD +1`}},
@@ -85,6 +85,8 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 type readingKeys struct{ shownKeys }
 
 var secretKind = &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
+
+func (readingKeys) MissingObjects() map[watch.Key]observe.Read { return nil }
 
 func (readingKeys) Reads(watch.Key) []observe.Read {
 	return []observe.Read{
@@ -137,7 +139,7 @@ func TestInspect_staysTrueUnderABacklog(t *testing.T) {
 		"": {`! rollout/data/hangs is stuck`, `! 2 keys fail and are retried +60m +refused`, `FAILING`, `1/2 +2 `, `NAMESPACE +QUEUED +WORKER TIME +CACHED`,
 			`data +0 +60s`, `shop +2 `, `WRITER +CHANGES`, `ci-bot +1`, `rollout/shop/fails +queued +60m +13 +about 42s +refused`, `limited +retrying +60m +2 +retry limit`},
 		"--lang zh": {`rollout/data/hangs 卡住了`, `负载来自哪里`, `写入方`},
-		"hangs":     {`ConfigMap  stuck`, `STUCK AT`, `main.reconcile`, `    main.go:12`},
+		"hangs":     {`ConfigMap  stuck`, `STACK`, `main.reconcile`, `    main.go:12`},
 		"fails":     {`ERROR +refused`, `CLASS +routine`, `LANE +tenant-a`, `EXPECTED WAIT +about 42s`, `AHEAD +1`},
 		"limited":   {`WAITS FOR +retry limit`},
 	} {
@@ -358,7 +360,7 @@ func TestInspect_saysWhoWorks(t *testing.T) {
 		{standby, "--lang zh", []string{"本进程正在待命", "b 正在工作"}},
 		{standby, "x", []string{"not handled here", "HELD BY +b"}},
 		{shownKeys{keys: foreign, leases: []replicas.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
-		{shownKeys{leases: []replicas.LeaseStatus{{Lease: "shop/l", Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no process .* shop/l .*no right"}},
+		{shownKeys{leases: []replicas.LeaseStatus{{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no leader; no process .* shop/l .*no right"}},
 		{shownKeys{keys: []observe.KeyStatus{{State: observe.Parked, Error: "x"}, {State: observe.Parked, Error: "y"}}}, "", []string{"2 different errors"}},
 	} {
 		board := dash.New(dash.Options{})
