@@ -43,19 +43,19 @@ func measure(t *testing.T, groups []rows.Group, want int, sides ...string) []rep
 
 func TestAll_measuresEveryRow(t *testing.T) {
 	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool {
-		return g.NeedsRealServer() || slices.Contains([]string{"idle", "order"}, g.Name)
+		return g.NeedsRealServer() || slices.Contains([]string{"idle", "order", "failover"}, g.Name)
 	})
-	measure(t, groups, 68)
+	measure(t, groups, 113)
 	measure(t, groups[:1], 0, "hark+dash+http1+plain")
 }
 
 // These rows are in virtual time, so a test can judge them.
 func TestAll_reachesTheGoalsForTheOrder(t *testing.T) {
-	o, err := parse([]string{"-quick", "-rows", "^order$"})
+	o, err := parse([]string{"-quick", "-rows", "^(order|failover)$"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, l := range measure(t, o.groups, 12) {
+	for _, l := range measure(t, o.groups, 27) {
 		if l.Goal.Verdict(l.Ratio) == "FAIL" {
 			t.Error(l)
 		}
@@ -79,7 +79,7 @@ func TestAll_measuresEachKindOfAFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	measure(t, o.groups, 3*4)
+	measure(t, o.groups, 3*5)
 }
 
 func TestParse_takesEverySide(t *testing.T) {

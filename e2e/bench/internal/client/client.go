@@ -7,6 +7,9 @@
 //	floor      reads the same stream and drops it
 //	manager    a whole operator on controller-runtime; "+hark" has Hark's cache, "+strip" drops managedFields
 //
+// "+tuned" is a peer as an expert sets it up. client-go then has "+slim" and an index of the label app. A manager has
+// "+strip", a field index of that label, and reads without a copy; with "+index" it has only the index.
+//
 // After "+controller", "+index", "+filter" and "+mapping" add functions that read each pod, and "+list" a List in each reconcile.
 // With "+siblings", a side is a controller of pods whose reconciles list the pods of their application.
 //
@@ -37,7 +40,9 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/e2e/bench/internal/apiserver"
+	"github.com/gocampus/hark/e2e/bench/internal/failover"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/e2e/bench/internal/order"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 )
 
@@ -65,6 +70,10 @@ type Job struct {
 	Scope bool
 	// Order plays the cases of the package order. The job then does nothing else.
 	Order bool
+	// Failover plays the case of the package failover. The job then does nothing else.
+	Failover bool
+	// Lists lists the pods of LoadLists by label. The job then does nothing else.
+	Lists bool
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
 	Profile string
 }
@@ -142,7 +151,10 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 		return fmt.Errorf("client: job: %w", err)
 	}
 	if j.Order {
-		j.measureOrderAndExit(out)
+		j.measureInVirtualTimeAndExit(order.Measure, out)
+	}
+	if j.Failover {
+		j.measureInVirtualTimeAndExit(failover.Measure, out)
 	}
 	result, err := j.do()
 	if err != nil {
@@ -161,6 +173,9 @@ func (j *Job) do() (Result, error) {
 	}
 	if j.Reads > 0 {
 		return j.measureReads(config)
+	}
+	if j.Lists {
+		return j.measureLists(config)
 	}
 	if j.Scope {
 		return j.measureEntries(config)
@@ -226,7 +241,7 @@ var starts = map[string]func(*callRecorder, *rest.Config) error{
 
 // CheckSide returns an error for an unknown side or suffix.
 func CheckSide(side string) error {
-	const form = `(client-go(\+strip|\+slim)?|hark(\+controller(\+index)?(\+filter)?(\+mapping)?(\+list)?|\+dash|\+view|\+replica)?|floor|manager(\+hark)?(\+strip)?)(\+siblings)?(\+http1)?(\+plain)?`
+	const form = `(client-go(\+strip|\+slim|\+tuned)?|hark(\+controller(\+index)?(\+filter)?(\+mapping)?(\+list)?|\+dash|\+view|\+replica)?|floor|manager(\+hark)?(\+strip|\+index|\+tuned)?)(\+siblings)?(\+http1)?(\+plain)?`
 	if !regexp.MustCompile("^" + form + "$").MatchString(side) {
 		return fmt.Errorf("%q does not match %s", side, form)
 	}

@@ -16,7 +16,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/controllerruntime/harkcache"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
@@ -81,13 +80,7 @@ func startAppOperator(f *callRecorder, config *rest.Config) error {
 }
 
 func startAppManager(job *Job, config *rest.Config, record func(hark.Key)) (get func(hark.Key) error, err error) {
-	var o ctrl.Options
-	o.Metrics.BindAddress = "0"
-	o.Controller.RecoverPanic = new(false)
-	if job.has("+hark") {
-		o.NewCache = harkcache.New
-	}
-	ctx, manager := context.Background(), input.Must(ctrl.NewManager(config, o))
+	ctx, manager := context.Background(), job.newManager(config)
 	get = func(k hark.Key) error { return manager.GetClient().Get(ctx, client.ObjectKey(k), &App{}) }
 	err = ctrl.NewControllerManagedBy(manager).For(&App{}).Complete(reconcile.Func(func(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
 		k := hark.Key(r.NamespacedName)

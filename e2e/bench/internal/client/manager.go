@@ -53,6 +53,37 @@ func (l *WidgetList) DeepCopyObject() runtime.Object {
 	return c
 }
 
+// newManager returns a manager with the options of the job's side.
+func (j *Job) newManager(config *rest.Config) ctrl.Manager {
+	var o ctrl.Options
+	o.Metrics.BindAddress = "0"
+	o.Controller.RecoverPanic = new(false)
+	if j.has("+hark") {
+		o.NewCache = harkcache.New
+	}
+	if j.has("+strip") || j.has("+tuned") {
+		o.Cache.DefaultTransform = cache.TransformStripManagedFields()
+	}
+	if j.has("+tuned") {
+		o.Cache.DefaultUnsafeDisableDeepCopy = new(true)
+	}
+	return input.Must(ctrl.NewManager(config, o))
+}
+
+// appIndex names the index of pods by their label app.
+const appIndex = "app"
+
+// selectorOfApps returns how the job's side selects the pods of an application: by a field index, which it adds to the
+// manager, or by the label.
+func (j *Job) selectorOfApps(manager ctrl.Manager) func(app string) client.ListOption {
+	if !j.has("+index") && !j.has("+tuned") {
+		return func(app string) client.ListOption { return client.MatchingLabels{"app": app} }
+	}
+	byApp := func(o client.Object) []string { return []string{o.GetLabels()["app"]} }
+	input.Must(manager, manager.GetFieldIndexer().IndexField(context.Background(), &corev1.Pod{}, appIndex, byApp))
+	return func(app string) client.ListOption { return client.MatchingFields{appIndex: app} }
+}
+
 // startManager starts an operator for Widgets. It owns Deployments, and watches pods, Secrets and
 // unstructured Gadgets. Pods have a field index, and a predicate that reads both versions.
 func startManager(f *callRecorder, config *rest.Config) error {
@@ -61,19 +92,11 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	}
 	scheme.Scheme.AddKnownTypes(input.Widgets.GVK.GroupVersion(), &Widget{}, &WidgetList{})
 	metav1.AddToGroupVersion(scheme.Scheme, input.Widgets.GVK.GroupVersion())
-	var o ctrl.Options
-	o.Metrics.BindAddress = "0"
-	o.Controller.RecoverPanic = new(false)
-	if f.job.has("+hark") {
-		o.NewCache = harkcache.New
-	}
-	if f.job.has("+strip") {
-		o.Cache.DefaultTransform = cache.TransformStripManagedFields()
-	}
 	if len(f.job.Sets) < 2 {
 		return errors.New("client: a manager needs the kinds of the group manager")
 	}
-	ctx, manager := context.Background(), input.Must(ctrl.NewManager(config, o))
+	ctx, manager := context.Background(), f.job.newManager(config)
+	ofApp := f.job.selectorOfApps(manager)
 	api := manager.GetClient()
 	listPods := func(options ...client.ListOption) error {
 		var pods corev1.PodList
@@ -83,7 +106,7 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	var keys []client.ObjectKey // of every fourth pod; complete before the first reconcile
 	f.reads = map[string]func() error{
 		GetCPU:   func() error { return api.Get(ctx, keys[rand.N(len(keys))], &corev1.Pod{}) },
-		LabelCPU: func() error { return listPods(client.MatchingLabels(input.FewPods)) },
+		LabelCPU: func() error { return listPods(ofApp(input.FewPods["app"])) },
 		ListCPU:  func() error { return listPods() },
 	}
 	readinessChanged := builder.WithPredicates(predicate.Funcs{
@@ -105,7 +128,7 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	var reconciled atomic.Int64
 	reconciler := reconcile.AsReconciler(api, widgetReconciler(func(w *Widget) {
 		key := client.ObjectKeyFromObject(w)
-		input.Must(key, errors.Join(api.Get(ctx, key, &appsv1.Deployment{}), listPods(client.InNamespace(w.Namespace), client.MatchingLabels{"app": w.Name})))
+		input.Must(key, errors.Join(api.Get(ctx, key, &appsv1.Deployment{}), listPods(client.InNamespace(w.Namespace), ofApp(w.Name))))
 		if reconciled.Add(1) == int64(f.job.Sets[1].Count) {
 			close(f.synced)
 		}

@@ -13,7 +13,6 @@ import (
 	clientqueue "k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 
-	"github.com/gocampus/hark/e2e/bench/internal/order"
 	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -113,14 +112,14 @@ func sendKeysThroughQueue(q keyQueue, keys []watch.Key) {
 	running.Wait()
 }
 
-// measureOrderAndExit prints the result of order.Measure, and ends the process. Virtual time exists only in a
+// measureInVirtualTimeAndExit prints the result of play, and ends the process. Virtual time exists only in a
 // test, so the result is followed by a test's verdict.
-func (j *Job) measureOrderAndExit(out io.Writer) {
+func (j *Job) measureInVirtualTimeAndExit(play func(t *testing.T, side string) map[string]float64, out io.Writer) {
 	measure := func(t *testing.T) {
-		if err := json.NewEncoder(out).Encode(order.Measure(t, j.Side)); err != nil {
+		if err := json.NewEncoder(out).Encode(play(t, j.Side)); err != nil {
 			t.Error(err)
 		}
 	}
 	matchAll := func(_, _ string) (bool, error) { return true, nil }
-	testing.Main(matchAll, []testing.InternalTest{{Name: "order", F: measure}}, nil, nil)
+	testing.Main(matchAll, []testing.InternalTest{{Name: j.Side, F: measure}}, nil, nil)
 }

@@ -74,6 +74,9 @@ func (j *Job) measureReads(config *rest.Config) (Result, error) {
 	if j.Side == "manager" {
 		return j.measureStockSecrets(config)
 	}
+	if j.Side == "manager+tuned" {
+		return j.measureUncachedSecrets(config)
+	}
 	result := j.measureOnDemand(config)
 	j.measureTracking(config, result)
 	return result, nil
@@ -91,6 +94,30 @@ func (j *Job) measureStockSecrets(config *rest.Config) (Result, error) {
 		}
 	}
 	return Result{ReadsHeap: liveHeap() - empty}, nil
+}
+
+// measureUncachedSecrets measures controller-runtime with DisableFor and WatchesMetadata: it caches only the metadata
+// of the large Secrets, and each read asks the server.
+func (j *Job) measureUncachedSecrets(config *rest.Config) (Result, error) {
+	config, requests := withRequestCounter(config)
+	ctx, empty := context.Background(), liveHeap()
+	metadata := input.Must(cache.New(config, cache.Options{
+		DefaultNamespaces: map[string]cache.Config{largeSecrets: {}}, DefaultTransform: cache.TransformStripManagedFields(),
+	}))
+	input.Must(metadata.GetInformer(ctx, &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}}))
+	go func() { _ = metadata.Start(ctx) }() // it ends with the process
+	metadata.WaitForCacheSync(ctx)
+	api := input.Must(client.New(config, client.Options{Cache: &client.CacheOptions{Reader: metadata, DisableFor: []client.Object{&corev1.Secret{}}}}))
+	input.Must(api.IsObjectNamespaced(&corev1.Secret{})) // so that discovery is not counted
+	requests.Store(0)
+	for range 10 {
+		for n := range j.Reads / 100 {
+			if err := api.Get(ctx, client.ObjectKey{Namespace: largeSecrets, Name: secretName(n * readsOfAKey)}, &corev1.Secret{}); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return Result{ReadsHeap: liveHeap() - empty, ReadRequests: float64(requests.Load())}, nil
 }
 
 // readers is a running controller of the ConfigMaps in a namespace.
@@ -166,10 +193,16 @@ func (t countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.next.RoundTrip(r)
 }
 
-func (j *Job) measureOnDemand(config *rest.Config) Result {
-	var requests atomic.Int64
+// withRequestCounter returns a copy of a configuration, and the number of requests that are sent with it.
+func withRequestCounter(config *rest.Config) (*rest.Config, *atomic.Int64) {
+	requests := new(atomic.Int64)
 	config = rest.CopyConfig(config)
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{next, &requests} })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{next, requests} })
+	return config, requests
+}
+
+func (j *Job) measureOnDemand(config *rest.Config) Result {
+	config, requests := withRequestCounter(config)
 	empty := liveHeap()
 	r := startReaders(config, largeSecrets, j.Reads/100, hark.Reads[corev1.Secret]().OnDemand())
 	defer r.stop()

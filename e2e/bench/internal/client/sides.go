@@ -46,6 +46,11 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 	if err == nil && f.job.has("+slim") {
 		err = objects.SetTransform(slimPod)
 	}
+	isTuned := f.job.has("+tuned")
+	if err == nil && isTuned {
+		byApp := func(object any) ([]string, error) { return []string{namespacedApp(object.(*corev1.Pod))}, nil }
+		err = errors.Join(objects.SetTransform(slimPod), objects.AddIndexers(cache.Indexers{appIndex: byApp}))
+	}
 	if err != nil {
 		return err
 	}
@@ -70,6 +75,9 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 			return err
 		}
 		pod := object.(*corev1.Pod)
+		if isTuned {
+			return expectSome(objects.GetIndexer().ByIndex(appIndex, namespacedApp(pod)))
+		}
 		return expectSome(pods.Pods(pod.Namespace).List(labels.SelectorFromValidatedSet(labels.Set{"app": pod.Labels["app"]})))
 	}
 	go func() {
@@ -81,6 +89,8 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 	go objects.RunWithContext(context.Background())
 	return nil
 }
+
+func namespacedApp(pod *corev1.Pod) string { return pod.Namespace + "/" + pod.Labels["app"] }
 
 // clientGoInformer returns client-go's informer for a kind.
 func clientGoInformer(config *rest.Config, kind kube.Kind) (cache.SharedIndexInformer, error) {

@@ -14,7 +14,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/controllerruntime/harkcache"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
@@ -133,19 +132,14 @@ func startSiblingsController[T any](f *callRecorder, client *kube.Client, list l
 
 // startSiblingsManager is like startSiblingsController with controller-runtime.
 func startSiblingsManager(f *callRecorder, config *rest.Config) error {
-	var o ctrl.Options
-	o.Metrics.BindAddress = "0"
-	o.Controller.RecoverPanic = new(false)
-	if f.job.has("+hark") {
-		o.NewCache = harkcache.New
-	}
-	manager := input.Must(ctrl.NewManager(config, o))
+	manager := f.job.newManager(config)
+	ofApp := f.job.selectorOfApps(manager)
 	api := manager.GetClient()
 	err := ctrl.NewControllerManagedBy(manager).For(&corev1.Pod{}).Complete(reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
 		var pod corev1.Pod
 		var siblings corev1.PodList
 		input.Must(r, api.Get(ctx, r.NamespacedName, &pod))
-		err := api.List(ctx, &siblings, client.InNamespace(r.Namespace), client.MatchingLabels{"app": pod.Labels["app"]})
+		err := api.List(ctx, &siblings, client.InNamespace(r.Namespace), ofApp(pod.Labels["app"]))
 		input.Must(r, expectSome(siblings.Items, err))
 		f.recordWorkerCall(hark.Key(r.NamespacedName) == f.job.Server.Last)
 		return ctrl.Result{}, nil

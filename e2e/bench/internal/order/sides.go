@@ -1,9 +1,11 @@
 package order
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,10 +30,11 @@ import (
 type startFunc func(*trial) (write func(watch.Key), stop func())
 
 var sides = map[string]startFunc{
-	"client-go":    startClientGo,
-	"manager":      func(tr *trial) (func(watch.Key), func()) { return startPriorityQueue(tr, newStockQueue) },
-	"manager+hark": func(tr *trial) (func(watch.Key), func()) { return startPriorityQueue(tr, harkqueue.New) },
-	"hark":         startHark,
+	"client-go":     startClientGo,
+	"manager":       func(tr *trial) (func(watch.Key), func()) { return startPriorityQueue(tr, newStockQueue) },
+	"manager+hark":  func(tr *trial) (func(watch.Key), func()) { return startPriorityQueue(tr, harkqueue.New) },
+	"manager+tuned": startTunedQueue,
+	"hark":          startHark,
 }
 
 // startHark runs a whole hark.Controller with default options against a server.
@@ -49,8 +52,15 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 	for _, o := range tr.listed {
 		write(o.key)
 	}
-	if tr.missed != nil {
-		write(tr.missed.key)
+	for _, o := range tr.missed {
+		write(o.key)
+	}
+	var watches []hark.Watch
+	if tr.owner != nil {
+		watches = append(watches, hark.Owns[corev1.Secret]())
+		if err := server.Put(childOf(tr.owner.key)); err != nil {
+			tr.t.Fatal(err)
+		}
 	}
 	client, err := kube.New(server.Config(), kube.Options{})
 	if err != nil {
@@ -60,12 +70,16 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 	config := client.Config()
 	config.QPS = -1 // as the peers have no limit
 	api, err := corev1client.NewForConfigAndClient(config, client.HTTP())
+	if tr.usesOtherClient {
+		api, err = corev1client.NewForConfig(server.Config())
+	}
 	if err != nil {
 		tr.t.Fatal(err)
 	}
 	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
 	controller := hark.New(manager, hark.Options[corev1.Pod]{
 		Workers: tr.workers,
+		Watches: watches,
 		Reconcile: func(ctx context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Pod) (hark.Result, error) {
 			return hark.Result{}, tr.reconcile(key, func(key watch.Key) {
 				patch := fmt.Appendf(nil, `{"status":{"message":"failed at %s"}}`, time.Now())
@@ -87,6 +101,13 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 		cancel()
 		running.Wait()
 	}
+}
+
+func childOf(owner watch.Key) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		Namespace: owner.Namespace, Name: "child",
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: owner.Name, UID: types.UID(owner.Name), Controller: new(true)}},
+	}}
 }
 
 // startClientGo uses client-go's queue as its sample-controller does, with the default rate limiter.
@@ -123,20 +144,46 @@ func newStockQueue(name string, limiter requestLimiter) requestQueue {
 func startPriorityQueue(tr *trial, newQueue func(string, requestLimiter) requestQueue) (write func(watch.Key), stop func()) {
 	limiter := clientqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](5*time.Millisecond, 1000*time.Second)
 	q := newQueue("order", limiter).(priorityqueue.PriorityQueue[reconcile.Request])
-	add := func(key watch.Key, priority int) {
-		q.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, reconcile.Request{NamespacedName: types.NamespacedName(key)})
-	}
 	for _, o := range tr.listed {
-		add(o.key, handler.LowPriority)
+		addWithPriority(q, o.key, handler.LowPriority)
 	}
-	write = func(key watch.Key) { add(key, 0) }
-	return write, startWorkers(tr.workers, q.ShutDown, func() bool {
+	write = func(key watch.Key) { addWithPriority(q, key, 0) }
+	return write, startPriorityWorkers(tr, tr.workers, q, write)
+}
+
+// startTunedQueue uses controller-runtime's queue as a controller does whose author has foreseen each case:
+//   - A handler gives a listed object the priority of a change if its generation is not its observedGeneration.
+//   - GenerationChangedPredicate drops the events of writes to the status.
+//   - The rate limiter is client-go's, which also limits all retries together.
+//   - Slow reconciles get more workers.
+func startTunedQueue(tr *trial) (write func(watch.Key), stop func()) {
+	limiter := clientqueue.DefaultTypedControllerRateLimiter[reconcile.Request]()
+	q := newStockQueue("order", limiter).(priorityqueue.PriorityQueue[reconcile.Request])
+	for _, o := range tr.listed {
+		priority := handler.LowPriority
+		if slices.Contains(tr.missed, o) {
+			priority = 0
+		}
+		addWithPriority(q, o.key, priority)
+	}
+	write = func(key watch.Key) { addWithPriority(q, key, 0) }
+	dropEvent := func(watch.Key) {}
+	return write, startPriorityWorkers(tr, cmp.Or(tr.tunedWorkers, tr.workers), q, dropEvent)
+}
+
+func addWithPriority(q priorityqueue.PriorityQueue[reconcile.Request], key watch.Key, priority int) {
+	q.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, reconcile.Request{NamespacedName: types.NamespacedName(key)})
+}
+
+// startPriorityWorkers starts the workers of controller-runtime. onStatusWrite gets the events that reconciles cause.
+func startPriorityWorkers(tr *trial, workers int, q priorityqueue.PriorityQueue[reconcile.Request], onStatusWrite func(watch.Key)) (stop func()) {
+	return startWorkers(workers, q.ShutDown, func() bool {
 		request, priority, shutdown := q.GetWithPriority()
 		if shutdown {
 			return false
 		}
 		defer q.Done(request)
-		if tr.reconcile(watch.Key(request.NamespacedName), write) != nil {
+		if tr.reconcile(watch.Key(request.NamespacedName), onStatusWrite) != nil {
 			q.AddWithOpts(priorityqueue.AddOpts{RateLimited: true, Priority: &priority}, request)
 		} else {
 			q.Forget(request)

@@ -13,7 +13,7 @@ func customGroup(s Scale) Group {
 	n := s.Pods / 4
 	return Group{
 		Name:   "custom",
-		sides:  []string{manager, managerWithHark, hark},
+		sides:  []string{manager, managerWithHark, hark, tunedManager},
 		rounds: s.Rounds,
 		job: client.Job{
 			Sets:    []input.Set{{Kind: input.Apps, Count: n}},
@@ -21,11 +21,11 @@ func customGroup(s Scale) Group {
 			ReadFor: time.Duration(n) * 400 * time.Microsecond,
 		},
 		rows: []row{
-			{name: "custom-heap", work: fmt.Sprintf("controller-runtime, without and with the one line: live heap for each of %d typed resources with a pod template", n), measure: client.Heap, goal: 7},
-			{name: "custom-start", work: "CPU to start, a resource", measure: client.SyncCPU, goal: 1},
-			{name: "custom-flood", work: "CPU an update, as many as the server sends", measure: "flood cpu", goal: 1.2},
-			{name: "custom-get", work: "CPU to get a random resource", measure: client.GetCPU, goal: 0.9},
-			{name: "custom-get-informer", work: "the same; controller-runtime, and Hark's own informer, whose first two reads decode JSON", measure: client.GetCPU, ours: hark},
+			{name: "custom-heap", work: fmt.Sprintf("Heap per custom resource, with %d that have a pod template", n), tuned: tunedManager, measure: client.Heap, goal: 7},
+			{name: "custom-start", work: "CPU per custom resource at the start", tuned: tunedManager, measure: client.SyncCPU, goal: 1},
+			{name: "custom-flood", work: "CPU per update of a custom resource, at full load", tuned: tunedManager, measure: "flood cpu", goal: 1.2},
+			{name: "custom-get", work: "CPU to get one custom resource", tuned: tunedManager, measure: client.GetCPU, goal: 0.9},
+			{name: "custom-get-informer", work: "CPU to get one custom resource", tuned: tunedManager, measure: client.GetCPU, ours: hark},
 		},
 	}
 }

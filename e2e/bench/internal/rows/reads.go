@@ -13,19 +13,22 @@ const untracked = "untracked"
 
 // readsGroup has the rows for tracked reads, and for objects on demand.
 func readsGroup(s Scale) Group {
+	const onDemand, uncached = " vs. Hark with `OnDemand`", "controller-runtime with `DisableFor` and `WatchesMetadata`"
 	n := s.Pods / 2
 	return Group{
 		Name:    "reads",
-		sides:   []string{manager, hark},
+		sides:   []string{manager, hark, tunedManager},
 		rounds:  s.Rounds,
 		job:     client.Job{Reads: n},
 		measure: (*Runner).measureReads,
 		rows: []row{
-			{name: "reads-heap", work: fmt.Sprintf("live heap for %d Secrets of 32 KB, of which %d are read: controller-runtime's cache, and on demand", n, n/100), measure: client.ReadsHeap, goal: 40},
-			{name: "reads-requests", work: "requests for reading these ten times; the peer is the limit, one for each", measure: client.ReadRequests, limit: float64(n / 100), goal: 1},
-			{name: "reads-cpu", work: "CPU of a reconcile that only gets five Secrets of 1 KB: Hark without and with tracking", measure: client.TrackedCPU, peer: untracked, goal: 1 / 1.1},
-			{name: "reads-get-bytes", work: "heap for a dependency on an object, five for each key, none shared; the peer is the limit", measure: client.GetRecordHeap, limit: 200, goal: 1},
-			{name: "reads-list-bytes", work: "the same for a list by a label", measure: client.ListRecordHeap, limit: 200, goal: 1},
+			{name: "reads-heap", work: fmt.Sprintf("Heap for %d Secrets of 32 KB, of which %d are read", n, n/100), compares: "controller-runtime" + onDemand, measure: client.ReadsHeap, goal: 40},
+			{name: "reads-heap-tuned", work: fmt.Sprintf("Heap for %d Secrets of 32 KB, of which %d are read", n, n/100), compares: uncached + onDemand, measure: client.ReadsHeap, peer: tunedManager},
+			{name: "reads-requests", work: fmt.Sprintf("Requests to read %d Secrets ten times each", n/100), compares: "a limit of one for each Secret" + onDemand, measure: client.ReadRequests, limit: float64(n / 100), goal: 1},
+			{name: "reads-requests-tuned", work: fmt.Sprintf("Requests to read %d Secrets ten times each", n/100), compares: uncached + onDemand, measure: client.ReadRequests, peer: tunedManager},
+			{name: "reads-cpu", work: "CPU per reconcile that only gets five Secrets of 1 KB", compares: "Hark without vs. with tracked reads", measure: client.TrackedCPU, peer: untracked, goal: 1 / 1.1},
+			{name: "reads-get-bytes", work: "Heap to track one `Get`, if no other reconcile reads that object", measure: client.GetRecordHeap, limit: 200, goal: 1},
+			{name: "reads-list-bytes", work: "Heap to track one `List` by label, if no other reconcile makes that list", measure: client.ListRecordHeap, limit: 200, goal: 1},
 		},
 	}
 }

@@ -30,7 +30,7 @@ const writers = 16
 
 // measureRealServer runs a job against a real API server and its store.
 func (r *Runner) measureRealServer(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute) // after a timeout the other rows are still printed
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute) // after a timeout the other rows are still printed
 	defer cancel()
 	fmt.Fprintln(r.Log, "# starting a control plane")
 	c, err := cluster.New(ctx, cluster.Options{

@@ -30,7 +30,8 @@ func scopeGroup(s Scale) Group {
 		},
 		rows: []row{{
 			name: "scope-entry", measure: client.EntryCPU, goal: 1 / 1.5,
-			work: fmt.Sprintf("CPU of a namespace with 10 keys that enters and leaves: Hark beside %d and beside %d other objects", others/100, others),
+			work:     "CPU to start and stop watching a namespace with 10 objects",
+			compares: fmt.Sprintf("Hark with %d vs. with %d other objects", others/100, others),
 		}},
 	}
 }

@@ -14,6 +14,7 @@ const (
 	withView        = "hark+view"
 	withReplicaView = "hark+replica"
 	slimmed         = "client-go+slim"
+	tunedStock      = "client-go+tuned"
 	// siblings is the suffix of the sides whose reconciles list the pods of their application.
 	siblings = "+siblings"
 )
@@ -23,42 +24,50 @@ func podsOnly(n int) []input.Set { return []input.Set{{Kind: input.Pods, Count: 
 func viewGroup(s Scale, runs []client.Run) Group {
 	job := client.Job{Sets: podsOnly(s.Pods), Runs: runs, ReadFor: time.Duration(s.Pods) * 50 * time.Microsecond}
 	return Group{Name: "view", sides: []string{stock, withView, slimmed}, rounds: s.Rounds, job: job, rows: []row{
-		{name: "view-heap", work: fmt.Sprintf("a view with six fields: live heap for each of %d pods", s.Pods), measure: client.Heap, goal: 20, needsFullSize: true},
-		{name: "view-heap-updated", work: "the same after all have changed", measure: client.FinalHeap},
-		{name: "view-sync", work: "CPU a pod until the worker has read all", measure: client.SyncCPU, goal: 2},
-		{name: "view-flood", work: "CPU an update, as many as the server sends", measure: "flood cpu", goal: 2},
-		{name: "view-1000", work: "CPU an update, 1,000 a second", measure: "1000 cpu", goal: 1.3},
-		{name: "view-list", work: "CPU to list all pods", measure: client.ListCPU, goal: 1, needsFullSize: true},
-		{name: "view-heap-transform", work: "live heap, if client-go has a transform that keeps the same fields", measure: client.Heap, peer: slimmed, goal: 2},
-		{name: "view-sync-transform", work: "the same: CPU a pod until the worker has read all", measure: client.SyncCPU, peer: slimmed, goal: 1.5},
+		{name: "view-heap", work: fmt.Sprintf("Heap per pod, with %d pods", s.Pods), measure: client.Heap, goal: 20, needsFullSize: true},
+		{name: "view-heap-transform", work: fmt.Sprintf("Heap per pod, with %d pods", s.Pods), measure: client.Heap, peer: slimmed, goal: 2},
+		{name: "view-heap-updated", work: "Heap per pod after every pod has changed", tuned: slimmed, measure: client.FinalHeap},
+		{name: "view-sync", work: "CPU per pod at the start", measure: client.SyncCPU, goal: 2},
+		{name: "view-sync-transform", work: "CPU per pod at the start", measure: client.SyncCPU, peer: slimmed, goal: 1.5},
+		{name: "view-flood", work: "CPU per pod update, at full load", tuned: slimmed, measure: "flood cpu", goal: 2},
+		{name: "view-1000", work: "CPU per pod update, at 1,000 a second", tuned: slimmed, measure: "1000 cpu", goal: 1.3},
+		{name: "view-list", work: fmt.Sprintf("CPU to list all %d pods", s.Pods), tuned: slimmed, measure: client.ListCPU, goal: 1, needsFullSize: true},
 	}}
 }
 
 // viewHeapGroup compares the heap of two views with that of whole pods. name and what describe the pods.
 func viewHeapGroup(s Scale, mix input.Mix, name, what string) Group {
 	name = "view-" + name
+	heap := "Heap per pod, if all pods come from " + what
+	updated := heap + " and have changed"
 	job := client.Job{Sets: []input.Set{{Kind: input.Pods, Count: s.Pods, Mix: mix}}, Runs: []client.Run{{Name: "flood", Updates: s.Pods}}}
 	return Group{Name: name, sides: []string{hark, withView, withReplicaView}, rounds: 1, job: job, rows: []row{
-		{name: name, work: "live heap for each pod of " + what + ": Hark with whole pods, and with the view of six fields", measure: client.Heap, goal: 1, needsFullSize: true},
-		{name: name + "-updated", work: "the same after all have changed", measure: client.FinalHeap, goal: 1, needsFullSize: true},
-		{name: name + "-replica", work: "whole pods, and the view of a ReplicaSet controller", measure: client.Heap, ours: withReplicaView, goal: 0.5, needsFullSize: true},
-		{name: name + "-replica-updated", work: "the same after all have changed", measure: client.FinalHeap, ours: withReplicaView, goal: 0.5, needsFullSize: true},
+		{name: name, work: heap, measure: client.Heap, goal: 1, needsFullSize: true},
+		{name: name + "-updated", work: updated, measure: client.FinalHeap, goal: 1, needsFullSize: true},
+		{name: name + "-replica", work: heap, measure: client.Heap, ours: withReplicaView, goal: 0.5, needsFullSize: true},
+		{name: name + "-replica-updated", work: updated, measure: client.FinalHeap, ours: withReplicaView, goal: 0.5, needsFullSize: true},
 	}}
 }
 
 // siblingsGroup has the rows of a controller that lists. prefix begins their names.
 func siblingsGroup(s Scale, prefix string, run client.Run) Group {
 	update := run.Name + " cpu"
+	var server string
+	if prefix != "" {
+		server = "Real API server: "
+	}
+	const lists = ", if Reconcile lists the pods of the same app"
+	updateWork, startWork := server+"CPU per pod update at full load"+lists, server+"CPU per pod at the start"+lists
 	return Group{
 		Name:   prefix + "siblings",
-		sides:  []string{stock + siblings, withView + siblings, manager + siblings, hark + siblings},
+		sides:  []string{stock + siblings, withView + siblings, manager + siblings, hark + siblings, tunedStock + siblings, tunedManager + siblings},
 		rounds: s.Rounds,
 		job:    client.Job{Sets: podsOnly(s.Pods / 4), Runs: []client.Run{run}},
 		rows: []row{
-			{name: prefix + "siblings-view", work: "CPU an update whose reconcile lists the pods of its application: client-go, and a view", measure: update, goal: 1.5},
-			{name: prefix + "siblings-view-start", work: "the same: CPU to start, a pod", measure: client.SyncCPU},
-			{name: prefix + "siblings-whole", work: "the same update: controller-runtime, and Hark's controller with whole pods", measure: update, peer: manager + siblings, ours: hark + siblings, goal: 1.1},
-			{name: prefix + "siblings-whole-start", work: "the same: CPU to start, a pod", measure: client.SyncCPU, peer: manager + siblings, ours: hark + siblings},
+			{name: prefix + "siblings-view", work: updateWork, tuned: tunedStock + siblings, measure: update, goal: 1.5},
+			{name: prefix + "siblings-view-start", work: startWork, tuned: tunedStock + siblings, measure: client.SyncCPU},
+			{name: prefix + "siblings-whole", work: updateWork, tuned: tunedManager + siblings, measure: update, peer: manager + siblings, ours: hark + siblings, goal: 1.1},
+			{name: prefix + "siblings-whole-start", work: startWork, tuned: tunedManager + siblings, measure: client.SyncCPU, peer: manager + siblings, ours: hark + siblings},
 		},
 	}
 }
@@ -72,11 +81,12 @@ func realSiblingsGroup(s Scale) Group {
 // labelGrowthGroup compares a list by label among some pods with one among ten times as many. sets are those of a manager.
 func labelGrowthGroup(s Scale, sets []input.Set) Group {
 	n := sets[0].Count
-	work := fmt.Sprintf("CPU to list the same few pods by label among %d and among %d: ", n, 10*n)
+	const work = "CPU to list the same few pods by label as the cluster grows"
+	sizes := fmt.Sprintf(" with %d vs. with %d pods", n, 10*n)
 	job := client.Job{Sets: sets, ReadFor: time.Duration(s.Pods) * 50 * time.Microsecond}
 	return Group{Name: "label-growth", sides: []string{hark, managerWithHark}, rounds: 1, job: job, measure: (*Runner).measureLabelGrowth, rows: []row{
-		{name: "list-label-growth", work: work + "Hark's own informer", measure: client.LabelCPU, ours: hark + grown, goal: 0.8},
-		{name: "manager-label-growth", work: work + "harkcache", measure: client.LabelCPU, peer: managerWithHark, ours: managerWithHark + grown, goal: 0.8},
+		{name: "list-label-growth", work: work, compares: "Hark" + sizes, measure: client.LabelCPU, ours: hark + grown, goal: 0.8},
+		{name: "manager-label-growth", work: work, compares: "`harkcache`" + sizes, measure: client.LabelCPU, peer: managerWithHark, ours: managerWithHark + grown, goal: 0.8},
 	}}
 }
 

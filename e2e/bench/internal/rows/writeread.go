@@ -17,7 +17,8 @@ func writeThenReadGroup(s Scale) Group {
 		measure: (*Runner).runSidesAgainstTestServer,
 		rows: []row{{
 			name: "reads-write-then-read", measure: client.WriteThenRead, goal: 1,
-			work: "time of an update and a read that shows it, on harktest; the peer is controller-runtime with EnableReadYourWritesConsistency",
+			work:     "Time for an update and a cached read that shows it",
+			compares: "controller-runtime with `EnableReadYourWritesConsistency` vs. Hark",
 		}},
 	}
 }
