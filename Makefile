@@ -126,7 +126,7 @@ cache-suite: ## controller-runtime's cache tests with harkcache.New, on a real c
 example-envtest: ## the envtest of controllerruntime/example, on a real control plane
 	assets="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" && KUBEBUILDER_ASSETS="$$assets" $(GO) test -count=1 ./controllerruntime/example/cmd
 
-bench: ## Hark and client-go side by side, in 45 minutes; writes docs/perf.md and the READMEs; ROWS='queue|order' for some groups
+bench: ## Hark and client-go side by side, in about an hour; writes docs/perf.md and the READMEs; ROWS='queue|order' for some groups
 	cd e2e/bench && $(GO) run . -real -rows '$(ROWS)' -doc ../../docs/perf.md
 	$(MAKE) bench-readme
 

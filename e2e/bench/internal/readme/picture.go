@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"html"
-	"slices"
+
+	"github.com/gocampus/hark/e2e/bench/internal/report"
 )
 
 // theme has the colours of the picture.
@@ -15,12 +16,12 @@ var (
 	dark  = theme{background: "#0d1117", text: "#e6edf3", peer: "#6e7681", hark: "#58a6ff"}
 )
 
-// The layout in pixels: two columns of panels, each with a title and up to three bars.
+// The layout in pixels: two columns of panels, each with a title and three bars.
 const (
-	panelWidth  = 410
+	panelWidth  = 450
 	panelHeight = 108
-	nameWidth   = 128
-	barWidth    = 190
+	nameWidth   = 215
+	barWidth    = 150
 	barHeight   = 14
 	lineHeight  = 22
 	margin      = 8
@@ -29,6 +30,7 @@ const (
 // picture returns the comparisons as bars in SVG. The scale of each panel is linear, and begins at zero.
 func (p *page) picture(t theme) []byte {
 	b := new(bytes.Buffer)
+	pictured := p.measured()
 	width := 2 * panelWidth
 	height := (len(pictured) + 1) / 2 * panelHeight
 	fmt.Fprintf(b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-size="13" fill="%s"`, width, height, t.text)
@@ -46,23 +48,20 @@ func (p *page) picture(t theme) []byte {
 func (p *page) drawPanel(b *bytes.Buffer, c comparison, t theme) {
 	y := lineHeight
 	fmt.Fprintf(b, `<text y="%d" font-size="14" font-weight="600">%s</text>`+"\n", y, html.EscapeString(c.title[p.language]))
-	var largest float64
-	for _, at := range slices.DeleteFunc(c.cells(), func(at cell) bool { return at.row == "" }) {
-		largest = max(largest, p.figure(at).Value)
+	bars := []struct {
+		name, colour string
+		figure       report.Figure
+	}{
+		{c.peer, t.peer, p.figures[c.row].Peer},
+		{text{"tuned: ", "调优："}[p.language] + c.setting[p.language], t.peer, p.figures[c.tunedRow].Peer},
+		{"Hark", t.hark, p.figures[c.row].Hark},
 	}
-	for side, at := range c.cells() {
-		if at.row == "" {
-			continue
-		}
+	largest := max(bars[0].figure.Value, bars[1].figure.Value, bars[2].figure.Value)
+	for _, bar := range bars {
 		y += lineHeight
-		figure := p.figure(at)
-		length := max(2, barWidth*figure.Value/largest) // a bar stays visible
-		colour := t.peer
-		if at.isHark {
-			colour = t.hark
-		}
-		fmt.Fprintf(b, `<text y="%d">%s</text>`, y, html.EscapeString(sideNames[side][p.language]))
-		fmt.Fprintf(b, `<rect x="%d" y="%d" width="%.0f" height="%d" fill="%s"/>`, nameWidth, y-barHeight+2, length, barHeight, colour)
-		fmt.Fprintf(b, `<text x="%.0f" y="%d">%s</text>`+"\n", nameWidth+length+margin, y, figure.Text)
+		length := max(2, barWidth*bar.figure.Value/largest) // a bar stays visible
+		fmt.Fprintf(b, `<text y="%d">%s</text>`, y, html.EscapeString(bar.name))
+		fmt.Fprintf(b, `<rect x="%d" y="%d" width="%.0f" height="%d" fill="%s"/>`, nameWidth, y-barHeight+2, length, barHeight, bar.colour)
+		fmt.Fprintf(b, `<text x="%.0f" y="%d">%s</text>`+"\n", nameWidth+length+margin, y, bar.figure.Text)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/gocampus/hark/e2e/bench/internal/report"
@@ -18,118 +19,78 @@ type text [2]string
 // languages has the part of the file names for each form of a text.
 var languages = [2]string{"", ".zh"}
 
-// cell names a figure: the peer's or Hark's in a row. The zero cell is not measured.
-type cell struct {
-	row    string
-	isHark bool
-}
-
-func peerOf(row string) cell { return cell{row: row} }
-func harkOf(row string) cell { return cell{row, true} }
-
-// comparison is one measure. Less is better.
+// comparison is one line of the table, and one panel of the picture. Less is better.
 type comparison struct {
-	title                             text
-	clientGo, controllerRuntime, hark cell
-	view                              cell // Hark with a view
+	title text
+	// row has the figures of the default peer and of Hark, and tunedRow that of the peer with the setting.
+	row, tunedRow string
+	// peer names the default peer, and setting what the tuned one has in addition.
+	peer    string
+	setting text
 }
 
-var (
-	heap = comparison{
-		title:    text{"Heap for a pod", "每个 Pod 占用的堆内存"},
-		clientGo: peerOf("heap"), hark: harkOf("heap"), view: harkOf("view-heap"),
-	}
-	newObject = comparison{
-		title:    text{"Wait of a new object behind 10,000 old ones, p99", "积压一万个旧对象时，新对象的等待（p99）"},
-		clientGo: peerOf("order-change-client-go"), controllerRuntime: peerOf("order-change"), hark: harkOf("order-change"),
-	}
-	listByLabel = comparison{
-		title:             text{"CPU to list by label among 20,000 pods", "在两万个 Pod 中按标签 List 的 CPU"},
-		controllerRuntime: peerOf("list-label"), hark: harkOf("list-label"),
-	}
-	listAll = comparison{
-		title:    text{"Hark loses: CPU to list all 20,000 whole pods", "Hark 的短板：List 全部两万个完整 Pod 的 CPU"},
-		clientGo: peerOf("list"), hark: harkOf("list"), view: harkOf("view-list"),
-	}
-)
+var comparisons = []comparison{
+	{
+		title: text{"Memory per cached pod", "每个 Pod 的缓存内存"},
+		row:   "heap", tunedRow: "heap-stripped",
+		peer: "client-go", setting: text{"no managedFields", "去掉 managedFields"},
+	},
+	{
+		title: text{"Memory per pod, caching only six fields (in Hark: a view)", "只缓存六个字段（Hark 用视图）时，每个 Pod 的内存"},
+		row:   "view-heap", tunedRow: "view-heap-transform",
+		peer: "client-go", setting: text{"a transform", "用 transform 裁剪"},
+	},
+	{
+		title: text{"Time for fast reconciles behind a slow namespace", "另一个命名空间积压时，快速调谐的完成时间"},
+		row:   "order-namespaces", tunedRow: "order-namespaces-tuned",
+		peer: "controller-runtime", setting: text{"10 times the workers", "十倍的 worker"},
+	},
+	{
+		title: text{"Reconciles a minute, if each fails and writes the status", "每次都失败并写 status 时，一分钟的调谐次数"},
+		row:   "order-loop", tunedRow: "order-loop-tuned",
+		peer: "controller-runtime", setting: text{"a predicate", "加 predicate"},
+	},
+	{
+		title: text{"CPU to list a few of 20,000 pods by label", "按标签从两万个 Pod 中 List 几个的 CPU"},
+		row:   "list-label", tunedRow: "list-label-tuned",
+		peer: "controller-runtime", setting: text{"a field index, no copy", "字段索引，不拷贝"},
+	},
+	{
+		title: text{"Hark loses: CPU to list all 20,000 pods", "Hark 的短板：List 全部两万个 Pod 的 CPU"},
+		row:   "manager-list", tunedRow: "list",
+		peer: "controller-runtime", setting: text{"client-go's lister, no copy", "client-go 的 lister，不拷贝"},
+	},
+}
 
-// pictured are the panels of the picture, and tabled the rows of the table.
-var (
-	pictured = []comparison{heap, newObject, listByLabel, listAll}
-	tabled   = []comparison{
-		heap,
-		{
-			title:    text{"CPU for an update, at 1,000 a second", "每次更新的 CPU（每秒 1,000 次）"},
-			clientGo: peerOf("update-1000"), hark: harkOf("update-1000"), view: harkOf("view-1000"),
-		},
-		{
-			title:    text{"CPU for an update from a real API server", "每次更新的 CPU（真实的 API server）"},
-			clientGo: peerOf("real-update"), hark: harkOf("real-update"), view: harkOf("real-view-update"),
-		},
-		{
-			title:    text{"CPU for an update and a list of its siblings, in a flood", "每次更新并 List 同组 Pod 的 CPU（更新不限速）"},
-			clientGo: peerOf("siblings-view"), controllerRuntime: peerOf("siblings-whole"), hark: harkOf("siblings-whole"), view: harkOf("siblings-view"),
-		},
-		{
-			title:    text{"CPU to list all 20,000 pods", "List 全部两万个 Pod 的 CPU"},
-			clientGo: peerOf("list"), controllerRuntime: peerOf("manager-list"), hark: harkOf("list"), view: harkOf("view-list"),
-		},
-		newObject,
-		{
-			title:    text{"Wait of a change made while the process was down", "停机期间发生的变更，重启后的等待"},
-			clientGo: peerOf("order-missed-client-go"), controllerRuntime: peerOf("order-missed"), hark: harkOf("order-missed"),
-		},
-		{
-			title:    text{"Time for a quick namespace beside a slow one", "与慢命名空间并存时，快命名空间的完成时间"},
-			clientGo: peerOf("order-namespaces-client-go"), controllerRuntime: peerOf("order-namespaces"), hark: harkOf("order-namespaces"),
-		},
-		{
-			title:    text{"Reconciles in a minute, if each fails and writes its error into the status", "每次调谐都失败并把错误写入 status 时，一分钟调谐几次"},
-			clientGo: peerOf("order-loop-client-go"), controllerRuntime: peerOf("order-loop"), hark: harkOf("order-loop"),
-		},
-	}
-	sideNames = []text{{"client-go", "client-go"}, {"controller-runtime", "controller-runtime"}, {"Hark", "Hark"}, {"Hark, a view", "Hark 视图"}}
-)
-
-// cells returns one cell for each of sideNames.
-func (c comparison) cells() []cell { return []cell{c.clientGo, c.controllerRuntime, c.hark, c.view} }
-
-// page renders figures in one language. err has the first missing row.
+// page renders figures in one language.
 type page struct {
 	figures  report.Figures
 	language int
-	err      error
 }
 
-func (p *page) figure(c cell) report.Figure {
-	row, exists := p.figures[c.row]
-	if !exists && p.err == nil {
-		p.err = fmt.Errorf("docs/perf.md has no row %s: run make bench", c.row)
-	}
-	if c.isHark {
-		return row.Hark
-	}
-	return row.Peer
+// measured returns the comparisons whose rows are published. The others appear after the next run of the benchmark.
+func (p *page) measured() []comparison {
+	return slices.DeleteFunc(slices.Clone(comparisons), func(c comparison) bool {
+		_, hasDefault := p.figures[c.row]
+		_, hasTuned := p.figures[c.tunedRow]
+		return !hasDefault || !hasTuned
+	})
 }
 
 // table returns the comparisons in Markdown. Each figure links to the page of its row, and names the row.
 func (p *page) table() string {
-	var b strings.Builder
-	b.WriteString("| " + text{"less is better", "越小越好"}[p.language])
-	for _, name := range sideNames {
-		b.WriteString(" | " + name[p.language])
+	link := func(figure report.Figure, row string) string {
+		return fmt.Sprintf("[%s](docs/perf.md %q)", figure.Text, row)
 	}
-	b.WriteString(" |\n|---" + strings.Repeat("|--:", len(sideNames)) + "|\n")
-	for _, c := range tabled {
-		b.WriteString("| " + c.title[p.language])
-		for _, at := range c.cells() {
-			if at.row == "" {
-				b.WriteString(" |")
-				continue
-			}
-			fmt.Fprintf(&b, " | [%s](docs/perf.md %q)", p.figure(at).Text, at.row)
-		}
-		b.WriteString(" |\n")
+	var b strings.Builder
+	b.WriteString(text{"| less is better | by default | tuned by an expert | Hark |", "| 越小越好 | 默认配置 | 调优之后 | Hark |"}[p.language])
+	b.WriteString("\n|---|---|---|--:|\n")
+	format := text{"| %s | %s (%s) | %s (%s) | %s |\n", "| %s | %s（%s） | %s（%s） | %s |\n"}[p.language]
+	for _, c := range p.measured() {
+		fmt.Fprintf(&b, format, c.title[p.language],
+			link(p.figures[c.row].Peer, c.row), c.peer,
+			link(p.figures[c.tunedRow].Peer, c.tunedRow), c.setting[p.language],
+			link(p.figures[c.row].Hark, c.row))
 	}
 	return b.String()
 }
@@ -151,7 +112,7 @@ func Files(root string) (map[string][]byte, error) {
 		files[name], err = report.Replace(readme, p.table())
 		files["docs/images/bench"+suffix+".svg"] = p.picture(light)
 		files["docs/images/bench-dark"+suffix+".svg"] = p.picture(dark)
-		if err := errors.Join(err, p.err); err != nil {
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}

@@ -4,11 +4,16 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/gocampus/hark/e2e/bench/internal/report"
+	"github.com/gocampus/hark/e2e/bench/internal/rows"
 )
 
+const root = "../../../.."
+
 func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
-	const root = "../../../.."
 	files, err := Files(root)
 	if err != nil {
 		t.Fatal(err)
@@ -16,6 +21,31 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 	for name, want := range files {
 		if got, err := os.ReadFile(filepath.Join(root, name)); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s does not show the rows of docs/perf.md (%v): run make bench-readme", name, err)
+		}
+	}
+}
+
+// A comparison with an unknown row would be left out for ever.
+func TestComparisons_nameRowsOfTheBenchmark(t *testing.T) {
+	titles := rows.Titles()
+	for _, c := range comparisons {
+		if titles[c.row] == "" || titles[c.tunedRow] == "" {
+			t.Errorf("the benchmark lacks %s or %s", c.row, c.tunedRow)
+		}
+	}
+}
+
+func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
+	perf, err := os.ReadFile(filepath.Join(root, "docs", "perf.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(perf), report.Begin)
+	table, _, _ = strings.Cut(table, report.End)
+	titles := rows.Titles()
+	for name := range report.ParseFigures(table) {
+		if !strings.Contains(table, "| "+name+" | "+titles[name]+" |") {
+			t.Errorf("docs/perf.md: the row %s does not have the title %q", name, titles[name])
 		}
 	}
 }

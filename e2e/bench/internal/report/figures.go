@@ -43,5 +43,8 @@ func parseFigure(text string) (Figure, error) {
 	if err != nil || !isKnown {
 		return Figure{}, fmt.Errorf("report: %q is no figure", text)
 	}
+	if unit == "" {
+		number = strings.TrimSuffix(number, ".0") // a count
+	}
 	return Figure{strings.TrimSpace(number + " " + unit), value * factor}, nil
 }
