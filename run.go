@@ -221,6 +221,10 @@ func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 		log.Error("reconcile panicked", append(details, "stack", string(p.Stack))...)
 		return
 	}
+	if errors.Is(ended.Err, replicas.ErrHandedOver) {
+		log.Info("reconcile interrupted by a planned failover; the next leader repeats it", details...)
+		return
+	}
 	log.Error("reconcile failed", details...)
 }
 

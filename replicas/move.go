@@ -6,7 +6,7 @@ import (
 	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
-// Move records a failover: a Lease has got a new holder.
+// Move records a failover: a Lease has got a new holder, or this process has it again after a loss.
 type Move struct {
 	// Time is when this process has seen it.
 	Time  time.Time
@@ -19,13 +19,14 @@ type Move struct {
 // MoveReason says why a Lease has moved.
 type MoveReason string
 
-// The reasons. Only MoveExpired is a failure of the former holder or of its connection.
+// The reasons. Only MoveExpired and MoveResumed follow a failure of the holder or of its connection.
 const (
 	MoveCreated  MoveReason = "Created"  // the Lease is new
 	MoveReleased MoveReason = "Released" // the holder has stopped, as in a rollout
 	MoveNotReady MoveReason = "NotReady" // the holder's caches were not synced, and those of the other process were
 	MoveBalanced MoveReason = "Balanced" // the processes share the shards evenly
 	MoveExpired  MoveReason = "Expired"  // the holder has neither renewed nor released it
+	MoveResumed  MoveReason = "Resumed"  // this process could not renew it in time, and has it again
 	MoveUnknown  MoveReason = "Unknown"  // this process has missed what happened, or somebody has edited the Lease
 )
 
@@ -37,6 +38,7 @@ func (r MoveReason) Message() string {
 		MoveNotReady: "the caches of the holder were not synced, so it has handed it over",
 		MoveBalanced: "the holder has handed it over, to share the shards evenly",
 		MoveExpired:  "the holder has not renewed it in time",
+		MoveResumed:  "this process had lost it, and has renewed it",
 		MoveUnknown:  "this process has not seen why",
 	}[r]
 }
@@ -75,8 +77,13 @@ func (s *shard) noteMove(now time.Time) *Move {
 	if isFirstSight := old == (lease.Record{}); isFirstSight {
 		return nil
 	}
-	s.moves = append(s.moves[max(0, len(s.moves)+1-maxMoves):], move)
+	s.addMove(move)
 	return &move
+}
+
+// addMove keeps the last moves. The caller holds mu.
+func (e *Elector) addMove(move Move) {
+	e.moves = append(e.moves[max(0, len(e.moves)+1-maxMoves):], move)
 }
 
 func (s *shard) releaseReason(released lease.Record) MoveReason {
@@ -104,7 +111,7 @@ func (s *shard) moveReason(old, next lease.Record) MoveReason {
 		return MoveUnknown
 	case s.machine.IsRecordedHolder(), fitsExpiry:
 		return MoveExpired
-	case wasOwn && s.machine.Draining(): // the response to its release is still on its way
+	case idle >= 0 && idle < old.Duration: // it cannot have expired, so this process has missed its release
 		return s.releaseReason(old)
 	case wasOwn && idle >= old.Duration:
 		return MoveExpired

@@ -130,6 +130,9 @@ func (s *shard) continuesPreviousTerm() bool {
 func (s *shard) beginTerm(now time.Time) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	s.term = &sharedTerm{ctx: ctx, cancel: cancel, acquired: s.machine.Record().Acquired, resumed: s.continuesPreviousTerm()}
+	if s.term.resumed {
+		s.addMove(Move{Time: now, Lease: s.String(), To: s.options.Identity, Reason: MoveResumed})
+	}
 	s.shareTerm(now)
 	s.wakeUp() // run ends the term at its deadline
 }

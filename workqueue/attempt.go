@@ -189,7 +189,7 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	s.Runs++
 	p.countTimeout(run, r.Duration)
 	if r.Err == nil {
-		p.longestSuccess = max(p.longestSuccess, r.Duration)
+		p.longestSuccess = min(max(p.longestSuccess, r.Duration), maxUsualDuration)
 	}
 	if failed {
 		s.Failures++

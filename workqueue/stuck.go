@@ -16,6 +16,8 @@ import (
 const (
 	// stuckWithoutTimeout is how long a run without a timeout may always take before it is reported.
 	stuckWithoutTimeout = 5 * time.Minute
+	// maxUsualDuration bounds Pool.longestSuccess, because one call that has hung for hours says nothing about the others.
+	maxUsualDuration = 30 * time.Minute
 	// allBusyAfter is how long all workers must be busy with the same runs before the pool looks at their stacks.
 	allBusyAfter = 30 * time.Second
 	// allBusyPause is the time between two reports of that, because it is usual for a pool with slow work.
@@ -26,9 +28,9 @@ const (
 type Running[T comparable] struct {
 	Item    T
 	Started time.Time
-	// Stuck is set in three cases: the run has not returned PoolOptions.StuckGrace after its context has ended; it has no
-	// timeout and has taken 5 minutes; or all workers have waited for a mutex for 30 s. The last two times are raised to
-	// twice the longest successful run, so work that is always slow does not count as stuck.
+	// Stuck is set if the run has not returned PoolOptions.StuckGrace after its context has ended. Without a timeout it is set after
+	// 5 minutes, or after 30 s if all workers wait for a mutex. Both times grow to twice the longest successful run, up to an hour,
+	// so work that is always slow does not count as stuck.
 	Stuck bool
 	// Stack is where the run was when it became Stuck, or else when the pool last found all workers busy: see PoolStats.AllBusySince.
 	// It has two lines for each call, as in a panic. It is "" for other runs.
@@ -152,7 +154,8 @@ func (p *Pool[T]) noteStacks(profile []string) []Running[T] {
 	if since.IsZero() || !slices.ContainsFunc(runs, isUnreported) {
 		return nil
 	}
-	isDeadlock := allWait && time.Since(since) >= 2*p.longestSuccess
+	isLong := time.Since(since) >= 2*p.longestSuccess
+	isDeadlock := allWait && isLong && p.options.Timeout <= 0
 	for i, run := range runs {
 		if !run.Stuck {
 			run.Stack = stacks[i]

@@ -154,7 +154,7 @@ func (s series) scrape(t *testing.T, o *operator, index int) {
 	}
 }
 
-// check lets Prometheus evaluate the shipped rules, and compares the alerts that have fired at any time.
+// check lets Prometheus evaluate the shipped rules, and compares the alerts that have fired at any time. Each must fire once.
 func (s series) check(t *testing.T, firing []string) {
 	program, err := exec.LookPath("promtool")
 	if err != nil {
@@ -169,7 +169,7 @@ func (s series) check(t *testing.T, firing []string) {
 	}
 	rulesPath, _ := filepath.Abs(rules)
 	query := object{
-		"expr":      `group by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1h]))`,
+		"expr":      `count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1h]))`,
 		"eval_time": fmt.Sprint((scrapes-1)*scrapeInterval.Seconds(), "s"), "exp_samples": want,
 	}
 	document, _ := json.Marshal(object{

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -76,6 +78,64 @@ var troubles = map[string]onCall{
 	"failing key": {
 		plant: one("fail"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
 		leader: told{1, []string{"default/x-0 fails and is retried", "dns provider: 503"}, []string{"fails and is retried"}, []string{"dns provider: 503"}},
+	},
+	"keys that fail in turn, each for a moment": {
+		plant: func(o *operator, _, _ *pod) {
+			sites := []*corev1.ConfigMap{o.site("default/x-0", "fail"), o.site("default/x-1", "")}
+			o.every(20*time.Second, func() {
+				slices.Reverse(sites)
+				for i, site := range sites {
+					_ = o.server.Change(o.Context(), site, func() { site.Data["trouble"] = []string{"fail", ""}[i] })
+				}
+			})
+		},
+		after: 50 * time.Second, standby: standsBy, leader: told{alerts: 1, page: []string{"fails and is retried"}},
+	},
+	"a parked key beside a missing Secret": {
+		plant: func(o *operator, _, _ *pod) {
+			o.site("default/x-0", "invalid")
+			o.site("default/x-1", "quiet secret")
+		},
+		after: time.Minute, standby: standsBy, firing: []string{"ControllerParkedKeys", "ControllerMissingObjects"},
+		leader: told{alerts: 1, page: []string{"is parked", "which does not exist"}},
+	},
+	"backlog that shrinks, and then grows": {
+		plant: func(o *operator, _, _ *pod) {
+			o.sites("slow/x", 60, "4s")
+			time.Sleep(90 * time.Second)
+			n := 0
+			o.every(5*time.Second, func() {
+				n++
+				o.site(fmt.Sprint("slow/y-", n), "20s")
+			})
+		},
+		after: 2 * time.Minute, standby: standsBy, firing: []string{"ControllerBacklog"},
+		leader: told{alerts: 1, page: []string{"sites is falling behind", "!catching up"}},
+	},
+	"calls that hang while a backlog shrinks": {
+		plant: func(o *operator, _, _ *pod) {
+			o.sites("slow/x", 60, "4s")
+			time.Sleep(time.Minute)
+			o.sites("default/x", 2, "hang")
+		},
+		after: time.Minute, standby: standsBy, firing: []string{"ControllerStuck"},
+		leader: told{page: []string{"all workers are busy", "!catching up"}},
+	},
+	"lost Lease beside a forbidden kind": {
+		forbidden: "services", plant: func(o *operator, _, _ *pod) { o.server.Inject(harktest.Fault{Resource: "leases", Code: 403}) },
+		after: time.Minute, firing: []string{"NobodyWorks", "ControllerNotSynced"},
+		leader: told{alerts: 2, page: []string{"no leader", "services: forbidden"}}, standby: told{alerts: 2, page: []string{"no leader"}},
+	},
+	"Lease that comes back": {
+		plant: func(o *operator, _, b *pod) {
+			b.stop()
+			lift := o.server.Inject(harktest.Fault{Resource: "leases", Code: 500})
+			time.Sleep(time.Minute)
+			lift()
+			time.Sleep(5 * time.Second)
+			o.start("c", "")
+		},
+		after: time.Minute, standby: standsBy, leader: told{page: []string{allClear, "it had lost the Lease, and has renewed it"}},
 	},
 	"panic": {
 		plant: one("panic"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
@@ -148,7 +208,7 @@ var troubles = map[string]onCall{
 			})
 		},
 		after: 3 * time.Minute, standby: standsBy, firing: []string{"ControllerBacklog"},
-		leader: told{alerts: 1, page: []string{"sites is falling behind", "0.2 keys/s are added and 0.1", "!catching up"}, inspect: []string{"is falling behind"}},
+		leader: told{alerts: 1, page: []string{"sites is falling behind", "0.2 keys/s are added and 0.", "!catching up"}, inspect: []string{"is falling behind"}},
 	},
 	"forbidden kind": {
 		forbidden: "services", plant: one(""), after: 4 * time.Minute, firing: []string{"ControllerNotSynced"},
@@ -175,7 +235,7 @@ var troubles = map[string]onCall{
 	"lost Lease": {
 		plant: func(o *operator, _, _ *pod) { o.server.Inject(harktest.Fault{Resource: "leases", Code: 500}) }, after: 40 * time.Second,
 		firing:  []string{"NobodyWorks"},
-		leader:  told{1, []string{"sites, services: no leader", "Lease default/operator", " 30s"}, []string{"no leader"}, []string{"lease lost"}},
+		leader:  told{1, []string{"sites, services: no leader", "Lease default/operator", "injected fault 3"}, []string{"no leader"}, []string{"lease lost"}},
 		standby: told{alerts: 1, page: []string{"no leader", "!a works"}},
 	},
 	"planned failover during a long reconcile": {
@@ -188,7 +248,7 @@ var troubles = map[string]onCall{
 		},
 		after:   4 * time.Minute,
 		leader:  told{page: []string{allClear, "went from a to b: the caches of its holder were not synced"}, inspect: []string{"were not synced"}, log: []string{"lease has moved"}},
-		standby: told{page: []string{"went from a to b: the caches of its holder were not synced"}, log: []string{"handed over", "!not renewed", "!lease lost"}},
+		standby: told{page: []string{"went from a to b: the caches of its holder were not synced"}, log: []string{"handed over", "!not renewed", "!lease lost", noError}},
 	},
 	"rollout": {
 		plant: func(o *operator, a, b *pod) {

@@ -71,7 +71,10 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	}
 	result, err := c.options.Reconcile(ctx, r)
 	if err != nil && !g.valid() {
-		return result, fmt.Errorf("%w: %w: %w", outcome.ErrInterrupted, g.whyEnded(), err)
+		if why := g.whyEnded(); !errors.Is(err, why) {
+			err = fmt.Errorf("%w: %w", why, err)
+		}
+		return result, fmt.Errorf("%w: %w", outcome.ErrInterrupted, err)
 	}
 	return result, c.awaitRefusedReads(r, err)
 }

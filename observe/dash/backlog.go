@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"slices"
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
@@ -23,8 +24,10 @@ const (
 	usualWait = 10 * time.Second
 	// longWait is how long a key must have waited, or a reconcile must have run, before that is worth a line.
 	longWait = 30 * time.Second
-	// trendWindow is the time over which a backlog is judged.
+	// trendWindow is the longest time over which a backlog is judged.
 	trendWindow = 5 * time.Minute
+	// trendRuns is the number of reconciles that give a usable rate.
+	trendRuns = 10
 )
 
 // trend says how a backlog develops.
@@ -35,25 +38,29 @@ type trend struct {
 	left  time.Duration
 }
 
-// trendOf judges the queue of a controller that has work. The backlog shrinks if it has lost a tenth of the reconciles since its peak,
-// which chance does not explain. Otherwise the controller is behind, but only if reconciles have ended while the oldest key has waited:
-// until then nothing is known about their rate.
+// trendOf judges the queue of a controller that has work, by the last half minute. If few reconciles have ended in that time, it looks
+// further back. The backlog shrinks if it has lost a tenth of the reconciles since its peak, which chance does not explain. Otherwise
+// the controller is behind, but only if reconciles have ended while the oldest key has waited: until then their rate is not known.
 func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 	waited := now.Sub(c.OldestQueued)
 	if c.OldestQueued.IsZero() || waited <= usualWait {
 		return trend{state: keepingUp}
 	}
 	var peak, first *sample // first is the oldest one while that key has waited
-	for i := range samples {
+	for i := range slices.Backward(samples) {
 		s := &samples[i]
-		if now.Sub(s.time) > trendWindow || now.Sub(s.time) < step/2 {
+		age := now.Sub(s.time)
+		if age < step/2 || age > trendWindow {
 			continue
 		}
-		if peak == nil || s.depth > peak.depth {
+		if peak == nil || s.depth >= peak.depth {
 			peak = s
 		}
-		if first == nil && !s.time.Before(c.OldestQueued) {
+		if !s.time.Before(c.OldestQueued) {
 			first = s
+		}
+		if age >= longWait && c.Counts.Runs-s.counts.Runs >= trendRuns {
+			break
 		}
 	}
 	ratesSince := func(s *sample) dashapi.Rates { return ratesBetween(s.counts, c.Counts, now.Sub(s.time)) }
@@ -125,7 +132,7 @@ func (r *recorder) workFindings(c *dashapi.Controller, now time.Time) (problems,
 		a.Code = behind
 		a.PerSecond = &t.rates
 		problems = append(problems, a)
-	case t.state == catchingUp && c.State != stopped:
+	case c.State == catchingUp:
 		a.PerSecond = &t.rates
 		a.Left = t.left.Seconds()
 		notices = append(notices, a)

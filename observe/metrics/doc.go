@@ -40,11 +40,12 @@
 //	hark_oldest_queued_seconds{controller}             how long the oldest queued key has waited
 //	hark_parked_keys{controller}                       keys that are not retried any more
 //	hark_failing_keys{controller}                      keys that have failed since their last success, and are not parked
+//	hark_oldest_failing_seconds{controller}            how long the first of those has been failing
 //	hark_waiting_keys{controller}                      keys that wait for a cache or the server; counted neither as reconciles nor as errors
 //	hark_queued_keys{controller,class}                 class: change (also urgent keys), routine
 //	hark_stuck_reconciles{controller}                  reconciles past their timeout, 5 minutes without one, or in a deadlock
 //	hark_all_workers_busy_seconds{controller}          how long no worker has been free or has finished; 0 below 30 s
-//	hark_missing_object_keys{controller}               keys whose Get of a kind of hark.Reads has found no object
+//	hark_missing_object_keys{controller}               keys whose Get of a kind of hark.Reads has found no object, unless they fail
 //	hark_looping_keys{controller}                      keys that are slowed down for a hot loop
 //	hark_fights{controller}                            changes that another writer keeps undoing
 //	hark_informer_objects{informer}

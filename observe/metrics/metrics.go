@@ -37,6 +37,7 @@ type controller struct {
 	status     func() observe.Status
 	reads      observe.ReadTracker // nil if it tracks none, or has stopped
 	histograms histograms
+	failures   failures
 
 	mu   sync.Mutex
 	adds uint64 // the highest result of countAdds
@@ -111,7 +112,10 @@ func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	c.controllers = append(c.controllers, added)
 	return observe.Hooks{
 		Started: added.histograms.observeStart,
-		Ended:   added.histograms.observeEnd,
+		Ended: func(ctx context.Context, r *observe.Reconcile) {
+			added.histograms.observeEnd(ctx, r)
+			added.failures.observeEnd(r)
+		},
 		Run: func(ctx context.Context) {
 			<-ctx.Done()
 			c.remove(added)
@@ -158,7 +162,7 @@ func newGauge(name, help string, labels ...string) metric {
 
 var (
 	reconciles = newCounter("controller_runtime_reconcile_total", "Total number of reconciliations per controller", "controller", "result")
-	failures   = newCounter("controller_runtime_reconcile_errors_total", "Total number of reconciliation errors per controller", "controller")
+	errorCount = newCounter("controller_runtime_reconcile_errors_total", "Total number of reconciliation errors per controller", "controller")
 	terminal   = newCounter("controller_runtime_terminal_reconcile_errors_total", "Total number of terminal reconciliation errors per controller", "controller")
 	panics     = newCounter("controller_runtime_reconcile_panics_total", "Total number of reconciliation panics per controller", "controller")
 	timeouts   = newCounter("controller_runtime_reconcile_timeouts_total", "Total number of reconciliation timeouts per controller", "controller")
@@ -174,17 +178,18 @@ var (
 	unfinished = newGauge("workqueue_unfinished_work_seconds", "How many seconds of work is in progress and not yet in work_duration", "name", "controller")
 	longest    = newGauge("workqueue_longest_running_processor_seconds", "How many seconds the longest running processor has been running", "name", "controller")
 
-	synced  = newGauge("hark_controller_synced", "Whether the first lists of all kinds are complete", "controller")
-	oldest  = newGauge("hark_oldest_queued_seconds", "How long the oldest queued key has waited", "controller")
-	parked  = newGauge("hark_parked_keys", "Keys that are not retried until their object or a related one changes", "controller")
-	failing = newGauge("hark_failing_keys", "Keys that have failed since their last success, and are not parked", "controller")
-	waiting = newGauge("hark_waiting_keys", "Keys that wait for a cache or the API server, which is no failure", "controller")
-	queued  = newGauge("hark_queued_keys", "Queued keys by class; urgent ones count as changes", "controller", "class")
-	stuck   = newGauge("hark_stuck_reconciles", "Reconciles that run past their timeout, for 5 minutes without one, or in a deadlock", "controller")
-	allBusy = newGauge("hark_all_workers_busy_seconds", "How long all workers have been busy without finishing, from 30 seconds on", "controller")
-	missing = newGauge("hark_missing_object_keys", "Keys that have read an object which does not exist", "controller")
-	looping = newGauge("hark_looping_keys", "Keys that are slowed down because each reconcile causes the next one", "controller")
-	fights  = newGauge("hark_fights", "Changes that a key keeps making because another writer keeps undoing them", "controller")
+	synced     = newGauge("hark_controller_synced", "Whether the first lists of all kinds are complete", "controller")
+	oldest     = newGauge("hark_oldest_queued_seconds", "How long the oldest queued key has waited", "controller")
+	parked     = newGauge("hark_parked_keys", "Keys that are not retried until their object or a related one changes", "controller")
+	failing    = newGauge("hark_failing_keys", "Keys that have failed since their last success, and are not parked", "controller")
+	waiting    = newGauge("hark_waiting_keys", "Keys that wait for a cache or the API server, which is no failure", "controller")
+	queued     = newGauge("hark_queued_keys", "Queued keys by class; urgent ones count as changes", "controller", "class")
+	stuck      = newGauge("hark_stuck_reconciles", "Reconciles that run past their timeout, for 5 minutes without one, or in a deadlock", "controller")
+	allBusy    = newGauge("hark_all_workers_busy_seconds", "How long all workers have been busy without finishing, from 30 seconds on", "controller")
+	missing    = newGauge("hark_missing_object_keys", "Keys that have read an object which does not exist, and have not failed", "controller")
+	failingFor = newGauge("hark_oldest_failing_seconds", "How long the key that has been failing longest has done so", "controller")
+	looping    = newGauge("hark_looping_keys", "Keys that are slowed down because each reconcile causes the next one", "controller")
+	fights     = newGauge("hark_fights", "Changes that a key keeps making because another writer keeps undoing them", "controller")
 
 	objects       = newGauge("hark_informer_objects", "Objects in the informer's store", "informer")
 	events        = newCounter("hark_informer_events_total", "Events received from the API server", "informer")
@@ -198,11 +203,11 @@ var (
 // standardMetrics have the names of controller-runtime and client-go. ownMetrics are the others.
 var (
 	standardMetrics = []metric{
-		reconciles, failures, terminal, panics, timeouts, durations, workers, active,
+		reconciles, errorCount, terminal, panics, timeouts, durations, workers, active,
 		depth, adds, retries, waits, works, unfinished, longest, master,
 	}
 	ownMetrics = []metric{
-		synced, oldest, parked, failing, waiting, queued, stuck, allBusy, looping, fights, missing,
+		synced, oldest, parked, failing, waiting, queued, stuck, allBusy, looping, fights, missing, failingFor,
 		objects, events, relists, watchFailures, stale, lastEvent, pending,
 		holder, acquired, reason,
 	}
@@ -284,7 +289,7 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	send(reconciles, float64(w.Requeued), name, "requeue_after")
 	send(reconciles, float64(w.Runs-w.Succeeded-w.Requeued-w.Failures), name, "requeue") // outcome.ErrAgain
 	send(reconciles, float64(w.Failures), name, "error")
-	send(failures, float64(w.Failures), name)
+	send(errorCount, float64(w.Failures), name)
 	send(terminal, float64(w.Parked), name)
 	send(panics, float64(w.Panics), name)
 	send(timeouts, float64(w.Timeouts), name)
@@ -328,7 +333,8 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	if c.reads != nil {
 		lacking = c.reads.MissingObjects()
 	}
-	send(missing, float64(len(lacking)), name)
+	send(failingFor, c.failures.longest(q).Seconds(), name)
+	send(missing, float64(c.failures.countOthers(lacking)), name)
 	send(looping, float64(status.Looping), name)
 	send(fights, float64(len(status.Fights)), name)
 }

@@ -161,7 +161,7 @@ func hintFor(err error) []any {
 	case reason == nil:
 		return nil
 	case reason.Type == watch.ErrorForbidden:
-		return []any{"hint", "grant the verbs get, list and watch on this resource by RBAC"}
+		return []any{"hint", "grant the verbs list and watch on this resource by RBAC, and get if it is read on demand"}
 	case reason.Type == watch.ErrorUnauthorized:
 		return []any{"hint", "the server does not accept the credentials; renew the token or the kubeconfig"}
 	}

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -13,6 +15,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -179,6 +182,9 @@ func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Ke
 				if !r.allows(o, related) || o.UID() == related.UID() { // its own change has its own event
 					continue
 				}
+				if r == Referenced && !mayContain(o, event.Key.Name) {
+					continue
+				}
 				if hasName := r.namesIn(p.selection.Kind(), o); hasName(event.Key.Name) {
 					keys = append(keys, controller.Key{Resource: resource, Key: o.Key()})
 				}
@@ -187,6 +193,14 @@ func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Ke
 	}
 	slices.SortFunc(keys, controller.CompareKeys)
 	return slices.Compact(keys)
+}
+
+// plainName matches the names that JSON and protobuf both write as they are.
+var plainName = regexp.MustCompile(`^[\w.:-]+$`)
+
+// mayContain reports whether an object may have a name as a value. It is far quicker than decoding the object.
+func mayContain(o *watch.Object, name string) bool {
+	return !plainName.MatchString(name) || bytes.Contains((*wire.Object)(o).AppendBytes(nil), []byte(name))
 }
 
 // postRelated adds a cause for those keys whose objects exist, and would pass the filters at a start.
