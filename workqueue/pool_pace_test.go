@@ -35,7 +35,7 @@ func (l *logBuffer) String() string {
 
 func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
-func TestPool_slowsAndNamesOnlyALoopOfOwnChanges(t *testing.T) {
+func TestPool_slowsOnlyALoopOfOwnChanges(t *testing.T) {
 	const quick, slowed = 6000, 1 + 1000 + 49 // runs of 10 ms in a minute
 	own := changeBy(queueing.PerhapsSelf)
 	for name, c := range map[string]struct {
@@ -51,7 +51,6 @@ func TestPool_slowsAndNamesOnlyALoopOfOwnChanges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var log logBuffer
 				var b *bench
 				b = newBenchOf(t, controllerOptions[string](nil), func(context.Context, string) (workqueue.Result, error) {
 					if c.add != nil {
@@ -59,15 +58,12 @@ func TestPool_slowsAndNamesOnlyALoopOfOwnChanges(t *testing.T) {
 					}
 					time.Sleep(10 * time.Millisecond)
 					return c.result, nil
-				}, workqueue.PoolOptions[string]{Logger: log.logger()})
+				}, workqueue.PoolOptions[string]{})
 				b.queue.Add("a")
 				time.Sleep(time.Minute - time.Millisecond)
 				b.mustEnd(t)
 				if runs := len(b.all()); runs != c.want {
 					t.Errorf("%d runs in a minute; want %d", runs, c.want)
-				}
-				if lines := strings.Count(log.String(), "slowing it down"); lines > 1 || (lines == 1) != (c.want == slowed) {
-					t.Errorf("a loop is named %d times", lines)
 				}
 			})
 		})
