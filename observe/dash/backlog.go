@@ -59,7 +59,9 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 		if !s.time.Before(c.OldestQueued) {
 			first = s
 		}
-		if age >= longWait && c.Counts.Runs-s.counts.Runs >= trendRuns {
+		// The span starts after the end of a reconcile. Starting just before one would count it without the time that it took.
+		followsRun := i > 0 && samples[i-1].counts.Runs < s.counts.Runs
+		if followsRun && age >= longWait && c.Counts.Runs-s.counts.Runs >= trendRuns {
 			break
 		}
 	}
