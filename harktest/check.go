@@ -63,7 +63,7 @@ type Alarm struct {
 // condition that has gone from True to False as absent. Each alarm is confirmed by four more runs, and is reported once.
 //
 // Two differences are allowed. If a fault makes the controller miss an intermediate state, an object may be missing that
-// is also missing when the controller starts only after the last step, such as an old revision. And if the controller
+// is also missing when the controller starts only after that step, such as an old revision. And if the controller
 // creates objects on a schedule, like that of CronJobs, faults that shorten a step do not compare the kinds that it
 // changes on that schedule.
 //
