@@ -347,7 +347,7 @@ const texts = {
   count: ['Objects', '对象'],
   size: ['Size', '大小'],
   events: ['Events/s', '事件/秒'],
-  lastEvent: ['Last event', '最近事件'],
+  lastEvent: ['Last contact', '最近联系'],
   relists: ['Relists', '重新列出'],
   users: ['Used by', '使用方'],
   neverListed: ['Nothing has been listed for {age}.', '已有 {age} 未能列出对象。'],

@@ -55,7 +55,7 @@ func dashboard(t *testing.T, actions bool) (addr string) {
 	board.Attach(shownKeys{keys: []observe.KeyStatus{
 		{Key: watch.Key{Namespace: "shop", Name: "checkout"}, State: observe.Parked, Since: since, Tries: 3, Error: "spec.image: Required value"},
 		{Key: watch.Key{Namespace: "shop", Name: "cart"}, State: observe.Queued, Since: since},
-		{Key: watch.Key{Namespace: "data", Name: "cart"}, State: observe.Queued, Since: since},
+		{Key: watch.Key{Namespace: "data", Name: "cart"}, State: observe.Queued, Since: since, Cause: &observe.Cause{Reason: observe.ReasonInitial}},
 	}})
 	server := httptest.NewServer(board)
 	t.Cleanup(server.Close)
@@ -72,7 +72,7 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 			`rollout +has a backlog|rollout +keeping up`, `rollout/shop/checkout +parked +60m +3`}},
 		{"inspect --lang zh http://" + addr + "/#token=x", []string{`rollout/shop/checkout 已搁置，不再重试`}},
 		{"inspect " + addr + " checkout", []string{`^rollout/shop/checkout  ConfigMap  parked`, `ERROR +spec.image: Required value`, `kind: ConfigMap`}},
-		{"inspect " + addr + " data/cart", []string{`^rollout/data/cart  ConfigMap  queued`, `AHEAD +1`}},
+		{"inspect " + addr + " data/cart", []string{`^rollout/data/cart  ConfigMap  queued`, `WHY +existed at the start`, `AHEAD +1`}},
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(c.args)...)...)
 		if missing := inOrder(got.out, c.want); got.code != cmdutil.ExitDone || got.err != "" || missing != "" {
@@ -268,6 +268,16 @@ func TestDash_showsWhoChangedAnObjectOfARun(t *testing.T) {
 	c.do(c.Delete(t.Context(), m))
 	hark.prints("settings DELETED | done")
 	waitInspect(t, regexp.MustCompile(`^configmaps/default/settings  ConfigMap  deleted .*\n\n.*\n.* ConfigMap settings deleted`), address, "settings")
+}
+
+func TestInspect_showsWhyAChangeCausedNoRun(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	m := c.createConfigMap("settings", "1")
+	hark := c.run("configmaps", "-l", "!ignored", "--when", `object.data.n == "1"`, "--dash", "127.0.0.1:0", "--", program(t, "by-name"))
+	hark.prints("settings ADDED | done")
+	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
+	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +1 change, the last \S+ ago\n`), hark.dashAddress(), "settings")
+	waitInspect(t, regexp.MustCompile(`SCOPE\nconfigmaps +watching +\S+ +1 +1 KiB .* namespace default.*!ignored\n`), hark.dashAddress())
 }
 
 func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {

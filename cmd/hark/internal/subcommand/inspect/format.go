@@ -62,10 +62,11 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 		lines = append(append(lines, alignColumns(rows)...), "")
 	}
 
-	rows = [][]string{headerRow(env, text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadEvents, text.HeadLast)}
+	rows = [][]string{headerRow(env, text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadCached, text.HeadEvents, text.HeadLast, text.HeadScope)}
 	for _, i := range st.Informers {
 		rows = append(rows, []string{
-			i.ID, describeInformerState(env, i.State, i.Stale), formatAge(i.Since, st.Time), fmt.Sprint(i.Objects), fmt.Sprintf("%.1f", i.EventsPerSecond), formatAge(i.LastEvent, st.Time),
+			i.ID, describeInformerState(env, i.State, i.Stale), formatAge(i.Since, st.Time), fmt.Sprint(i.Objects), formatBytes(i.Bytes),
+			fmt.Sprintf("%.1f", i.EventsPerSecond), formatAge(i.LastEvent, st.Time), i.Scope,
 		})
 	}
 	if len(st.Informers) > 0 {
@@ -282,6 +283,9 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		fact(text.HeadNext, describeNext(env, &k.Key, k.Time))
 	}
 	fact(text.HeadAgain, again)
+	if k.State == "queued" && k.Cause != nil {
+		fact(text.HeadWhy, describeCause(env, k.Cause))
+	}
 	fact(text.HeadClass, translateState(env, k.Class))
 	fact(text.HeadLane, k.Lane)
 	fact(text.HeadWait, describeWait(env, &k.Key))
@@ -293,7 +297,7 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		fact(text.HeadStale, stale.Informer+" "+formatAge(stale.Since, k.Time))
 	}
 	if k.Dropped != nil {
-		fact(text.HeadDropped, fmt.Sprint(k.Dropped.Count))
+		fact(text.HeadDropped, env.Say(text.DashDropped, "count", fmt.Sprint(k.Dropped.Count), "age", formatAge(k.Dropped.Last, k.Time)))
 	}
 	if k.Loop != nil {
 		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
