@@ -118,7 +118,8 @@ func scrapeInChild(t *testing.T, program string) (s scrapes) {
 	return s
 }
 
-// compareScrapes fails for each difference that is not listed, and for each listed one that does not occur.
+// compareScrapes fails for each difference that is not listed, and for each listed series that is no longer missing or extra.
+// A listed difference of values need not occur, because two counts can be equal by chance.
 func compareScrapes(t *testing.T, program string, stock, ours scrapes) {
 	occurs := map[difference]bool{}
 	for _, d := range differences {
@@ -152,7 +153,7 @@ func compareScrapes(t *testing.T, program string, stock, ours scrapes) {
 		}
 	}
 	for d, isFound := range occurs {
-		if !isFound {
+		if !isFound && d.how != "value" {
 			t.Errorf("this difference is gone, so remove it here and in the docs: %v", d)
 		}
 	}
