@@ -11,6 +11,8 @@ PACKAGES ?= ./... ./cmd/hark/...
 MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
 # Without grpc's pages of traces the linker drops methods that nothing calls: programs get much smaller.
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
+# Compiler, linker and tests collect their garbage less often, which saves CPU. The limit keeps each of them small.
+LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 .PHONY: help test test-rest simulate race check fmt vet lint tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build snapshot release install demo cluster compat compat-quick conformance browser compare
@@ -18,22 +20,21 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 help: ## what each target does
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 26
 
-# Compiler, linker and tests collect their garbage less often, which saves CPU. The limit keeps each of them small.
 test: ## the tests of the library and the tool; make lint runs vet
-	GOGC=400 GOMEMLIMIT=1GiB $(GO) test -vet=off $(PACKAGES)
+	$(LESS_GC) $(GO) test -vet=off $(PACKAGES)
 
 .PHONY: oldest
 oldest: ## the library's tests with the versions in go.mod, the oldest that it supports
-	GOWORK=off $(GO) test -vet=off ./...
-	cd controllerruntime && GOWORK=off $(GO) test -vet=off ./...
+	GOWORK=off $(LESS_GC) $(GO) test -vet=off ./...
+	cd controllerruntime && GOWORK=off $(LESS_GC) $(GO) test -vet=off ./...
 
 .PHONY: recipes
 recipes: ## build modules outside the clone by the commands in the READMEs and docs/adopt.md, and follow the tutorial; asks the module proxy
 	$(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
 
 test-rest: ## the tests of the other modules that need no real server or browser
-	$(GO) test ./controllerruntime/... ./cmd/hark-apiserver/... ./e2e/bench/... ./e2e/cast ./e2e/compare
-	$(GO) test -short ./e2e/cluster/...
+	$(LESS_GC) $(GO) test -vet=off ./controllerruntime/... ./cmd/hark-apiserver/... ./e2e/bench/... ./e2e/cast ./e2e/compare
+	$(LESS_GC) $(GO) test -vet=off -short ./e2e/cluster/...
 
 race: ## make test and controllerruntime under the race detector, without the slow planted bugs
 	$(GO) test -vet=off -race -timeout 30m -skip TestCheck_findsTheBugsAndPassesTheirFixes $(PACKAGES) ./controllerruntime/...
@@ -59,10 +60,10 @@ tidy: ## fail if go.mod or go.sum is not tidy
 vuln: ## known vulnerabilities in what is compiled; says so if the database cannot be reached
 	.ci/vuln $(MODULES)
 
-cross: ## build the library and the tool for the systems that Hark runs on
+cross: ## compile the library and the tool, unoptimized, for the systems that Hark runs on
 	@for target in $(TARGETS); do \
 		echo "build $$target"; \
-		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(GO) build $(PACKAGES) || exit 1; \
+		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(LESS_GC) $(GO) build -gcflags='all=-N -l -dwarf=false' $(PACKAGES) || exit 1; \
 	done
 
 fuzz: ## each fuzz target for FUZZTIME (default 20s)
