@@ -39,14 +39,15 @@ type trend struct {
 }
 
 // trendOf judges the queue of a controller that has work, by the last half minute. If few reconciles have ended in that time, it looks
-// further back. The backlog shrinks if it has lost a tenth of the reconciles since its peak, which chance does not explain. Otherwise
-// the controller is behind, but only if reconciles have ended while the oldest key has waited: until then their rate is not known.
+// further back. The backlog shrinks if it has lost a tenth of the reconciles since its peak, which chance does not explain. The
+// controller is behind if the backlog has grown by as much in the second half of the oldest key's wait, and reconciles have ended during
+// that wait: until then their rate is not known. A level backlog is neither. It is usual in a rollout, where each write queues its key again.
 func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 	waited := now.Sub(c.OldestQueued)
 	if c.OldestQueued.IsZero() || waited <= usualWait {
 		return trend{state: keepingUp}
 	}
-	var peak, first *sample // first is the oldest one while that key has waited
+	var peak, first, middle *sample // first is the oldest one while that key has waited, and middle in the second half of that
 	for i := range slices.Backward(samples) {
 		s := &samples[i]
 		age := now.Sub(s.time)
@@ -59,6 +60,9 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 		if !s.time.Before(c.OldestQueued) {
 			first = s
 		}
+		if age <= waited/2 {
+			middle = s
+		}
 		// The span starts after the end of a reconcile. Starting just before one would count it without the time that it took.
 		followsRun := i > 0 && samples[i-1].counts.Runs < s.counts.Runs
 		if followsRun && age >= longWait && c.Counts.Runs-s.counts.Runs >= trendRuns {
@@ -66,13 +70,16 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 		}
 	}
 	ratesSince := func(s *sample) dashapi.Rates { return ratesBetween(s.counts, c.Counts, now.Sub(s.time)) }
+	exceedsChance := func(keys int, since *sample) bool {
+		return keys > 0 && uint64(keys)*10 >= c.Counts.Runs-since.counts.Runs
+	}
 	if peak != nil {
-		shrunk := peak.depth - c.Keys.Queued
-		if shrunk > 0 && uint64(shrunk)*10 >= c.Counts.Runs-peak.counts.Runs {
+		if shrunk := peak.depth - c.Keys.Queued; exceedsChance(shrunk, peak) {
 			return trend{catchingUp, ratesSince(peak), now.Sub(peak.time) / time.Duration(shrunk) * time.Duration(c.Keys.Queued)}
 		}
 	}
-	if first != nil && waited > longWait && c.Counts.Runs > first.counts.Runs {
+	isGrowing := middle != nil && exceedsChance(c.Keys.Queued-middle.depth, middle)
+	if isGrowing && waited > longWait && c.Counts.Runs > first.counts.Runs {
 		return trend{state: behind, rates: ratesSince(first)}
 	}
 	return trend{state: backlog}
