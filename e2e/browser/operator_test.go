@@ -226,6 +226,12 @@ func (o *operator) reconcileSite(ctx context.Context, c *hark.Cache, api typed.C
 		site.Data["checked"] = site.ResourceVersion
 	case "fight":
 		site.Data["color"] = "blue"
+	case "status": // healthy, with one write, which queues the site again
+		time.Sleep(250 * time.Millisecond)
+		if site.Data["ready"] != "" {
+			return nil
+		}
+		site.Data["ready"] = "true"
 	case "deadlock":
 		o.waitForTheLock()
 		return nil

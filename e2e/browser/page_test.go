@@ -364,7 +364,7 @@ func TestOverview_saysWhoWorks(t *testing.T) {
 	for state, want := range map[string][2]string{
 		"standby":   {"Standing by: pod-b works", "待命中：pod-b 在工作"},
 		"idle":      {"does not show the runs and failures of pod-b", "本页不显示 pod-b"},
-		"no-worker": {"no process is known to work", "没有 leader，未发现持有"},
+		"no-worker": {"no leader is known", "未发现 Lease"},
 	} {
 		t.Run(state, func(t *testing.T) {
 			s := calm()

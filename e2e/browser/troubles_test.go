@@ -262,6 +262,47 @@ var troubles = map[string]onCall{
 		leader:  told{page: []string{allClear, "its holder stopped and released it"}, log: []string{noWarning, noError}},
 		standby: told{page: []string{"This process is standing by", "its holder stopped and released it"}, log: []string{noWarning, noError}},
 	},
+	"many new objects, whose reconciles write a status": {
+		plant: func(o *operator, _, _ *pod) { o.sites("default/x", 400, "status") }, after: 45 * time.Second, standby: standsBy,
+		leader: told{page: []string{"!falling behind"}, inspect: []string{"!falling behind"}, log: []string{noWarning, noError}},
+	},
+	"restart while the server is unreachable": {
+		plant: func(o *operator, a, b *pod) {
+			failWatches(harktest.Fault{Code: 503})(o, a, b)
+			b.stop()
+			o.start("c", "")
+		},
+		after: time.Minute, firing: []string{"InformerStale"},
+		leader: told{alerts: 1, page: []string{"unreachable"}}, standby: told{alerts: 1, page: []string{"unreachable"}},
+	},
+	"start while the server is unreachable": {
+		plant: func(o *operator, a, b *pod) {
+			a.stop()
+			b.stop()
+			o.server.Inject(harktest.Fault{Code: 503})
+			o.start("c", "")
+			o.start("d", "")
+		},
+		after: time.Minute, firing: []string{"ControllerNotSynced"},
+		leader: told{alerts: 1, page: []string{"unreachable"}}, standby: told{alerts: 1, page: []string{"unreachable"}},
+	},
+	"Lease that cannot be written, beside a revoked permission": {
+		plant: func(o *operator, a, b *pod) {
+			o.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: 500})
+			failWatches(harktest.Fault{Resource: "secrets", Code: 403})(o, a, b)
+		},
+		after: time.Minute, firing: []string{"NobodyWorks", "InformerStale"},
+		leader: told{alerts: 2, page: []string{"no leader", "secrets: forbidden"}}, standby: told{alerts: 2, page: []string{"no leader", "secrets: forbidden"}},
+	},
+	"standby that may not use the Lease": {
+		plant: func(o *operator, _, b *pod) {
+			b.forbidden.Store("leases")
+			o.server.CloseWatches()
+		},
+		after: time.Minute, firing: []string{"StandbyCannotTakeOver"},
+		leader:  told{page: []string{allClear}},
+		standby: told{alerts: 1, page: []string{"no leader is known", "get leases"}, inspect: []string{"no leader is known"}},
+	},
 	"crash and restart of the leader": {
 		plant: func(o *operator, a, _ *pod) {
 			a.forbidden.Store("*")
@@ -294,6 +335,16 @@ func TestOnCall_isToldTheTruth(t *testing.T) {
 			t.Run("Prometheus", func(t *testing.T) { r.series.check(t, c.firing) })
 		})
 	}
+}
+
+// While the writes of a Lease fail and the caches are stale, a replica gives the two reasons in turn.
+func TestAlerts_fireWhileTheReasonForNoLeaderAlternates(t *testing.T) {
+	const labels = `job="operator",instance="a",name="operator"`
+	series{
+		`leader_election_master_status{` + labels + `}`:                   slices.Repeat([]string{"0"}, scrapes),
+		`hark_lease_status_reason{reason="NotSynced",` + labels + `}`:     slices.Repeat([]string{"1", "stale"}, scrapes/2),
+		`hark_lease_status_reason{reason="RequestFailed",` + labels + `}`: slices.Repeat([]string{"stale", "1"}, scrapes/2),
+	}.check(t, []string{"NobodyWorks"})
 }
 
 func (r *recorded) check(t *testing.T, want told, keyPage []string) {

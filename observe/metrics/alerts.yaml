@@ -4,23 +4,36 @@
 groups:
 - name: hark
   rules:
+  # Between two failed writes of the Lease, a read may succeed and change the reason. If all informers fail, the server is unreachable.
   - alert: NobodyWorks
     expr: |
       sum by (namespace, job, name) (leader_election_master_status) == 0
-        unless on (namespace, job, name) hark_lease_status_reason{reason=~"NotSynced|NotStarted"}
-        unless on (namespace, job) min by (namespace, job) (hark_informer_stale) == 1
+        unless on (namespace, job, name) (
+          hark_lease_status_reason{reason=~"NotSynced|NotStarted"}
+            unless on (namespace, job, name) max_over_time(hark_lease_status_reason{reason=~"Forbidden|RequestFailed"}[2m])
+        )
+        unless on (namespace, job) min by (namespace, job) (hark_informer_stale + hark_informer_failures) > 0
     for: 2m
     labels: {severity: critical}
     annotations:
       summary: 'There is no leader: no process works with the Lease {{ $labels.name }}.'
       action: hark_lease_status_reason has the reason, and hark_lease_holder_info the last holder.
+  - alert: StandbyCannotTakeOver
+    expr: |
+      count by (namespace, job, name) (hark_lease_status_reason{reason="Forbidden"})
+        and on (namespace, job, name) leader_election_master_status == 1
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} replicas may not use the Lease {{ $labels.name }}, so they cannot replace the leader.'
+      action: hark_lease_status_reason names the replicas. Check their service account and its RBAC rules for Leases.
   - alert: InformerStale
     expr: count by (namespace, job) (max by (namespace, job, informer) (hark_informer_stale) > 0)
     for: 2m
     labels: {severity: critical}
     annotations:
-      summary: 'The watches of {{ $value }} kinds keep failing. Objects that need these caches are not reconciled, unless the controller allows stale ones.'
-      action: The log and the dashboard have the kinds and the reason, such as a missing permission. hark_waiting_keys counts the objects.
+      summary: 'The watches of {{ $value }} kinds keep failing in at least one replica. That replica reconciles no object that needs these caches, unless the controller allows stale ones.'
+      action: hark_informer_stale names the replicas. Their logs and dashboards have the reason, such as a missing permission. hark_waiting_keys counts the objects.
   - alert: InformerFailing
     expr: |
       count by (namespace, job) (max by (namespace, job, informer) (hark_informer_failures) > 0)
@@ -31,12 +44,17 @@ groups:
       summary: 'No changes of {{ $value }} kinds arrive, because their requests fail.'
       action: The log has the kinds and the reason.
   - alert: ControllerNotSynced
-    expr: min by (namespace, job, controller) (hark_controller_synced) == 0
+    expr: |
+      count by (namespace, job) (min by (namespace, job, controller) (hark_controller_synced) == 0)
+        unless on (namespace, job) (
+          hark_informer_stale == 1
+            and on (namespace, job) min by (namespace, job) (hark_informer_stale + hark_informer_failures) > 0
+        )
     for: 5m
     labels: {severity: critical}
     annotations:
-      summary: 'Controller {{ $labels.controller }} has not started: a first list is missing.'
-      action: Its log and /readyz say what is missing, such as a permission or a CRD.
+      summary: '{{ $value }} controllers have not started in at least one replica: a first list is missing.'
+      action: hark_controller_synced names the controllers and replicas. Their logs and /readyz say what is missing, such as a permission or a CRD.
   - alert: ControllerStuck
     expr: sum by (namespace, job, controller) (hark_stuck_reconciles) > 0
     for: 1m

@@ -71,7 +71,7 @@ const texts = {
   standsBy: ['This process is standing by.', '本进程正在待命。'],
   wellHere: ['The keys of this process have no problems.', '本进程负责的 key 没有问题。'],
   notices: ['Worth knowing', '当前情况'],
-  'no-worker.heading': ['{controllers}: no leader; no process is known to work with the Lease {leases}', '{controllers}：没有 leader，未发现持有 Lease {leases} 并在工作的进程'],
+  'no-worker.heading': ['{controllers}: no leader is known for the Lease {leases}', '{controllers}：未发现 Lease {leases} 的 leader'],
   nobodyWorksOn: ['{controllers}: no process is known to work with {n} of {all} Leases', '{controllers}：{all} 个 Lease 中有 {n} 个未发现工作进程'],
   andNoLeader: ['; no process is known to work with the Lease {leases}', '；未发现持有 Lease {leases} 并在工作的进程'],
   'taking-over.heading': ['{controllers}: the Lease {leases} is changing hands', '{controllers}：Lease {leases} 正在交接'],

@@ -370,7 +370,7 @@ func TestInspect_saysWhoWorks(t *testing.T) {
 		{standby, "--lang zh", []string{"本进程正在待命", "b 正在工作"}},
 		{standby, "x", []string{"not handled here", "HELD BY +b"}},
 		{shownKeys{keys: foreign, leases: []replicas.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
-		{shownKeys{leases: []replicas.LeaseStatus{{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no leader; no process .* shop/l .*no right"}},
+		{shownKeys{leases: []replicas.LeaseStatus{{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no leader is known .* shop/l .*no right"}},
 		{shownKeys{keys: []observe.KeyStatus{{State: observe.Parked, Error: "x"}, {State: observe.Parked, Error: "y"}}}, "", []string{"2 different errors"}},
 	} {
 		board := dash.New(dash.Options{})

@@ -61,7 +61,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	AttentionPanic    = message("{keys} {keys:key|keys} panicked", "{keys} 个 key 运行时 panic")
 	AttentionBehind   = message("{controllers} is falling behind, {keys} {keys:key waits|keys wait}", "{controllers} 处理跟不上，{keys} 个 key 在等待")
 	AttentionOverrun  = message("{controllers} is slow, {keys} {keys:event waits|events wait}", "{controllers} 处理太慢，{keys} 个事件在等待")
-	AttentionNoWorker = message("{controllers}: no leader; no process is known to work with the Lease {leases}", "{controllers}：没有 leader，未发现持有 Lease {leases} 并在工作的进程")
+	AttentionNoWorker = message("{controllers}: no leader is known for the Lease {leases}", "{controllers}：未发现 Lease {leases} 的 leader")
 	AttentionLoop     = message("{key} runs in a loop of its own writes and is slowed down", "{key} 因自己的写入而循环运行，已被限速")
 	AttentionStale    = message("{informer}: {state}; {keys} {keys:key waits|keys wait} in {controllers}", "{informer}：{state}；{controllers} 有 {keys} 个 key 在等待")
 	AttentionWaiting  = message("{controllers}: {keys} {keys:key waits|keys wait} for a cache or the API server", "{controllers}：{keys} 个 key 在等待缓存或 API server")
