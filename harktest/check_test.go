@@ -441,6 +441,55 @@ func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 	}
 }
 
+func TestCheck_countsRandomKeysOutside(t *testing.T) {
+	type role struct {
+		Name string `json:"name"`
+	}
+	for name, c := range map[string]struct {
+		add   func(roles map[string]any, name string)
+		alarm string
+	}{
+		"with values":    {func(roles map[string]any, name string) { roles[name] = "reader" }, "differs outside roles.app-*"},
+		"without values": {func(roles map[string]any, name string) { roles[name] = struct{}{} }, "differs outside roles.app-*"},
+		"in a list": {func(roles map[string]any, name string) {
+			all, _ := roles["all"].([]role)
+			roles["all"] = append(all, role{name})
+		}, "differs outside roles.all[app-*]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var roles map[string]any // of one run
+			s := living(func(j job) error {
+				app, err := j.api.ConfigMaps("default").Get(j.ctx, "app", metav1.GetOptions{})
+				if err != nil || app.Annotations["role"] != "" {
+					return err
+				}
+				name := "app-" + rand.Text()
+				c.add(roles, name) // it leaks if the next write fails
+				return j.annotate("role", name)
+			})
+			s.Steps = s.Steps[:1]
+			s.Setup = func(*harktest.Server) error { roles = map[string]any{}; return nil }
+			s.Outside = func() any { return map[string]any{"roles": roles} }
+			s.Accept = []string{"*"}
+			if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || alarms[0].Name != c.alarm {
+				t.Errorf("want only %q", c.alarm) // the log has the alarms
+			}
+		})
+	}
+}
+
+func TestCheck_takesARareKeyOutsideForNoRandomOne(t *testing.T) {
+	runs := 0
+	s := living(copySize)
+	s.Steps = s.Steps[:1]
+	s.Setup = func(*harktest.Server) error { runs++; return nil }
+	s.Outside = func() any { return map[string]int{fmt.Sprint("first-", runs == 1): 1} }
+	s.Accept = []string{"*"}
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || alarms[0].Name != "unstable differs outside first-false" {
+		t.Error("want one alarm, with the real key") // the log has the alarms
+	}
+}
+
 func TestCheck_takesNoTimeOfAScheduleForADifference(t *testing.T) {
 	s := living(func(j job) error {
 		if j.has("backup") {

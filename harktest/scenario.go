@@ -32,7 +32,7 @@ type Scenario struct {
 	Steps []Step
 
 	// Outside returns the state outside of the cluster, such as the resources of a fake cloud. It is compared like an object, as JSON.
-	// It may be nil.
+	// Keys that are new in each run are compared without their random words, as "app-*", and counted. It may be nil.
 	Outside func() any
 	// Invariant returns an error for a state that must never occur. It is called after each change by the controller, and at the
 	// end of each step. It may be nil.

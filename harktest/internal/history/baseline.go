@@ -95,6 +95,7 @@ func (r Rules) ignores(subject string) bool {
 type Baseline struct {
 	runs  []*view
 	words vocabulary
+	keys  outsideKeys
 	// isRandom has the fields, as subjects, that have another value in each run.
 	isRandom map[string]bool
 }
@@ -102,14 +103,15 @@ type Baseline struct {
 // NewBaseline returns the baseline of two runs or more. They should differ in their times and resourceVersions, so that the
 // fields which are derived from these are found.
 func NewBaseline(runs ...*Run) *Baseline {
-	return (&Baseline{words: vocabularyOf(runs), isRandom: map[string]bool{}}).With(runs...)
+	words := vocabularyOf(runs)
+	return (&Baseline{words: words, keys: outsideKeysOf(runs, words), isRandom: map[string]bool{}}).With(runs...)
 }
 
 // With returns the baseline of other runs of the same controller. It keeps what b has learned about names and fields.
 func (b *Baseline) With(runs ...*Run) *Baseline {
-	next := &Baseline{words: b.words, isRandom: maps.Clone(b.isRandom)}
+	next := &Baseline{words: b.words, keys: b.keys, isRandom: maps.Clone(b.isRandom)}
 	for _, r := range runs {
-		next.runs = append(next.runs, newView(r, b.words))
+		next.runs = append(next.runs, newView(r, b.words, b.keys))
 	}
 	for step := range runs[0].Checkpoints {
 		next.findRandomFields(step)
@@ -168,7 +170,7 @@ type Comparison struct {
 
 // Compare returns the comparison of a run.
 func (b *Baseline) Compare(r *Run, rules Rules) Comparison {
-	return Comparison{b, newView(r, b.words), rules}
+	return Comparison{b, newView(r, b.words, b.keys), rules}
 }
 
 // At returns the differences at a checkpoint that the run has from every run of the baseline, the most telling one first.
@@ -191,7 +193,7 @@ func (c Comparison) At(step int) []Difference {
 func (b *Baseline) Inconsistency(step int, rules Rules) ([]Difference, Comparison) {
 	for _, r := range b.runs[1:] {
 		for _, pair := range [][]*view{{r, b.runs[0]}, {b.runs[0], r}} {
-			c := Comparison{&Baseline{runs: pair[1:], words: b.words, isRandom: b.isRandom}, pair[0], rules}
+			c := Comparison{&Baseline{runs: pair[1:], words: b.words, keys: b.keys, isRandom: b.isRandom}, pair[0], rules}
 			if found := c.At(step); len(found) > 0 {
 				return found, c
 			}
@@ -205,7 +207,7 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 	got, want := run.stateAt(step), reference.stateAt(step)
 	late, lateState := reference, want // so nothing counts as a record
 	if r := c.rules.LateStarts[step]; r != nil {
-		late = newView(r, c.words)
+		late = newView(r, c.words, c.keys)
 		lateState = late.stateAt(step)
 	}
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(got)), maps.Keys(want))

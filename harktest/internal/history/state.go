@@ -51,14 +51,18 @@ type group struct {
 type view struct {
 	*Run
 	words  vocabulary
+	keys   outsideKeys
 	clean  func(string) string
 	states map[int]state
 	// flattened has the fields of the objects, most of which are in several states.
 	flattened map[*object.Version]map[string][]string
 }
 
-func newView(r *Run, words vocabulary) *view {
-	return &view{Run: r, words: words, clean: words.textCleaner(r), states: map[int]state{}, flattened: map[*object.Version]map[string][]string{}}
+func newView(r *Run, words vocabulary, keys outsideKeys) *view {
+	return &view{
+		Run: r, words: words, keys: keys, clean: words.textCleaner(r),
+		states: map[int]state{}, flattened: map[*object.Version]map[string][]string{},
+	}
 }
 
 // stateAt returns the state at the checkpoint of a step.
@@ -91,7 +95,7 @@ func (v *view) stateAt(step int) state {
 		}
 	}
 	if end.Outside != nil {
-		s[outsideID] = &group{matters: true, fields: v.flatten(end.Outside)}
+		s[outsideID] = &group{matters: true, fields: v.flatten(end.Outside, v.keys.canonical)}
 	}
 	v.states[step] = s
 	return s
@@ -225,22 +229,30 @@ func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
 			delete(metadata, field)
 		}
 	}
-	v.flattened[version] = v.flatten(content)
+	v.flattened[version] = v.flatten(content, func(key string) (string, bool) { return key, false })
 	return v.flattened[version]
 }
 
 // flatten returns the sorted values of each path in decoded JSON. The items of a list are told apart by their name or
-// type, and not by their order. Empty lists and maps count as absent.
-func (v *view) flatten(root any) map[string][]string {
+// type, and not by their order. Empty lists and maps count as absent. Keys and the names of items go through canonical.
+// Several random ones share a path, so each of them gets a value there, by which they are counted.
+func (v *view) flatten(root any, canonical func(key string) (name string, isRandom bool)) map[string][]string {
 	fields := map[string][]string{}
-	var walk func(path string, value any)
-	walk = func(path string, value any) {
+	var walk func(path string, value any, isCounted bool)
+	walk = func(path string, value any, isCounted bool) {
+		switch value.(type) {
+		case nil, map[string]any, []any:
+			if isCounted {
+				fields[path] = append(fields[path], "an entry")
+			}
+		}
 		switch value := value.(type) {
 		case nil:
 		case map[string]any:
 			for name, member := range value {
 				if !isVolatile(name) {
-					walk(strings.TrimPrefix(path+"."+v.clean(name), "."), member)
+					name, isRandom := canonical(v.clean(name))
+					walk(strings.TrimPrefix(path+"."+name, "."), member, isRandom)
 				}
 			}
 		case []any:
@@ -248,7 +260,8 @@ func (v *view) flatten(root any) map[string][]string {
 				members, _ := item.(map[string]any)
 				name, _ := members["name"].(string)
 				itemType, _ := members["type"].(string)
-				walk(path+"["+v.clean(cmp.Or(name, itemType))+"]", item)
+				name, isRandom := canonical(v.clean(cmp.Or(name, itemType)))
+				walk(path+"["+name+"]", item, isRandom)
 			}
 		case string:
 			fields[path] = append(fields[path], strconv.Quote(v.clean(value)))
@@ -258,7 +271,7 @@ func (v *view) flatten(root any) map[string][]string {
 			fields[path] = append(fields[path], fmt.Sprint(value))
 		}
 	}
-	walk("", root)
+	walk("", root, false)
 	for _, values := range fields {
 		slices.Sort(values)
 	}
