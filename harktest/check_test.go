@@ -441,6 +441,27 @@ func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 	}
 }
 
+func TestCheck_losesTheResponseForARandomNameWithALateWatch(t *testing.T) {
+	s := living(nil)
+	s.Steps = s.Steps[:1]
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		hasCreated := false // this covers a stale cache, unless the response is lost
+		return onClientGo(func(j job) error {
+			if all, _ := j.secrets.List(labels.Everything()); j.isGone() || hasCreated || len(all) > 0 {
+				return nil
+			}
+			err := j.create("key-"+strings.ToLower(rand.Text()), nil)
+			hasCreated = err == nil
+			return err
+		})(ctx, config)
+	}
+	s.Accept = []string{"*"}
+	alarms := harktest.Check(t, s).Alarms
+	if len(alarms) != 1 || alarms[0].Name != "surplus secrets/default/key-*" || alarms[0].Plan != "step-1-lose-response-create-secrets-1-late-watch" {
+		t.Errorf("got %+v", alarms)
+	}
+}
+
 func TestCheck_countsRandomKeysOutside(t *testing.T) {
 	type role struct {
 		Name string `json:"name"`

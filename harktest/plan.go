@@ -158,7 +158,7 @@ func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans [
 		if w.step > 0 && w.step < len(s.Steps) {
 			add(overtaken)
 		}
-		if w.hasGeneratedName && reference.watched[w.id.resource] {
+		if w.createsRandomName && reference.watched[w.id.resource] {
 			plans = append(plans, plan{fault: lostResponse, step: w.step, write: w.id, resource: w.id.resource})
 		}
 	}
@@ -196,6 +196,7 @@ func chooseWrites(all []sentWrite, baseline *history.Baseline) (chosen []sentWri
 		}
 		if !baseline.IsStableName(w.id.name) {
 			w.id = w.anyName
+			w.createsRandomName = w.createsRandomName || w.id.verb == "create"
 		}
 		g := group{w.step, w.id}
 		g.id.nth = 0

@@ -174,11 +174,12 @@ func (r *trial) pause(latency time.Duration) {
 type sentWrite struct {
 	step int
 	// id and anyName both identify it.
-	id, anyName      writeID
-	code             int
-	hasChanged       bool
-	hasPrecondition  bool // it fails if the object has another resourceVersion
-	hasGeneratedName bool
+	id, anyName     writeID
+	code            int
+	hasChanged      bool
+	hasPrecondition bool // it fails if the object has another resourceVersion
+	// createsRandomName is set for a create with generateName. chooseWrites also sets it if the controller has made up the name.
+	createsRandomName bool
 }
 
 // write sends a write, with the fault of the plan if that is for this one.
@@ -302,7 +303,7 @@ func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response,
 	for _, c := range p.history.Changes[first:] {
 		if c.Author == service.Controller && c.Old == nil {
 			created := c.New.Meta()
-			w.hasGeneratedName = created.GetGenerateName() != ""
+			w.createsRandomName = created.GetGenerateName() != ""
 			isOrphan = slices.ContainsFunc(created.GetOwnerReferences(), func(owner metav1.OwnerReference) bool { return p.isGone[owner.UID] })
 		}
 	}
