@@ -219,7 +219,7 @@ var troubles = map[string]onCall{
 	"revoked permission": {
 		plant: failWatches(harktest.Fault{Resource: "secrets", Code: 403}), after: time.Minute, firing: []string{"InformerStale"},
 		leader:  told{1, []string{"secrets: forbidden", "The cache is stale; 1 key waits in sites", "!fails and is retried"}, []string{"1 key waits"}, []string{"cache is stale"}},
-		standby: told{alerts: 1, page: []string{"secrets: forbidden", "!no leader"}},
+		standby: told{alerts: 1, page: []string{"secrets: forbidden", "!no leader", "!0 keys wait"}, inspect: []string{"cache is stale", "!0 keys wait"}},
 		keyPage: []string{"waits for a cache", "!does not exist"},
 	},
 	"throttled watch": {
@@ -229,7 +229,7 @@ var troubles = map[string]onCall{
 	},
 	"unreachable server": {
 		plant: failWatches(harktest.Fault{Code: 503}), after: time.Minute, firing: []string{"InformerStale"},
-		leader:  told{alerts: 1, page: []string{"and 2 more informers: unreachable", "Lease default/operator"}, inspect: []string{"and 2 more"}},
+		leader:  told{alerts: 1, page: []string{"and 2 more informers: unreachable", "Lease default/operator"}, inspect: []string{"and 2 more", "no leader is known for the Lease default/operator"}},
 		standby: told{alerts: 1, page: []string{"and 2 more informers: unreachable"}},
 	},
 	"lost Lease": {

@@ -104,7 +104,7 @@ function explain(alert, state) {
       return { heading: t('overrun', values), why: t('overrunWhy', values), to: link('informers') };
     default: { // an informer that receives nothing
       const blocked = some.some(c => c.state === 'not-started');
-      const effect = alert.stale ? t('staleKeys', { ...values, n: alert.keys || 0 }) : t('blind', values);
+      const effect = !alert.stale ? t('blind', values) : t(alert.keys ? 'staleKeys' : 'waitsForCache', { ...values, n: alert.keys });
       const why = !names.length ? error : !blocked ? effect : t(alert.keys ? 'blocksKeys' : 'blocks', values);
       const lease = alert.leases && t('andNoLeader', values);
       return { heading: alert.informer ? t('informerIs', values) : name(alert.code), why: [why, lease], to: link('informers') };

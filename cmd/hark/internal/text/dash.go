@@ -65,6 +65,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	AttentionLoop     = message("{key} runs in a loop of its own writes and is slowed down", "{key} 因自己的写入而循环运行，已被限速")
 	AttentionStale    = message("{informer}: {state}; {keys} {keys:key waits|keys wait} in {controllers}", "{informer}：{state}；{controllers} 有 {keys} 个 key 在等待")
 	AttentionWaiting  = message("{controllers}: {keys} {keys:key waits|keys wait} for a cache or the API server", "{controllers}：{keys} 个 key 在等待缓存或 API server")
+	DashAndNoLeader   = message("{problem}; no leader is known for the Lease {leases}", "{problem}；未发现 Lease {leases} 的 leader")
 	DashStale         = message("{state}, cache is stale", "{state}，缓存已过期")
 	AttentionStuck    = message("{key} is stuck: its reconcile does not return", "{key} 卡住了：调谐一直没有返回")
 	AttentionMore     = message("{problem} (and {keys} more {keys:key|keys})", "{problem}（另有 {keys} 个 key）")

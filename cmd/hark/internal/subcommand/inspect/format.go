@@ -243,7 +243,7 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 	switch {
 	case !ok && len(a.Controllers) == 0:
 		return informer + env.Lang.Colon() + translateState(env, a.Code)
-	case a.Stale:
+	case a.Stale && a.Keys > 0:
 		m = text.AttentionStale
 	case !ok:
 		m = text.AttentionInformer
@@ -251,8 +251,13 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 	if one, ok := problemsOfOne[a.Code]; ok && a.Key != "" {
 		m = one
 	}
-	return env.Say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", strings.Join(a.Leases, ", "),
+	leases := strings.Join(a.Leases, ", ")
+	line := env.Say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", leases,
 		"informer", informer, "state", describeInformerState(env, a.Code, a.Stale), "object", a.Object, "left", formatSeconds(a.Left))
+	if a.Informer != "" && leases != "" { // one outage causes both
+		return env.Say(text.DashAndNoLeader, "problem", line, "leases", leases)
+	}
+	return line
 }
 
 // formatKeyDetails writes the details of a key. again says when a parked one runs again.
