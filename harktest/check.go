@@ -2,25 +2,13 @@ package harktest
 
 import (
 	"cmp"
-	"context"
-	"fmt"
-	"net"
-	"net/http"
-	"os"
 	"regexp"
-	"runtime/debug"
-	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
-
 	"github.com/gocampus/hark/harktest/internal/bubble"
 	"github.com/gocampus/hark/harktest/internal/history"
-	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // Report is the result of Check.
@@ -127,13 +115,6 @@ type checker struct {
 	healed, unconfirmed int
 }
 
-// cause is what Check knows about an alarm.
-type cause struct {
-	*finding          // the first one
-	plans    int      // that have shown it
-	names    []string // of all its findings
-}
-
 const (
 	// patience is the time that a controller gets to repair a difference. It covers the usual periods of RequeueAfter.
 	patience = 15 * time.Minute
@@ -186,111 +167,6 @@ func (c *checker) play(t *testing.T, o trialOptions) *trial {
 	return nil
 }
 
-// playReference plays the scenario without a fault. It ends the test if that fails.
-func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
-	t.Helper()
-	r := c.play(t, o)
-	switch {
-	case r.failure != nil:
-		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s", r.failure, strings.Join(alone(r).LastChanges(), "\n    "))
-	case r.exit != nil && strings.Contains(r.exit.Error(), "name") && strings.Contains(r.exit.Error(), "already exists"):
-		t.Fatalf("harktest: the controller cannot start twice: %v\nSet Controller.SkipNameValidation in the manager's options.", r.exit)
-	case r.exit != nil:
-		t.Fatalf("harktest: without any fault, the controller has returned an error: %v", r.exit)
-	}
-	return r
-}
-
-// playWithoutFaults sets the baseline, and returns one of its runs. It returns nil if a defect leaves nothing to compare with.
-func (c *checker) playWithoutFaults(t *testing.T) *trial {
-	t.Helper()
-	var runs []*history.Run
-	var first *trial
-	for variant := range references {
-		r := c.playReference(t, trialOptions{lastStep: len(c.scenario.Steps), variant: variant})
-		first = cmp.Or(first, r)
-		if f := c.findWithoutFault(t, r); f != nil {
-			c.raise(t, plan{}, f)
-			t.Error("harktest: no fault was injected, because the controller fails without one")
-			return nil
-		}
-		runs = append(runs, &r.history)
-	}
-	c.baseline = history.NewBaseline(runs...)
-	for step := range len(c.scenario.Steps) + 1 {
-		if differences, comparison := c.baseline.Inconsistency(step, history.Rules{Ignores: c.ignores}); len(differences) > 0 {
-			f := newFinding(step, differences, comparison)
-			f.name = "unstable " + f.name
-			c.raise(t, plan{}, f)
-			break
-		}
-	}
-	for _, name := range c.baseline.NeverReady() {
-		t.Logf("note: %s is never True, also without a fault; so the controller may wait for something that Scenario.Others must provide", name)
-	}
-	c.report.Writes = len(first.writes)
-	for _, w := range first.writes {
-		if !w.hasChanged && w.code < http.StatusMultipleChoices {
-			c.report.NoOps++
-		}
-	}
-	return first
-}
-
-// alone returns the comparison of a run with itself, which can describe its changes.
-func alone(r *trial) history.Comparison {
-	return history.NewBaseline(&r.history, &r.history).Compare(&r.history, history.Rules{})
-}
-
-// findWithoutFault returns a defect that one run without a fault shows by itself, or nil.
-func (c *checker) findWithoutFault(t *testing.T, r *trial) *finding {
-	t.Helper()
-	isBusy := func(r *trial, step int, wait time.Duration) bool {
-		return len(r.history.LateChanges(step)) >= max(int(wait/4/restlessRate), 3)
-	}
-	if f := findWithoutComparing(r, alone); f != nil {
-		return f
-	}
-	for step := range r.lastStep + 1 {
-		if !isBusy(r, step, c.scenario.Settle) {
-			continue
-		}
-		longer := c.playReference(t, trialOptions{lastStep: step, patience: patience})
-		if f := findWithoutComparing(longer, alone); f != nil {
-			return f
-		}
-		if !isBusy(longer, step, c.scenario.Settle+patience) {
-			t.Fatalf("harktest: %v after %s the controller is still at work: raise Scenario.Settle", c.scenario.Settle, c.scenario.describeStep(step))
-		}
-		return restless(step, alone(longer), longer.history.LateChanges(step))
-	}
-	return nil
-}
-
-// ignoresTime reports whether a brief run without a fault equals the full ones. It does not if a timer makes the controller act.
-func (c *checker) ignoresTime(t *testing.T, reference *trial) bool {
-	t.Helper()
-	var previous time.Duration
-	for _, change := range reference.history.Changes {
-		stepBegan := time.Duration(change.Step) * c.scenario.Settle
-		if change.Author != service.User && change.At-max(previous, stepBegan) >= quietTime {
-			return false
-		}
-		previous = change.At
-	}
-	r := c.play(t, trialOptions{lastStep: reference.lastStep, isBrief: true})
-	if r.failure != nil || r.problem != nil {
-		return false
-	}
-	comparison := c.baseline.Compare(&r.history, history.Rules{Ignores: c.ignores})
-	for step := range r.lastStep + 1 {
-		if _, isReached := r.history.Checkpoints[step]; !isReached || len(comparison.At(step)) > 0 {
-			return false
-		}
-	}
-	return true
-}
-
 // try plays one plan, and raises its alarm if that can be confirmed. The runs that confirm it are never brief.
 func (c *checker) try(t *testing.T, p plan) {
 	t.Helper()
@@ -331,38 +207,6 @@ func (c *checker) try(t *testing.T, p plan) {
 
 // changeLimit returns how many changes are a loop for sure. Playing that on would take minutes of CPU.
 func changeLimit(without *history.Baseline) int { return 300 + 5*without.Changes() }
-
-// playLateStart plays the run in which the controller starts only after a step. It returns false if it has done so before.
-func (c *checker) playLateStart(t *testing.T, step int) bool {
-	t.Helper()
-	if _, isPlayed := c.lateStarts[step]; isPlayed {
-		return false
-	}
-	r := c.play(t, trialOptions{lastStep: step, startsLate: true, patience: patience})
-	c.lateStarts[step] = nil
-	hasFailed := r.exit != nil || r.problem != nil || r.isRunaway
-	if _, isReached := r.history.Checkpoints[step]; isReached && !hasFailed {
-		c.lateStarts[step] = &r.history
-	}
-	return true
-}
-
-// findScheduled returns the resources that the controller still changes long after a step, if it still creates objects then, as
-// for a CronJob. Their state depends on how long the step has lasted, so a plan that cuts it short cannot be judged by them.
-func (c *checker) findScheduled(t *testing.T, step int) (resources []string) {
-	t.Helper()
-	late := c.playReference(t, trialOptions{lastStep: step, patience: patience}).history.LateChanges(step)
-	if !slices.ContainsFunc(late, func(change history.Change) bool { return change.Old == nil }) {
-		return nil
-	}
-	for _, change := range late {
-		resources = append(resources, change.Resource)
-	}
-	slices.Sort(resources)
-	resources = slices.Compact(resources)
-	t.Logf("the controller works by a schedule, so plans that cut %s short do not compare %v", c.scenario.describeStep(step), resources)
-	return resources
-}
 
 // confirm plays a plan again, up to the step of a suspicion and with patience. It returns what all these runs show, or nil.
 func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
@@ -430,129 +274,4 @@ func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding 
 		f.symptoms = nil
 	}
 	return f
-}
-
-// causeOf returns the earlier alarm that a finding belongs to, or nil.
-func (c *checker) causeOf(f *finding) *cause {
-	for _, known := range c.causes {
-		if slices.Contains(known.names, f.name) || f.hasCauseOf(known.finding) {
-			return known
-		}
-	}
-	return nil
-}
-
-// raise reports an alarm, unless an earlier plan has done so.
-func (c *checker) raise(t *testing.T, p plan, f *finding) {
-	t.Helper()
-	if known := c.causeOf(f); known != nil {
-		known.plans++
-		if !slices.Contains(known.names, f.name) {
-			known.names = append(known.names, f.name)
-		}
-		t.Logf("the same alarm as before: %s", known.name)
-		return
-	}
-	c.causes = append(c.causes, &cause{finding: f, plans: 1, names: []string{f.name}})
-	alarm := Alarm{Name: f.name, Text: f.describe(c.scenario, p, t.Name())}
-	if p.fault != noFault {
-		alarm.Plan = p.name()
-	}
-	c.report.Alarms = append(c.report.Alarms, alarm)
-	if c.accepts(f.name) {
-		t.Logf("accepted: %s", alarm.Text)
-		return
-	}
-	t.Error(alarm.Text)
-}
-
-// summarize logs the counts, and fails a check that has tested nothing.
-func (c *checker) summarize(t *testing.T) {
-	t.Helper()
-	r := &c.report
-	lines := []string{fmt.Sprintf("%d faults were injected; alarms: %d", r.Plans, len(r.Alarms))}
-	for _, known := range c.causes {
-		lines = append(lines, fmt.Sprintf("  %s (plans: %d)", known.name, known.plans))
-		for _, name := range known.names[1:] {
-			lines = append(lines, "    probably of the same cause: "+name)
-		}
-	}
-	note := func(count int, format string, args ...any) {
-		if count > 0 {
-			lines = append(lines, "note: "+fmt.Sprintf(format, append([]any{count}, args...)...))
-		}
-	}
-	note(r.NoOps, "%d of %d writes change nothing", r.Writes)
-	note(c.healed, "%d differences have lasted for over %v, and were repaired later", c.scenario.Settle)
-	note(c.unconfirmed, "%d differences did not come again, so the controller may have a race")
-	if c.isHasty {
-		lines = append(lines, "note: requests took no time, because the controller holds a lock during them; so runs may vary")
-	}
-	t.Log(strings.Join(lines, "\n"))
-	switch {
-	case r.Plans == 0:
-		t.Error("harktest: no fault was injected: does the pattern of -run name a plan?")
-	case r.Writes == r.NoOps && c.scenario.Outside == nil:
-		t.Error("harktest: the controller has changed nothing, so no write got a fault: does it use the config that it gets, and watch the objects of the steps? " +
-			"If it follows a schedule, see Scenario.Steps for the clock.")
-	}
-}
-
-// prepareResolver makes package net create its channels outside of a bubble. It does so at the first lookup of a host. If that is
-// in one run, a lookup in the next run ends the test program.
-var prepareResolver = sync.OnceFunc(func() {
-	_, _ = net.DefaultResolver.LookupHost(context.Background(), "localhost") // only the side effect matters
-})
-
-var (
-	// checking is held during a call of Check.
-	checking sync.Mutex
-	// running is the run that gets the panics of utilruntime, or nil outside of Check.
-	running atomic.Pointer[trial]
-)
-
-// takeOverHandlers directs the panics that client-go and controller-runtime recover from to the running trial, until restore is called.
-func takeOverHandlers() (restore func()) {
-	checking.Lock()
-	installHandlers()
-	reallyCrash := utilruntime.ReallyCrash
-	utilruntime.ReallyCrash = false
-	return func() {
-		utilruntime.ReallyCrash = reallyCrash
-		running.Store(nil)
-		checking.Unlock()
-	}
-}
-
-// installHandlers wraps the handlers once, because goroutines of other tests may read the variables. One of the handlers of errors
-// compares the time with that of the program's start, and so would sleep for years in a bubble.
-var installHandlers = sync.OnceFunc(func() {
-	onError, onPanic := utilruntime.ErrorHandlers, utilruntime.PanicHandlers
-	utilruntime.ErrorHandlers = []utilruntime.ErrorHandler{func(ctx context.Context, err error, message string, keysAndValues ...any) {
-		if running.Load() != nil {
-			return
-		}
-		for _, handle := range onError {
-			handle(ctx, err, message, keysAndValues...)
-		}
-	}}
-	utilruntime.PanicHandlers = []func(context.Context, any){func(ctx context.Context, value any) {
-		if r := running.Load(); r != nil {
-			r.notePanic(value, string(debug.Stack()))
-			return
-		}
-		for _, handle := range onPanic {
-			handle(ctx, value)
-		}
-	}}
-})
-
-// collectLessOften lets the heap grow fivefold between collections until restore is called, unless GOGC is set. Runs make much garbage
-// and keep little, so the default costs a sixth of the CPU.
-func collectLessOften() (restore func()) {
-	if os.Getenv("GOGC") != "" {
-		return func() {}
-	}
-	previous := debug.SetGCPercent(400)
-	return func() { debug.SetGCPercent(previous) }
 }

@@ -91,7 +91,8 @@ func outsideKeysOf(runs []*Run, names vocabulary) outsideKeys {
 
 // canonical replaces the random words of a key by "*". A key that is unlike the random ones keeps its words, even new ones.
 func (k outsideKeys) canonical(key string) (name string, isRandom bool) {
-	if name = k.words.canonical(key); name != key && k.isRandom[name] {
+	name = k.words.canonical(key)
+	if name != key && k.isRandom[name] {
 		return name, true
 	}
 	return key, false
