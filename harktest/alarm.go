@@ -9,15 +9,28 @@ import (
 
 // cause is what Check knows about an alarm.
 type cause struct {
-	*finding          // the first one
+	// findings are those that were confirmed. There is one at least, and the first one names the alarm.
+	findings []*finding
 	plans    int      // that have shown it
-	names    []string // of all its findings
+	names    []string // of the findings of all these plans, beginning with that of the alarm
 }
 
 // causeOf returns the earlier alarm that a finding belongs to, or nil.
 func (c *checker) causeOf(f *finding) *cause {
 	for _, known := range c.causes {
-		if slices.Contains(known.names, f.name) || f.hasCauseOf(known.finding) {
+		if slices.Contains(known.names, f.name) || slices.ContainsFunc(known.findings, f.hasCauseOf) {
+			return known
+		}
+	}
+	return nil
+}
+
+// joinDroppedWrite adds a confirmed finding to an earlier alarm about a dropped write of any kind, and returns that alarm or nil.
+// The code of the two may differ, so a known bug in Scenario.Accept does not cover the other one.
+func (c *checker) joinDroppedWrite(f *finding) *cause {
+	for _, known := range c.causes {
+		if first := known.findings[0]; f.dropsWriteLike(first) && c.accepts(f.name) == c.accepts(first.name) {
+			known.findings = append(known.findings, f)
 			return known
 		}
 	}
@@ -27,15 +40,23 @@ func (c *checker) causeOf(f *finding) *cause {
 // raise reports an alarm, unless an earlier plan has done so.
 func (c *checker) raise(t *testing.T, p plan, f *finding) {
 	t.Helper()
-	if known := c.causeOf(f); known != nil {
+	known := c.causeOf(f)
+	if known == nil {
+		known = c.joinDroppedWrite(f)
+	}
+	if known != nil {
 		known.plans++
 		if !slices.Contains(known.names, f.name) {
 			known.names = append(known.names, f.name)
 		}
-		t.Logf("the same alarm as before: %s", known.name)
+		if f.name == known.names[0] {
+			t.Logf("the same alarm as before: %s", f.name)
+		} else {
+			t.Logf("%s; probably of the same cause as the alarm: %s", f.name, known.names[0])
+		}
 		return
 	}
-	c.causes = append(c.causes, &cause{finding: f, plans: 1, names: []string{f.name}})
+	c.causes = append(c.causes, &cause{findings: []*finding{f}, plans: 1, names: []string{f.name}})
 	alarm := Alarm{Name: f.name, Text: f.describe(c.scenario, p, t.Name())}
 	if p.fault != noFault {
 		alarm.Plan = p.name()
@@ -54,7 +75,7 @@ func (c *checker) summarize(t *testing.T) {
 	r := &c.report
 	lines := []string{fmt.Sprintf("%d faults were injected; alarms: %d", r.Plans, len(r.Alarms))}
 	for _, known := range c.causes {
-		lines = append(lines, fmt.Sprintf("  %s (plans: %d)", known.name, known.plans))
+		lines = append(lines, fmt.Sprintf("  %s (plans: %d)", known.names[0], known.plans))
 		for _, name := range known.names[1:] {
 			lines = append(lines, "    probably of the same cause: "+name)
 		}

@@ -50,10 +50,10 @@ type Alarm struct {
 // Scenario.Invariant fails. The comparison ignores generated names, times, versions and the order of lists, and treats a
 // condition that has gone from True to False as absent. Each alarm is confirmed by four more runs, and is reported once.
 //
-// Two differences are allowed. If a fault makes the controller miss an intermediate state, an object may be missing that
-// is also missing when the controller starts only after that step, such as an old revision. And if the controller
-// creates objects on a schedule, like that of CronJobs, faults that shorten a step do not compare the kinds that it
-// changes on that schedule.
+// Three differences are allowed. If a fault makes the controller miss an intermediate state, its records of that state may
+// differ, such as an old revision or a counter of upgrades; a run in which the controller starts late shows what those are.
+// A finalizer that is retried may create its helper objects again. And if the controller creates objects on a schedule, like
+// that of CronJobs, faults that shorten a step do not compare the kinds that it changes on that schedule.
 //
 // The test also fails if runs without a fault differ from each other, if the controller cannot run in virtual time, and if no fault
 // could be injected. A panic that neither the controller's library nor utilruntime.HandleCrash recovers from ends the test program.
@@ -269,6 +269,7 @@ func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding 
 	}
 	f.faultAt = r.faultAt
 	f.plan = r.plan
+	f.dropsWrite = f.isDifference && r.plan.failsWrite() && !r.hasRetried
 	if r.plan.fault == foreground { // it has a cause of its own
 		f.name += " in the foreground"
 		f.symptoms = nil

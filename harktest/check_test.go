@@ -1,6 +1,7 @@
 package harktest_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -337,6 +338,119 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 	}
 }
 
+// droppingErrors returns a scenario whose controller creates a Secret and a ServiceAccount, and ignores their errors.
+func droppingErrors() harktest.Scenario {
+	return living(func(j job) error {
+		if j.has("done") {
+			return nil
+		}
+		_ = j.create("key", nil)
+		_, _ = j.api.ServiceAccounts("default").Create(j.ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "bot"}}, metav1.CreateOptions{})
+		if err := j.create("done", nil); err != nil {
+			return err
+		}
+		time.Sleep(5 * time.Second) // for the cache
+		return nil
+	})
+}
+
+func TestCheck_takesDroppedErrorsOfAnyKindForOneCause(t *testing.T) {
+	s := droppingErrors()
+	s.Accept = []string{"missing *"}
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.Contains(alarms[0].Text, "does not send it again") {
+		t.Error("want one alarm that names the cause") // the log has the alarms
+	}
+}
+
+func TestCheck_allowsASpecToDependOnHistory(t *testing.T) {
+	// keeping returns a scenario whose controller keeps a Secret with the data that follow from the old ones and the size.
+	keeping := func(next func(old map[string][]byte, size string) map[string][]byte) harktest.Scenario {
+		s := growingTwice(func(j job) error {
+			child, err := j.api.Secrets("default").Get(j.ctx, "child", metav1.GetOptions{})
+			switch {
+			case apierrors.IsNotFound(err):
+				child = &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "child"}, Data: next(nil, j.app.Data["size"])}
+				_, err = j.api.Secrets("default").Create(j.ctx, child, metav1.CreateOptions{})
+			case err == nil:
+				child.Data = next(child.Data, j.app.Data["size"])
+				_, err = j.api.Secrets("default").Update(j.ctx, child, metav1.UpdateOptions{})
+			}
+			return err
+		})
+		s.Accept = []string{"*"}
+		return s
+	}
+	for name, c := range map[string]struct {
+		next   func(old map[string][]byte, size string) map[string][]byte
+		alarms int
+	}{
+		"it counts the versions": {func(old map[string][]byte, size string) map[string][]byte {
+			if string(old["size"]) == size {
+				return old
+			}
+			return map[string][]byte{"size": []byte(size), "tally": append(old["tally"], 'I')}
+		}, 0},
+		"it is never updated": {func(old map[string][]byte, size string) map[string][]byte {
+			if old != nil {
+				return old
+			}
+			return map[string][]byte{"size": []byte(size)}
+		}, 1},
+		"it follows only a step of one": {func(old map[string][]byte, size string) map[string][]byte {
+			if string(old["size"]) == "1" && size == "3" {
+				return old
+			}
+			return map[string][]byte{"size": []byte(size)}
+		}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if report := harktest.Check(t, keeping(c.next)); len(report.Alarms) != c.alarms {
+				t.Errorf("want %d alarms", c.alarms) // the log has them
+			}
+		})
+	}
+}
+
+func TestCheck_allowsAFinalizerToMakeItsHelperAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		helper metav1.ObjectMeta
+		alarms []string
+	}{
+		"it has a fixed name": {metav1.ObjectMeta{Name: "helper"}, nil},
+		"it can leak":         {metav1.ObjectMeta{GenerateName: "helper-"}, []string{"surplus secrets/default/helper-*"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := living(nil)
+			s.Controller = onClientGo(func(j job) error {
+				app, err := j.api.ConfigMaps("default").Get(j.ctx, "app", metav1.GetOptions{})
+				if apierrors.IsNotFound(err) {
+					return nil
+				} else if err != nil {
+					return err
+				}
+				app.Finalizers = []string{"example.com/cleanup"}
+				if app.DeletionTimestamp != nil {
+					app.Finalizers = nil
+					helper, err := j.api.Secrets("default").Create(j.ctx, &corev1.Secret{ObjectMeta: c.helper}, metav1.CreateOptions{})
+					if err != nil && !apierrors.IsAlreadyExists(err) {
+						return err
+					}
+					if err := j.api.Secrets("default").Delete(j.ctx, cmp.Or(c.helper.Name, helper.Name), metav1.DeleteOptions{}); err != nil {
+						return err
+					}
+				}
+				_, err = j.api.ConfigMaps("default").Update(j.ctx, app, metav1.UpdateOptions{})
+				return err
+			})
+			s.Accept = []string{"*"}
+			hasName := func(a harktest.Alarm, want string) bool { return a.Name == want }
+			if !slices.EqualFunc(harktest.Check(t, s).Alarms, c.alarms, hasName) {
+				t.Errorf("want %q", c.alarms) // the log has the alarms
+			}
+		})
+	}
+}
+
 func TestCheck_findsAHandlerThatTakesNoTombstone(t *testing.T) {
 	source := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "source"}}
 	s := harktest.Scenario{
@@ -401,6 +515,23 @@ func TestCheck_tellsOthersFromTheUser(t *testing.T) {
 		}
 	}
 	if text := harktest.Check(t, s).Alarms[0].Text; !regexp.MustCompile(`others +update secrets/default/key`).MatchString(text) {
+		t.Errorf("got %s", text)
+	}
+}
+
+func TestCheck_saysIfOnlyOthersWriteWhatDiffers(t *testing.T) {
+	s := living(copySize)
+	s.Steps = s.Steps[:1]
+	s.Accept = []string{"*"}
+	s.Others = func(ctx context.Context, s *harktest.Server) {
+		for ; ctx.Err() == nil; time.Sleep(time.Second) { // it acts in each round, so the result depends on timing
+			app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}}
+			if s.Get(ctx, app) == nil && app.Annotations == nil && time.Since(app.CreationTimestamp.Time) > 5*time.Second {
+				_ = s.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "reminder"}})
+			}
+		}
+	}
+	if text := harktest.Check(t, s).Alarms[0].Text; !strings.Contains(text, "reminder (only Scenario.Others writes it)") {
 		t.Errorf("got %s", text)
 	}
 }
@@ -768,6 +899,12 @@ var failingChecks = map[string]struct {
 		`In step 1 (create ConfigMap app), the process crashes just after "create secrets key", and starts again 10s later.`,
 		"secrets/default/certificate: 0 exist instead of 1", "create secrets/default/certificate", `Accept: []string{"missing secrets/default/certificate"}`,
 	}},
+	"dropped errors": {droppingErrors, []string{"alarms: 1", "probably of the same cause: missing serviceaccounts/default/bot"}},
+	"one of them is accepted": {func() harktest.Scenario {
+		s := droppingErrors()
+		s.Accept = []string{"missing secrets/default/key"}
+		return s
+	}, []string{"alarms: 2", `Accept: []string{"missing serviceaccounts/default/bot"}`}},
 	"lock": {withALock, []string{"--- PASS: TestFailingCheck ", "requests took no time"}},
 	"socket": {func() harktest.Scenario {
 		s := living(nil)
@@ -788,7 +925,7 @@ var failingChecks = map[string]struct {
 	}, []string{"unstable differs configmaps/default/app metadata.annotations.first", "differs from itself"}},
 	"loop": {func() harktest.Scenario {
 		return living(func(j job) error { return j.annotate("time", time.Now().String()) })
-	}, []string{"restless configmaps/default/app", "ordinary run", `metadata.annotations.time="2000-`}},
+	}, []string{"restless configmaps/default/app", "ordinary run", "has stopped the run", `metadata.annotations.time="2000-`}},
 	"idle": {func() harktest.Scenario { return living(func(job) error { return nil }) }, []string{"has changed nothing"}},
 	"lookup": {func() harktest.Scenario {
 		return living(func(j job) error {

@@ -24,6 +24,8 @@ type finding struct {
 	first        history.Difference // the most telling one; zero for a panic or an invariant
 	plan         plan
 	faultAt      time.Duration
+	// dropsWrite is set if the write of the plan has failed, and the controller has not sent it again in that step.
+	dropsWrite bool
 }
 
 // hasCauseOf guesses whether a finding has the cause of an earlier one: it has only symptoms of that one, or the same sort of fault
@@ -34,6 +36,12 @@ func (f *finding) hasCauseOf(earlier *finding) bool {
 	isSameFault := f.plan.fault.family() == earlier.plan.fault.family() && f.plan.write.resource == earlier.plan.write.resource
 	isSameHarm := f.first.Verdict == earlier.first.Verdict && f.first.Path == earlier.first.Path
 	return isPartOf || isSameFault && isSameHarm && f.hasObjectOf(earlier)
+}
+
+// dropsWriteLike reports whether both findings come from a failed write with the same verb that the controller has not sent again.
+// That is one habit, although it may be in several places of the code.
+func (f *finding) dropsWriteLike(other *finding) bool {
+	return f.dropsWrite && other.dropsWrite && f.plan.write.verb == other.plan.write.verb
 }
 
 // repeats reports whether a finding of the same plan confirms another one. A loop may show as restless or as surplus.
@@ -70,6 +78,9 @@ func restless(step int, comparison history.Comparison, changes []history.Change)
 	return &finding{name: d.Name(), first: d, step: step, lines: []string{d.String()}, comparison: comparison}
 }
 
+// stoppedRun explains why the report of a hot loop covers so little time.
+const stoppedRun = "Check has stopped the run there, because it takes this for an endless loop"
+
 // findWithoutComparing returns a panic, a violation of the invariant or a hot loop of a run, or nil.
 func findWithoutComparing(r *trial, compare func(*trial) history.Comparison) *finding {
 	switch {
@@ -85,14 +96,16 @@ func findWithoutComparing(r *trial, compare func(*trial) history.Comparison) *fi
 		}
 	}
 	if len(last) > 0 {
-		return restless(r.step, compare(r), last)
+		f := restless(r.step, compare(r), last)
+		f.lines = append(f.lines, stoppedRun)
+		return f
 	}
 	text := "the controller keeps sending requests that change nothing, without a pause"
 	if len(r.writes) > 0 {
 		w := r.writes[len(r.writes)-1]
 		text += fmt.Sprintf("; its last write was %v, with the status %d", w.id, w.code)
 	}
-	return &finding{name: "restless requests", step: r.step, lines: []string{text}, comparison: compare(r)}
+	return &finding{name: "restless requests", step: r.step, lines: []string{text, stoppedRun}, comparison: compare(r)}
 }
 
 // describe returns the report of an alarm. test is the name of the test that has found it.
@@ -107,6 +120,8 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 	}
 	text.WriteString(f.name)
 	switch {
+	case f.dropsWrite:
+		section("The fault:", p.describe(s), "The controller does not send it again in that step.")
 	case p.fault != noFault:
 		section("The fault:", p.describe(s))
 	case f.isDifference:
@@ -120,7 +135,7 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 	} else {
 		when := "After " + s.describeStep(f.step)
 		if p.fault != noFault {
-			when += fmt.Sprintf(", and still %.0f minutes later", patience.Minutes())
+			when = fmt.Sprintf("%.0f minutes after %s", patience.Minutes(), s.describeStep(f.step))
 		}
 		section(when+":", f.lines...)
 		extra, lacking := f.comparison.FirstWrites(from, f.step)

@@ -65,6 +65,11 @@ type writeID struct {
 	nth      int    // from 1
 }
 
+// follows reports whether w is a later one of the same writes.
+func (w writeID) follows(earlier writeID) bool {
+	return w.verb == earlier.verb && w.resource == earlier.resource && w.name == earlier.name && w.nth > earlier.nth
+}
+
 func (w writeID) String() string {
 	text := strings.TrimSpace(w.verb + " " + w.resource + " " + w.name)
 	if w.nth == 1 {
@@ -125,6 +130,9 @@ func (p plan) describe(s *Scenario) string {
 	}
 	return "There is no fault."
 }
+
+// failsWrite reports whether the write of the plan has no effect, and the controller gets an error for it.
+func (p plan) failsWrite() bool { return p.fault == refused || p.fault == conflict }
 
 // skipsStep reports whether the plan leaves the controller no time for its step.
 func (p plan) skipsStep() bool { return p.fault == overtaken || p.fault == downForTwoSteps }

@@ -195,6 +195,9 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 		fault = p.plan.fault
 		p.noteFault()
 	}
+	if p.plan.step == w.step && (w.id.follows(p.plan.write) || w.anyName.follows(p.plan.write)) {
+		p.noteRetry()
+	}
 	switch fault {
 	case refused:
 		return failedResponse(request, http.StatusInternalServerError, metav1.StatusReasonInternalError), nil

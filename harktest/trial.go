@@ -92,6 +92,8 @@ type trial struct {
 	// faultAt is when the fault was injected, if hasFault is set.
 	faultAt  time.Duration
 	hasFault bool
+	// hasRetried is set if the controller has sent the write of the plan again, in the same step.
+	hasRetried bool
 	// failure is set if a step, Setup or Outside has failed, and exit if the controller has returned an error.
 	failure, exit error
 	// problem is the first panic or violation of the invariant, or nil.
@@ -381,6 +383,14 @@ func (r *trial) noteFault() {
 	if !r.hasFault {
 		r.hasFault = true
 		r.faultAt = time.Since(r.began)
+	}
+}
+
+func (r *trial) noteRetry() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.isOver {
+		r.hasRetried = true
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // Difference is one way in which a run differs from those without a fault.
@@ -81,8 +83,8 @@ type Rules struct {
 	// LateStarts has runs in which the controller has started only after a step, by that step. What such a run has differently is
 	// a record of earlier states, which a controller that has skipped one of them may lack. It may be nil.
 	LateStarts map[int]*Run
-	// CountsOrphans counts the objects that were created for an owner that is gone or terminating. With a cache that lags,
-	// no controller can avoid them, and the garbage collector removes them.
+	// CountsOrphans counts the objects that were created for an owner that is gone or terminating. With a cache that lags or a
+	// cleanup that is retried, no controller can avoid them. Those that stay are a difference in any case.
 	CountsOrphans bool
 }
 
@@ -228,6 +230,7 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		if isHistory && len(w.objects) == 0 && got.count(g.resource) <= want.count(g.resource) {
 			continue // its name has a number, which counts the states that the controller has seen
 		}
+		first := len(found)
 		if d, differs := c.compareCounts(g, w, step); differs {
 			d.Object = id
 			d.isOfUser = g.isOfUser
@@ -237,7 +240,12 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 			found = append(found, d)
 		}
 		if have == wanted {
-			found = append(found, c.compareFields(id, run, g, reference, w, late.fieldsOf(l))...)
+			differences := c.compareFields(id, run, g, reference, w, late.fieldsOf(l))
+			followsHistory := func(d Difference) bool { return c.followsHistory(reference, d, step) }
+			found = append(found, slices.DeleteFunc(differences, followsHistory)...)
+		}
+		if first < len(found) && isOfOthersAlone(g, w) {
+			found[first].Text += " (only Scenario.Others writes it)"
 		}
 	}
 	if last := run.LateChanges(step); len(last) > 2*len(reference.LateChanges(step))+2 {
@@ -247,6 +255,34 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 	}
 	slices.SortFunc(found, compareDifferences)
 	return found
+}
+
+func isOfOthersAlone(a, b *group) bool {
+	hasAuthor := func(author service.Author) bool { return a.authors[author] || b.authors[author] }
+	return hasAuthor(service.Others) && !hasAuthor(service.Controller) && !hasAuthor(service.User)
+}
+
+// followsHistory reports whether the controller derives a field from earlier states, as for a counter of upgrades: the step that has
+// last changed the field gives it another value after a late start. A field that the controller fails to update is not such a field.
+func (c Comparison) followsHistory(reference *view, d Difference, step int) bool {
+	for ; step > 0 && c.rules.LateStarts != nil; step-- {
+		values := reference.valuesAt(step, d)
+		if slices.Equal(values, reference.valuesAt(step-1, d)) {
+			continue
+		}
+		late := c.rules.LateStarts[step]
+		if late == nil {
+			return false
+		}
+		lateValues := newView(late, c.words, c.keys).valuesAt(step, d)
+		return values != nil && lateValues != nil && !slices.Equal(values, lateValues)
+	}
+	return false
+}
+
+// valuesAt returns the values of the field of a difference at a checkpoint, or nil.
+func (v *view) valuesAt(step int, d Difference) []string {
+	return v.fieldsOf(cmp.Or(v.stateAt(step)[d.Object], &group{}))[d.Path]
 }
 
 // Restless returns the difference for the last changes of a controller that does not come to rest. There must be one at least.

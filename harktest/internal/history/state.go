@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -33,11 +34,13 @@ type group struct {
 	matters bool
 	// isOfUser is set if the user has created one of them.
 	isOfUser bool
+	// authors has those who have written them.
+	authors map[service.Author]bool
 	// hasOwnStatus is set if the controller has written their status, and hasClusterStatus if the simulated cluster has.
 	hasOwnStatus, hasClusterStatus bool
 
 	created int // by the controller
-	// orphaned is the part of created whose owner was gone or terminating already.
+	// orphaned is the part of created that was made for an object at its end: see lives.hasEndedFor.
 	orphaned int
 	deleted  int // by the controller
 	removed  int // by anybody
@@ -77,7 +80,7 @@ func (v *view) stateAt(step int) state {
 	s := state{}
 	groups := map[name]*group{}
 	newest := map[name]*object.Version{}
-	isLiving := map[types.UID]bool{}
+	owners := lives{isLiving: map[types.UID]bool{}, finalizing: map[types.UID]bool{}}
 	end := v.Checkpoints[step]
 	for i := range v.Changes[:end.Changes] {
 		c := &v.Changes[i]
@@ -85,9 +88,9 @@ func (v *view) stateAt(step int) state {
 		if groups[n] == nil {
 			groups[n] = s.groupOf(v.words.idOf(c), c.Resource)
 		}
-		groups[n].count(c, isLiving)
+		groups[n].count(c, owners)
 		newest[n] = c.New
-		isLiving[c.metadata().GetUID()] = c.New != nil && c.New.Meta().GetDeletionTimestamp() == nil
+		owners.note(c)
 	}
 	for n, version := range newest {
 		if version != nil {
@@ -103,7 +106,7 @@ func (v *view) stateAt(step int) state {
 
 func (s state) groupOf(id, resource string) *group {
 	if s[id] == nil {
-		s[id] = &group{resource: resource}
+		s[id] = &group{resource: resource, authors: map[service.Author]bool{}}
 	}
 	return s[id]
 }
@@ -118,9 +121,41 @@ func (s state) count(resource string) (n int) {
 	return n
 }
 
-// count adds a change to the counts. isLiving has the objects that have ever existed.
-func (g *group) count(c *Change, isLiving map[types.UID]bool) {
+// lives tells which objects are at their end, at one point of a run.
+type lives struct {
+	isLiving map[types.UID]bool // has all objects that have ever existed
+	// finalizing has the objects that the user has deleted, and that a finalizer still holds.
+	finalizing map[types.UID]bool
+}
+
+func (l lives) note(c *Change) {
+	uid := c.metadata().GetUID()
+	l.isLiving[uid] = c.New != nil && c.New.Meta().GetDeletionTimestamp() == nil
+	switch {
+	case c.New == nil || len(c.New.Meta().GetFinalizers()) == 0:
+		delete(l.finalizing, uid)
+	case c.IsDeletion() && c.Author == service.User:
+		l.finalizing[uid] = true
+	}
+}
+
+// hasEndedFor reports whether a new object has an owner that is gone or terminating. An object without an owner may be the helper of
+// any cleanup that is running. Each retry of that cleanup makes it again.
+func (l lives) hasEndedFor(created metav1.Object) bool {
+	owners := created.GetOwnerReferences()
+	if len(owners) == 0 {
+		return len(l.finalizing) > 0
+	}
+	return slices.ContainsFunc(owners, func(owner metav1.OwnerReference) bool {
+		isLiving, isKnown := l.isLiving[owner.UID]
+		return isKnown && !isLiving
+	})
+}
+
+// count adds a change to the counts.
+func (g *group) count(c *Change, owners lives) {
 	g.example = c.Key.Name
+	g.authors[c.Author] = true
 	g.versions = append(g.versions, c.New)
 	holdsData := c.Resource == "persistentvolumeclaims"
 	if c.Author != service.Cluster || holdsData {
@@ -142,11 +177,8 @@ func (g *group) count(c *Change, isLiving map[types.UID]bool) {
 	switch {
 	case c.Old == nil:
 		g.created++
-		for _, owner := range c.New.Meta().GetOwnerReferences() {
-			if lives, isKnown := isLiving[owner.UID]; isKnown && !lives {
-				g.orphaned++
-				break
-			}
+		if owners.hasEndedFor(c.New.Meta()) {
+			g.orphaned++
 		}
 	case c.IsDeletion():
 		g.deleted++
