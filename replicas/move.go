@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"slices"
 	"time"
 
 	"github.com/gocampus/hark/replicas/internal/lease"
@@ -8,7 +9,8 @@ import (
 
 // Move records a failover: a Lease has got a new holder, or this process has it again after a loss.
 type Move struct {
-	// Time is when this process has seen it.
+	// Time is when the new holder took the Lease, even if this process has seen that later. It comes from the holder's
+	// clock, but is neither in the future nor before the last time at which the Lease is known to have been unchanged.
 	Time  time.Time
 	Lease string
 	// From is the former holder. It is "" if there was none, or if it had released the Lease before this process started.
@@ -50,6 +52,8 @@ const maxMoves = 20
 type holderHistory struct {
 	record lease.Record // the newest one that noteMove has seen
 	holder string       // the last one that was named
+	// answered is shard.answered at the last call of noteMove. Any record that follows was written after it.
+	answered time.Time
 	// gaveWay is set while the holder is asked for the Lease, if it has said meanwhile that it is not ready.
 	gaveWay bool
 	// release is why the Lease was last released.
@@ -60,6 +64,8 @@ type holderHistory struct {
 func (s *shard) noteMove(now time.Time) *Move {
 	h, next := &s.history, s.machine.Record()
 	old := h.record
+	answered := h.answered
+	h.answered = s.answered
 	if next == old {
 		return nil
 	}
@@ -72,13 +78,23 @@ func (s *shard) noteMove(now time.Time) *Move {
 	if next.Missing || next.Holder == "" || isSame {
 		return nil
 	}
-	move := Move{Time: now, Lease: s.String(), From: h.holder, To: next.Holder, Reason: s.moveReason(old, next)}
+	move := Move{Time: moveTime(old, next, answered, now), Lease: s.String(), From: h.holder, To: next.Holder, Reason: s.moveReason(old, next)}
 	h.holder = next.Holder
 	if isFirstSight := old == (lease.Record{}); isFirstSight {
 		return nil
 	}
 	s.addMove(move)
 	return &move
+}
+
+// moveTime returns when the holder of next took the Lease. The clocks of other processes may be wrong, so it keeps the result
+// between the last sign of the old record and now. The arrival of a watch event is no such sign: a watch that resumes delivers old events.
+func moveTime(old, next lease.Record, answered, now time.Time) time.Time {
+	if next.Acquired.IsZero() || next.Acquired.Equal(old.Acquired) { // somebody has edited the Lease
+		return now
+	}
+	notBefore := []time.Time{next.Acquired, old.Renewed, answered}
+	return earliest(slices.MaxFunc(notBefore, time.Time.Compare), now)
 }
 
 // addMove keeps the last moves. The caller holds mu.

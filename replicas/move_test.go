@@ -2,7 +2,10 @@ package replicas_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/replicas"
 )
@@ -50,5 +53,100 @@ func TestStatus_givesEachProcessTheSameReasonForAMove(t *testing.T) {
 				f.wantMovesFrom("a", began, reason, a)
 			}
 		})
+	}
+}
+
+func (r *replica) lastMove() replicas.Move {
+	moves := r.Status().Moves
+	return moves[len(moves)-1]
+}
+
+func TestStatus_datesAMissedMoveByTheLease(t *testing.T) {
+	for name, cause := range map[string]func(a *replica){
+		"released": func(a *replica) { _ = a.stop() },
+		"expired":  func(a *replica) { time.AfterFunc(40*time.Second, a.network.Cut()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(t)
+				a, b, c := f.add("a", nil), f.add("b", nil), f.add("c", nil)
+				heal := c.network.Cut()
+				time.Sleep(10 * time.Second)
+				cause(a)
+				time.Sleep(time.Minute)
+				heal()
+				time.Sleep(time.Minute)
+
+				want := f.lease().Spec.AcquireTime.Time
+				for _, r := range []*replica{a, b, c} {
+					isStopped := r == a && name == "released"
+					if move := r.lastMove(); !isStopped && move.Time.Sub(want).Abs() > time.Millisecond {
+						t.Errorf("%s has seen %+v; want the time %v", r.name, move, want)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestStatus_boundsTheTimeOfAMoveByWhatItHasSeen(t *testing.T) {
+	const cutOff = 30 * time.Second
+	for name, test := range map[string]struct {
+		acquired func(old *metav1.MicroTime) *metav1.MicroTime
+		want     time.Duration // after the cut
+	}{
+		"clock ahead":  {func(*metav1.MicroTime) *metav1.MicroTime { return &metav1.MicroTime{Time: time.Now().Add(time.Hour)} }, cutOff},
+		"clock behind": {func(*metav1.MicroTime) *metav1.MicroTime { return &metav1.MicroTime{Time: time.Now().Add(-time.Hour)} }, 0},
+		"no time":      {func(*metav1.MicroTime) *metav1.MicroTime { return nil }, cutOff},
+		"same time":    {func(old *metav1.MicroTime) *metav1.MicroTime { return old }, cutOff},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(t)
+				a, standby := f.add("a", nil), f.add("standby", errNoCache)
+				time.Sleep(time.Minute)
+				want := time.Now().Add(test.want)
+				time.AfterFunc(cutOff, a.network.Cut())
+				time.AfterFunc(cutOff, standby.network.Cut())
+				time.Sleep(cutOff / 2)
+				f.setHolder("b", test.acquired(f.lease().Spec.AcquireTime))
+				time.Sleep(cutOff/2 + 5*time.Second)
+				for _, r := range []*replica{a, standby} {
+					if move := r.lastMove(); move.To != "b" || move.Time.Sub(want).Abs() > 2*time.Second {
+						t.Errorf("%s has seen %+v; want a move to b at about %v", r.name, move, want)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestStatus_datesNoMoveBeforeItsLastReadOfTheFormerHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		_ = f.add("a", nil).stop()
+		standby := f.add("standby", errNoCache)
+		for _, holder := range []string{"b", "c"} { // their clocks are behind
+			time.Sleep(time.Minute)
+			f.setHolder(holder, &metav1.MicroTime{Time: time.Now().Add(-time.Hour)})
+		}
+		synctest.Wait()
+		if move := standby.lastMove(); move.To != "c" || time.Since(move.Time) > 2*time.Second {
+			t.Errorf("%+v; want a move to c at about %v", move, time.Now())
+		}
+	})
+}
+
+// setHolder writes the Lease as another process would.
+func (f *fleet) setHolder(holder string, acquired *metav1.MicroTime) {
+	f.t.Helper()
+	l := f.lease()
+	err := f.server.Change(f.t.Context(), l, func() {
+		l.Spec.HolderIdentity = &holder
+		l.Spec.AcquireTime = acquired
+		l.Spec.RenewTime = acquired
+	})
+	if err != nil {
+		f.t.Fatal(err)
 	}
 }

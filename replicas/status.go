@@ -18,7 +18,7 @@ type Status struct {
 	// Identity of this process in Leases.
 	Identity string
 	Leases   []LeaseStatus
-	// Moves are the last 20 that this process has seen, the oldest first.
+	// Moves are the last 20 that this process has seen, in the order in which it has seen them.
 	Moves []Move
 }
 
@@ -153,7 +153,7 @@ func (s *shard) log(level slog.Level, message string, args ...any) {
 // logMove queues a line about a move from one process to another. The caller holds mu.
 func (s *shard) logMove(move *Move) {
 	if move.From != "" {
-		s.log(slog.LevelInfo, "lease has moved", "from", move.From, "to", move.To, "reason", move.Reason.Message())
+		s.log(slog.LevelInfo, "lease has moved", "from", move.From, "to", move.To, "at", move.Time, "reason", move.Reason.Message())
 	}
 }
 
