@@ -32,6 +32,9 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 	}
 	second.prints("configmaps/default/a takeover")
 	second.says("held by this process since ")
+	if !regexp.MustCompile(`went from \S+ to \S+ at \d\d:\d\d:\d\d, because`).MatchString(second.err.String()) {
+		t.Errorf("the second process does not say when the lease has moved:\n%s", second.err)
+	}
 	lease := regexp.MustCompile(`Lease (default/hark-configmaps-\S+-[0-9a-f]{8}): released, another process may work\n`)
 	named := lease.FindStringSubmatch(first.err.String())
 	if named == nil {

@@ -162,7 +162,7 @@ DELETED 为止。对象不再匹配选择器不算删除。
 	LeaseStandby      = message("Lease {lease}: held by {holder} since {since}, standing by", "Lease {lease}：自 {since} 起由 {holder} 持有，本进程待命")
 	LeaseUnused       = message("Lease {lease}: this process runs nothing: {reason}", "Lease {lease}：本进程没有工作：{reason}")
 	LeaseFailing      = message("Lease {lease}: this process may have to stop: {reason}", "Lease {lease}：本进程可能要停止工作：{reason}")
-	LeaseMoved        = message("Lease {lease}: went from {from} to {to}, because {why}", "Lease {lease}：从 {from} 转到 {to}，因为{why}")
+	LeaseMoved        = message("Lease {lease}: went from {from} to {to} at {time}, because {why}", "Lease {lease}：于 {time} 从 {from} 转到 {to}，因为{why}")
 	LeaseReleased     = message("Lease {lease}: released, another process may work", "Lease {lease}：已释放，其他进程可以接替")
 	SeveralLeases     = message("{lease} and {more} more", "{lease} 及另外 {more} 个")
 	ShardsWorking     = message("Lease {lease}: this process works on {count} of {all} shards, as {identity}", "Lease {lease}：本进程处理 {all} 个分片中的 {count} 个，标识为 {identity}")

@@ -179,7 +179,8 @@ func (c *clusterSource) logMoves(status replicas.Status, known []replicas.Move) 
 			continue
 		}
 		why, _ := text.DashState("move." + string(m.Reason))
-		c.env.Log(text.Printable(c.env.Say(text.LeaseMoved, "lease", m.Lease, "from", m.From, "to", m.To, "why", c.env.Say(why))))
+		at := m.Time.Local().Format(cmdutil.ClockFormat)
+		c.env.Log(text.Printable(c.env.Say(text.LeaseMoved, "lease", m.Lease, "from", m.From, "to", m.To, "time", at, "why", c.env.Say(why))))
 	}
 }
 
