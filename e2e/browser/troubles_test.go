@@ -69,6 +69,12 @@ func failWatches(f harktest.Fault) func(*operator, *pod, *pod) {
 	}
 }
 
+// failLeaseWritesLater lets a lead for some time, so that a duration since its start would be noticed.
+func failLeaseWritesLater(o *operator, _, _ *pod) {
+	time.Sleep(30 * time.Second)
+	o.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: 500})
+}
+
 var troubles = map[string]onCall{
 	"nothing": {
 		plant: one(""), after: time.Minute, standby: standsBy,
@@ -125,6 +131,11 @@ var troubles = map[string]onCall{
 		forbidden: "services", plant: func(o *operator, _, _ *pod) { o.server.Inject(harktest.Fault{Resource: "leases", Code: 403}) },
 		after: time.Minute, firing: []string{"NobodyWorks", "ControllerNotSynced"},
 		leader: told{alerts: 2, page: []string{"no leader", "services: forbidden"}}, standby: told{alerts: 2, page: []string{"no leader"}},
+	},
+	"first failed writes of the Lease, beside a forbidden kind": {
+		forbidden: "services", plant: failLeaseWritesLater, after: 3 * time.Second, firing: []string{"NobodyWorks", "ControllerNotSynced"},
+		leader:  told{alerts: 1, page: []string{"services: forbidden", "!no leader"}, inspect: []string{"!no leader"}},
+		standby: told{alerts: 1, page: []string{"services: forbidden", "!no leader"}},
 	},
 	"Lease that comes back": {
 		plant: func(o *operator, _, b *pod) {

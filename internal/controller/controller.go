@@ -115,6 +115,8 @@ type Controller struct {
 	running  map[Key]*Reconcile // from the choice of a worker until endReconcile
 	catchUps catchUpTimes
 	waits    waits
+	// termChanged is when each element of terms was last set or cleared.
+	termChanged []time.Time
 	// unfinishedAbsent has the keys without an object whose last reconcile has left them delayed, parked or waiting.
 	unfinishedAbsent KeyMap[struct{}]
 	// dropped has the keys whose objects have left their store with a part that is still in the scope, until it opens.
@@ -152,6 +154,7 @@ func New(o Options) *Controller {
 		shards = len(o.Replicas.Status().Leases)
 	}
 	c.terms = make([]*Term, shards)
+	c.termChanged = make([]time.Time, shards)
 	for range shards {
 		c.grants = append(c.grants, make(chan *grant))
 	}

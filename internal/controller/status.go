@@ -112,7 +112,13 @@ func (c *Controller) replicasStatus() replicas.Status {
 		}
 		l.Working = false
 		l.Vacant = true
-		if l.Reason == "" {
+		hasHandedOver := t == nil && c.termChanged[shard].After(l.Changed)
+		if c.termChanged[shard].After(l.Changed) {
+			l.Changed = c.termChanged[shard]
+		}
+		// The process still leads, so a failed renewal is not why this controller does not work yet.
+		reasonApplies := l.Reason == "NotSynced" || hasHandedOver && l.Reason != ""
+		if !reasonApplies {
 			l.Reason = "CatchingUp"
 			l.Message = "this process has the lease, and makes its caches current before it works"
 		}

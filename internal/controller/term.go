@@ -89,6 +89,14 @@ func (c *Controller) shardOf(k Key) int {
 // termOf returns the term of a key, or nil. The caller holds mu.
 func (c *Controller) termOf(k Key) *Term { return c.terms[c.shardOf(k)] }
 
+// setTerm sets the term of a shard, or clears it.
+func (c *Controller) setTerm(shard int, t *Term) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.terms[shard] = t
+	c.termChanged[shard] = time.Now()
+}
+
 // WorksOn reports whether a key has a term that has opened, and has not lost its Lease.
 func (c *Controller) WorksOn(k Key) bool {
 	c.mu.Lock()
@@ -163,9 +171,7 @@ func (c *Controller) runShard(ctx context.Context, shard int) {
 // runTerm runs one term through its states. It returns the grant of the next term if it has received that.
 func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *grant) {
 	t := &Term{controller: c, shard: shard, state: catchingUp, deferred: map[Key]workqueue.AddOptions{}, givenUp: map[Key]bool{}}
-	c.mu.Lock()
-	c.terms[shard] = t
-	c.mu.Unlock()
+	c.setTerm(shard, t)
 
 	if !t.begin(ctx, g) {
 		t.end()
@@ -353,9 +359,7 @@ func (t *Term) reportStuckReconciles(g *grant) {
 // for the last status.
 func (t *Term) end() {
 	c := t.controller
-	c.mu.Lock()
-	c.terms[t.shard] = nil
-	c.mu.Unlock()
+	c.setTerm(t.shard, nil)
 	for _, l := range c.listeners {
 		l.TermEnded(t)
 	}

@@ -1,16 +1,24 @@
 package dash_test
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/replicas"
 )
@@ -66,6 +74,80 @@ func TestDashboard_saysWhyNobodyWorks(t *testing.T) {
 		settle(5 * time.Minute)
 		if s := get[dashapi.Status](a, "/api/state"); len(s.Attention) > 0 || s.Controllers[0].State != "idle" {
 			t.Errorf("%+v; want no problem", s)
+		}
+	})
+}
+
+// leaderOfTwo starts a process with the controllers "settings" and "secrets", which share their Leases.
+func (w *world) leaderOfTwo(shards int) {
+	client, err := kube.New(w.server.Config(), kube.Options{})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.t.Cleanup(client.CloseIdle)
+	quiet := slog.New(slog.DiscardHandler)
+	elector, err := replicas.New(client, replicas.Options{Namespace: "shop", Name: "settings", Identity: "a", Shards: shards, Logger: quiet})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []observe.Observer{w.board}, Logger: quiet})
+	settings := w.settings()
+	settings.Workers = 10
+	hark.New(manager, settings)
+	hark.New(manager, hark.Options[corev1.Secret]{
+		Name: "secrets",
+		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
+			return hark.Result{}, nil
+		},
+	})
+	var running sync.WaitGroup
+	running.Go(func() { _ = manager.Run(w.t.Context()) })
+	w.t.Cleanup(running.Wait)
+	settle(10 * time.Minute)
+}
+
+// leaseFindings returns the problems and notices that name a Lease.
+func (w *world) leaseFindings() []dashapi.Attention {
+	s := get[dashapi.Status](w, "/api/state")
+	return slices.DeleteFunc(slices.Concat(s.Attention, s.Notices), func(a dashapi.Attention) bool { return len(a.Leases) == 0 })
+}
+
+func TestDashboard_countsNoLeaderFromTheLossOfTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, dash.Options{})
+		w.server.Inject(harktest.Fault{Resource: "secrets", Code: 403})
+		w.leaderOfTwo(1)
+		w.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: 500})
+		settle(3 * time.Second)
+		if found := w.leaseFindings(); len(found) > 0 {
+			t.Errorf("%+v; want nothing while this process is the leader", found)
+		}
+		settle(27 * time.Second) // the Lease is lost 8 to 10 s after the first failure
+		if found := w.leaseFindings(); len(found) != 1 || found[0].Code != "no-worker" || time.Since(found[0].Since).Round(5*time.Second) != 20*time.Second {
+			t.Errorf("%+v; want no leader for about 20 s", found)
+		}
+	})
+}
+
+// One controller has handed over its work, while the other one keeps the Lease for a long reconcile.
+func TestDashboard_countsAFailoverFromItsBeginning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, dash.Options{})
+		defer close(w.let)
+		w.leaderOfTwo(2)
+		for i := range 10 { // in both shards
+			w.create(configMap(fmt.Sprint("o", i), "wait"))
+		}
+		settle(time.Second)
+		began := time.Now()
+		b := *w
+		b.board = dash.New(dash.Options{})
+		b.elector = &replicas.Options{Namespace: "shop", Name: "settings", Identity: "b", Shards: 2}
+		run(&b, b.settings())
+		settle(5 * time.Second)
+		found := w.leaseFindings()
+		if len(found) != 1 || found[0].Code != "taking-over" || found[0].Reason != "Moving" || found[0].Since.Before(began) {
+			t.Errorf("%+v; want a failover that began after %v", found, began)
 		}
 	})
 }
