@@ -85,6 +85,9 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 	}
 	if i.Stale && !isFailing(&i) {
 		i.State = "stale"
+		if r.Reason != nil {
+			i.Since = r.Failing
+		}
 	}
 	for _, h := range s.Handlers {
 		i.Handlers = append(i.Handlers, dashapi.Handler{Controller: h.Name, Synced: h.Synced, Pending: h.Pending, Delivered: h.Delivered, Panics: h.Panics})

@@ -73,7 +73,11 @@ func leaseFindings(controllers []dashapi.Controller, hasFailingInformer bool, no
 			i := slices.IndexFunc(list, func(a dashapi.Attention) bool { return a.Code == code && a.Reason == l.Reason })
 			if i < 0 {
 				i = len(list)
-				list = append(list, dashapi.Attention{Code: code, Reason: l.Reason, Error: l.Message, Since: l.Changed})
+				list = append(list, dashapi.Attention{Code: code, Reason: l.Reason, Error: l.Message})
+			}
+			isOldest := list[i].Since.IsZero() || l.Changed.Before(list[i].Since)
+			if l.Vacant && isOldest { // of a Lease with a leader, Changed does not say when the requests began to fail
+				list[i].Since = l.Changed
 			}
 			list[i].Controllers = appendNew(list[i].Controllers, c.Name)
 			list[i].Leases = appendNew(list[i].Leases, l.Lease)

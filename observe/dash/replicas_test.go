@@ -152,6 +152,20 @@ func TestDashboard_countsAFailoverFromItsBeginning(t *testing.T) {
 	})
 }
 
+func TestDashboard_givesNoDurationForALeaseThatAStandbyMayNotUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, dash.Options{})
+		w.replica("a", 0)
+		b, _ := w.replica("b", 0)
+		w.server.Inject(harktest.Fault{Resource: "leases", Code: 403})
+		w.server.CloseWatches()
+		settle(10 * time.Second)
+		if found := b.leaseFindings(); len(found) != 1 || found[0].Code != "lease-unusable" || !found[0].Since.IsZero() {
+			t.Errorf("%+v; want an unusable Lease without a time", found)
+		}
+	})
+}
+
 func TestDashboard_recordsItsShardsAfterManyForeignCreations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})

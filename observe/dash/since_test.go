@@ -1,0 +1,34 @@
+package dash
+
+import (
+	"testing"
+	"time"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+func TestInformerDocument_countsAStaleCacheFromTheFirstFailure(t *testing.T) {
+	now := time.Now()
+	failing := now.Add(-time.Hour)
+	var status observe.Informer
+	status.Reflector = watch.Status{
+		Phase: watch.PhaseListing, Since: now, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorExpired}, Failing: failing,
+	}
+	if i := informerDocument(status); i.State != "stale" || !i.Since.Equal(failing) {
+		t.Errorf("%s since %v; want stale since %v", i.State, i.Since, failing)
+	}
+}
+
+func TestLeaseFindings_countFromTheLeaseThatWasLostFirst(t *testing.T) {
+	now := time.Now()
+	first := now.Add(-time.Hour)
+	c := dashapi.Controller{Leases: []dashapi.Lease{
+		{Lease: "x", Vacant: true, Reason: "RequestFailed", Changed: now},
+		{Lease: "x-1", Vacant: true, Reason: "RequestFailed", Changed: first},
+	}}
+	if found := leaseFindings([]dashapi.Controller{c}, false, now); len(found) != 1 || !found[0].Since.Equal(first) {
+		t.Errorf("%+v; want one problem since %v", found, first)
+	}
+}
