@@ -240,7 +240,7 @@ var troubles = map[string]onCall{
 	},
 	"unreachable server": {
 		plant: failWatches(harktest.Fault{Code: 503}), after: time.Minute, firing: []string{"InformerStale"},
-		leader:  told{alerts: 1, page: []string{"and 2 more informers: unreachable", "Lease default/operator"}, inspect: []string{"and 2 more", "no leader is known for the Lease default/operator"}},
+		leader:  told{alerts: 1, page: []string{"and 2 more informers: unreachable", "no leader is known for the Lease default/operator"}, inspect: []string{"and 2 more", "no leader is known for the Lease default/operator"}},
 		standby: told{alerts: 1, page: []string{"and 2 more informers: unreachable"}},
 	},
 	"lost Lease": {
