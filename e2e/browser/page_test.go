@@ -111,6 +111,9 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		object{"id": "rollout/shop/stuck", "kind": "Deployment", "state": "running", "since": at(400), "stuck": true, "stack": "main.reconcile\n\tmain.go:12\n"},
 		object{"id": "rollout/shop/limited", "kind": "Deployment", "state": "retrying", "since": at(9), "tries": 2, "limited": true, "next": at(3)},
 		object{"id": "rollout/shop/behind", "kind": "Deployment", "state": "queued", "since": at(9), "tries": 13, "failing": true, "error": refused},
+		object{"id": "rollout/shop/filtered", "kind": "Deployment", "state": "done", "since": at(9), "dropped": object{"count": 1, "last": at(3), "unreconciled": []object{
+			{"type": "watch", "event": "modified", "kind": "Deployment", "name": "filtered", "by": "alice", "diff": []object{{"path": "metadata.labels.tier", "new": "gold"}}},
+		}}},
 		object{"id": "jobs/-/42", "kind": "", "state": "done", "since": at(9), "object": nil})
 	srv := serve(t, s)
 	p := open(t, srv.URL, desktop)
@@ -141,6 +144,9 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		p.visit(hash)
 		p.says(".answer", answer)
 	}
+	p.visit("#/keys/rollout/shop/filtered")
+	p.says(".answer", "Its newest version is not reconciled")
+	p.says(".unreconciled", "Deployment filtered changed by alice metadata.labels.tier – → gold")
 	p.visit("#/keys/rollout/shop/stuck")
 	p.says(".answer", "Stuck: its reconcile began")
 	p.says(".stuck", "main.reconcile main.go:12")

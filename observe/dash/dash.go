@@ -105,6 +105,10 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 		hooks.Started = r.runStarted
 		hooks.Ended = r.runEnded
 		hooks.Filtered = r.recordFiltered
+		hooks.Changed = func(cause observe.Cause) {
+			d.writers.count(cause)
+			r.recordChange(cause)
+		}
 		samplers = append(samplers, func(ctx context.Context) {
 			r.takeSamples(ctx)
 			d.removeController(r)

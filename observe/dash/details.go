@@ -186,9 +186,7 @@ func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashap
 // addHistory adds the remembered runs and dropped changes of a key.
 func (r *recorder) addHistory(k *keyEntry, d *dashapi.KeyDetails) {
 	m := r.copyHistory(k.name)
-	if m.dropped.Count > 0 {
-		d.Dropped = &m.dropped
-	}
+	d.Dropped = r.droppedDocument(k, m)
 	for i, run := range slices.Backward(m.runs) {
 		if i == 0 && m.gap > 0 {
 			d.Runs = append(d.Runs, dashapi.Run{Gap: m.gap})

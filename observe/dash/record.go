@@ -59,6 +59,10 @@ type keyHistory struct {
 	element *list.Element
 	// waitingSince is the end of the first of the last reconciles that all had the outcome Waiting, or zero.
 	waitingSince time.Time
+	// reconciledVersion is the resourceVersion of the object in the last run, or 0. unreconciled has the last changes of the
+	// object that are newer, the oldest first.
+	reconciledVersion uint64
+	unreconciled      []objectChange
 }
 
 // finishedRun is a run that has ended. Its document has no Key and no Causes.
@@ -115,6 +119,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		r.counts.Panics++
 	}
 	m := r.touchHistory(this.key, this.failed)
+	r.forgetReconciledChanges(m, ended)
 	for i, cause := range ended.Causes {
 		if cause.IsChange() && !this.failed {
 			r.handled = this.Ended
@@ -211,6 +216,16 @@ func (r *recorder) trackAndEvictVersions(c *runCause) {
 	}
 }
 
+// releaseVersions forgets the versions of a change that is not shown any more. The caller holds mu.
+func (r *recorder) releaseVersions(c *runCause) {
+	if c.versions == nil {
+		return
+	}
+	r.bytes -= c.bytes
+	c.bytes = 0
+	c.versions = nil
+}
+
 // touchHistory returns the history of a key, which becomes the newest of its list. The caller holds mu.
 func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 	m := r.keys[k]
@@ -241,10 +256,6 @@ func (r *recorder) updateHistory(k watch.Key, change func(*keyHistory)) {
 	change(r.touchHistory(k.Clone(), last != nil && last.failed))
 }
 
-func (r *recorder) recordFiltered(k watch.Key) {
-	r.updateHistory(k, func(m *keyHistory) { m.dropped = dashapi.Dropped{Count: m.dropped.Count + 1, Last: time.Now()} })
-}
-
 // copyHistory returns a copy of the history of a key, which may be empty.
 func (r *recorder) copyHistory(k watch.Key) *keyHistory {
 	r.mu.Lock()
@@ -253,6 +264,7 @@ func (r *recorder) copyHistory(k watch.Key) *keyHistory {
 	if known := r.keys[k]; known != nil {
 		m = *known
 		m.runs = slices.Clone(m.runs)
+		m.unreconciled = slices.Clone(m.unreconciled)
 	}
 	return &m
 }

@@ -403,6 +403,9 @@ type Stale struct {
 type Dropped struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
+	// Unreconciled are the last changes of the object that no run has seen, the newest first. It is absent while the key is
+	// queued, running or elsewhere.
+	Unreconciled []Cause `json:"unreconciled,omitempty"`
 }
 
 // Loop says that a key runs again and again for its own changes, so that the queue slows it down. Runs is the recent number of runs

@@ -24,6 +24,9 @@ export function keyView(k, mayRequeue) {
       <pre class="yaml" tabindex="0" aria-label="${t('stack')}">${k.stack}</pre></section>`}
     ${k.steps?.received && html`<ol class="steps">${steps(k).map(s => html`<li class="${s.icon === 'toCome' && 'to-come'}">
       <span class="${tone(s.icon)}">${icon(s.icon)}</span><b>${s.title}</b> <span class="soft">${s.detail}</span></li>`)}</ol>`}
+    ${k.dropped?.unreconciled && html`<section class="unreconciled"><h2>${t('unreconciled')}
+      <span class="soft">${t('droppedCount', { n: k.dropped.count, age: age(k.dropped.last, k) })}</span></h2>
+      <ul>${k.dropped.unreconciled.map(causeView)}</ul></section>`}
     ${k.reads && html`<section class="reads"><h2>${t('reads')} <span class="soft">${t('readsHint')}</span></h2>
       <ul>${k.reads.map(readView)}${k.moreReads && html`<li class="soft">${t('moreReads', { n: k.moreReads })}</li>`}</ul></section>`}
     <div class="halves">
@@ -48,6 +51,7 @@ function answer(k, controller, mayRequeue) {
   switch (k.state) {
     case 'done':
       if (!k.kind) return t('hasSucceeded', values);
+      if (k.object && k.dropped?.unreconciled) return t('isChangedSince');
       return t(!k.object ? { deleted: 'isDeleted', unselected: 'isUnselected' }[k.runs[0]?.absence] || 'isAbsent' : k.since ? 'isDone' : 'isLongDone', values);
     case 'running': return t(k.tries ? 'isRunningAgain' : 'isRunning', values);
     case 'queued':

@@ -273,6 +273,9 @@ const texts = {
   isDropped: [
     'Never queued: a filter dropped {n:its only change|all of its {n} changes}.',
     '从未入队：它的 {n} 次变化都被过滤条件丢弃。'],
+  isChangedSince: ['Its newest version is not reconciled: the changes below led to no run.', '最新版本尚未调谐：下列变化没有触发运行。'],
+  unreconciled: ['Changes without a run', '未触发运行的变化'],
+  droppedCount: ['a filter has dropped {n} {n:change|changes}, the last {age} ago', '过滤条件共丢弃 {n} 次变化，最近一次在 {age} 前'],
   isLoop: ['It runs in a loop of its own writes and is slowed down: {facts}.', '它因自己的写入而循环运行，已被限速：{facts}。'],
   isResting: ['It rests between two runs.', '正在两次运行之间暂停。'],
   isDelayed: ['Its next run is delayed. It is queued in {due}.', '下次运行已推迟，{due} 后入队。'],

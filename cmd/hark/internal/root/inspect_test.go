@@ -2,7 +2,9 @@ package root
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -14,7 +16,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
 
+	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/display/dashapi"
@@ -276,8 +281,55 @@ func TestInspect_showsWhyAChangeCausedNoRun(t *testing.T) {
 	hark := c.run("configmaps", "-l", "!ignored", "--when", `object.data.n == "1"`, "--dash", "127.0.0.1:0", "--", program(t, "by-name"))
 	hark.prints("settings ADDED | done")
 	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
-	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +1 change, the last \S+ ago\n`), hark.dashAddress(), "settings")
+	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +1 change, the last \S+ ago\nNO RUN FOR +\S+ ConfigMap settings modified data.n: "1" → "2"\n`), hark.dashAddress(), "settings")
 	waitInspect(t, regexp.MustCompile(`SCOPE\nconfigmaps +watching +\S+ +1 +1 KiB .* namespace default.*!ignored\n`), hark.dashAddress())
+}
+
+// startController runs a controller with a dashboard until the test ends. It returns the address of the dashboard, and a
+// client that is made from that of the controller.
+func startController[T any](c *cluster, o hark.Options[T]) (addr string, api kubernetes.Interface) {
+	c.t.Helper()
+	client, err := kube.New(c.Config(), kube.Options{})
+	c.do(err)
+	c.t.Cleanup(client.CloseIdle)
+	api, err = kubernetes.NewForConfigAndClient(client.Config(), client.HTTP())
+	c.do(err)
+	board := dash.New(dash.Options{})
+	server := httptest.NewServer(board)
+	c.t.Cleanup(server.Close)
+	o.Name = "operator"
+	o.Reconcile = func(context.Context, *hark.Cache, hark.Key, *T) (hark.Result, error) { return hark.Result{}, nil }
+	controller := hark.New(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{board}, Logger: slog.New(slog.DiscardHandler)}), o)
+	ended := make(chan error)
+	go func() { ended <- controller.Run(c.t.Context()) }()
+	c.t.Cleanup(func() { <-ended })
+	return server.URL, api
+}
+
+func TestInspect_showsWhatADroppedUpdateChangedAndWhoWroteIt(t *testing.T) {
+	c := newCluster(t, harktest.Options{TrackManagedFields: true})
+	c.do(c.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "login"}, Data: map[string][]byte{"password": []byte("old-password")},
+	}))
+	addr, api := startController(c, hark.Options[corev1.Secret]{Filter: func(_, new *corev1.Secret) bool { return new.Labels["run"] != "" }})
+	patch := func(manager, patch string) {
+		_, err := api.CoreV1().Secrets("default").Patch(t.Context(), "login", types.MergePatchType, []byte(patch), metav1.PatchOptions{FieldManager: manager})
+		c.do(err)
+	}
+	waitInspect(t, regexp.MustCompile(`succeeded`), addr, "login")
+	patch("alice", `{"metadata":{"labels":{"tier":"gold"}}}`)
+	patch("rotator", `{"data":{"password":"bmV3LXBhc3N3b3Jk"}}`)
+	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +2 changes, .*\n`+
+		`NO RUN FOR +\S+ Secret login modified \(rotator\) data.password: "REDACTED" → "REDACTED/CHANGED"\n`+
+		`NO RUN FOR +\S+ Secret login modified \(alice\) metadata.labels.*gold.*\n\n`), addr, "login")
+	waitInspect(t, regexp.MustCompile(`未触发运行 .*\(alice\)`), addr, "login", "--lang", "zh")
+	got := run(t.Context(), nil, "hark", "inspect", addr, "login", "-o", "json")
+	if regexp.MustCompile(`-password|b2xkLXBhc3N3b3Jk|bmV3LXBhc3N3b3Jk`).MatchString(got.out) {
+		t.Errorf("a value of the Secret in\n%s", got)
+	}
+
+	patch("bob", `{"metadata":{"labels":{"run":"now"}}}`) // this run sees the dropped changes too
+	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +2 changes, .*\n\n.*\n.*succeeded .*\(bob\)`), addr, "login")
 }
 
 func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {

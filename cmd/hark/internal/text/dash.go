@@ -137,6 +137,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	HeadStale      = message("NO CHANGES OF", "收不到变化")
 	HeadReads      = message("READS", "读取")
 	HeadDropped    = message("DROPPED BY FILTER", "被过滤")
+	HeadNoRun      = message("NO RUN FOR", "未触发运行")
 	HeadHolder     = message("HELD BY", "持有者")
 	HeadLoop       = message("LOOP", "循环")
 	HeadTime       = message("TIME", "时间")

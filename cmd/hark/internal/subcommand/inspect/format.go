@@ -303,6 +303,9 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	}
 	if k.Dropped != nil {
 		fact(text.HeadDropped, env.Say(text.DashDropped, "count", fmt.Sprint(k.Dropped.Count), "age", formatAge(k.Dropped.Last, k.Time)))
+		for _, c := range k.Dropped.Unreconciled {
+			fact(text.HeadNoRun, c.Time.Local().Format(cmdutil.ClockFormat)+" "+describeCause(env, &c))
+		}
 	}
 	if k.Loop != nil {
 		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
