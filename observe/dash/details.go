@@ -164,10 +164,15 @@ func cutBelow(value any, depth int) any {
 
 // redactedObject writes an object without the values of Secrets.
 func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashapi.Object {
+	shown := &dashapi.Object{ResourceVersion: object.ResourceVersion(), Terminating: object.Deleting()}
 	var decoded unstructured.Unstructured
 	err := kind.Decode(object, &decoded)
 	if err != nil {
-		return &dashapi.Object{YAML: "# " + err.Error() + "\n"}
+		shown.YAML = "# " + err.Error() + "\n"
+		return shown
+	}
+	if shown.Terminating {
+		shown.Finalizers = decoded.GetFinalizers()
 	}
 	decoded.SetManagedFields(nil)
 	if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
@@ -180,7 +185,8 @@ func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashap
 	if len(text) > maxYAML {
 		text = fmt.Appendf(bytes.ToValidUTF8(text[:maxYAML], nil), "\n# … %d KiB / %d KiB: kubectl get -o yaml\n", maxYAML>>10, len(text)>>10)
 	}
-	return &dashapi.Object{ResourceVersion: object.ResourceVersion(), YAML: string(text)}
+	shown.YAML = string(text)
+	return shown
 }
 
 // addHistory adds the remembered runs and dropped changes of a key.

@@ -422,6 +422,9 @@ type Loop struct {
 type Object struct {
 	ResourceVersion string `json:"resourceVersion"`
 	YAML            string `json:"yaml"`
+	// Terminating is set if the object is being deleted. Finalizers then has its metadata.finalizers.
+	Terminating bool     `json:"terminating,omitempty"`
+	Finalizers  []string `json:"finalizers,omitempty"`
 }
 
 // Run is a run that has ended or, in a key's list, a Gap of runs that are not remembered.

@@ -10,12 +10,13 @@ export function keyView(k, mayRequeue) {
   const edge = k.waitsFor ? 'bad' : tone(k.stuck ? 'stuck' : k.state) || tone(k.loop ? 'loop' : k.failing && 'failing');
   const canRunSooner = k.state === 'queued' ? k.class !== 'urgent' && !k.waitsFor : !deleted && !/^(running|elsewhere|abandoned)$/.test(k.state);
   return html`${crumbs(controller)}
-    <div class="row"><h1 tabindex="-1">${title(k.id)}</h1><span class="soft">${k.kind}</span>${!deleted && keyState(k)}
+    <div class="row"><h1 tabindex="-1">${title(k.id)}</h1><span class="soft">${k.kind}</span>${isOnlyTerminating(k) ? word('terminating') : !deleted && keyState(k)}
       <span class="push row"><button data-do="copy">${t('copyLink')}</button>
         ${mayRequeue && canRunSooner && html`<button class="main" data-do="requeueOne" data-id="${k.id}"
           data-state="${k.state}">${t('runNow')}</button>`}</span></div>
     <div class="answer ${edge}-edge"><p><b>${answer(k, controller, mayRequeue)}</b></p>
       ${k.failing && k.state === 'queued' && html`<p>${t('stillFailing', { n: k.tries || 1 })}</p>`}${k.error && html`<code>${k.error}</code>`}
+      ${k.object?.finalizers && html`<p>${t('waitsForFinalizers', { n: k.object.finalizers.length, finalizers: html`<code>${k.object.finalizers.join(', ')}</code>` })}</p>`}
       ${k.missingObject && html`<p>${t('hasReadMissing', { object: html`<b>${k.missingObject}</b>` })}</p>`}
       ${k.loop && html`<p>${t('isLoop', { facts: loopFacts(k.loop) })}</p>`}
       ${k.class && !k.waitsFor && html`<p class="soft place">${t(k.lane ? 'classAndLane' : 'classOnly', { class: name(`class.${k.class}`), lane: k.lane })}</p>`}
@@ -43,11 +44,15 @@ export const noKeyView = (id, error) => html`${crumbs(split(id).controller)}<h1 
 const crumbs = controller => html`<p class="soft"><a href="${link('keys')}">${t('keys')}</a> /
   <a href="${link('keys', { controller })}">${controller}</a></p>`;
 
+// isOnlyTerminating tells whether the controller has nothing to do for an object that is being deleted.
+const isOnlyTerminating = k => k.state === 'done' && k.object?.terminating;
+
 // answer says in a sentence or two why a key is or is not reconciled.
 function answer(k, controller, mayRequeue) {
   const values = { age: age(k.since, k), due: k.next && until(k.next, k), n: k.tries, byHand: mayRequeue && t('orByHand') };
   if (k.stuck) return t('isStuck', values);
   if (k.limited) return t('isLimited', values);
+  if (isOnlyTerminating(k)) return t('isTerminating');
   switch (k.state) {
     case 'done':
       if (!k.kind) return t('hasSucceeded', values);

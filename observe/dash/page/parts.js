@@ -47,6 +47,7 @@ const shapes = {
   parked: 'M4 4h8v8H4z',
   scheduled: `${circle}M8 5v3.2l2 1.2`,
   waiting: hourglass,
+  terminating: hourglass,
   done: check,
   skipped: `${circle}M4.2 4.2l7.6 7.6`,
   optional: dot,

@@ -332,6 +332,17 @@ func TestInspect_showsWhatADroppedUpdateChangedAndWhoWroteIt(t *testing.T) {
 	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +2 changes, .*\n\n.*\n.*succeeded .*\(bob\)`), addr, "login")
 }
 
+func TestInspect_namesTheFinalizersOfATerminatingObject(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	m := c.createConfigMap("settings", "1")
+	c.do(c.Change(t.Context(), m, func() { m.Finalizers = []string{"example.com/backup", "example.com/audit"} }))
+	addr, _ := startController(c, hark.Options[corev1.ConfigMap]{})
+	waitInspect(t, regexp.MustCompile(`ConfigMap  done  \S+\n\nTIME`), addr, "settings")
+	c.do(c.Delete(t.Context(), m))
+	waitInspect(t, regexp.MustCompile(`ConfigMap  terminating\nBEING DELETED +waits for 2 finalizers: example.com/backup, example.com/audit\n`), addr, "settings")
+	waitInspect(t, regexp.MustCompile(`ConfigMap  删除中\n正在删除 +等待 2 个 finalizer：example.com/backup`), addr, "settings", "--lang", "zh")
+}
+
 func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {
 	for actions, want := range map[bool]string{
 		false: "RUNS AGAIN  when its object or a related one changes; to run it by hand, start hark with --dash-actions, or set dash.Options.Actions\n",

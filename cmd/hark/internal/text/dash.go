@@ -92,6 +92,8 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	LoopField       = message("{rate}; last change: {field}", "{rate}；最近的变化：{field}")
 	DashLimited     = message("retry limit", "重试限速")
 	DashDropped     = message("{count} {count:change|changes}, the last {age} ago", "{count} 次变更，最近一次在 {age} 前")
+	DashFinalizers  = message("waits for {count} {count:finalizer|finalizers}: {finalizers}", "等待 {count} 个 finalizer：{finalizers}")
+	DashNoFinalizer = message("no entry in metadata.finalizers is known", "未发现 metadata.finalizers 中有条目")
 	DashAbout       = message("about {age}", "约 {age}")
 	DashLoad        = message("Who causes the load? Worker time and changes are those of the last minute.", "负载来自哪里？worker 时间和变化次数按最近一分钟统计。")
 	DashSampled     = message("Changes are estimated from a sample.", "变化次数为抽样估算。")
@@ -138,6 +140,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	HeadReads      = message("READS", "读取")
 	HeadDropped    = message("DROPPED BY FILTER", "被过滤")
 	HeadNoRun      = message("NO RUN FOR", "未触发运行")
+	HeadDeleting   = message("BEING DELETED", "正在删除")
 	HeadHolder     = message("HELD BY", "持有者")
 	HeadLoop       = message("LOOP", "循环")
 	HeadTime       = message("TIME", "时间")
@@ -185,6 +188,7 @@ var dashStates = map[string]Message{
 	"parked":       message("parked", "已搁置"),
 	"scheduled":    message("scheduled", "已安排"),
 	"done":         message("done", "已完成"),
+	"terminating":  message("terminating", "删除中"),
 	"skipped":      message("not queued", "未入队"),
 	"succeeded":    message("succeeded", "成功"),
 	"requeued":     message("succeeded", "成功"),

@@ -270,12 +270,20 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	if k.Stuck {
 		state = "stuck"
 	}
-	lines := []string{strings.Join([]string{k.ID, k.Kind, translateState(env, state), formatAge(k.Since, k.Time)}, "  ")}
+	head := []string{k.ID, k.Kind, translateState(env, state), formatAge(k.Since, k.Time)}
+	isTerminating := k.Object != nil && k.Object.Terminating
+	if state == "done" && isTerminating {
+		head = []string{k.ID, k.Kind, translateState(env, "terminating")} // Since is the end of the last run, not the deletion
+	}
+	lines := []string{strings.Join(head, "  ")}
 	facts := [][]string{}
 	fact := func(name text.Message, value string) {
 		if value != "" {
 			facts = append(facts, []string{env.Say(name), cmdutil.OneLine(value)})
 		}
+	}
+	if isTerminating {
+		fact(text.HeadDeleting, describeFinalizers(env, k.Object.Finalizers))
 	}
 	fact(text.HeadHolder, k.Holder)
 	fact(text.HeadError, k.Error)
@@ -348,6 +356,14 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		}
 	}
 	return lines
+}
+
+// describeFinalizers says which finalizers a deletion waits for.
+func describeFinalizers(env *cmdutil.Env, finalizers []string) string {
+	if len(finalizers) == 0 {
+		return env.Say(text.DashNoFinalizer)
+	}
+	return env.Say(text.DashFinalizers, "count", fmt.Sprint(len(finalizers)), "finalizers", strings.Join(finalizers, ", "))
 }
 
 func describeRead(env *cmdutil.Env, r *dashapi.Read) string {
