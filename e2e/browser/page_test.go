@@ -116,6 +116,8 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		}}},
 		object{"id": "rollout/shop/held", "kind": "Deployment", "state": "done", "since": at(9),
 			"object": object{"yaml": "kind: Deployment", "terminating": true, "finalizers": []string{"example.com/backup"}}},
+		object{"id": "rollout/shop/owner", "kind": "Deployment", "state": "done", "since": at(9),
+			"unwatchedChildren": []object{{"kind": "Secret", "namespace": "shop", "name": "db", "written": at(9), "selectors": []string{"app=web", "app=db"}}}},
 		object{"id": "jobs/-/42", "kind": "", "state": "done", "since": at(9), "object": nil})
 	srv := serve(t, s)
 	p := open(t, srv.URL, desktop)
@@ -136,6 +138,7 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		"#/keys/rollout/shop/limited":              "The next one is due, and waits for the limit of all retries.",
 		"#/keys/rollout/shop/behind":               "Its last 13 tries have failed.",
 		"#/keys/rollout/shop/held":                 "The object is being deleted. No run is due. Its deletion waits for the finalizer example.com/backup.",
+		"#/keys/rollout/shop/owner":                "ago with labels that do not match app=web or app=db.",
 		"#/keys/jobs/-/42":                         "Its last run succeeded",
 		"#/keys/certificates/shop/checkout-queued": "the workers of certificates have not started, because they wait for the informer ingresses.networking.k8s.io.",
 		"#/keys/rollout/shop/checkout-queued":      "It runs in a loop of its own writes and is slowed down: 41 runs a minute; last change: metadata.",

@@ -92,7 +92,14 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 	if d == nil {
 		return observe.Hooks{}
 	}
-	hooks := observe.Hooks{Changed: d.writers.count}
+	clients := make(chan *kube.Client, 1)
+	offerClient := func(client *kube.Client) {
+		select {
+		case clients <- client:
+		default:
+		}
+	}
+	hooks := observe.Hooks{Changed: d.writers.count, Connected: offerClient}
 	var samplers []func(context.Context)
 	if status := c.Status(); status.InformersOnly {
 		for i := range status.Informers {
@@ -109,17 +116,15 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 			d.writers.count(cause)
 			r.recordChange(cause)
 		}
+		hooks.Connected = func(client *kube.Client) {
+			r.client.CompareAndSwap(nil, client)
+			offerClient(client)
+		}
 		samplers = append(samplers, func(ctx context.Context) {
 			r.takeSamples(ctx)
+			r.unsubscribeFromWrites()
 			d.removeController(r)
 		})
-	}
-	clients := make(chan *kube.Client, 1)
-	hooks.Connected = func(client *kube.Client) {
-		select {
-		case clients <- client:
-		default:
-		}
 	}
 	hooks.Run = func(ctx context.Context) {
 		var sampling sync.WaitGroup

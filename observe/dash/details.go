@@ -88,6 +88,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	r.addReads(k, details)
 	if exists {
 		details.Object = d.redactedObject(v.kind, object)
+		details.UnwatchedChildren = r.unwatchedChildren(object)
 	}
 	return details, nil
 }

@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -36,6 +38,10 @@ type recorder struct {
 	attached   time.Time
 	views      snapshotCache
 	samples    samples
+
+	client        atomic.Pointer[kube.Client] // of the controller's first informer, or nil
+	subscribing   sync.Once                   // calls subscribeToWrites before the first run
+	subscriptions []func()                    // cancel what it has subscribed; written only under subscribing
 
 	mu             sync.Mutex // guards the fields below, and all changes
 	keys           map[watch.Key]*keyHistory
@@ -63,6 +69,7 @@ type keyHistory struct {
 	// object that are newer, the oldest first.
 	reconciledVersion uint64
 	unreconciled      []objectChange
+	unwatched         []unwatchedChild // the oldest first
 }
 
 // finishedRun is a run that has ended. Its document has no Key and no Causes.
@@ -83,6 +90,7 @@ type runCause struct {
 }
 
 func (r *recorder) runStarted(ctx context.Context, _ *observe.Reconcile) context.Context {
+	r.subscribing.Do(r.subscribeToWrites)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.started++
@@ -265,6 +273,7 @@ func (r *recorder) copyHistory(k watch.Key) *keyHistory {
 		m = *known
 		m.runs = slices.Clone(m.runs)
 		m.unreconciled = slices.Clone(m.unreconciled)
+		m.unwatched = slices.Clone(m.unwatched)
 	}
 	return &m
 }

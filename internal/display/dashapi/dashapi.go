@@ -365,6 +365,8 @@ type KeyDetails struct {
 	// Reads are the first 100 reads that the key depends on. MoreReads counts the others.
 	Reads     []Read `json:"reads,omitempty"`
 	MoreReads int    `json:"moreReads,omitempty"`
+	// UnwatchedChildren are the last ones, the newest first.
+	UnwatchedChildren []UnwatchedChild `json:"unwatchedChildren,omitempty"`
 	// Runs are the last ones, the newest first.
 	Runs []Run `json:"runs"`
 	// Object is absent if it does not exist any more.
@@ -379,6 +381,17 @@ type Read struct {
 	List      bool   `json:"list,omitempty"`
 	Selector  string `json:"selector,omitempty"`
 	Empty     bool   `json:"empty,omitempty"`
+}
+
+// UnwatchedChild is an object that a key's object controls, and that this process has last written with labels that match
+// none of Selectors. These are the label selectors of all of the controller's watches of the kind. That may be intended.
+// The child may have been deleted since.
+type UnwatchedChild struct {
+	Kind      string    `json:"kind"`
+	Namespace string    `json:"namespace,omitempty"`
+	Name      string    `json:"name"`
+	Written   time.Time `json:"written"`
+	Selectors []string  `json:"selectors"`
 }
 
 // Steps has the time of each step of the newest change, in seconds after it was

@@ -18,6 +18,7 @@ export function keyView(k, mayRequeue) {
       ${k.failing && k.state === 'queued' && html`<p>${t('stillFailing', { n: k.tries || 1 })}</p>`}${k.error && html`<code>${k.error}</code>`}
       ${k.object?.finalizers && html`<p>${t('waitsForFinalizers', { n: k.object.finalizers.length, finalizers: html`<code>${k.object.finalizers.join(', ')}</code>` })}</p>`}
       ${k.missingObject && html`<p>${t('hasReadMissing', { object: html`<b>${k.missingObject}</b>` })}</p>`}
+      ${k.unwatchedChildren?.map(child => unwatchedView(child, k))}
       ${k.loop && html`<p>${t('isLoop', { facts: loopFacts(k.loop) })}</p>`}
       ${k.class && !k.waitsFor && html`<p class="soft place">${t(k.lane ? 'classAndLane' : 'classOnly', { class: name(`class.${k.class}`), lane: k.lane })}</p>`}
       ${k.stale?.map(s => html`<p class="soft">${t('outOfDate', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
@@ -124,6 +125,10 @@ const causeView = cause => html`<li>${cause.kind ? change(cause) : because(cause
   ${cause.merged > 1 && html`<span class="soft">${t('merged', { n: cause.merged })}</span>`}
   ${cause.diff?.length > 0 && html`<table class="diff"><tbody>${cause.diff.map(d => html`<tr>
     <td>${d.path}</td><td><del>${value(d.old)}</del></td><td>→</td><td>${value(d.new)}</td></tr>`)}</tbody></table>`}</li>`;
+
+const unwatchedView = ({ kind, namespace, name, written, selectors }, k) => html`<p>${t('hasUnwatchedChild', {
+  child: html`${kind} <b>${namespace ? `${namespace}/${name}` : name}</b>`, age: age(written, k),
+  selectors: selectors.map((selector, n) => html`${n > 0 && t('orSelector')}<code>${selector}</code>`) })}</p>`;
 
 function readView({ kind, namespace, name, list, selector, empty }) {
   const result = empty && word('missing-object', t(list ? 'isEmpty' : 'isMissing'));

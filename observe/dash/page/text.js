@@ -279,6 +279,10 @@ const texts = {
   terminating: ['Terminating', '删除中'],
   isTerminating: ['The object is being deleted. No run is due.', '对象正在删除，没有待运行的调谐。'],
   waitsForFinalizers: ['Its deletion waits for the {n:finalizer|finalizers} {finalizers}.', '删除正在等待 finalizer：{finalizers}。'],
+  hasUnwatchedChild: [
+    'Its child {child} is not watched: it was written {age} ago with labels that do not match {selectors}.',
+    '子对象 {child} 未被监听：{age} 前写入时的标签不匹配 {selectors}。'],
+  orSelector: [' or ', ' 或 '],
   isLoop: ['It runs in a loop of its own writes and is slowed down: {facts}.', '它因自己的写入而循环运行，已被限速：{facts}。'],
   isResting: ['It rests between two runs.', '正在两次运行之间暂停。'],
   isDelayed: ['Its next run is delayed. It is queued in {due}.', '下次运行已推迟，{due} 后入队。'],

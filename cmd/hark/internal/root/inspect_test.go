@@ -343,6 +343,35 @@ func TestInspect_namesTheFinalizersOfATerminatingObject(t *testing.T) {
 	waitInspect(t, regexp.MustCompile(`ConfigMap  删除中\n正在删除 +等待 2 个 finalizer：example.com/backup`), addr, "settings", "--lang", "zh")
 }
 
+func TestInspect_namesChildrenThatNoWatchSelects(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	owner := c.createConfigMap("settings", "1")
+	addr, api := startController(c, hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{
+		hark.Owns[corev1.Secret]().WithLabelSelector("app=web"), hark.Owns[corev1.Secret]().WithLabelSelector("app=db"),
+		hark.Owns[corev1.ServiceAccount]().WithLabelSelector("app=web"), hark.Owns[corev1.ServiceAccount](),
+	}})
+	waitInspect(t, regexp.MustCompile(`succeeded`), addr, "settings")
+	child := func(name, app string, ownerUID types.UID) metav1.ObjectMeta {
+		return metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"app": app}, OwnerReferences: []metav1.OwnerReference{
+			{APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: ownerUID, Controller: new(true)},
+		}}
+	}
+	for _, metadata := range []metav1.ObjectMeta{child("unseen", "typo", owner.UID), child("seen", "db", owner.UID), child("foreign", "typo", "other")} {
+		_, err := api.CoreV1().Secrets("default").Create(t.Context(), &corev1.Secret{ObjectMeta: metadata}, metav1.CreateOptions{})
+		c.do(err)
+	}
+	_, err := api.CoreV1().ServiceAccounts("default").Create(t.Context(), &corev1.ServiceAccount{ObjectMeta: child("seen", "typo", owner.UID)}, metav1.CreateOptions{})
+	c.do(err)
+	waitInspect(t, regexp.MustCompile(`  done  \S+\n`+
+		`CHILD NOT WATCHED +Secret default/unseen, written \S+ ago with labels that do not match app=web or app=db\n\n`), addr, "settings")
+	waitInspect(t, regexp.MustCompile(`未监听的子对象 +Secret default/unseen，.*app=web 或 app=db`), addr, "settings", "--lang", "zh")
+	waitInspect(t, regexp.MustCompile(`Nothing needs attention`), addr) // it may be intended
+
+	unseen := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "unseen"}}
+	c.do(c.Change(t.Context(), unseen, func() { unseen.Labels["app"] = "web" })) // by another client
+	waitInspect(t, regexp.MustCompile(`  done  \S+\n\nTIME`), addr, "settings")
+}
+
 func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {
 	for actions, want := range map[bool]string{
 		false: "RUNS AGAIN  when its object or a related one changes; to run it by hand, start hark with --dash-actions, or set dash.Options.Actions\n",

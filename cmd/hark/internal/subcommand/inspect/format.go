@@ -315,6 +315,10 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 			fact(text.HeadNoRun, c.Time.Local().Format(cmdutil.ClockFormat)+" "+describeCause(env, &c))
 		}
 	}
+	for _, child := range k.UnwatchedChildren {
+		fact(text.HeadUnwatched, env.Say(text.DashUnwatched, "child", child.Kind+" "+watch.Key{Namespace: child.Namespace, Name: child.Name}.String(),
+			"age", formatAge(child.Written, k.Time), "selectors", strings.Join(child.Selectors, " "+env.Say(text.DashOr)+" ")))
+	}
 	if k.Loop != nil {
 		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
 	}
