@@ -151,7 +151,7 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		p.says(".answer", answer)
 	}
 	p.visit("#/keys/rollout/shop/filtered")
-	p.says(".answer", "Its newest version is not reconciled")
+	p.says(".answer", "The changes below came later, and led to no run.")
 	p.says(".unreconciled", "Deployment filtered changed by alice metadata.labels.tier – → gold")
 	p.visit("#/keys/rollout/shop/stuck")
 	p.says(".answer", "Stuck: its reconcile began")

@@ -740,6 +740,31 @@ func TestDashboard_showsChangesThatAFilterDropped(t *testing.T) {
 	})
 }
 
+func TestDashboard_listsTheLastDroppedChangesOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := configMap("a", "")
+		w := newWorld(t, dash.Options{}, m)
+		o := w.settings()
+		o.Filter = func(_, _ *corev1.ConfigMap) bool { return false }
+		o.Watches = []hark.Watch{hark.Owns[corev1.ConfigMap]().WithLabelSelector("!other"), hark.Owns[corev1.Secret]()}
+		run(w, o)
+		settle(time.Second)
+		for n := range 10 {
+			w.change(m, strconv.Itoa(n))
+			settle(time.Second)
+		}
+		w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"}}) // the same key in another kind
+		settle(time.Second)
+		var got []string
+		for _, c := range get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Dropped.Unreconciled {
+			got = append(got, c.By+string(c.Diff[0].New))
+		}
+		if want := `alice"9" alice"8" alice"7" alice"6" alice"5" alice"4" alice"3" alice"2"`; strings.Join(got, " ") != want {
+			t.Errorf("changes %s, want %s", got, want)
+		}
+	})
+}
+
 func TestDashboard_saysHowLongABacklogWillLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var objects []harktest.Object

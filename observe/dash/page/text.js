@@ -273,7 +273,7 @@ const texts = {
   isDropped: [
     'Never queued: a filter dropped {n:its only change|all of its {n} changes}.',
     '从未入队：它的 {n} 次变化都被过滤条件丢弃。'],
-  isChangedSince: ['Its newest version is not reconciled: the changes below led to no run.', '最新版本尚未调谐：下列变化没有触发运行。'],
+  isChangedSince: ['Reconciled. The changes below came later, and led to no run.', '已调谐。下列变化发生在此之后，没有触发运行。'],
   unreconciled: ['Changes without a run', '未触发运行的变化'],
   droppedCount: ['a filter has dropped {n} {n:change|changes}, the last {age} ago', '过滤条件共丢弃 {n} 次变化，最近一次在 {age} 前'],
   terminating: ['Terminating', '删除中'],
