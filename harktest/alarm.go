@@ -25,11 +25,11 @@ func (c *checker) causeOf(f *finding) *cause {
 	return nil
 }
 
-// joinDroppedWrite adds a confirmed finding to an earlier alarm about a dropped write of any kind, and returns that alarm or nil.
+// joinHabit adds a confirmed finding to an earlier alarm about the same habit, and returns that alarm or nil.
 // The code of the two may differ, so a known bug in Scenario.Accept does not cover the other one.
-func (c *checker) joinDroppedWrite(f *finding) *cause {
+func (c *checker) joinHabit(f *finding) *cause {
 	for _, known := range c.causes {
-		if first := known.findings[0]; f.dropsWriteLike(first) && c.accepts(f.name) == c.accepts(first.name) {
+		if first := known.findings[0]; f.hasHabitOf(first) && c.accepts(f.name) == c.accepts(first.name) {
 			known.findings = append(known.findings, f)
 			return known
 		}
@@ -42,7 +42,7 @@ func (c *checker) raise(t *testing.T, p plan, f *finding) {
 	t.Helper()
 	known := c.causeOf(f)
 	if known == nil {
-		known = c.joinDroppedWrite(f)
+		known = c.joinHabit(f)
 	}
 	if known != nil {
 		known.plans++
@@ -86,7 +86,7 @@ func (c *checker) summarize(t *testing.T) {
 		}
 	}
 	note(r.NoOps, "%d of %d writes change nothing", r.Writes)
-	note(c.healed, "%d differences have lasted for over %v, and were repaired later", c.scenario.Settle)
+	note(c.healed, "%d differences had lasted for %v, but were not there in a longer run: they were repaired later, or came by chance", c.scenario.Settle)
 	note(c.unconfirmed, "%d differences did not come again, so the controller may have a race")
 	if c.isHasty {
 		lines = append(lines, "note: requests took no time, because the controller holds a lock during them; so runs may vary")

@@ -248,10 +248,13 @@ func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
 // find returns the first defect of a run, or nil. It compares the checkpoints from a step on.
 func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding {
 	rules := history.Rules{Ignores: c.ignores, SkipsStates: r.plan.skipsStates(), CountsOrphans: r.plan.fault == foreground}
+	// Whoever cannot know whether a create with a random name has succeeded tries again. So does the ReplicaSet controller.
+	rules.AllowsBriefSurplus = r.plan.fault == lostResponse && r.plan.delaysWatch()
 	if r.plan.skipsStates() {
 		rules.LateStarts = c.lateStarts
 	}
 	if r.plan.skipsStep() {
+		rules.SkipsStep = true
 		rules.IgnoredResources = c.scheduled[r.plan.step]
 	}
 	comparison := baseline.Compare(&r.history, rules)
@@ -269,7 +272,7 @@ func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding 
 	}
 	f.faultAt = r.faultAt
 	f.plan = r.plan
-	f.dropsWrite = f.isDifference && r.plan.failsWrite() && !r.hasRetried
+	f.dropsWrite = f.isDifference && r.plan.failsWrite() && !r.hasFurtherWrite
 	if r.plan.fault == foreground { // it has a cause of its own
 		f.name += " in the foreground"
 		f.symptoms = nil

@@ -357,12 +357,12 @@ func droppingErrors() harktest.Scenario {
 func TestCheck_takesDroppedErrorsOfAnyKindForOneCause(t *testing.T) {
 	s := droppingErrors()
 	s.Accept = []string{"missing *"}
-	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.Contains(alarms[0].Text, "does not send it again") {
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.Contains(alarms[0].Text, "no further write") {
 		t.Error("want one alarm that names the cause") // the log has the alarms
 	}
 }
 
-func TestCheck_allowsASpecToDependOnHistory(t *testing.T) {
+func TestCheck_allowsACounterToMissAVersion(t *testing.T) {
 	// keeping returns a scenario whose controller keeps a Secret with the data that follow from the old ones and the size.
 	keeping := func(next func(old map[string][]byte, size string) map[string][]byte) harktest.Scenario {
 		s := growingTwice(func(j job) error {
@@ -380,16 +380,33 @@ func TestCheck_allowsASpecToDependOnHistory(t *testing.T) {
 		s.Accept = []string{"*"}
 		return s
 	}
+	counting := func(first int) func(map[string][]byte, string) map[string][]byte {
+		return func(old map[string][]byte, size string) map[string][]byte {
+			if string(old["size"]) == size {
+				return old
+			}
+			count := first
+			if previous, err := strconv.Atoi(string(old["count"])); err == nil {
+				count = previous + 1
+			}
+			return map[string][]byte{"size": []byte(size), "count": []byte(strconv.Itoa(count))}
+		}
+	}
 	for name, c := range map[string]struct {
 		next   func(old map[string][]byte, size string) map[string][]byte
 		alarms int
 	}{
-		"it counts the versions": {func(old map[string][]byte, size string) map[string][]byte {
-			if string(old["size"]) == size {
-				return old
+		"it counts the upgrades":                                 {counting(0), 0},
+		"it adds one member for each version, whatever the size": {counting(1), 1},
+		"only an update applies the size": {func(old map[string][]byte, size string) map[string][]byte {
+			switch {
+			case old == nil:
+				return map[string][]byte{"size": []byte(size), "members": []byte("1")}
+			case string(old["size"]) != size:
+				return map[string][]byte{"size": []byte(size), "members": []byte(size)}
 			}
-			return map[string][]byte{"size": []byte(size), "tally": append(old["tally"], 'I')}
-		}, 0},
+			return old
+		}, 1},
 		"it is never updated": {func(old map[string][]byte, size string) map[string][]byte {
 			if old != nil {
 				return old
@@ -448,6 +465,183 @@ func TestCheck_allowsAFinalizerToMakeItsHelperAgain(t *testing.T) {
 				t.Errorf("want %q", c.alarms) // the log has the alarms
 			}
 		})
+	}
+}
+
+// duplicating returns a reconcile that keeps one Secret with a generated name and without an owner. It deletes a second one.
+func duplicating(isCareful bool) func(job) error {
+	return func(j job) error {
+		all, _ := j.secrets.List(labels.Everything())
+		switch {
+		case len(all) > 1:
+			return j.api.Secrets("default").Delete(j.ctx, max(all[0].Name, all[1].Name), metav1.DeleteOptions{})
+		case len(all) == 1:
+			return nil
+		}
+		_, err := j.api.Secrets("default").Create(j.ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "worker-"}}, metav1.CreateOptions{})
+		switch {
+		case err != nil:
+			return err
+		case isCareful:
+			time.Sleep(5 * time.Second) // for the cache
+			return nil
+		}
+		return copySize(j)
+	}
+}
+
+func TestCheck_countsABriefSurplusIfItCanBeAvoided(t *testing.T) {
+	held := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "other", Finalizers: []string{"example.com/hold"}}}
+	for isCareful, alarms := range map[bool]int{true: 0, false: 1} {
+		s := living(duplicating(isCareful))
+		s.Setup = func(s *harktest.Server) error { return s.Put(held.DeepCopy()) }
+		s.Steps = []harktest.Step{harktest.DeleteStep(held), s.Steps[0]} // that finalizer is no excuse
+		s.Ignore = []string{"configmaps/* metadata.annotations"}
+		s.Accept = []string{"*"}
+		if report := harktest.Check(t, s); len(report.Alarms) != alarms {
+			t.Errorf("careful: %t; want %d alarms", isCareful, alarms) // the log has them
+		}
+	}
+}
+
+func TestCheck_injectsFaultsIntoEachWriteOfANewField(t *testing.T) {
+	s := living(func(j job) error {
+		if _, err := j.api.Secrets("default").Get(j.ctx, "done", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+			return err
+		}
+		app, err := j.api.ConfigMaps("default").Get(j.ctx, "app", metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		j.app = app
+		for n := range 8 {
+			if err := j.annotate("progress", strconv.Itoa(n)); err != nil {
+				return err
+			}
+			if n == 4 {
+				_ = j.annotate("id", "42")
+				if j.app, err = j.api.ConfigMaps("default").Get(j.ctx, "app", metav1.GetOptions{}); err != nil {
+					return err
+				}
+			}
+		}
+		return j.create("done", nil)
+	})
+	s.Steps = s.Steps[:1]
+	s.Accept = []string{"*"}
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.HasSuffix(alarms[0].Name, "annotations.id") {
+		t.Error("want an alarm for the sixth of nine updates") // the log has the alarms
+	}
+}
+
+func TestCheck_confirmsADefectThatHitsAnyNamespace(t *testing.T) {
+	runs := 0
+	s := living(func(j job) error {
+		if j.has("done") {
+			return nil
+		}
+		namespaces := []string{"kube-public", "kube-system"}
+		if runs%2 == 0 { // as by the order of a map
+			slices.Reverse(namespaces)
+		}
+		for _, namespace := range namespaces {
+			_, _ = j.api.Secrets(namespace).Create(j.ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "copy"}}, metav1.CreateOptions{})
+		}
+		err := j.create("done", nil)
+		time.Sleep(5 * time.Second) // for the cache
+		return err
+	})
+	s.Steps = s.Steps[:1]
+	s.Setup = func(*harktest.Server) error { runs++; return nil }
+	s.Accept = []string{"*"}
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 {
+		t.Error("want one alarm") // the log has the alarms
+	}
+}
+
+func TestCheck_allowsWhatOnlyAMissedVersionExplains(t *testing.T) {
+	t.Run("an object of the user stays", func(t *testing.T) {
+		old := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "old"}}
+		s := growingTwice(func(j job) error {
+			if j.app.Data["size"] != "2" || !j.has("old") {
+				return nil
+			}
+			return j.api.Secrets("default").Delete(j.ctx, "old", metav1.DeleteOptions{})
+		})
+		s.Setup = func(s *harktest.Server) error { return s.Create(context.Background(), old.DeepCopy()) }
+		harktest.Check(t, s)
+	})
+	t.Run("what outlives its owner has the size before", func(t *testing.T) {
+		var disk map[string]string // of one run
+		s := living(func(j job) error {
+			disk["size"] = j.app.Data["size"]
+			return copySize(j)
+		})
+		s.Setup = func(*harktest.Server) error { disk = map[string]string{}; return nil }
+		s.Outside = func() any { return disk }
+		harktest.Check(t, s)
+	})
+}
+
+func TestCheck_comparesOnlyThePresenceOfATime(t *testing.T) {
+	s := living(func(j job) error {
+		if j.app.Annotations["ready-at"] != "" {
+			return nil
+		}
+		if time.Since(j.app.CreationTimestamp.Time) > 2*time.Second {
+			return j.annotate("ready-at", "unknown")
+		}
+		return j.annotate("ready-at", time.Now().Format(time.RFC3339))
+	})
+	s.Steps = s.Steps[:1]
+	harktest.Check(t, s)
+}
+
+func TestCheck_takesTheSameHarmOfTwoWatchesForOneCause(t *testing.T) {
+	s := living(nil)
+	s.Steps = s.Steps[:1]
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		api := kubernetes.NewForConfigOrDie(config)
+		factory := informers.NewSharedInformerFactory(api, 0)
+		secrets, accounts := factory.Core().V1().Secrets().Informer(), factory.Core().V1().ServiceAccounts().Informer()
+		factory.Start(ctx.Done())
+		factory.WaitForCacheSync(ctx.Done())
+		meta := metav1.ObjectMeta{GenerateName: "bot-"}
+		for ; ctx.Err() == nil; time.Sleep(time.Second) { // each round repeats what has failed
+			if _, err := api.CoreV1().ConfigMaps("default").Get(ctx, "app", metav1.GetOptions{}); err != nil {
+				continue
+			}
+			if len(secrets.GetStore().List()) == 0 {
+				_, _ = api.CoreV1().Secrets("default").Create(ctx, &corev1.Secret{ObjectMeta: meta}, metav1.CreateOptions{})
+			}
+			if !slices.ContainsFunc(accounts.GetStore().ListKeys(), func(key string) bool { return strings.Contains(key, "/bot-") }) {
+				_, _ = api.CoreV1().ServiceAccounts("default").Create(ctx, &corev1.ServiceAccount{ObjectMeta: meta}, metav1.CreateOptions{})
+			}
+		}
+		return nil
+	}
+	s.Accept = []string{"*"}
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 {
+		t.Error("want one alarm") // the log has the alarms
+	}
+}
+
+func TestCheck_callsALoopOfCreationsSurplus(t *testing.T) {
+	s := living(func(j job) error {
+		meta := metav1.ObjectMeta{Name: "draft"}
+		if err := copySize(j); !apierrors.IsInternalError(err) {
+			return err
+		}
+		for j.ctx.Err() == nil {
+			_, _ = j.api.Secrets("default").Create(j.ctx, &corev1.Secret{ObjectMeta: meta}, metav1.CreateOptions{})
+			_ = j.api.Secrets("default").Delete(j.ctx, "draft", metav1.DeleteOptions{})
+		}
+		return nil
+	})
+	s.Steps = s.Steps[:1]
+	s.Accept = []string{"*"}
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.HasPrefix(alarms[0].Name, "surplus secrets/") {
+		t.Error("want the name that a loop has if it ends before the run is stopped") // the log has the alarms
 	}
 }
 

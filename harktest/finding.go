@@ -24,8 +24,10 @@ type finding struct {
 	first        history.Difference // the most telling one; zero for a panic or an invariant
 	plan         plan
 	faultAt      time.Duration
-	// dropsWrite is set if the write of the plan has failed, and the controller has not sent it again in that step.
+	// dropsWrite is set if the write of the plan has failed, and was the last one to its object in that step.
 	dropsWrite bool
+	// isLoop is set if the controller has not come to rest.
+	isLoop bool
 }
 
 // hasCauseOf guesses whether a finding has the cause of an earlier one: it has only symptoms of that one, or the same sort of fault
@@ -34,24 +36,35 @@ func (f *finding) hasCauseOf(earlier *finding) bool {
 	isNew := func(symptom string) bool { return !slices.Contains(earlier.symptoms, symptom) }
 	isPartOf := len(f.symptoms) > 0 && !slices.ContainsFunc(f.symptoms, isNew)
 	isSameFault := f.plan.fault.family() == earlier.plan.fault.family() && f.plan.write.resource == earlier.plan.write.resource
-	isSameHarm := f.first.Verdict == earlier.first.Verdict && f.first.Path == earlier.first.Path
-	return isPartOf || isSameFault && isSameHarm && f.hasObjectOf(earlier)
+	return isPartOf || isSameFault && f.hasHarmOf(earlier)
 }
 
-// dropsWriteLike reports whether both findings come from a failed write with the same verb that the controller has not sent again.
-// That is one habit, although it may be in several places of the code.
-func (f *finding) dropsWriteLike(other *finding) bool {
-	return f.dropsWrite && other.dropsWrite && f.plan.write.verb == other.plan.write.verb
+// hasHabitOf guesses whether a finding shows the mistake of another one in another kind: each has dropped a write with the same
+// verb, or a fault of each kind's watch has done the same to an object of the same name. The code may be in several places.
+func (f *finding) hasHabitOf(other *finding) bool {
+	if f.dropsWrite && other.dropsWrite {
+		return f.plan.write.verb == other.plan.write.verb
+	}
+	name, isOfWatch := strings.CutPrefix(f.name, f.verdict()+" "+f.plan.resource+"/")
+	return isOfWatch && f.plan.fault == other.plan.fault && other.name == f.verdict()+" "+other.plan.resource+"/"+name
 }
 
-// repeats reports whether a finding of the same plan confirms another one. A loop may show as restless or as surplus.
+func (f *finding) verdict() string {
+	verdict, _, _ := strings.Cut(f.name, " ")
+	return verdict
+}
+
+// repeats reports whether a finding of the same plan confirms another one. The order of a map may decide which of several
+// namespaces is hit, and a loop may show in any of its objects.
 func (f *finding) repeats(other *finding) bool {
-	isLoop := f.first.Verdict == history.Restless || other.first.Verdict == history.Restless
-	return f.name == other.name || isLoop && f.first.Object != "" && other.first.Object != ""
+	isLoop := (f.isLoop || other.isLoop) && f.first.Object != "" && other.first.Object != ""
+	return f.name == other.name || f.hasHarmOf(other) || isLoop
 }
 
-func (f *finding) hasObjectOf(other *finding) bool {
-	return f.first.Object != "" && f.first.Sort() == other.first.Sort()
+// hasHarmOf reports whether the same is wrong with the same sort of object.
+func (f *finding) hasHarmOf(other *finding) bool {
+	isSameHarm := f.first.Verdict == other.first.Verdict && f.first.Path == other.first.Path
+	return isSameHarm && f.first.Object != "" && f.first.Sort() == other.first.Sort()
 }
 
 // maxShownDifferences bounds the lines of a finding.
@@ -60,6 +73,7 @@ const maxShownDifferences = 8
 // newFinding returns the finding for the differences at a checkpoint. There must be one at least.
 func newFinding(step int, differences []history.Difference, comparison history.Comparison) *finding {
 	f := &finding{name: differences[0].Name(), first: differences[0], step: step, isDifference: true, comparison: comparison}
+	f.isLoop = f.first.Verdict == history.Restless
 	for _, d := range differences {
 		f.symptoms = append(f.symptoms, d.Name())
 	}
@@ -72,14 +86,10 @@ func newFinding(step int, differences []history.Difference, comparison history.C
 	return f
 }
 
-// restless returns the finding for the last changes of a controller that does not come to rest.
-func restless(step int, comparison history.Comparison, changes []history.Change) *finding {
-	d := comparison.Restless(changes)
-	return &finding{name: d.Name(), first: d, step: step, lines: []string{d.String()}, comparison: comparison}
+// loop returns the finding for a controller that does not come to rest.
+func loop(step int, comparison history.Comparison, d history.Difference) *finding {
+	return &finding{name: d.Name(), first: d, step: step, lines: []string{d.String()}, comparison: comparison, isLoop: true}
 }
-
-// stoppedRun explains why the report of a hot loop covers so little time.
-const stoppedRun = "Check has stopped the run there, because it takes this for an endless loop"
 
 // findWithoutComparing returns a panic, a violation of the invariant or a hot loop of a run, or nil.
 func findWithoutComparing(r *trial, compare func(*trial) history.Comparison) *finding {
@@ -89,6 +99,7 @@ func findWithoutComparing(r *trial, compare func(*trial) history.Comparison) *fi
 	case !r.isRunaway:
 		return nil
 	}
+	stopped := fmt.Sprintf("Check has stopped the run there as an endless loop, after %d writes", len(r.writes))
 	var last []history.Change
 	for _, c := range r.history.Changes {
 		if c.Author == service.Controller && c.At >= r.burst.last.Sub(r.began)-time.Second {
@@ -96,8 +107,9 @@ func findWithoutComparing(r *trial, compare func(*trial) history.Comparison) *fi
 		}
 	}
 	if len(last) > 0 {
-		f := restless(r.step, compare(r), last)
-		f.lines = append(f.lines, stoppedRun)
+		comparison := compare(r)
+		f := loop(r.step, comparison, comparison.Runaway(last))
+		f.lines = append(f.lines, stopped)
 		return f
 	}
 	text := "the controller keeps sending requests that change nothing, without a pause"
@@ -105,7 +117,7 @@ func findWithoutComparing(r *trial, compare func(*trial) history.Comparison) *fi
 		w := r.writes[len(r.writes)-1]
 		text += fmt.Sprintf("; its last write was %v, with the status %d", w.id, w.code)
 	}
-	return &finding{name: "restless requests", step: r.step, lines: []string{text, stoppedRun}, comparison: compare(r)}
+	return &finding{name: "restless requests", step: r.step, lines: []string{text, stopped}, comparison: compare(r)}
 }
 
 // describe returns the report of an alarm. test is the name of the test that has found it.
@@ -121,7 +133,7 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 	text.WriteString(f.name)
 	switch {
 	case f.dropsWrite:
-		section("The fault:", p.describe(s), "The controller does not send it again in that step.")
+		section("The fault:", p.describe(s), "The controller sends no further write for that object in that step.")
 	case p.fault != noFault:
 		section("The fault:", p.describe(s))
 	case f.isDifference:
@@ -138,7 +150,11 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 			when = fmt.Sprintf("%.0f minutes after %s", patience.Minutes(), s.describeStep(f.step))
 		}
 		section(when+":", f.lines...)
-		extra, lacking := f.comparison.FirstWrites(from, f.step)
+		firstStep := from
+		if !p.delaysWatch() {
+			firstStep = p.step
+		}
+		extra, lacking := f.comparison.FirstWrites(firstStep, f.step)
 		if extra != "" {
 			section("The first write that differs:", extra)
 		}

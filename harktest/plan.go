@@ -65,9 +65,11 @@ type writeID struct {
 	nth      int    // from 1
 }
 
-// follows reports whether w is a later one of the same writes.
-func (w writeID) follows(earlier writeID) bool {
-	return w.verb == earlier.verb && w.resource == earlier.resource && w.name == earlier.name && w.nth > earlier.nth
+// mayShareObject reports whether another write may go to the same object, by any verb and subresource.
+func (w writeID) mayShareObject(other writeID) bool {
+	resource, _, _ := strings.Cut(w.resource, "/")
+	otherResource, _, _ := strings.Cut(other.resource, "/")
+	return resource == otherResource && (w.name == other.name || w.name == "" || other.name == "")
 }
 
 func (w writeID) String() string {
@@ -150,8 +152,9 @@ func (p plan) delaysWatch() bool { return p.resource != "" && p.fault != brokenW
 // skipsStates reports whether the controller may miss a state that it sees without the fault.
 func (p plan) skipsStates() bool { return p.skipsStep() || p.fault == brokenWatch }
 
-// maxAlike is the number of writes with the same verb, resource and name in a step that get faults: the first ones, and the last.
-const maxAlike = 4
+// firstAlike is the number of the first writes with the same verb, resource and name in a step that get faults. Of the others
+// only the last one does, and each that changes a field which none before it has changed.
+const firstAlike = 3
 
 // plansOf returns all plans for a run without a fault.
 func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans []plan) {
@@ -211,13 +214,21 @@ func chooseWrites(all []sentWrite, baseline *history.Baseline) (chosen []sentWri
 		if alike[g] == nil {
 			groups = append(groups, g)
 		}
-		if len(alike[g]) == maxAlike {
-			alike[g] = alike[g][:maxAlike-1]
-		}
 		alike[g] = append(alike[g], w)
 	}
 	for _, g := range groups {
-		chosen = append(chosen, alike[g]...)
+		hasChanged := map[string]bool{}
+		for i, w := range alike[g] {
+			known := len(hasChanged)
+			if w.update != nil && g.id.name != "" {
+				for _, path := range baseline.ChangedFields(w.update) {
+					hasChanged[path] = true
+				}
+			}
+			if i < firstAlike || i == len(alike[g])-1 || len(hasChanged) > known {
+				chosen = append(chosen, w)
+			}
+		}
 	}
 	return chosen
 }

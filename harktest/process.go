@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest/internal/direct"
+	"github.com/gocampus/hark/harktest/internal/history"
 	"github.com/gocampus/hark/harktest/internal/httpapi"
 	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/internal/chans"
@@ -180,6 +181,8 @@ type sentWrite struct {
 	hasPrecondition bool // it fails if the object has another resourceVersion
 	// createsRandomName is set for a create with generateName. chooseWrites also sets it if the controller has made up the name.
 	createsRandomName bool
+	// update is the change that it has made to an existing object, or nil.
+	update *history.Change
 }
 
 // write sends a write, with the fault of the plan if that is for this one.
@@ -195,8 +198,8 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 		fault = p.plan.fault
 		p.noteFault()
 	}
-	if p.plan.step == w.step && (w.id.follows(p.plan.write) || w.anyName.follows(p.plan.write)) {
-		p.noteRetry()
+	if fault == noFault && p.plan.step == w.step && p.plan.write.mayShareObject(w.id) {
+		p.noteFurtherWrite()
 	}
 	switch fault {
 	case refused:
@@ -304,6 +307,9 @@ func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response,
 	w.hasChanged = p.changes > changesBefore
 	isOrphan := false
 	for _, c := range p.history.Changes[first:] {
+		if c.Author == service.Controller && c.Old != nil && c.New != nil {
+			w.update = &c
+		}
 		if c.Author == service.Controller && c.Old == nil {
 			created := c.New.Meta()
 			w.createsRandomName = created.GetGenerateName() != ""

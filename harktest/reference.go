@@ -88,7 +88,8 @@ func (c *checker) findWithoutFault(t *testing.T, r *trial) *finding {
 		if !isBusy(longer, step, c.scenario.Settle+patience) {
 			t.Fatalf("harktest: %v after %s the controller is still at work: raise Scenario.Settle", c.scenario.Settle, c.scenario.describeStep(step))
 		}
-		return restless(step, alone(longer), longer.history.LateChanges(step))
+		comparison := alone(longer)
+		return loop(step, comparison, comparison.Restless(longer.history.LateChanges(step)))
 	}
 	return nil
 }

@@ -92,8 +92,8 @@ type trial struct {
 	// faultAt is when the fault was injected, if hasFault is set.
 	faultAt  time.Duration
 	hasFault bool
-	// hasRetried is set if the controller has sent the write of the plan again, in the same step.
-	hasRetried bool
+	// hasFurtherWrite is set if the write of the plan was not the last one to its object in that step.
+	hasFurtherWrite bool
 	// failure is set if a step, Setup or Outside has failed, and exit if the controller has returned an error.
 	failure, exit error
 	// problem is the first panic or violation of the invariant, or nil.
@@ -386,11 +386,11 @@ func (r *trial) noteFault() {
 	}
 }
 
-func (r *trial) noteRetry() {
+func (r *trial) noteFurtherWrite() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.isOver {
-		r.hasRetried = true
+	if r.hasFault && !r.isOver {
+		r.hasFurtherWrite = true
 	}
 }
 

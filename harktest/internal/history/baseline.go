@@ -58,10 +58,12 @@ var numberedSuffix = regexp.MustCompile(`(-[a-z]*[0-9*][a-z0-9]*)+$`)
 func (d Difference) subject() string { return strings.TrimSpace(d.Object + " " + d.Path) }
 
 // compareDifferences puts causes before their effects, as far as that can be guessed: children follow from the object
-// of the user, and a status follows from the rest.
+// of the user, a status follows from the rest, and a time says least.
 func compareDifferences(a, b Difference) int {
 	rank := func(d Difference) int {
 		switch {
+		case strings.HasSuffix(d.Path, "Time"):
+			return 2*int(Differs+1) + 1
 		case strings.HasPrefix(d.Path, "status"):
 			return 2 * int(Differs+1)
 		case d.isOfUser:
@@ -80,12 +82,17 @@ type Rules struct {
 	IgnoredResources []string
 	// SkipsStates says that the controller may not have seen each state that the steps have made.
 	SkipsStates bool
+	// SkipsStep says that it has had no time for one of the steps. It then need not delete an object of the user, unless it does so
+	// after a late start. It must do that if it has only missed an event.
+	SkipsStep bool
 	// LateStarts has runs in which the controller has started only after a step, by that step. What such a run has differently is
 	// a record of earlier states, which a controller that has skipped one of them may lack. It may be nil.
 	LateStarts map[int]*Run
 	// CountsOrphans counts the objects that were created for an owner that is gone or terminating. With a cache that lags or a
 	// cleanup that is retried, no controller can avoid them. Those that stay are a difference in any case.
 	CountsOrphans bool
+	// AllowsBriefSurplus does not count the objects that are gone again.
+	AllowsBriefSurplus bool
 }
 
 func (r Rules) ignores(subject string) bool {
@@ -222,7 +229,7 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		l := cmp.Or(lateState[id], &group{})
 		have, wanted, afterLateStart := len(g.objects), len(w.objects), len(l.objects)
 		isRecordMissing := afterLateStart <= have && have < wanted
-		isMadeInstead := wanted < have && have <= afterLateStart && !g.isOfUser
+		isMadeInstead := wanted < have && have <= afterLateStart && (!g.isOfUser || c.rules.SkipsStep)
 		if isRecordMissing || isMadeInstead {
 			continue // their number depends on the earlier states
 		}
@@ -241,8 +248,8 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		}
 		if have == wanted {
 			differences := c.compareFields(id, run, g, reference, w, late.fieldsOf(l))
-			followsHistory := func(d Difference) bool { return c.followsHistory(reference, d, step) }
-			found = append(found, slices.DeleteFunc(differences, followsHistory)...)
+			isRecord := func(d Difference) bool { return c.isRecord(run, reference, d, step) }
+			found = append(found, slices.DeleteFunc(differences, isRecord)...)
 		}
 		if first < len(found) && isOfOthersAlone(g, w) {
 			found[first].Text += " (only Scenario.Others writes it)"
@@ -262,29 +269,6 @@ func isOfOthersAlone(a, b *group) bool {
 	return hasAuthor(service.Others) && !hasAuthor(service.Controller) && !hasAuthor(service.User)
 }
 
-// followsHistory reports whether the controller derives a field from earlier states, as for a counter of upgrades: the step that has
-// last changed the field gives it another value after a late start. A field that the controller fails to update is not such a field.
-func (c Comparison) followsHistory(reference *view, d Difference, step int) bool {
-	for ; step > 0 && c.rules.LateStarts != nil; step-- {
-		values := reference.valuesAt(step, d)
-		if slices.Equal(values, reference.valuesAt(step-1, d)) {
-			continue
-		}
-		late := c.rules.LateStarts[step]
-		if late == nil {
-			return false
-		}
-		lateValues := newView(late, c.words, c.keys).valuesAt(step, d)
-		return values != nil && lateValues != nil && !slices.Equal(values, lateValues)
-	}
-	return false
-}
-
-// valuesAt returns the values of the field of a difference at a checkpoint, or nil.
-func (v *view) valuesAt(step int, d Difference) []string {
-	return v.fieldsOf(cmp.Or(v.stateAt(step)[d.Object], &group{}))[d.Path]
-}
-
 // Restless returns the difference for the last changes of a controller that does not come to rest. There must be one at least.
 func (c Comparison) Restless(changes []Change) Difference {
 	counts := map[string]int{}
@@ -299,6 +283,25 @@ func (c Comparison) Restless(changes []Change) Difference {
 	return Difference{Verdict: Restless, Object: id, Text: text}
 }
 
+// Runaway is like Restless for a run that was stopped. A loop that creates objects is a Surplus, as it is if it ends just in time.
+func (c Comparison) Runaway(changes []Change) Difference {
+	d := c.Restless(changes)
+	if c.run.creations(d.Object) > c.runs[0].creations(d.Object)+1 {
+		d.Verdict = Surplus
+	}
+	return d
+}
+
+// creations returns how many objects with a canonical name the controller has created in the whole run.
+func (v *view) creations(id string) (n int) {
+	for i := range v.Changes {
+		if c := &v.Changes[i]; c.Author == service.Controller && c.Old == nil && v.words.idOf(c) == id {
+			n++
+		}
+	}
+	return n
+}
+
 // keepsHistory has the resources whose objects stand for earlier states of others.
 var keepsHistory = []string{"controllerrevisions.apps", "replicasets.apps"}
 
@@ -307,12 +310,12 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 		if c.rules.CountsOrphans {
 			return g.created
 		}
-		return g.created - g.orphaned
+		return g.created - g.orphaned - g.remade
 	}
 	have, wanted := len(got.objects), len(want.objects)
 	// A controller that has missed a state may take another way to the same end, on which it needs other objects for a while.
-	countsCreations := !c.rules.SkipsStates
-	countsDeletions := countsCreations || wanted > 0
+	countsCreations := !c.rules.SkipsStates && !c.rules.AllowsBriefSurplus
+	countsDeletions := (!c.rules.SkipsStates || wanted > 0) && !c.rules.AllowsBriefSurplus
 	// A pod that was not restarted may look like a new one, but it runs with an old configuration.
 	isReplaced := wanted > 0 && want.lastCreation == step && want.deleted > got.deleted
 	switch {
@@ -322,7 +325,7 @@ func (c Comparison) compareCounts(got, want *group, step int) (d Difference, dif
 		return Difference{Verdict: Missing, Text: fmt.Sprintf("%d exist instead of %d", have, wanted)}, true
 	case countsCreations && created(got) > want.created && got.removed > want.removed:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)}, true
-	case countsDeletions && got.deleted > want.deleted && got.removed-got.orphaned > want.removed:
+	case countsDeletions && got.deleted > want.deleted && got.removed-got.orphaned-got.remade > want.removed:
 		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has deleted %d instead of %d", got.deleted, want.deleted)}, true
 	case isReplaced && got.lastCreation < step && !c.rules.SkipsStates:
 		return Difference{Verdict: Kept, Text: "the old one is still there; without the fault the controller deletes it, and a new one is created"}, true
@@ -342,6 +345,7 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 		switch {
 		case slices.Equal(got[path], want[path]):
 		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
+		case isTime(want[path]) && len(got[path]) == len(want[path]):
 		case strings.Contains(path, "conditions[") && strings.HasSuffix(path, "].message"): // it is for people, and often tells the history
 		case strings.HasSuffix(id, "*") && strings.HasPrefix(path, "metadata.") && reference.haveHad(w, path, got[path]):
 			// Another one of several equal siblings was deleted.
@@ -367,6 +371,8 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 	}
 	return found
 }
+
+func isTime(values []string) bool { return slices.Equal(values, []string{`"TIME"`}) }
 
 // itemOnlyIn returns the path of the outermost item of a list that contains a field, and of which others has no field. It
 // returns "" if there is none.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,10 +41,15 @@ type group struct {
 	hasOwnStatus, hasClusterStatus bool
 
 	created int // by the controller
-	// orphaned is the part of created that was made for an object at its end: see lives.hasEndedFor.
+	// orphaned is the part of created whose owner was gone or terminating already.
 	orphaned int
-	deleted  int // by the controller
-	removed  int // by anybody
+	// remade is the part of created that has no owner, and has replaced a deleted one while a finalizer was at work. Each
+	// retry of a cleanup makes its helper again.
+	remade int
+	// living is the number of those that exist and are not terminating.
+	living  int
+	deleted int // by the controller
+	removed int // by anybody
 	// lastCreation is the step in which the newest of them was created.
 	lastCreation int
 
@@ -80,7 +86,7 @@ func (v *view) stateAt(step int) state {
 	s := state{}
 	groups := map[name]*group{}
 	newest := map[name]*object.Version{}
-	owners := lives{isLiving: map[types.UID]bool{}, finalizing: map[types.UID]bool{}}
+	owners := lives{isLiving: map[types.UID]bool{}, finalizing: map[types.UID]int{}}
 	end := v.Checkpoints[step]
 	for i := range v.Changes[:end.Changes] {
 		c := &v.Changes[i]
@@ -124,8 +130,8 @@ func (s state) count(resource string) (n int) {
 // lives tells which objects are at their end, at one point of a run.
 type lives struct {
 	isLiving map[types.UID]bool // has all objects that have ever existed
-	// finalizing has the objects that the user has deleted, and that a finalizer still holds.
-	finalizing map[types.UID]bool
+	// finalizing has the objects that a finalizer still holds, each with the step in which the user has deleted it.
+	finalizing map[types.UID]int
 }
 
 func (l lives) note(c *Change) {
@@ -135,18 +141,18 @@ func (l lives) note(c *Change) {
 	case c.New == nil || len(c.New.Meta().GetFinalizers()) == 0:
 		delete(l.finalizing, uid)
 	case c.IsDeletion() && c.Author == service.User:
-		l.finalizing[uid] = true
+		l.finalizing[uid] = c.Step
 	}
 }
 
-// hasEndedFor reports whether a new object has an owner that is gone or terminating. An object without an owner may be the helper of
-// any cleanup that is running. Each retry of that cleanup makes it again.
-func (l lives) hasEndedFor(created metav1.Object) bool {
-	owners := created.GetOwnerReferences()
-	if len(owners) == 0 {
-		return len(l.finalizing) > 0
-	}
-	return slices.ContainsFunc(owners, func(owner metav1.OwnerReference) bool {
+// isFinalizing reports whether a finalizer holds an object that a step has deleted.
+func (l lives) isFinalizing(step int) bool {
+	return slices.Contains(slices.Collect(maps.Values(l.finalizing)), step)
+}
+
+// isOrphan reports whether an object has an owner that is gone or terminating.
+func (l lives) isOrphan(object metav1.Object) bool {
+	return slices.ContainsFunc(object.GetOwnerReferences(), func(owner metav1.OwnerReference) bool {
 		isLiving, isKnown := l.isLiving[owner.UID]
 		return isKnown && !isLiving
 	})
@@ -162,10 +168,12 @@ func (g *group) count(c *Change, owners lives) {
 		g.matters = true
 	}
 	if c.Old == nil {
+		g.living++
 		g.lastCreation = c.Step
 		g.isOfUser = g.isOfUser || c.Author == service.User
 	}
 	if c.IsDeletion() {
+		g.living--
 		g.removed++
 	}
 	if c.Subresource == "status" && c.Author == service.Cluster {
@@ -176,9 +184,13 @@ func (g *group) count(c *Change, owners lives) {
 	}
 	switch {
 	case c.Old == nil:
+		isAgain := g.created > 0 && g.living == 1
 		g.created++
-		if owners.hasEndedFor(c.New.Meta()) {
+		switch {
+		case owners.isOrphan(c.New.Meta()):
 			g.orphaned++
+		case isAgain && len(c.New.Meta().GetOwnerReferences()) == 0 && owners.isFinalizing(c.Step):
+			g.remade++
 		}
 	case c.IsDeletion():
 		g.deleted++

@@ -23,6 +23,12 @@ func (v *view) changedFields(c *Change) (paths []string, values map[string][]str
 	return slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return slices.Equal(old[path], values[path]) }), values
 }
 
+// ChangedFields returns the paths that an update in the first run of the baseline has changed.
+func (b *Baseline) ChangedFields(c *Change) []string {
+	paths, _ := b.runs[0].changedFields(c)
+	return paths
+}
+
 // verbOf returns what a change does to its object.
 func verbOf(c *Change) string {
 	switch {
