@@ -46,7 +46,7 @@ func TestLoad_namesTheInvalidObject(t *testing.T) {
 	const review = `{"apiVersion":"authorization.k8s.io/v1","kind":"SubjectAccessReview","metadata":{"name":"a"}}`
 	for text, want := range map[string]string{
 		review: "harktest: SubjectAccessReview a: the server does not store this kind: create it with a client",
-		`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"},"data":{"x":5}}`:                                                   `harktest: ConfigMap default/a: json: cannot unmarshal number into Go struct field ConfigMap.data of type string`,
+		`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"},"data":{"x":5}}`:                                                   `harktest: ConfigMap default/a: json: cannot unmarshal number into Go struct field ConfigMap.data`,
 		`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"a","creationTimestamp":"now"}}`:                                              `harktest: Pod default/a: parsing time "now" as `,
 		`{"apiVersion":"v1","kind":"List","items":[{"apiVersion":"v1","kind":"Node","metadata":{"name":"a"}},{"metadata":{"name":"b"}}]}`: `harktest: item 2 of List: b: apiVersion and kind are required`,
 		`{"apiVersion":"v1","kind":"PodList","items":[{"metadata":{"name":"a"},"spec":[]}]}`:                                              `harktest: item 1 of PodList: Pod default/a: json: cannot unmarshal array into Go struct field Pod.spec of type v1.PodSpec`,

@@ -165,10 +165,24 @@ func (s *Server) newHTTP() *http.Server {
 		ReadTimeout:       time.Minute, // for the body; it does not end a watch
 		IdleTimeout:       -1,          // none; 0 would mean ReadTimeout
 	}
+	if s.options.InMemory {
+		server.Handler = closingAfterWatches(server.Handler)
+	}
 	if s.tls != nil {
 		server.TLSConfig = s.tls.serverConfig()
 	}
 	return server
+}
+
+// closingAfterWatches tells HTTP/1 clients not to use the connection of a watch again. Otherwise net/http since Go 1.27 reads on for
+// 50 ms when a watch is stopped. It waits for a mutex meanwhile, so in a testing/synctest bubble that time would never pass.
+func closingAfterWatches(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 1 && httpapi.InfoOf(r).Verb == "watch" {
+			w.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // panicLogFilter filters the HTTP server's log. Broken connections are the work of

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/harktest"
@@ -26,6 +27,24 @@ func TestServer_answersOverEveryProtocol(t *testing.T) {
 				t.Fatalf("ServerVersion = %+v, %v", info, err)
 			}
 		})
+	}
+}
+
+func TestInMemory_closesTheConnectionOfAWatch(t *testing.T) { // or else Go 1.27 hangs in virtual time
+	server := harktest.StartWith(t, harktest.Options{InMemory: true})
+	client, err := rest.HTTPClientFor(server.Config())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for query, wantsClose := range map[string]bool{"": false, "?watch=true": true} {
+		response, err := client.Get(server.URL() + "/api/v1/pods" + query)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		if response.Close != wantsClose {
+			t.Errorf("%q: Close = %t, want %t", query, response.Close, wantsClose)
+		}
 	}
 }
 
