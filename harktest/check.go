@@ -272,7 +272,7 @@ func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding 
 	}
 	f.faultAt = r.faultAt
 	f.plan = r.plan
-	f.dropsWrite = f.isDifference && r.plan.failsWrite() && !r.hasFurtherWrite
+	f.dropsWrite = f.isDifference && r.plan.failsWrite() && !r.hasChangedTarget
 	if r.plan.fault == foreground { // it has a cause of its own
 		f.name += " in the foreground"
 		f.symptoms = nil

@@ -345,6 +345,7 @@ func droppingErrors() harktest.Scenario {
 			return nil
 		}
 		_ = j.create("key", nil)
+		_ = j.api.Secrets("default").Delete(j.ctx, "key", *metav1.NewPreconditionDeleteOptions("old")) // a write without an effect is no retry
 		_, _ = j.api.ServiceAccounts("default").Create(j.ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "bot"}}, metav1.CreateOptions{})
 		if err := j.create("done", nil); err != nil {
 			return err
@@ -357,7 +358,7 @@ func droppingErrors() harktest.Scenario {
 func TestCheck_takesDroppedErrorsOfAnyKindForOneCause(t *testing.T) {
 	s := droppingErrors()
 	s.Accept = []string{"missing *"}
-	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.Contains(alarms[0].Text, "no further write") {
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.Contains(alarms[0].Text, "No later write") {
 		t.Error("want one alarm that names the cause") // the log has the alarms
 	}
 }

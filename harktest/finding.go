@@ -24,7 +24,7 @@ type finding struct {
 	first        history.Difference // the most telling one; zero for a panic or an invariant
 	plan         plan
 	faultAt      time.Duration
-	// dropsWrite is set if the write of the plan has failed, and was the last one to its object in that step.
+	// dropsWrite is set if the write of the plan has failed, and the controller has not changed its object later in that step.
 	dropsWrite bool
 	// isLoop is set if the controller has not come to rest.
 	isLoop bool
@@ -133,7 +133,7 @@ func (f *finding) describe(s *Scenario, p plan, test string) string {
 	text.WriteString(f.name)
 	switch {
 	case f.dropsWrite:
-		section("The fault:", p.describe(s), "The controller sends no further write for that object in that step.")
+		section("The fault:", p.describe(s), "No later write of the controller changes that object in that step.")
 	case p.fault != noFault:
 		section("The fault:", p.describe(s))
 	case f.isDifference:

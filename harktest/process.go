@@ -198,9 +198,6 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 		fault = p.plan.fault
 		p.noteFault()
 	}
-	if fault == noFault && p.plan.step == w.step && p.plan.write.mayShareObject(w.id) {
-		p.noteFurtherWrite()
-	}
 	switch fault {
 	case refused:
 		return failedResponse(request, http.StatusInternalServerError, metav1.StatusReasonInternalError), nil
@@ -318,6 +315,9 @@ func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response,
 	}
 	if !p.isOver {
 		p.writes = append(p.writes, w)
+		if p.hasFault && w.hasChanged && p.plan.step == w.step && p.plan.write.mayShareObject(w.id) {
+			p.hasChangedTarget = true
+		}
 	}
 	p.mu.Unlock()
 	if w.hasChanged {

@@ -92,8 +92,8 @@ type trial struct {
 	// faultAt is when the fault was injected, if hasFault is set.
 	faultAt  time.Duration
 	hasFault bool
-	// hasFurtherWrite is set if the write of the plan was not the last one to its object in that step.
-	hasFurtherWrite bool
+	// hasChangedTarget is set if the controller has changed the object of the plan's write since the fault, in the same step.
+	hasChangedTarget bool
 	// failure is set if a step, Setup or Outside has failed, and exit if the controller has returned an error.
 	failure, exit error
 	// problem is the first panic or violation of the invariant, or nil.
@@ -383,14 +383,6 @@ func (r *trial) noteFault() {
 	if !r.hasFault {
 		r.hasFault = true
 		r.faultAt = time.Since(r.began)
-	}
-}
-
-func (r *trial) noteFurtherWrite() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.hasFault && !r.isOver {
-		r.hasFurtherWrite = true
 	}
 }
 
