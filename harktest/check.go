@@ -50,9 +50,9 @@ type Alarm struct {
 // Scenario.Invariant fails. The comparison ignores generated names, times, versions and the order of lists, and treats a
 // condition that has gone from True to False as absent. Each alarm is confirmed by four more runs, and is reported once.
 //
-// Three differences are allowed. If a fault makes the controller miss an intermediate state, its records of that state may
+// Some differences are allowed. If a fault makes the controller miss an intermediate state, its records of that state may
 // differ, such as an old revision or a counter of upgrades; a run in which the controller starts late shows what those are.
-// A finalizer that is retried may create its helper objects again. And if the controller creates objects on a schedule, like
+// An extra object that cannot be avoided, such as the helper of a cleanup that is retried, may exist for a while. And if the controller creates objects on a schedule, like
 // that of CronJobs, faults that shorten a step do not compare the kinds that it changes on that schedule.
 //
 // The test also fails if runs without a fault differ from each other, if the controller cannot run in virtual time, and if no fault
