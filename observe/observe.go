@@ -37,8 +37,8 @@ type Hooks struct {
 	// Changed is called for each change of a watched object, before any filter. It is not called for a first list
 	// or a resync. It runs in the event handler, so it must be quick.
 	Changed func(Cause)
-	// Filtered is called when a filter has dropped a change of the object with this key.
-	Filtered func(watch.Key)
+	// Filtered is called when a filter has dropped an event of one of the controller's own objects.
+	Filtered func(Cause)
 	// Started is called before a reconcile. It returns ctx, or a context derived from it.
 	Started func(ctx context.Context, r *Reconcile) context.Context
 	// Ended is called once for each Started, with the reconcile's context. The calls for one

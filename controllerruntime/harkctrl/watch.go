@@ -83,7 +83,7 @@ func (w *kindWatch) beginDelivery(object client.Object, k *kind, e informer.Even
 		d.isOver.Store(true)
 		w.deliveries.Delete(object)
 		if w == w.builder.primary && d.cause.IsChange() && d.requests.Load() == 0 {
-			c.core.ReportFiltered(e.Key)
+			c.core.ReportFiltered(d.cause)
 		}
 	}
 }

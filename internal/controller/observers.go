@@ -104,10 +104,10 @@ func (c *Controller) ReportChange(cause observe.Cause) {
 }
 
 // ReportFiltered calls the hooks Filtered.
-func (c *Controller) ReportFiltered(k watch.Key) {
+func (c *Controller) ReportFiltered(cause observe.Cause) {
 	for _, hooks := range c.observers.all() {
 		if hooks.Filtered != nil {
-			hooks.Filtered(k)
+			hooks.Filtered(cause)
 		}
 	}
 }

@@ -259,13 +259,13 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 		return
 	}
 	keys, err := c.mapEvent(s, kind, e)
+	cause := CauseOf(kind, e)
 	if s.Primary && len(keys) == 0 {
-		c.ReportFiltered(e.Key)
+		c.ReportFiltered(cause)
 		if e.New == nil { // its part may be about to leave, and will have no event for it then
 			c.ForgetIfOutside(Key{s.resource, e.Key})
 		}
 	}
-	cause := CauseOf(kind, e)
 	if s.reportsChanges {
 		c.ReportChange(cause)
 	}

@@ -765,6 +765,29 @@ func TestDashboard_listsTheLastDroppedChangesOnce(t *testing.T) {
 	})
 }
 
+func TestDashboard_keepsTheCauseOfAFailureAmongManyDroppedChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := configMap("a", "")
+		w := newWorld(t, dash.Options{}, m)
+		o := w.settings()
+		o.Filter = func(_, new *corev1.ConfigMap) bool { return new.Name == m.Name }
+		run(w, o)
+		settle(time.Second)
+		w.change(m, "give-up")
+		settle(time.Second)
+		for n := range 40 { // more bytes than the dashboard keeps
+			busy := configMap("busy-"+strconv.Itoa(n), "")
+			w.create(busy)
+			settle(time.Second)
+			w.change(busy, strings.Repeat("x", 500_000))
+		}
+		settle(time.Second)
+		if c := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs[0].Causes[0]; c.By != "alice" || len(c.Diff) != 1 {
+			t.Errorf("%+v; want alice's change of data.do", c)
+		}
+	})
+}
+
 func TestDashboard_saysHowLongABacklogWillLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var objects []harktest.Object

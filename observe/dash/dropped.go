@@ -14,7 +14,7 @@ import (
 // maxUnreconciled limits keyHistory.unreconciled. The oldest change is forgotten.
 const maxUnreconciled = 8
 
-// objectChange is a change of a key's own object, with the resourceVersion that it has made.
+// objectChange is a dropped change of a key's own object, with the resourceVersion that it has made.
 type objectChange struct {
 	*runCause
 	version uint64
@@ -28,32 +28,20 @@ func versionOf(object *watch.Object) uint64 {
 	return (*wire.Object)(object).Version().Number()
 }
 
-func (r *recorder) recordFiltered(k watch.Key) {
-	r.updateHistory(k, func(m *keyHistory) { m.dropped = dashapi.Dropped{Count: m.dropped.Count + 1, Last: time.Now()} })
-}
-
-// recordChange remembers a change of one of the controller's own objects until a run has seen it. The hook Filtered
-// does not say which change was dropped, but the changes that remain include those that still matter.
-func (r *recorder) recordChange(cause observe.Cause) {
-	if cause.New == nil {
-		return
-	}
-	own, exists := r.controller.Object(cause.Key)
-	if !exists || own.UID() != cause.New.UID() {
-		return
-	}
+// recordFiltered counts a dropped event. If that is a change, it remembers it until a run has seen its result.
+func (r *recorder) recordFiltered(cause observe.Cause) {
 	version := versionOf(cause.New)
 	r.updateHistory(cause.Key, func(m *keyHistory) {
-		isKnown := slices.ContainsFunc(m.unreconciled, func(c objectChange) bool { return c.version == version }) // from another informer
-		if isKnown || version <= m.reconciledVersion {
+		m.dropped = dashapi.Dropped{Count: m.dropped.Count + 1, Last: time.Now()}
+		if !cause.IsChange() || version <= m.reconciledVersion {
 			return
 		}
 		if len(m.unreconciled) == maxUnreconciled {
-			r.releaseVersions(m.unreconciled[0].runCause)
+			r.droppedVersions.release(m.unreconciled[0].runCause)
 			m.unreconciled = slices.Delete(m.unreconciled, 0, 1)
 		}
 		c := m.newRunCause(cause, cause.Queued)
-		r.trackAndEvictVersions(c)
+		r.droppedVersions.add(c, maxDroppedVersions/int(r.board.size.Load()))
 		m.unreconciled = append(m.unreconciled, objectChange{c, version})
 	})
 }
@@ -67,7 +55,7 @@ func (r *recorder) forgetReconciledChanges(m *keyHistory, ended *observe.Reconci
 			later = append(later, c)
 			continue
 		}
-		r.releaseVersions(c.runCause)
+		r.droppedVersions.release(c.runCause)
 	}
 	m.unreconciled = later
 }

@@ -26,8 +26,10 @@ const (
 	maxLast     = 10       // runs of all keys
 	maxFailed   = 8000     // keys whose last run has failed
 	maxOthers   = 2000     // other keys
-	maxVersions = 16 << 20 // bytes of objects, for all controllers together
+	maxVersions = 16 << 20 // bytes of objects in the causes of runs, for all controllers together
 	maxError    = 2000     // bytes of an error
+
+	maxDroppedVersions = 8 << 20 // like maxVersions, for dropped changes
 )
 
 // recorder remembers the last runs of a controller's keys.
@@ -47,12 +49,12 @@ type recorder struct {
 	keys           map[watch.Key]*keyHistory
 	failed, others list.List      // of keys, the least recently used first
 	last           []*finishedRun // of all keys, the newest last
-	versions       []*runCause    // that have their versions, the oldest first
-	bytes          int            // of those versions
 	started        uint64         // runs
 	counts         dashapi.ControllerCounts
 	handled        time.Time
 	stopped        bool
+	// Dropped changes have their own limit, so that many of them do not displace the cause of a failure.
+	runVersions, droppedVersions keptVersions
 }
 
 // keyHistory has the runs of a key.
@@ -65,8 +67,8 @@ type keyHistory struct {
 	element *list.Element
 	// waitingSince is the end of the first of the last reconciles that all had the outcome Waiting, or zero.
 	waitingSince time.Time
-	// reconciledVersion is the resourceVersion of the object in the last run, or 0. unreconciled has the last changes of the
-	// object that are newer, the oldest first.
+	// reconciledVersion is the resourceVersion of the object in the last run, or 0. unreconciled has the last dropped changes of
+	// the object that are newer, the oldest first.
 	reconciledVersion uint64
 	unreconciled      []objectChange
 	unwatched         []unwatchedChild // the oldest first
@@ -140,7 +142,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 			c.Event = this.Absence
 		}
 		m.manual = m.manual && c.Type != "manual"
-		r.trackAndEvictVersions(c)
+		r.runVersions.add(c, maxVersions/int(r.board.size.Load()))
 		this.changes = append(this.changes, c)
 	}
 	m.add(this)
@@ -207,29 +209,35 @@ func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
 	return c
 }
 
-// trackAndEvictVersions counts the versions of a change, and forgets the oldest ones. The caller holds mu.
-func (r *recorder) trackAndEvictVersions(c *runCause) {
+// keptVersions limits the bytes of the object versions that changes hold.
+type keptVersions struct {
+	changes []*runCause // the oldest first
+	bytes   int         // of those changes, with their versions
+}
+
+// add counts the versions of a change, and forgets the oldest ones above a limit of bytes.
+func (v *keptVersions) add(c *runCause, limit int) {
 	if c.versions == nil {
 		return
 	}
 	const overhead = 512 // bytes of a change itself
-	r.versions = append(r.versions, c)
-	r.bytes += c.bytes + overhead
-	for r.bytes > maxVersions/int(r.board.size.Load()) {
-		oldest := r.versions[0]
+	v.changes = append(v.changes, c)
+	v.bytes += c.bytes + overhead
+	for v.bytes > limit {
+		oldest := v.changes[0]
 		oldest.versions = nil
-		r.versions[0] = nil
-		r.versions = r.versions[1:]
-		r.bytes = r.bytes - oldest.bytes - overhead
+		v.changes[0] = nil
+		v.changes = v.changes[1:]
+		v.bytes = v.bytes - oldest.bytes - overhead
 	}
 }
 
-// releaseVersions forgets the versions of a change that is not shown any more. The caller holds mu.
-func (r *recorder) releaseVersions(c *runCause) {
+// release forgets the versions of a change that was added, and is not shown any more.
+func (v *keptVersions) release(c *runCause) {
 	if c.versions == nil {
 		return
 	}
-	r.bytes -= c.bytes
+	v.bytes -= c.bytes
 	c.bytes = 0
 	c.versions = nil
 }

@@ -189,7 +189,7 @@ type slowObserver struct{ *replica }
 func (o slowObserver) Attach(observe.Controller) observe.Hooks {
 	pause := func() { o.spend(o.HookTime) }
 	return observe.Hooks{
-		Filtered: func(hark.Key) { pause() },
+		Filtered: func(observe.Cause) { pause() },
 		Started:  func(ctx context.Context, _ *observe.Reconcile) context.Context { pause(); return ctx },
 		Ended:    func(context.Context, *observe.Reconcile) { pause() },
 	}

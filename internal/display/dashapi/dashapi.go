@@ -416,8 +416,8 @@ type Stale struct {
 type Dropped struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
-	// Unreconciled are the last changes of the object that no run has seen, the newest first. It is absent while the key is
-	// queued, running or elsewhere.
+	// Unreconciled are the last dropped changes that no run of this process has seen, the newest first. It is absent while the key
+	// is queued, running or elsewhere.
 	Unreconciled []Cause `json:"unreconciled,omitempty"`
 }
 

@@ -103,8 +103,7 @@ type Engine struct {
 	adding   sync.Mutex // guards the fields below
 	primary  []*source
 	related  map[Relation][]*source
-	required []*informer.Informer   // of requireNamespaces, also those of the finalizer
-	filtered []func(controller.Key) // hooks of observers
+	required []*informer.Informer // of requireNamespaces, also those of the finalizer
 
 	// mu guards the fields below, and all mailboxes. Under it the engine calls the controller, but
 	// neither the program nor Options.When.

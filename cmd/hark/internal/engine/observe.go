@@ -50,30 +50,18 @@ func (e *Engine) Attach(observer observe.Observer, resource string) {
 			}
 		}
 	}
-	e.core.Observe(hooks)
-	if own.Filtered == nil {
-		return
-	}
-	e.adding.Lock()
-	defer e.adding.Unlock()
-	e.filtered = append(e.filtered, func(k controller.Key) {
-		if v.includes(k.Resource) {
-			own.Filtered(k.Key)
+	if own.Filtered != nil {
+		hooks.Filtered = func(cause observe.Cause) {
+			if v.includes(cause.Kind.String()) {
+				own.Filtered(cause)
+			}
 		}
-	})
+	}
+	e.core.Observe(hooks)
 }
 
 func (e *Engine) isPrimaryKind(kind *kube.Kind) bool {
 	return slices.ContainsFunc(e.primarySources(), func(p *source) bool { return p.selection.Kind().GVK == kind.GVK })
-}
-
-func (e *Engine) reportFiltered(k controller.Key) {
-	e.adding.Lock()
-	hooks := e.filtered
-	e.adding.Unlock()
-	for _, hook := range hooks {
-		hook(k)
-	}
 }
 
 // Status returns the state of all kinds together.

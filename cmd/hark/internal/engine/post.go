@@ -80,7 +80,7 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event inf
 		e.options.OnLeft([]controller.Key{k})
 	}
 	if !passes && !isPatch {
-		e.reportFiltered(k)
+		e.core.ReportFiltered(cause)
 	}
 }
 

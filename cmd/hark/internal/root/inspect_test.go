@@ -285,6 +285,26 @@ func TestInspect_showsWhyAChangeCausedNoRun(t *testing.T) {
 	waitInspect(t, regexp.MustCompile(`SCOPE\nconfigmaps +watching +\S+ +1 +1 KiB .* namespace default.*!ignored\n`), hark.dashAddress())
 }
 
+func TestInspect_doesNotListAChangeThatTheFormerLeaderHasRun(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	m := c.createConfigMap("settings", "1")
+	command := []string{"configmaps", "--leader-elect", "--on", "update", "--when", `object.data.n == "2"`, "--dash", "127.0.0.1:0", "--", program(t, "by-name")}
+	first := c.run(command...)
+	first.says("held by this process since ")
+	second := c.run(command...)
+	second.says(", standing by")
+	waitInspect(t, regexp.MustCompile(`HELD BY`), second.dashAddress(), "settings")
+	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
+	first.prints("settings MODIFIED | done")
+	first.interrupt()
+	second.says("held by this process since ")
+	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "3" }))
+	waitInspect(t, regexp.MustCompile(`NO RUN FOR .*"2" → "3"\n`), second.dashAddress(), "settings")
+	if got := run(t.Context(), nil, "hark", "inspect", second.dashAddress(), "settings"); strings.Count(got.out, "NO RUN FOR") != 1 {
+		t.Errorf("want only the dropped change in\n%s", got)
+	}
+}
+
 // startController runs a controller with a dashboard until the test ends. It returns the address of the dashboard, and a
 // client that is made from that of the controller.
 func startController[T any](c *cluster, o hark.Options[T]) (addr string, api kubernetes.Interface) {
