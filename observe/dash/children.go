@@ -25,6 +25,7 @@ type unwatchedChild struct {
 	key      watch.Key
 	ownerUID string
 	written  time.Time
+	version  uint64 // that the write has made
 }
 
 // selectedKind is a kind that a controller watches only with label selectors. It implements writes.Subscriber, and so
@@ -77,6 +78,9 @@ func (s *selectedKind) Current(watch.Key) *watch.Object { return nil }
 
 // Apply implements writes.Subscriber.
 func (s *selectedKind) Apply(w *writes.Write, _ *watch.Object) {
+	if w.Effect == writes.Removed {
+		s.forgetDeletedChild(w.Key)
+	}
 	if w.Effect != writes.Stored {
 		return
 	}
@@ -94,7 +98,41 @@ func (s *selectedKind) Apply(w *writes.Write, _ *watch.Object) {
 		if len(m.unwatched) == maxUnwatched {
 			m.unwatched = slices.Delete(m.unwatched, 0, 1)
 		}
-		m.unwatched = append(m.unwatched, unwatchedChild{kind: s, key: w.Key.Clone(), ownerUID: strings.Clone(w.Object.OwnerUID()), written: time.Now()})
+		m.unwatched = append(m.unwatched, unwatchedChild{
+			kind: s, key: w.Key.Clone(), ownerUID: strings.Clone(w.Object.OwnerUID()), written: time.Now(), version: w.Version,
+		})
+	})
+}
+
+// forgetDeletedChild visits all histories, because the response to a deletion does not name the owner.
+func (s *selectedKind) forgetDeletedChild(k watch.Key) {
+	r := s.recorder
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, m := range r.keys {
+		m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool { return c.kind == s && c.key == k })
+	}
+}
+
+// forgetSelectedChild forgets a child that has entered a cache after its write. Otherwise it would count as unwatched
+// again once it is deleted.
+func (r *recorder) forgetSelectedChild(cause observe.Cause) {
+	if cause.Type != watch.EventAdded || cause.New == nil {
+		return
+	}
+	owner, isOwned := r.ownerOf(cause.New)
+	if !isOwned {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := r.keys[owner]
+	if m == nil {
+		return
+	}
+	m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool {
+		isChild := c.kind.resource == cause.Kind.GVR.GroupResource() && c.key == cause.Key
+		return isChild && c.version < versionOf(cause.New)
 	})
 }
 

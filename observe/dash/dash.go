@@ -112,6 +112,10 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 		hooks.Started = r.runStarted
 		hooks.Ended = r.runEnded
 		hooks.Filtered = r.recordFiltered
+		hooks.Changed = func(cause observe.Cause) {
+			d.writers.count(cause)
+			r.forgetSelectedChild(cause)
+		}
 		hooks.Connected = func(client *kube.Client) {
 			r.client.CompareAndSwap(nil, client)
 			offerClient(client)

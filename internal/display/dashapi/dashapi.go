@@ -385,7 +385,7 @@ type Read struct {
 
 // UnwatchedChild is an object that a key's object controls, and that this process has last written with labels that match
 // none of Selectors. These are the label selectors of all of the controller's watches of the kind. That may be intended.
-// The child may have been deleted since.
+// Somebody else may have deleted the child since.
 type UnwatchedChild struct {
 	Kind      string    `json:"kind"`
 	Namespace string    `json:"namespace,omitempty"`
