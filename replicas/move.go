@@ -90,7 +90,9 @@ func (s *shard) noteMove(now time.Time) *Move {
 // moveTime returns when the holder of next took the Lease. The clocks of other processes may be wrong, so it keeps the result
 // between the last sign of the old record and now. The arrival of a watch event is no such sign: a watch that resumes delivers old events.
 func moveTime(old, next lease.Record, answered, now time.Time) time.Time {
-	if next.Acquired.IsZero() || next.Acquired.Equal(old.Acquired) { // somebody has edited the Lease
+	followsRelease := old.Holder == "" && !next.Renewed.Equal(old.Renewed) // a release sets Acquired, perhaps to the same time
+	isEdited := next.Acquired.IsZero() || next.Acquired.Equal(old.Acquired) && !followsRelease
+	if isEdited {
 		return now
 	}
 	notBefore := []time.Time{next.Acquired, old.Renewed, answered}
