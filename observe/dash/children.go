@@ -78,7 +78,7 @@ func (s *selectedKind) Current(watch.Key) *watch.Object { return nil }
 
 // Apply implements writes.Subscriber.
 func (s *selectedKind) Apply(w *writes.Write, _ *watch.Object) {
-	if w.Effect == writes.Removed {
+	if w.Effect == writes.Removed && s.recorder.hasHadUnwatched.Load() {
 		s.forgetDeletedChild(w.Key)
 	}
 	if w.Effect != writes.Stored {
@@ -98,6 +98,7 @@ func (s *selectedKind) Apply(w *writes.Write, _ *watch.Object) {
 		if len(m.unwatched) == maxUnwatched {
 			m.unwatched = slices.Delete(m.unwatched, 0, 1)
 		}
+		s.recorder.hasHadUnwatched.Store(true)
 		m.unwatched = append(m.unwatched, unwatchedChild{
 			kind: s, key: w.Key.Clone(), ownerUID: strings.Clone(w.Object.OwnerUID()), written: time.Now(), version: w.Version,
 		})
@@ -117,7 +118,7 @@ func (s *selectedKind) forgetDeletedChild(k watch.Key) {
 // forgetSelectedChild forgets a child that has entered a cache after its write. Otherwise it would count as unwatched
 // again once it is deleted.
 func (r *recorder) forgetSelectedChild(cause observe.Cause) {
-	if cause.Type != watch.EventAdded || cause.New == nil {
+	if cause.Type != watch.EventAdded || cause.New == nil || !r.hasHadUnwatched.Load() {
 		return
 	}
 	owner, isOwned := r.ownerOf(cause.New)

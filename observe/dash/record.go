@@ -44,6 +44,8 @@ type recorder struct {
 	client        atomic.Pointer[kube.Client] // of the controller's first informer, or nil
 	subscribing   sync.Once                   // calls subscribeToWrites before the first run
 	subscriptions []func()                    // cancel what it has subscribed; written only under subscribing
+	// hasHadUnwatched is set with the first unwatched child. Until then no event and no deletion has to look for one.
+	hasHadUnwatched atomic.Bool
 
 	mu             sync.Mutex // guards the fields below, and all changes
 	keys           map[watch.Key]*keyHistory
