@@ -52,8 +52,9 @@ type Alarm struct {
 //
 // Some differences are allowed. If a fault makes the controller miss an intermediate state, its records of that state may
 // differ, such as an old revision or a counter of upgrades; a run in which the controller starts late shows what those are.
-// An extra object that cannot be avoided, such as the helper of a cleanup that is retried, may exist for a while. And if the controller creates objects on a schedule, like
-// that of CronJobs, faults that shorten a step do not compare the kinds that it changes on that schedule.
+// An extra object that cannot be avoided, such as the helper of a cleanup that is retried, may exist for a while. And if the
+// controller creates objects on a schedule, like that of CronJobs, faults that shorten a step do not compare the kinds that it
+// changes on that schedule.
 //
 // The test also fails if runs without a fault differ from each other, if the controller cannot run in virtual time, and if no fault
 // could be injected. A panic that neither the controller's library nor utilruntime.HandleCrash recovers from ends the test program.

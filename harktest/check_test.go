@@ -714,6 +714,33 @@ func TestCheck_tellsOthersFromTheUser(t *testing.T) {
 	}
 }
 
+func TestCheck_runsTheCustomStepAndTheStubOfTheDocs(t *testing.T) {
+	app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}}
+	web := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+	both := harktest.Step{Name: "create the app with its Service", Do: func(ctx context.Context, s *harktest.Server) error {
+		return errors.Join(s.Create(ctx, app.DeepCopy()), s.Create(ctx, web.DeepCopy()))
+	}}
+	harktest.Check(t, harktest.Scenario{ // it fails unless the controller gets an address to write
+		Controller: living(func(j job) error {
+			service, err := j.api.Services("default").Get(j.ctx, "web", metav1.GetOptions{})
+			if err != nil || len(service.Status.LoadBalancer.Ingress) == 0 {
+				return errors.New("no address yet")
+			}
+			return j.annotate("address", service.Status.LoadBalancer.Ingress[0].IP)
+		}).Controller,
+		Steps: []harktest.Step{both},
+		Others: func(ctx context.Context, s *harktest.Server) {
+			for ; ctx.Err() == nil; time.Sleep(time.Second) {
+				service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+				if s.Get(ctx, service) == nil && len(service.Status.LoadBalancer.Ingress) == 0 {
+					service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "203.0.113.7"}}
+					_ = s.UpdateStatus(ctx, service)
+				}
+			}
+		},
+	})
+}
+
 func TestCheck_saysIfOnlyOthersWriteWhatDiffers(t *testing.T) {
 	s := living(copySize)
 	s.Steps = s.Steps[:1]
