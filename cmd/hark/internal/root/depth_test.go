@@ -1,6 +1,7 @@
 package root
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -19,6 +20,9 @@ func newClusterWithDeepWidget(t *testing.T, o harktest.Options) *cluster {
 		spec = []any{spec}
 	}
 	w := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
+	if _, err := json.Marshal([]any{w.Object}); err != nil {
+		t.Skip("since Go 1.27, encoding/json does not write a document of more than 10,000 levels")
+	}
 	w.SetGroupVersionKind(widget)
 	w.SetNamespace("default")
 	w.SetName("deep")
