@@ -246,7 +246,7 @@ func TestDocument_isDescribedInTheDocs(t *testing.T) {
 
 // The API server accepts an object of 10,000 levels. The document around it has more than encoding/json reads.
 func TestAppend_printsAnObjectOfTheGreatestDepth(t *testing.T) {
-	if _, err := json.Marshal([]any{decode(t, `{"spec":`+strings.Repeat("[", 9999)+strings.Repeat("]", 9999)+"}")}); err != nil {
+	if _, err := json.Marshal([]any{decode(t, `{"spec":`+strings.Repeat("[", 9999)+"1"+strings.Repeat("]", 9999)+"}")}); err != nil {
 		t.Skip("since Go 1.27, encoding/json does not write such a document either")
 	}
 	deep := func(leaf string) map[string]any {
