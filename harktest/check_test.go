@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -573,13 +574,18 @@ func TestCheck_allowsWhatOnlyAMissedVersionExplains(t *testing.T) {
 		harktest.Check(t, s)
 	})
 	t.Run("what outlives its owner has the size before", func(t *testing.T) {
-		var disk map[string]string // of one run
+		var size atomic.Value // of a disk, in one run
 		s := living(func(j job) error {
-			disk["size"] = j.app.Data["size"]
+			size.Store(j.app.Data["size"])
 			return copySize(j)
 		})
-		s.Setup = func(*harktest.Server) error { disk = map[string]string{}; return nil }
-		s.Outside = func() any { return disk }
+		s.Setup = func(*harktest.Server) error { size.Store("none"); return nil }
+		s.Outside = func() any {
+			if current := size.Load(); current != "none" {
+				return map[string]any{"size": current}
+			}
+			return nil
+		}
 		harktest.Check(t, s)
 	})
 }
