@@ -249,7 +249,7 @@ func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
 // find returns the first defect of a run, or nil. It compares the checkpoints from a step on.
 func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding {
 	rules := history.Rules{Ignores: c.ignores, SkipsStates: r.plan.skipsStates(), CountsOrphans: r.plan.fault == foreground}
-	// Whoever cannot know whether a create with a random name has succeeded tries again. So does the ReplicaSet controller.
+	// A controller cannot tell whether such a create has succeeded, so it may create a second object and delete it later.
 	rules.AllowsBriefSurplus = r.plan.fault == lostResponse && r.plan.delaysWatch()
 	if r.plan.skipsStates() {
 		rules.LateStarts = c.lateStarts

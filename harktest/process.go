@@ -315,7 +315,8 @@ func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response,
 	}
 	if !p.isOver {
 		p.writes = append(p.writes, w)
-		if p.hasFault && w.hasChanged && p.plan.step == w.step && p.plan.write.mayShareObject(w.id) {
+		isToTarget := p.plan.step == w.step && p.plan.write.mayShareObject(w.id)
+		if p.hasFault && w.hasChanged && isToTarget {
 			p.hasChangedTarget = true
 		}
 	}

@@ -229,7 +229,8 @@ func (c Comparison) between(run, reference *view, step int) (found []Difference)
 		l := cmp.Or(lateState[id], &group{})
 		have, wanted, afterLateStart := len(g.objects), len(w.objects), len(l.objects)
 		isRecordMissing := afterLateStart <= have && have < wanted
-		isMadeInstead := wanted < have && have <= afterLateStart && (!g.isOfUser || c.rules.SkipsStep)
+		mayStay := !g.isOfUser || c.rules.SkipsStep
+		isMadeInstead := wanted < have && have <= afterLateStart && mayStay
 		if isRecordMissing || isMadeInstead {
 			continue // their number depends on the earlier states
 		}
