@@ -59,8 +59,8 @@ func TestRun_showsItsShardsInOneLine(t *testing.T) {
 	second.interrupt()
 	first.interrupt()
 	released := "Lease default/x and 7 more: released, another process may work\n"
-	if said := first.err.String(); !strings.Contains(said, released) || strings.Count(said, "Lease ") > 5 {
-		t.Errorf("want few lines, and %q:\n%s", released, said)
+	if said := first.err.String(); strings.Count(said, "another process may work") != 1 || !strings.Contains(said, released) || strings.Contains(said, "held by") {
+		t.Errorf("want no line about who holds a single shard, and %q:\n%s", released, said)
 	}
 }
 

@@ -172,27 +172,15 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 	}
 }
 
-// logMoves says why a Lease has gone from one process to another. It leaves out the known moves, and those that only balance shards.
-func (c *clusterSource) logMoves(status replicas.Status, known []replicas.Move) {
-	for _, m := range status.Moves {
-		if m.From == "" || m.Reason == replicas.MoveBalanced || slices.Contains(known, m) {
-			continue
-		}
-		why, _ := text.DashState("move." + string(m.Reason))
-		at := m.Time.Local().Format(cmdutil.ClockFormat)
-		c.env.Log(text.Printable(c.env.Say(text.LeaseMoved, "lease", m.Lease, "from", m.From, "to", m.To, "time", at, "why", c.env.Say(why))))
-	}
-}
-
 // logLeases prints which process works, or why none does, until ended is closed. It
-// prints problems only if they last for a second, and the shares of several shards once a
+// prints problems only if they last for a second, and the shares and moves of several shards once a
 // second at most.
 func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-chan struct{}) {
 	printed := ""
 	worked := false
 	warned := false
 	var pause <-chan time.Time
-	var known []replicas.Move
+	moves := moveLog{env: c.env}
 	for {
 		late := false
 		select {
@@ -201,6 +189,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 			late = true
 			pause = nil
 		case <-ended:
+			moves.flush()
 			if worked && !c.holdsLease() {
 				c.env.LogMessage(text.LeaseReleased, "lease", c.leaseNames())
 			}
@@ -212,8 +201,10 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 		}
 		status := c.elector.Status()
 		c.updateUnworkedLeases(status)
-		c.logMoves(status, known)
-		known = status.Moves
+		moves.add(status.Moves)
+		if late || len(status.Leases) == 1 {
+			moves.flush()
+		}
 		warned = warned || c.warnOfOtherCommand(status)
 		worked = slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool { return l.Working })
 		if !late && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {
@@ -261,10 +252,15 @@ func (c *clusterSource) holdsLease() bool {
 // leaseNames names the Leases of all shards.
 func (c *clusterSource) leaseNames() string {
 	all := c.elector.Status().Leases
-	if len(all) == 1 {
-		return all[0].Lease
+	return nameLeases(c.env, all[0].Lease, len(all))
+}
+
+// nameLeases names a number of Leases by the first one.
+func nameLeases(env *cmdutil.Env, first string, count int) string {
+	if count == 1 {
+		return first
 	}
-	return c.env.Say(text.SeveralLeases, "lease", all[0].Lease, "more", strconv.Itoa(len(all)-1))
+	return env.Say(text.SeveralLeases, "lease", first, "more", strconv.Itoa(count-1))
 }
 
 // describeOwnedWork describes what this process works on.

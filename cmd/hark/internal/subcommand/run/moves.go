@@ -1,0 +1,56 @@
+package run
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/replicas"
+)
+
+// moveLog says why Leases have gone from one process to another. A process that stops gives up all its shards at once,
+// so moves that differ only in their Lease share a line.
+type moveLog struct {
+	env     *cmdutil.Env
+	known   []replicas.Move // those of the last call of add
+	pending []moveGroup     // not printed yet
+}
+
+// moveGroup is the moves between two processes that have one reason and fall into one second.
+type moveGroup struct {
+	first replicas.Move
+	count int
+}
+
+func (g moveGroup) includes(m replicas.Move) bool {
+	isSameSecond := g.first.Time.Truncate(time.Second).Equal(m.Time.Truncate(time.Second))
+	return isSameSecond && g.first.From == m.From && g.first.To == m.To && g.first.Reason == m.Reason
+}
+
+// add takes replicas.Status.Moves. It leaves out the known moves, and those that only balance shards.
+func (l *moveLog) add(moves []replicas.Move) {
+	for _, m := range moves {
+		if m.From == "" || m.Reason == replicas.MoveBalanced || slices.Contains(l.known, m) {
+			continue
+		}
+		if i := slices.IndexFunc(l.pending, func(g moveGroup) bool { return g.includes(m) }); i >= 0 {
+			l.pending[i].count++
+		} else {
+			l.pending = append(l.pending, moveGroup{first: m, count: 1})
+		}
+	}
+	l.known = moves
+}
+
+// flush prints the moves that have been added since its last call.
+func (l *moveLog) flush() {
+	for _, g := range l.pending {
+		m := g.first
+		leases := nameLeases(l.env, m.Lease, g.count)
+		at := m.Time.Local().Format(cmdutil.ClockFormat)
+		why, _ := text.DashState("move." + string(m.Reason))
+		l.env.Log(text.Printable(l.env.Say(text.LeaseMoved, "lease", leases, "from", m.From, "to", m.To, "time", at, "why", l.env.Say(why))))
+	}
+	l.pending = nil
+}
