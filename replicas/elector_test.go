@@ -562,6 +562,29 @@ func TestReplicas_reportWhyALeaseCannotBeCreated(t *testing.T) {
 	}
 }
 
+func TestElector_logsItsOfferOnceWhileRenewalsFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		var logged bytes.Buffer
+		f.logger = slog.New(slog.NewTextHandler(&logged, nil))
+		a := f.add("a", nil)
+		for range 2 {
+			a.SetReady(errNoCache)
+			for range 3 {
+				time.Sleep(5 * time.Second)
+				f.server.Inject(harktest.Fault{Resource: "leases", Verb: "update", Code: 503, Times: 1})
+			}
+			time.Sleep(5 * time.Second)
+			a.SetReady(nil)
+			time.Sleep(5 * time.Second)
+		}
+		_ = a.stop()
+		if n := strings.Count(logged.String(), "offering the lease"); n != 2 {
+			t.Errorf("the caches have failed twice, but the log says so %d times:\n%s", n, &logged)
+		}
+	})
+}
+
 func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

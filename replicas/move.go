@@ -11,6 +11,8 @@ import (
 type Move struct {
 	// Time is when the new holder took the Lease, even if this process has seen that later. It comes from the holder's
 	// clock, but is neither in the future nor before the last time at which the Lease is known to have been unchanged.
+	// If the holder needed several attempts while this process was cut off, it is the time of an attempt that has failed,
+	// at most Options.LeaseDuration earlier.
 	Time  time.Time
 	Lease string
 	// From is the former holder. It is "" if there was none, or if it had released the Lease before this process started.
@@ -52,6 +54,7 @@ const maxMoves = 20
 type holderHistory struct {
 	record lease.Record // the newest one that noteMove has seen
 	holder string       // the last one that was named
+	since  time.Time    // when that holder took the Lease
 	// answered is shard.answered at the last call of noteMove. Any record that follows was written after it.
 	answered time.Time
 	// gaveWay is set while the holder is asked for the Lease, if it has said meanwhile that it is not ready.
@@ -81,8 +84,10 @@ func (s *shard) noteMove(now time.Time) *Move {
 	move := Move{Time: moveTime(old, next, answered, now), Lease: s.String(), From: h.holder, To: next.Holder, Reason: s.moveReason(old, next)}
 	h.holder = next.Holder
 	if isFirstSight := old == (lease.Record{}); isFirstSight {
+		h.since = next.Acquired
 		return nil
 	}
+	h.since = move.Time
 	s.addMove(move)
 	return &move
 }

@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/replicas"
 )
 
@@ -134,6 +135,26 @@ func TestStatus_datesNoMoveBeforeItsLastReadOfTheFormerHolder(t *testing.T) {
 		if move := standby.lastMove(); move.To != "c" || time.Since(move.Time) > 2*time.Second {
 			t.Errorf("%+v; want a move to c at about %v", move, time.Now())
 		}
+	})
+}
+
+func TestStatus_datesAMoveByTheAttemptThatSucceeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		a, b, c := f.add("a", nil), f.add("b", nil), f.add("c", errNoCache)
+		lift := f.server.Inject(harktest.Fault{Resource: "leases", Verb: "update", Code: 503})
+		time.AfterFunc(time.Minute, a.network.Cut())
+		time.Sleep(27 * time.Second) // b has tried for over 10 s
+		lift()
+		lifted := time.Now()
+		time.Sleep(5 * time.Second)
+		for _, r := range []*replica{b, c} {
+			l, move := r.Status().Leases[0], r.lastMove()
+			if l.Holder != "b" || !l.Since.Equal(move.Time) || move.Time.Sub(lifted).Abs() > 2*time.Second {
+				t.Errorf("%s has seen %+v and %+v; want b since about %v", r.name, l, move, lifted)
+			}
+		}
+		time.Sleep(time.Minute)
 	})
 }
 

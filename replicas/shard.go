@@ -46,6 +46,8 @@ type shard struct {
 	history    holderHistory
 	// logged is the last failure in the log. It is "" once the status has no Reason.
 	logged string
+	// loggedOffer is set while this process leads with caches that are not synced, once the log has said so.
+	loggedOffer bool
 }
 
 // newShard returns the shard with an index.

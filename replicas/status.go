@@ -28,7 +28,7 @@ type LeaseStatus struct {
 	Lease string
 	// Holder is the identity of the process that the Lease names, or "".
 	Holder string
-	// Since is when the holder took the Lease, by its own clock.
+	// Since is when the holder took the Lease: the Time of that Move or, if it came before this process, the Lease's acquireTime.
 	Since time.Time
 	// Working is set while this process is the leader for the Lease, and may reconcile its objects.
 	Working bool
@@ -80,7 +80,7 @@ func (s *shard) status(now time.Time) LeaseStatus {
 	status.Reason, status.Message = s.statusReason(now)
 	if !record.Missing && record.Holder != "" {
 		status.Holder = record.Holder
-		status.Since = record.Acquired
+		status.Since = s.history.since
 	}
 	namesAnother := status.Holder != "" && !s.machine.IsRecordedHolder()
 	anotherRenews := namesAnother && !s.machine.Expired(now)
@@ -163,10 +163,12 @@ func (s *shard) logStatusChange(status LeaseStatus) {
 	if status.Reason == "" {
 		s.logged = ""
 	}
+	if s.notReadyReason() == nil || !status.Working {
+		s.loggedOffer = false
+	}
 	before := s.lastStatus
 	stoppedWorking := before.Working && !status.Working
 	handedOver := s.machine.Draining() && s.machine.ActiveWork() == 0
-	becameUnsynced := status.Message == notSynced && before.Message != notSynced
 	newHolder := status.Holder != before.Holder && status.Holder != ""
 	switch {
 	case status.Working && !before.Working:
@@ -178,7 +180,8 @@ func (s *shard) logStatusChange(status LeaseStatus) {
 	case s.err != nil && status.Message != s.logged: // reading may succeed between writes that fail
 		s.logged = status.Message
 		log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message)
-	case status.Working && becameUnsynced:
+	case status.Working && status.Message == notSynced && !s.loggedOffer:
+		s.loggedOffer = true
 		log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas", "reason", s.notReadyReason())
 	case newHolder && !status.Working:
 		log(slog.LevelInfo, "standing by", "holder", status.Holder)
