@@ -114,8 +114,8 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		object{"id": "rollout/shop/filtered", "kind": "Deployment", "state": "done", "since": at(9), "dropped": object{"count": 1, "last": at(3), "unreconciled": []object{
 			{"type": "watch", "event": "modified", "kind": "Deployment", "name": "filtered", "by": "alice", "diff": []object{{"path": "metadata.labels.tier", "new": "gold"}}},
 		}}},
-		object{"id": "rollout/shop/held", "kind": "Deployment", "state": "done", "since": at(9),
-			"object": object{"yaml": "kind: Deployment", "terminating": true, "finalizers": []string{"example.com/backup"}}},
+		object{"id": "rollout/shop/held", "kind": "Deployment", "state": "done", "since": at(9), "terminating": true,
+			"object": object{"yaml": "kind: Deployment", "finalizers": []string{"example.com/backup"}}},
 		object{"id": "rollout/shop/owner", "kind": "Deployment", "state": "done", "since": at(9),
 			"unwatchedChildren": []object{{"kind": "Secret", "namespace": "shop", "name": "db", "written": at(9), "selectors": []string{"app=web", "app=db"}}}},
 		object{"id": "jobs/-/42", "kind": "", "state": "done", "since": at(9), "object": nil})
@@ -150,6 +150,8 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		p.visit(hash)
 		p.says(".answer", answer)
 	}
+	p.visit("#/keys?q=held")
+	p.says(".keys tbody .c-state", "Terminating")
 	p.visit("#/keys/rollout/shop/filtered")
 	p.says(".answer", "The changes below came later, and led to no run.")
 	p.says(".unreconciled", "Deployment filtered changed by alice metadata.labels.tier – → gold")

@@ -933,3 +933,20 @@ func TestDashboard_callsNoUnselectedObjectDeleted(t *testing.T) {
 		}
 	})
 }
+
+func TestDashboard_marksAnObjectThatIsBeingDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		held := configMap("held", "")
+		held.Finalizers = []string{"example.com/backup"}
+		w := newWorld(t, dash.Options{}, held, configMap("other", ""))
+		run(w, w.settings())
+		if err := w.server.Delete(t.Context(), held); err != nil {
+			t.Fatal(err)
+		}
+		settle(time.Second)
+		keys := get[dashapi.KeyList](w, "/api/keys?sort=key").Keys
+		if len(keys) != 2 || !keys[0].Terminating || keys[1].Terminating {
+			t.Errorf("%+v; want two keys, and the first one terminating", keys)
+		}
+	})
+}

@@ -165,14 +165,14 @@ func cutBelow(value any, depth int) any {
 
 // redactedObject writes an object without the values of Secrets.
 func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashapi.Object {
-	shown := &dashapi.Object{ResourceVersion: object.ResourceVersion(), Terminating: object.Deleting()}
+	shown := &dashapi.Object{ResourceVersion: object.ResourceVersion()}
 	var decoded unstructured.Unstructured
 	err := kind.Decode(object, &decoded)
 	if err != nil {
 		shown.YAML = "# " + err.Error() + "\n"
 		return shown
 	}
-	if shown.Terminating {
+	if object.Deleting() {
 		shown.Finalizers = decoded.GetFinalizers()
 	}
 	decoded.SetManagedFields(nil)

@@ -317,9 +317,11 @@ func (s *keySearch) matchesText(k *keyEntry) bool {
 	return k.Error != "" && strings.Contains(strings.ToLower(k.Error), s.text)
 }
 
-// keyDocument completes an entry with the ID and the cause, which only the keys on the page need.
+// keyDocument completes an entry with ID, Terminating and Cause, which only the keys on the page need.
 func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	k.ID = r.keyID(k.name)
+	object, exists := r.controller.Object(k.name)
+	k.Terminating = exists && object.Deleting()
 	m, due := r.copyHistory(k.name), k.State == queued || k.State == running
 	switch last := m.lastRun(); {
 	case k.State == elsewhere:

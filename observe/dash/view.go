@@ -44,7 +44,7 @@ func (v *controllerSnapshot) missingObjectOf(k watch.Key) string {
 	return read.Kind.GVK.Kind + " " + read.Key.String()
 }
 
-// keyEntry is a key and its document, without ID and Cause: see recorder.keyDocument.
+// keyEntry is a key and its document, without ID, Terminating and Cause: see recorder.keyDocument.
 type keyEntry struct {
 	name watch.Key
 	dashapi.Key

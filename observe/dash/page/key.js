@@ -2,7 +2,7 @@
 
 import { html } from './html.js';
 import { t } from './text.js';
-import { about, age, because, change, clock, icon, keyState, link, loopFacts, name, outcome, span, split, title, tone, until, value, word } from './parts.js';
+import { about, age, because, change, clock, icon, isOnlyTerminating, keyState, link, loopFacts, name, outcome, span, split, title, tone, until, value, word } from './parts.js';
 
 export function keyView(k, mayRequeue) {
   const { controller } = split(k.id);
@@ -10,7 +10,7 @@ export function keyView(k, mayRequeue) {
   const edge = k.waitsFor ? 'bad' : tone(k.stuck ? 'stuck' : k.state) || tone(k.loop ? 'loop' : k.failing && 'failing');
   const canRunSooner = k.state === 'queued' ? k.class !== 'urgent' && !k.waitsFor : !deleted && !/^(running|elsewhere|abandoned)$/.test(k.state);
   return html`${crumbs(controller)}
-    <div class="row"><h1 tabindex="-1">${title(k.id)}</h1><span class="soft">${k.kind}</span>${isOnlyTerminating(k) ? word('terminating') : !deleted && keyState(k)}
+    <div class="row"><h1 tabindex="-1">${title(k.id)}</h1><span class="soft">${k.kind}</span>${!deleted && keyState(k)}
       <span class="push row"><button data-do="copy">${t('copyLink')}</button>
         ${mayRequeue && canRunSooner && html`<button class="main" data-do="requeueOne" data-id="${k.id}"
           data-state="${k.state}">${t('runNow')}</button>`}</span></div>
@@ -44,9 +44,6 @@ export const noKeyView = (id, error) => html`${crumbs(split(id).controller)}<h1 
 
 const crumbs = controller => html`<p class="soft"><a href="${link('keys')}">${t('keys')}</a> /
   <a href="${link('keys', { controller })}">${controller}</a></p>`;
-
-// isOnlyTerminating tells whether the controller has nothing to do for an object that is being deleted.
-const isOnlyTerminating = k => k.state === 'done' && k.object?.terminating;
 
 // answer says in a sentence or two why a key is or is not reconciled.
 function answer(k, controller, mayRequeue) {

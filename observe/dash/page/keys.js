@@ -2,7 +2,7 @@
 
 import { html } from './html.js';
 import { number, t } from './text.js';
-import { about, age, because, cell, cut, icon, keyLink, keyState, link, name, span, title, until } from './parts.js';
+import { about, age, because, cell, cut, icon, isOnlyTerminating, keyLink, keyState, link, name, span, title, until } from './parts.js';
 
 export const pageSize = 50;
 const states = ['failing', 'running', 'queued', 'retrying', 'parked', 'waiting', 'missing-object', 'scheduled', 'done', 'skipped', 'elsewhere'];
@@ -68,7 +68,7 @@ function table(rows, data, filters, mayRequeue) {
     <tbody>${rows.map(k => html`<tr data-key="${k.id}">
       <td class="c-pick">${!k.left && box(k.id, t('select', { key: title(k.id) }), k.state)}</td>
       <td class="c-state">${k.left ? html`<span class="soft">${t('left')}</span>` : keyState(k)}</td>
-      ${cell('age', !k.left && k.since && age(k.since, data))}
+      ${cell('age', !k.left && !isOnlyTerminating(k) && k.since && age(k.since, data))}
       <td class="c-key name cut">${keyLink(k.id)}</td><td class="c-kind soft">${k.kind}</td>
       <td class="wide">${k.error ? cut(k.error) : html`<span class="soft cut">${k.holder ? t('heldBy', k) : k.missingObject ? t('doesNotExist', k) : because(k.cause)}</span>`}</td>
       ${cell('tries', k.tries || '')}${cell('duration', k.duration && span(k.duration))}${cell('next', nextRun(k, data))}</tr>`)}</tbody></table>`;

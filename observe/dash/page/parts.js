@@ -150,8 +150,12 @@ export function change({ event, kind, name, by, read }) {
 // loopFacts says how often a key in a loop runs, and what has changed last.
 export const loopFacts = ({ runs, field, by }) => t(!field ? 'loopRate' : by ? 'loopFieldBy' : 'loopField', { n: runs, field: html`<code>${field}</code>`, by });
 
+// isOnlyTerminating tells whether the controller has nothing to do for an object that is being deleted.
+export const isOnlyTerminating = k => k.state === 'done' && k.terminating;
+
 // keyState is the state of a key in a word. A key that waits or runs after a failure keeps the tone of a failure.
-export const keyState = k => k.stuck ? word('stuck') : k.failing && !tone(k.state) ? html`<span class="warn">${word(k.state)}</span>` : word(k.state);
+export const keyState = k => k.stuck ? word('stuck') : isOnlyTerminating(k) ? word('terminating')
+  : k.failing && !tone(k.state) ? html`<span class="warn">${word(k.state)}</span>` : word(k.state);
 
 // about writes an expected wait, without the digits that nobody can know.
 export const about = seconds => span(seconds < 100 ? Math.ceil(seconds) : Math.round(seconds / 10) * 10);

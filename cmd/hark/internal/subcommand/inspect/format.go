@@ -271,8 +271,7 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		state = "stuck"
 	}
 	head := []string{k.ID, k.Kind, translateState(env, state), formatAge(k.Since, k.Time)}
-	isTerminating := k.Object != nil && k.Object.Terminating
-	if state == "done" && isTerminating {
+	if state == "done" && k.Terminating {
 		head = []string{k.ID, k.Kind, translateState(env, "terminating")} // Since is the end of the last run, not the deletion
 	}
 	lines := []string{strings.Join(head, "  ")}
@@ -282,7 +281,7 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 			facts = append(facts, []string{env.Say(name), cmdutil.OneLine(value)})
 		}
 	}
-	if isTerminating {
+	if k.Terminating && k.Object != nil {
 		fact(text.HeadDeleting, describeFinalizers(env, k.Object.Finalizers))
 	}
 	fact(text.HeadHolder, k.Holder)

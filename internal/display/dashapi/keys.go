@@ -1,0 +1,202 @@
+package dashapi
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// Key is one key of a controller.
+type Key struct {
+	// ID is CONTROLLER/NAMESPACE/NAME, with "-" for no namespace.
+	ID string `json:"id"`
+	// Kind is "" for the items of a pool without an informer. They have no objects.
+	Kind string `json:"kind"`
+	// Holder is the process that has the Lease of a key that is elsewhere, or "".
+	Holder string `json:"holder,omitempty"`
+	// State is done or an observe.State. It is abandoned if the last run has failed, the object is
+	// gone, and this process does not try again.
+	State string    `json:"state"`
+	Since time.Time `json:"since,omitzero"`
+	// Failing is set from a failure until the next success, whatever the State.
+	Failing bool `json:"failing,omitempty"`
+	// Stuck is set for a running key: see workqueue.Running.
+	Stuck bool `json:"stuck,omitempty"`
+	// Terminating is set if the key's object is being deleted, whatever the State.
+	Terminating bool `json:"terminating,omitempty"`
+	// MissingObject is an object that the key has read and that does not exist, such as "Secret shop/db", or "".
+	MissingObject string `json:"missingObject,omitempty"`
+	// Class is routine, change or urgent. It and Lane are set for a key that runs or waits for a run.
+	Class string `json:"class,omitempty"`
+	Lane  string `json:"lane,omitempty"`
+	// Wait is how much longer a queued key is expected to wait, if no other key is added.
+	Wait float64 `json:"wait,omitempty"`
+	// Limited: the pause of a retry has passed, and it waits for the limit of all retries.
+	Limited bool `json:"limited,omitempty"`
+	// Tries since the last success.
+	Tries int    `json:"tries,omitempty"`
+	Error string `json:"error,omitempty"`
+	// Duration of the last run in seconds.
+	Duration float64   `json:"duration,omitempty"`
+	Next     time.Time `json:"next,omitzero"`
+	// Cause of the next run or, if none is due, of the last one.
+	Cause *Cause `json:"cause,omitempty"`
+}
+
+// KeyList is the document of /api/keys.
+type KeyList struct {
+	Time    time.Time `json:"time"`
+	Total   int       `json:"total"`
+	Matched int       `json:"matched"`
+	// Next is the parameter "after" of the next page; "" on the last one.
+	Next string `json:"next,omitempty"`
+	// Counts apply all filters except the state.
+	Counts      KeyCounts `json:"counts"`
+	Controllers []string  `json:"controllers"`
+	Namespaces  []string  `json:"namespaces"`
+	Kinds       []string  `json:"kinds"`
+	Keys        []Key     `json:"keys"`
+}
+
+// KeyDetails is the document of /api/keys/ID.
+type KeyDetails struct {
+	Time time.Time `json:"time"`
+	Key
+	// Ahead is the number of queued keys that are expected to run before this one.
+	Ahead int `json:"ahead,omitempty"`
+	// Stack is that of workqueue.Running.
+	Stack string `json:"stack,omitempty"`
+	// WaitsFor has the informers whose first list the controller waits for.
+	WaitsFor []string `json:"waitsFor,omitempty"`
+	Steps    *Steps   `json:"steps,omitempty"`
+	// Stale has the informers of the controller that do not receive changes.
+	Stale   []Stale  `json:"stale,omitempty"`
+	Dropped *Dropped `json:"dropped,omitempty"`
+	Loop    *Loop    `json:"loop,omitempty"`
+	// Reads are the first 100 reads that the key depends on. MoreReads counts the others.
+	Reads     []Read `json:"reads,omitempty"`
+	MoreReads int    `json:"moreReads,omitempty"`
+	// UnwatchedChildren are the last ones, the newest first.
+	UnwatchedChildren []UnwatchedChild `json:"unwatchedChildren,omitempty"`
+	// Runs are the last ones, the newest first.
+	Runs []Run `json:"runs"`
+	// Object is absent if it does not exist any more.
+	Object *Object `json:"object,omitempty"`
+}
+
+// Read is an object that a key has read or, with List, a list: see observe.Read.
+type Read struct {
+	Kind      string `json:"kind"`
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name,omitempty"`
+	List      bool   `json:"list,omitempty"`
+	Selector  string `json:"selector,omitempty"`
+	Empty     bool   `json:"empty,omitempty"`
+}
+
+// UnwatchedChild is an object that a key's object controls, and that this process has last written with labels that match
+// none of Selectors. These are the label selectors of all of the controller's watches of the kind. That may be intended.
+// Somebody else may have deleted the child since.
+type UnwatchedChild struct {
+	Kind      string    `json:"kind"`
+	Namespace string    `json:"namespace,omitempty"`
+	Name      string    `json:"name"`
+	Written   time.Time `json:"written"`
+	Selectors []string  `json:"selectors"`
+}
+
+// Steps has the time of each step of the newest change, in seconds after it was
+// received. The change waits for the first step that is missing. A change is
+// stored as soon as it is received.
+type Steps struct {
+	Received  time.Time `json:"received"`
+	Stored    *float64  `json:"stored,omitempty"`
+	Delivered *float64  `json:"delivered,omitempty"`
+	Queued    *float64  `json:"queued,omitempty"`
+	Started   *float64  `json:"started,omitempty"`
+	Ended     *float64  `json:"ended,omitempty"`
+}
+
+// Stale is an informer that does not receive changes, and since when.
+type Stale struct {
+	Informer string    `json:"informer"`
+	Since    time.Time `json:"since"`
+}
+
+// Dropped are changes that a filter has dropped.
+type Dropped struct {
+	Count int       `json:"count"`
+	Last  time.Time `json:"last"`
+	// Unreconciled are the last dropped changes that no run of this process has seen, the newest first. It is absent while the key
+	// is queued, running or elsewhere.
+	Unreconciled []Cause `json:"unreconciled,omitempty"`
+}
+
+// Loop says that a key runs again and again for its own changes, so that the queue slows it down. Runs is the recent number of runs
+// in a minute. If a change has caused one of the last runs, Field is a field that it changed, and By is its writer.
+type Loop struct {
+	Field string    `json:"field"`
+	By    string    `json:"by,omitempty"`
+	Runs  int       `json:"runs"`
+	Since time.Time `json:"since"`
+}
+
+// Object is the newest version that the informer has. Its YAML is cut after 64 KiB, and a
+// comment says so.
+type Object struct {
+	ResourceVersion string `json:"resourceVersion"`
+	YAML            string `json:"yaml"`
+	// Finalizers has the metadata.finalizers of an object that is being deleted.
+	Finalizers []string `json:"finalizers,omitempty"`
+}
+
+// Run is a run that has ended or, in a key's list, a Gap of runs that are not remembered.
+type Run struct {
+	Key     string    `json:"key,omitempty"`
+	Try     int       `json:"try,omitempty"`
+	Started time.Time `json:"started,omitzero"`
+	Ended   time.Time `json:"ended,omitzero"`
+	// Waited is how long the key was queued, Duration how long it ran, in seconds.
+	Waited   float64 `json:"waited,omitempty"`
+	Duration float64 `json:"duration,omitempty"`
+	// Absence says why the run had no object: deleted, unselected or "not found".
+	Absence string `json:"absence,omitempty"`
+	// Outcome is succeeded, requeued, retried, parked or interrupted.
+	Outcome string  `json:"outcome,omitempty"`
+	Error   string  `json:"error,omitempty"`
+	Causes  []Cause `json:"causes,omitempty"`
+	Gap     int     `json:"gap,omitempty"`
+}
+
+// Cause is why a key ran.
+type Cause struct {
+	// Type is initial, watch, relist or resync for an event of an object. Other
+	// types are retry, after, manual, program, takeover and requeue-all: see observe.Reason.
+	Type string `json:"type"`
+	// Backoff is the pause before a retry. After is the pause that the previous run
+	// asked for. Both are in seconds.
+	Backoff float64 `json:"backoff,omitempty"`
+	After   float64 `json:"after,omitempty"`
+
+	// Event is added, modified, deleted or unselected.
+	Event     string `json:"event,omitempty"`
+	Kind      string `json:"kind,omitempty"`
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name,omitempty"`
+	// Read is set if the key runs because it has read the object.
+	Read bool `json:"read,omitempty"`
+	// By is the field manager that wrote last.
+	By   string    `json:"by,omitempty"`
+	Time time.Time `json:"time,omitzero"`
+	// Merged counts further changes that are merged into this one.
+	Merged int `json:"merged,omitempty"`
+	// Diff has the changed fields of a modification while both versions are remembered.
+	Diff []FieldChange `json:"diff,omitempty"`
+}
+
+// FieldChange is a field that differs. Old is absent if the field was added, New if it was
+// removed.
+type FieldChange struct {
+	Path string          `json:"path"`
+	Old  json.RawMessage `json:"old,omitempty"`
+	New  json.RawMessage `json:"new,omitempty"`
+}
