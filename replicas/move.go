@@ -110,10 +110,13 @@ func (e *Elector) addMove(move Move) {
 }
 
 func (s *shard) releaseReason(released lease.Record) MoveReason {
+	isSharded := len(s.shards) > 1
 	switch {
+	case isSharded && released.State == lease.NotReady: // it gives up all shards when it is asked for one
+		return MoveNotReady
 	case released.Wanted == "":
 		return MoveReleased
-	case s.history.gaveWay, len(s.shards) == 1: // a single Lease is asked for only if its holder is not ready
+	case s.history.gaveWay, !isSharded: // a single Lease is asked for only if its holder is not ready
 		return MoveNotReady
 	}
 	return MoveBalanced

@@ -57,6 +57,22 @@ func TestStatus_givesEachProcessTheSameReasonForAMove(t *testing.T) {
 	}
 }
 
+// A holder that is not ready gives up all its shards when it is asked for one.
+func TestStatus_explainsTheMoveOfAShardThatNobodyAskedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.shards = 4
+		a, b := f.add("a", nil), f.add("b", errNoCache)
+		time.Sleep(300 * time.Millisecond) // a has just renewed its Leases, so it does not mark them at once
+		began := time.Now()
+		a.SetReady(errNoCache)
+		b.SetReady(nil)
+		time.Sleep(10 * time.Second)
+		f.wantShare(b, 4)
+		f.wantMovesFrom("a", began, replicas.MoveNotReady, a, b)
+	})
+}
+
 func (r *replica) lastMove() replicas.Move {
 	moves := r.Status().Moves
 	return moves[len(moves)-1]
