@@ -47,9 +47,6 @@ func (r MoveReason) Message() string {
 	}[r]
 }
 
-// maxMoves bounds Status.Moves.
-const maxMoves = 20
-
 // holderHistory is what a process remembers about the holders of a Lease, to explain its next move.
 type holderHistory struct {
 	record lease.Record // the newest one that noteMove has seen
@@ -104,8 +101,9 @@ func moveTime(old, next lease.Record, answered, now time.Time) time.Time {
 	return earliest(slices.MaxFunc(notBefore, time.Time.Compare), now)
 }
 
-// addMove keeps the last moves. The caller holds mu.
+// addMove keeps the last moves: enough for a failover of all shards, and the balancing that follows. The caller holds mu.
 func (e *Elector) addMove(move Move) {
+	maxMoves := max(20, 2*len(e.shards))
 	e.moves = append(e.moves[max(0, len(e.moves)+1-maxMoves):], move)
 }
 

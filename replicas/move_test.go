@@ -73,6 +73,33 @@ func TestStatus_explainsTheMoveOfAShardThatNobodyAskedFor(t *testing.T) {
 	})
 }
 
+func TestStatus_saysThatAHolderHasStoppedAlsoIfItWasNotReady(t *testing.T) {
+	withShards(t, "", func(t *testing.T, f *fleet) {
+		a, b := f.add("a", nil), f.add("b", errNoCache)
+		a.SetReady(errNoCache)
+		time.Sleep(10 * time.Second)
+		began := time.Now()
+		_ = a.stop()
+		b.SetReady(nil)
+		time.Sleep(10 * time.Second)
+		f.wantMovesFrom("a", began, replicas.MoveReleased, b)
+	})
+}
+
+func TestStatus_keepsTheMovesOfAllShards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.shards = 30
+		a, b := f.add("a", nil), f.add("b", errNoCache)
+		_ = a.stop()
+		b.SetReady(nil)
+		time.Sleep(10 * time.Second)
+		if moves := b.Status().Moves; len(moves) != f.shards {
+			t.Errorf("%d moves; want one for each of %d shards", len(moves), f.shards)
+		}
+	})
+}
+
 func (r *replica) lastMove() replicas.Move {
 	moves := r.Status().Moves
 	return moves[len(moves)-1]

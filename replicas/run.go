@@ -88,6 +88,7 @@ func (e *Elector) stopIfUnused() {
 	}
 	e.stopping = true
 	for _, s := range e.shards {
+		s.machine.SetReady(true) // a release with the mark NotReady would tell others a wrong reason
 		s.machine.Drain()
 		s.updateTerm(time.Now())
 		s.wakeUp()

@@ -18,7 +18,7 @@ type Status struct {
 	// Identity of this process in Leases.
 	Identity string
 	Leases   []LeaseStatus
-	// Moves are the last 20 that this process has seen, in the order in which it has seen them.
+	// Moves are the last ones that this process has seen, in the order in which it has seen them: 20, or twice Options.Shards if that is more.
 	Moves []Move
 }
 

@@ -143,10 +143,12 @@ func TestReplicas_ignoreAMarkThatClientGoHasKept(t *testing.T) {
 		f := newFleet(t)
 		a := f.add("a", nil)
 		a.SetReady(errNoCache)
+		time.Sleep(time.Second) // it marks the Lease
+		heal := a.network.Cut()
+		defer heal()
 		_ = a.stop()
-		time.Sleep(time.Second)
 		f.elect("x", 5*time.Second)
-		time.Sleep(time.Second)
+		time.Sleep(time.Minute)
 		b := f.add("b", nil)
 		time.Sleep(10 * time.Second)
 		s, annotations := b.Status().Leases[0], f.lease().Annotations
