@@ -106,5 +106,16 @@ func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
 		}
 	}
 	slices.SortStableFunc(moves, func(a, b dashapi.Move) int { return b.Time.Compare(a.Time) })
+	return trimMoves(moves)
+}
+
+// trimMoves shortens a list that has the newest move first. It first drops moves that only balance shards: many of them
+// follow a failover, and would hide it.
+func trimMoves(moves []dashapi.Move) []dashapi.Move {
+	for i := len(moves) - 1; i >= 0 && len(moves) > maxMoves; i-- {
+		if moves[i].Reason == string(replicas.MoveBalanced) {
+			moves = slices.Delete(moves, i, i+1)
+		}
+	}
 	return moves[:min(len(moves), maxMoves)]
 }

@@ -1,6 +1,8 @@
 package dash
 
 import (
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,5 +32,25 @@ func TestLeaseFindings_countFromTheLeaseThatWasLostFirst(t *testing.T) {
 	}}
 	if found := leaseFindings([]dashapi.Controller{c}, false, now); len(found) != 1 || !found[0].Since.Equal(first) {
 		t.Errorf("%+v; want one problem since %v", found, first)
+	}
+}
+
+func TestTrimMoves_keepsAFailoverBehindManyBalancingMoves(t *testing.T) {
+	for reasons, want := range map[string]string{
+		"Balanced Released": "0 1",
+		"Balanced Balanced Balanced Balanced Balanced Balanced Expired": "0 1 2 3 6",
+		"Balanced Expired Expired Released Released Released Released":  "1 2 3 4 5",
+	} {
+		var moves []dashapi.Move
+		for i, reason := range strings.Fields(reasons) {
+			moves = append(moves, dashapi.Move{Lease: strconv.Itoa(i), Reason: reason})
+		}
+		var kept []string
+		for _, m := range trimMoves(moves) {
+			kept = append(kept, m.Lease)
+		}
+		if got := strings.Join(kept, " "); got != want {
+			t.Errorf("of %s it keeps %s; want %s", reasons, got, want)
+		}
 	}
 }

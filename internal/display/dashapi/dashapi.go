@@ -45,7 +45,7 @@ type Status struct {
 	Attention []Attention `json:"attention"`
 	// Notices describe what need not be a problem, but rules out an all-clear. All is well only if both lists are empty.
 	Notices []Attention `json:"notices,omitempty"`
-	// Moves are the last ones of all Leases, the newest first.
+	// Moves are the last five of all Leases, the newest first. Those that only balance shards make room for older ones.
 	Moves       []Move       `json:"moves,omitempty"`
 	Informers   []Informer   `json:"informers"`
 	Controllers []Controller `json:"controllers"`
