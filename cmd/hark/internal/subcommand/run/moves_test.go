@@ -1,18 +1,28 @@
 package run
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
 
-func TestMoveLog_printsTheShardsOfOneHandOverInOneLine(t *testing.T) {
+func envFor(stderr io.Writer) *cmdutil.Env {
+	return cmdutil.NewEnv(cmdutil.Process{Err: stderr, Getenv: func(string) string { return "" }})
+}
+
+func TestMoveLog_joinsMovesThatDifferOnlyInTheirLease(t *testing.T) {
 	var said strings.Builder
-	log := moveLog{env: cmdutil.NewEnv(cmdutil.Process{Err: &said, Getenv: func(string) string { return "" }})}
+	log := moveLog{env: envFor(&said)}
 	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.Local)
 	var moves []replicas.Move
 	move := func(after time.Duration, from, to string, reason replicas.MoveReason) {
@@ -40,5 +50,58 @@ Lease n/x-8: went from a to b at 12:00:01, because its holder stopped and releas
 `
 	if said.String() != want {
 		t.Errorf("got\n%swant\n%s", &said, want)
+	}
+}
+
+// lead runs an election for 8 shards until stop is called. ended is closed when the Leases are released.
+func lead(t *testing.T, server *harktest.Server, identity string) (elector *replicas.Elector, ended <-chan struct{}, stop func()) {
+	client, err := kube.New(server.Config(), kube.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	elector, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Identity: identity, Shards: 8, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := elector.Lead(ctx, func(context.Context, int) {}); err != nil {
+			t.Error(err)
+		}
+	}()
+	return elector, done, func() {
+		cancel()
+		<-done
+	}
+}
+
+func TestLogLeases_printsOneLineForTheShardsOfAProcessThatStops(t *testing.T) {
+	for name, lives := range map[string]time.Duration{"later": time.Minute, "at its own end": 500 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := harktest.StartWith(t, harktest.Options{InMemory: true})
+				elector, ended, stop := lead(t, server, "b")
+				_, _, stopOther := lead(t, server, "a")
+				var said strings.Builder
+				source := &clusterSource{env: envFor(&said), flags: &Options{}, elector: elector}
+				source.flags.Replicas.Options.Name = "x"
+				logged := make(chan struct{})
+				go func() {
+					defer close(logged)
+					source.logLeases(t.Context(), elector.StatusChanged(), ended)
+				}()
+
+				time.Sleep(time.Minute)
+				stopOther()
+				time.Sleep(lives)
+				stop()
+				<-logged
+				if strings.Count(said.String(), "went from") != 1 || !strings.Contains(said.String(), " and 3 more: went from a to b ") {
+					t.Errorf("want one line for four shards:\n%s", &said)
+				}
+			})
+		})
 	}
 }
