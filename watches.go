@@ -80,7 +80,7 @@ func (w Watch) OfKind(gvk schema.GroupVersionKind) Watch {
 
 // AnyOwner returns a Watch for Owns that reconciles every owner of the controller's kind, and not only the controlling
 // one. It is controller-runtime's builder.MatchEveryOwner. New panics if the Watch is not made by Owns, is OnDemand, or
-// is of a kube.View, because the last two store only the controlling owner.
+// is of a kube.View, because the last two follow only the controlling owner.
 func (w Watch) AnyOwner() Watch {
 	w.anyOwner = true
 	w.keys = keysOfAllOwners
@@ -95,7 +95,7 @@ func (k *cachedKind) checkAnyOwner() {
 		case !w.owns:
 			panic(fmt.Sprintf("hark: the Watch of %s has AnyOwner, but is not made by Owns", k.goType))
 		case k.onDemand, view.KindType(k.goType) != nil:
-			panic(fmt.Sprintf("hark: AnyOwner needs all owners of %s, but views and OnDemand keep only the controlling one: "+
+			panic(fmt.Sprintf("hark: AnyOwner needs all owners of %s, but views and OnDemand follow only the controlling one: "+
 				"use Owns[metav1.PartialObjectMetadata] for AnyOwner, and Reads for the content", k.goType))
 		}
 	}
