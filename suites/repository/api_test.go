@@ -75,6 +75,7 @@ var update = flag.Bool("update", false, "write docs/api.txt")
 
 // TestAPI_isListed makes each change of the API a change of docs/api.txt, which reviewers see.
 func TestAPI_isListed(t *testing.T) {
+	enterRoot(t)
 	if _, err := os.Stat("controllerruntime/go.mod"); err != nil {
 		t.Skip("needs a clone")
 	}
@@ -140,6 +141,7 @@ func declarations(p *doc.Package) (lines []string) {
 
 // TestExportedNames_hideInternalTypes checks that users can look up every type with go doc.
 func TestExportedNames_hideInternalTypes(t *testing.T) {
+	enterRoot(t)
 	for _, dir := range publicPackages(t) {
 		p := parsePackage(t, dir)
 		internal := map[string]bool{}

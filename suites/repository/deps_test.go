@@ -59,6 +59,7 @@ func layerOf(dir string) (line int, entry string) {
 }
 
 func TestImports_followTheLayers(t *testing.T) {
+	enterRoot(t)
 	library, _ := layerOf(".")
 	for dir, imports := range importsByPackage(t, ".") {
 		line, entry := layerOf(dir)

@@ -17,6 +17,7 @@ var (
 
 // TestGuarantees_nameTestsThatExist checks docs/guarantees.md.
 func TestGuarantees_nameTestsThatExist(t *testing.T) {
+	enterRoot(t)
 	if rows := namedTests(t, "docs/guarantees.md", "| G"); len(rows) == 0 {
 		t.Error("there are no guarantees")
 	}
@@ -51,6 +52,7 @@ func withoutLayout(code string) string {
 
 // A snippet may leave code out, at an empty line or at a line "…".
 func TestDocs_showOnlyCodeThatIsCompiled(t *testing.T) {
+	enterRoot(t)
 	var compiled string
 	for _, file := range []string{
 		"example_test.go", "example_view_test.go", "docs_test.go", "examples/pods/main.go", "examples/fleet/controller.go",
@@ -79,6 +81,7 @@ func TestDocs_showOnlyCodeThatIsCompiled(t *testing.T) {
 }
 
 func TestREADMEs_fitTheirColumn(t *testing.T) {
+	enterRoot(t)
 	const maxLines, maxColumns = 150, 88
 	for _, page := range []string{"README.md", "README.zh.md"} {
 		lines := strings.Split(readFile(t, page), "\n")
@@ -111,6 +114,7 @@ func columnsOf(line string) (columns int) {
 }
 
 func TestIndex_namesEveryPage(t *testing.T) {
+	enterRoot(t)
 	index := readFile(t, "docs/README.md")
 	for _, page := range pages(t) {
 		if name := path.Base(page); !strings.HasPrefix(name, "README") && !strings.Contains(index, "("+name+")") {
@@ -124,6 +128,7 @@ var anyCode = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")
 var localLink = regexp.MustCompile(`(?:\]\(|src="|srcset=")([\w./-]+)[#)" ]`)
 
 func TestDocs_linkOnlyFilesThatExist(t *testing.T) {
+	enterRoot(t)
 	for _, page := range pages(t) {
 		for _, link := range localLink.FindAllStringSubmatch(anyCode.ReplaceAllString(readFile(t, page), ""), -1) {
 			if _, err := os.Stat(path.Join(path.Dir(page), link[1])); err != nil {
@@ -137,6 +142,7 @@ var caseTest = regexp.MustCompile(`\.TestCase0?(\d+)_`)
 
 // TestCases_eachHaveARowAndTests checks docs/cases.md. Each case has a row with all of its tests.
 func TestCases_eachHaveARowAndTests(t *testing.T) {
+	enterRoot(t)
 	rows := namedTests(t, "docs/cases.md", "| C")
 	if len(rows) == 0 {
 		t.Error("there are no cases")
@@ -206,6 +212,7 @@ func allTests(t *testing.T) []string {
 var brokenChinese = regexp.MustCompile(`(?m)^(?:[^ |#\n]|  \S).*[\p{Han}，、；：]\n(?:  )?[^-\s|#].*`)
 
 func TestChinesePages_breakNoSentence(t *testing.T) {
+	enterRoot(t)
 	all, err := fs.Glob(os.DirFS("."), "*/*.zh.md")
 	must(t, err)
 	for _, page := range append(all, "README.zh.md") {

@@ -12,6 +12,7 @@ import (
 // TestModules_moveNoOtherRequirementOfAProgram adds Hark to a program with client-go 0.36, and to one with
 // controller-runtime 0.24. The versions of their other modules must not change.
 func TestModules_moveNoOtherRequirementOfAProgram(t *testing.T) {
+	enterRoot(t)
 	if testing.Short() {
 		t.Skip("asks the module proxy")
 	}
@@ -100,6 +101,7 @@ func goList(t *testing.T, args ...string) []string {
 }
 
 func TestModules_keepKubeAPIServerOutOfTheToolAndMakeTest(t *testing.T) {
+	enterRoot(t)
 	for _, pkg := range goList(t, "-deps", "-test", "-tags=exercise", "./...", "./cmd/hark/...") {
 		for _, heavy := range []string{"k8s.io/apiserver/", "k8s.io/apiextensions-apiserver/", "k8s.io/kubernetes/"} {
 			if strings.HasPrefix(pkg, heavy) {
@@ -110,6 +112,7 @@ func TestModules_keepKubeAPIServerOutOfTheToolAndMakeTest(t *testing.T) {
 }
 
 func TestModules_requireKubernetesOnlyForTheTestServer(t *testing.T) {
+	enterRoot(t)
 	goList(t, "-m", "all") // fails if a module of k8s.io/kubernetes is not excluded at v0.0.0
 	for _, line := range goList(t, "-m", "-f={{.Path}} {{.Dir}}") {
 		path, dir, _ := strings.Cut(line, " ")
@@ -122,6 +125,7 @@ func TestModules_requireKubernetesOnlyForTheTestServer(t *testing.T) {
 // Users can upgrade one module alone. That may break a package that imports internal packages of another module, so
 // docs/compatibility.md names each such package.
 func TestModules_nameThePackagesThatUseInternalsOfAnother(t *testing.T) {
+	enterRoot(t)
 	page, err := os.ReadFile("docs/compatibility.md")
 	must(t, err)
 	_, warning, _ := strings.Cut(string(page), "at the same version")

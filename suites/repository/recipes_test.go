@@ -51,6 +51,7 @@ func main() {
 // TestRecipes_buildAModuleOutsideTheClone runs the commands of the docs as they are written.
 // Without -recipes it only finds them: make recipes sets the flag.
 func TestRecipes_buildAModuleOutsideTheClone(t *testing.T) {
+	enterRoot(t)
 	clone, err := os.Getwd()
 	must(t, err)
 	for page, files := range map[string]func(*testing.T, string) map[string]string{

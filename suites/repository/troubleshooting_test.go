@@ -19,6 +19,7 @@ import (
 const troubleshooting = "docs/troubleshooting.md"
 
 func TestTroubleshooting_explainsEachWarningAndErrorOfTheLibrary(t *testing.T) {
+	enterRoot(t)
 	logged := loggedProblems(t)
 	explained := explainedMessages(t, "Warnings and errors of the library")
 	for _, message := range slices.Sorted(maps.Keys(logged)) {
@@ -34,6 +35,7 @@ func TestTroubleshooting_explainsEachWarningAndErrorOfTheLibrary(t *testing.T) {
 }
 
 func TestTroubleshooting_quotesOnlyMessagesThatTheToolHas(t *testing.T) {
+	enterRoot(t)
 	files, err := fs.Glob(os.DirFS("."), "cmd/hark/internal/text/*.go")
 	must(t, err)
 	var catalogue string

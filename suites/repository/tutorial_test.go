@@ -37,6 +37,7 @@ func codeBlocks(t *testing.T, page string) (blocks []codeBlock) {
 }
 
 func TestTutorial_hasTheSameCodeInChinese(t *testing.T) {
+	enterRoot(t)
 	english, chinese := codeBlocks(t, tutorial), codeBlocks(t, chineseTutorial)
 	if len(english) != len(chinese) {
 		t.Fatalf("%s has %d code blocks, and %s has %d", tutorial, len(english), chineseTutorial, len(chinese))
@@ -57,6 +58,7 @@ func TestTutorial_hasTheSameCodeInChinese(t *testing.T) {
 //
 // Without -recipes it only writes and edits the files: make recipes sets the flag.
 func TestRecipes_followTheTutorial(t *testing.T) {
+	enterRoot(t)
 	// The first commands make this folder and enter it.
 	parent := t.TempDir()
 	dir := filepath.Join(parent, "site-operator")

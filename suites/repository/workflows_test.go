@@ -9,6 +9,7 @@ import (
 
 // A tag can be moved to other code, and the release workflow may publish.
 func TestWorkflows_pinEachActionByItsHash(t *testing.T) {
+	enterRoot(t)
 	uses := regexp.MustCompile(`uses: (.*)`)
 	pinned := regexp.MustCompile(`^(\./.*|\S+@[0-9a-f]{40} # v\S+)\s*$`)
 	workflows, _ := filepath.Glob(".github/workflows/*")
