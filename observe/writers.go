@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"encoding/json"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -74,12 +75,34 @@ func hasExtraField(a, b *metav1.FieldsV1) bool {
 	if slices.Equal(rawA, rawB) {
 		return false
 	}
-	known := diff.Managed(rawB)
-	slices.Sort(known)
-	return slices.ContainsFunc(diff.Managed(rawA), func(field string) bool {
-		_, found := slices.BinarySearch(known, field)
-		return !found
-	})
+	var setA, setB fieldSet
+	if json.Unmarshal(rawA, &setA) != nil || json.Unmarshal(rawB, &setB) != nil {
+		return false
+	}
+	return !setB.contains(setA)
+}
+
+// fieldSet is a decoded metav1.FieldsV1. Its keys name fields and elements of lists, and "." the enclosing field itself.
+type fieldSet map[string]fieldSet
+
+// contains reports whether s has all members of other.
+func (s fieldSet) contains(other fieldSet) bool {
+	if other.hasItself() && !s.hasItself() {
+		return false
+	}
+	for name, below := range other {
+		own, found := s[name]
+		if name != "." && (!found || !own.contains(below)) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasItself reports whether the enclosing field is a member. A member without members below it is written as {}.
+func (s fieldSet) hasItself() bool {
+	_, found := s["."]
+	return found || len(s) == 0
 }
 
 // ChangedFields returns the paths of the fields that an update has changed, such as status.message. It returns
