@@ -590,6 +590,23 @@ func TestCheck_allowsWhatOnlyAMissedVersionExplains(t *testing.T) {
 	})
 }
 
+// A controller often joins a list from its cache into one text, such as a script or the addresses of its peers.
+func TestCheck_takesNoOrderWithinATextForADifference(t *testing.T) {
+	for _, separator := range []string{"\n", ";", ", "} {
+		runs := 0
+		s := living(func(j job) error {
+			peers := []string{"ping a", "ping b", "ping c"}
+			if runs%2 == 0 {
+				slices.Reverse(peers)
+			}
+			return j.annotate("peers", strings.Join(peers, separator))
+		})
+		s.Setup = func(*harktest.Server) error { runs++; return nil }
+		s.Steps = s.Steps[:1]
+		harktest.Check(t, s)
+	}
+}
+
 func TestCheck_comparesOnlyThePresenceOfATime(t *testing.T) {
 	s := living(func(j job) error {
 		if j.app.Annotations["ready-at"] != "" {
@@ -1166,6 +1183,18 @@ var failingChecks = map[string]struct {
 		s.Controller = func(context.Context, *rest.Config) error { return io.ErrClosedPipe }
 		return s
 	}, []string{"has returned an error: io: read/write on closed pipe"}},
+	"exit-and-step": {func() harktest.Scenario {
+		s := living(nil)
+		s.Controller = func(context.Context, *rest.Config) error { return io.ErrClosedPipe }
+		s.Steps = s.Steps[1:]
+		return s
+	}, []string{"has returned an error: io: read/write on closed pipe", "step 1 (grow)"}},
+	"long-value": {func() harktest.Scenario {
+		runs := 0
+		s := living(func(j job) error { return j.annotate("long", strings.Repeat("same ", 50)+fmt.Sprint(runs == 1)) })
+		s.Setup = func(*harktest.Server) error { runs++; return nil }
+		return s
+	}, []string{`same false" instead of …`, `same true"`}},
 	"step": {func() harktest.Scenario {
 		s := living(copySize)
 		s.Steps = s.Steps[1:]

@@ -57,8 +57,8 @@
 // It converts no built-in kinds. Autoscalers exist only in autoscaling/v2. The Events of
 // events.k8s.io and those of the core group are different objects.
 //
-// It assigns no cluster IPs or node ports, and knows no priority or storage classes. Pods lack
-// the subresources resize and ephemeralcontainers. An eviction ignores disruption budgets.
+// It assigns no node ports, and cluster IPs only under [Check]. It knows no priority or storage classes.
+// Pods lack the subresources resize and ephemeralcontainers. An eviction ignores disruption budgets.
 //
 // The only authentication is [Options].Token. Requests that a browser sends for other web pages are refused. There is no
 // CBOR. Kubernetes' built-in controllers are simulated only with [Options].Story or [Server.RunStory]. Without that

@@ -39,6 +39,7 @@ func TestServer_answersBadRequestsWithTheErrorsOfTheAPI(t *testing.T) {
 		{"PUT", "/api/v1/namespaces/default/pods/a/log", jsonType, "{}", 405, "MethodNotAllowed", "the server does not allow this method on the requested resource"},
 		{"POST", maps, jsonType, strings.Replace(valid, `"x"`, `"m"`, 1), 409, "AlreadyExists", `configmaps "m" already exists`},
 		{"POST", maps, "text/plain", valid, 415, "UnsupportedMediaType", "the body of the request was in an unknown format - accepted media types include: application/json, application/yaml, application/vnd.kubernetes.protobuf"},
+		{"POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", "application/vnd.kubernetes.protobuf", "k8s", 415, "UnsupportedMediaType", "set ContentType in the client's rest.Config"},
 		{"PATCH", maps + "/m", jsonType, "{}", 415, "UnsupportedMediaType", "415: Unsupported Media Type"},
 		{"POST", maps, jsonType, `{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"x"},"data":{"a":"` + strings.Repeat("x", 3<<20) + `"}}`, 413, "RequestEntityTooLarge", "Request entity too large: limit is 3145728"},
 		{"POST", maps, jsonType, `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"X_"}}`, 422, "Invalid", `ConfigMap "X_" is invalid: metadata.name: Invalid value: "X_": `},

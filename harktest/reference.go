@@ -2,6 +2,7 @@ package harktest
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,12 +18,12 @@ func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
 	t.Helper()
 	r := c.play(t, o)
 	switch {
-	case r.failure != nil:
-		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s", r.failure, strings.Join(alone(r).LastChanges(), "\n    "))
 	case r.exit != nil && strings.Contains(r.exit.Error(), "name") && strings.Contains(r.exit.Error(), "already exists"):
 		t.Fatalf("harktest: the controller cannot start twice: %v\nSet Controller.SkipNameValidation in the manager's options.", r.exit)
-	case r.exit != nil:
-		t.Fatalf("harktest: without any fault, the controller has returned an error: %v", r.exit)
+	case r.exit != nil: // a step may have failed because of it
+		t.Fatalf("harktest: without any fault, the controller has returned an error: %v", errors.Join(r.exit, r.failure))
+	case r.failure != nil:
+		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s", r.failure, strings.Join(alone(r).LastChanges(), "\n    "))
 	}
 	return r
 }

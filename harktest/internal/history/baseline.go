@@ -345,6 +345,7 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 		d := Difference{Verdict: Differs, Object: id, Path: path}
 		switch {
 		case slices.Equal(got[path], want[path]):
+		case haveSameItems(got[path], want[path]):
 		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
 		case isTime(want[path]) && len(got[path]) == len(want[path]):
 		case strings.Contains(path, "conditions[") && strings.HasSuffix(path, "].message"): // it is for people, and often tells the history
@@ -356,7 +357,7 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 		default:
 			extra, lacking := itemOnlyIn(got, want, path), itemOnlyIn(want, got, path)
 			d.Path = cmp.Or(extra, lacking, path)
-			d.Text = fmt.Sprintf("%s instead of %s", showItem(got, d.Path), showItem(want, d.Path))
+			d.Text = showDifference(got, want, d.Path)
 			if !slices.Contains(found, d) && !run.hasEnded(g, extra) && !reference.hasEnded(w, lacking) {
 				found = append(found, d)
 			}
@@ -374,6 +375,33 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 }
 
 func isTime(values []string) bool { return slices.Equal(values, []string{`"TIME"`}) }
+
+// itemSeparator matches what separates the items of a list in a quoted text.
+var itemSeparator = regexp.MustCompile(`\\n|[,;]`)
+
+// haveSameItems reports whether the values of a field differ at most in the order of the lines or items within each text.
+// A controller often joins a list from its cache into one text, and that list has no order.
+func haveSameItems(a, b []string) bool {
+	sortItems := func(values []string) (sorted []string) {
+		for _, value := range values {
+			text := strings.Trim(value, `"`)
+			items := itemSeparator.Split(text, -1)
+			if len(items) == 1 {
+				sorted = append(sorted, value)
+				continue
+			}
+			for i := range items {
+				items[i] = strings.TrimSpace(items[i])
+			}
+			items = append(items, itemSeparator.FindAllString(text, -1)...)
+			slices.Sort(items)
+			sorted = append(sorted, strings.Join(items, "\n"))
+		}
+		slices.Sort(sorted)
+		return sorted
+	}
+	return slices.Equal(sortItems(a), sortItems(b))
+}
 
 // itemOnlyIn returns the path of the outermost item of a list that contains a field, and of which others has no field. It
 // returns "" if there is none.
@@ -403,6 +431,21 @@ func showValues(values []string) string {
 		return string(text[:maxShown]) + "…"
 	}
 	return string(text)
+}
+
+// showDifference returns the text of a Difference in a field or item. Long values are shown from shortly before they differ.
+func showDifference(got, want map[string][]string, path string) string {
+	a, b := []rune(strings.Join(got[path], ", ")), []rune(strings.Join(want[path], ", "))
+	common := 0
+	for common < min(len(a), len(b)) && a[common] == b[common] {
+		common++
+	}
+	const context = maxShown / 4
+	if common <= maxShown-context {
+		return fmt.Sprintf("%s instead of %s", showItem(got, path), showItem(want, path))
+	}
+	from := common - context
+	return fmt.Sprintf("…%s instead of …%s", showValues([]string{string(a[from:])}), showValues([]string{string(b[from:])}))
 }
 
 // showItem returns the values of a field, or else the fields of the item of a list that has this path.

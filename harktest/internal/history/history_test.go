@@ -2,6 +2,7 @@ package history
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -27,6 +28,26 @@ func TestName_isTheSameForSurplusObjectsThatDifferInHashesAndCounters(t *testing
 	} {
 		if got := (Difference{Verdict: Surplus, Object: object}).Name(); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestHaveSameItems_ignoresOnlyTheirOrder(t *testing.T) {
+	for _, c := range []struct {
+		a, b string
+		want bool
+	}{
+		{"a=1\nb=2\n", "b=2\na=1\n", true},
+		{"a=1, b=2", "b=2, a=1", true},
+		{"a=1\nb=2", "a=2\nb=1", false},
+		{"a: 1\nb: 2", "a: 2\nb: 1", false},
+		{"a,b,b", "a,a,b", false},
+		{"a,b", "a;b", false},
+		{"a,b", "a,b,", false},
+		{"cp a b", "cp b a", false},
+	} {
+		if got := haveSameItems([]string{strconv.Quote(c.a)}, []string{strconv.Quote(c.b)}); got != c.want {
+			t.Errorf("%q and %q: got %t", c.a, c.b, got)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (h *Handler) readObject(w http.ResponseWriter, r *http.Request, k *kind.Kin
 func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string) (runtime.Object, error) {
 	mediaType, err := requestMediaType(r, types)
 	if err != nil {
-		return nil, err
+		return nil, adviseJSON(err, gvk)
 	}
 	body, err := readBody(r)
 	if err != nil {
@@ -70,6 +70,14 @@ func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk s
 		return nil, unsupportedMediaError(types)
 	}
 	return obj, err
+}
+
+// adviseJSON adds a remedy to the refusal of a CRD's media type. Its clientset sends protobuf, which a real server accepts.
+func adviseJSON(err error, gvk schema.GroupVersionKind) error {
+	if refusal, ok := errors.AsType[*apierrors.StatusError](err); ok && gvk.Group == "apiextensions.k8s.io" {
+		refusal.ErrStatus.Message += `; harktest cannot read CRDs in protobuf, so set ContentType in the client's rest.Config to "application/json"`
+	}
+	return err
 }
 
 // parseFieldValidation reads the parameter fieldValidation. Unknown fields are an
