@@ -30,6 +30,9 @@ type Status struct {
 	// Replicas is the state of the leader election. It has no Leases if there is none. After this process has acquired a
 	// Lease, and until its caches are known to be current, the Lease is not Working and has the reason CatchingUp.
 	Replicas replicas.Status
+	// AwaitsElection is set if the controller has not started only because this process is not the leader in an election that
+	// Hark does not run, such as controller-runtime's. Synced is then false, and it is not known whether there is a leader.
+	AwaitsElection bool
 
 	Queue workqueue.Stats
 	// Counts are those of the reconciles that have ended.

@@ -21,6 +21,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/gocampus/hark/internal/chans"
 )
 
 // Builder sets up a controller. It has the methods of controller-runtime's builder.Builder and takes its options, such as
@@ -239,6 +241,16 @@ func (b *Builder) workers() int {
 		ofKind = global.GroupKindConcurrency[b.primary.id.gvk.GroupKind().String()]
 	}
 	return cmp.Or(max(b.options.MaxConcurrentReconciles, 0), max(ofKind, 0), max(global.MaxConcurrentReconciles, 1))
+}
+
+// awaitsElection reports whether only the manager's leader election keeps the controller from starting. A manager joins
+// the election once its cache is synced.
+func (b *Builder) awaitsElection() bool {
+	needsElection := *cmp.Or(b.options.NeedLeaderElection, b.manager.GetControllerOptions().NeedLeaderElection, new(true))
+	if !b.cache.electsLeader || !needsElection {
+		return false
+	}
+	return !chans.IsClosed(b.manager.Elected()) && b.cache.isSynced()
 }
 
 func (b *Builder) usesPriorityQueue() bool {

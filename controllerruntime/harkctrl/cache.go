@@ -28,11 +28,12 @@ import (
 
 // settings are what NewManager passes to the cache and the controllers.
 type settings struct {
-	client      *kube.Client
-	clientCache client.CacheOptions // says which reads of the manager's client reach the cache
-	logger      logr.Logger
-	observers   []observe.Observer
-	metrics     observe.Observer
+	client       *kube.Client
+	clientCache  client.CacheOptions // says which reads of the manager's client reach the cache
+	logger       logr.Logger
+	observers    []observe.Observer
+	metrics      observe.Observer
+	electsLeader bool // the manager's option LeaderElection
 }
 
 // sharedCache is the cache of a manager. It implements cache.Cache.
@@ -212,6 +213,18 @@ func (c *sharedCache) WaitForCacheSync(ctx context.Context) bool {
 		}
 	}
 	return true
+}
+
+// isSynced reports whether the cache has started, and has the first lists of all kinds that are in use.
+func (c *sharedCache) isSynced() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, k := range c.kinds {
+		if !k.isSynced() {
+			return false
+		}
+	}
+	return chans.IsClosed(c.started) && !c.isStopped
 }
 
 // GetInformer implements cache.Informers.

@@ -225,7 +225,11 @@ type observedController struct{ *harkController }
 func (c observedController) Status() observe.Status {
 	s := c.core.Status()
 	if !chans.IsClosed(c.connected) {
-		s.Waiting = "waiting for the manager's leader election, or for the first lists"
+		s.Waiting = "waiting for the first lists"
+		s.AwaitsElection = c.builder.awaitsElection()
+	}
+	if s.AwaitsElection {
+		s.Waiting = "waiting for the manager's leader election"
 	}
 	named := len(s.Informers)
 	for read := range c.kindsRead.Range {

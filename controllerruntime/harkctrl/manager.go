@@ -44,7 +44,7 @@ func NewManager(config *rest.Config, options manager.Options, observers ...obser
 		return nil, fmt.Errorf("harkctrl: %w", err)
 	}
 
-	s := settings{client: client, logger: options.Logger, observers: observers, metrics: collector}
+	s := settings{client: client, logger: options.Logger, observers: observers, metrics: collector, electsLeader: options.LeaderElection}
 	if s.logger.GetSink() == nil {
 		s.logger = log.Log
 	}

@@ -53,6 +53,13 @@ func TestViews_fitTheWindow(t *testing.T) {
 	}
 }
 
+func TestOverview_showsAStandbyWithoutLeases(t *testing.T) {
+	p := open(t, serve(t, notElected()).URL, desktop)
+	p.says(".notices", "sites has not started: this replica is not the leader")
+	p.says(".notices", "kubectl get lease")
+	p.says(".controller .push", "Standing by")
+}
+
 // The text of a change may be long. It leaves room for the key and the result.
 func TestOverview_showsEachRunOnOneLine(t *testing.T) {
 	srv := serve(t, trouble())

@@ -337,6 +337,15 @@ func beginning() scene {
 	}
 }
 
+// notElected returns a standby of an election that Hark does not run.
+func notElected() scene {
+	return scene{state: object{
+		"program": "operator", "started": at(90), "server": "v1.37.2", "attention": []object{}, "informers": []object{},
+		"notices":     []object{{"code": "not-elected", "controllers": []string{"sites"}, "since": at(90)}},
+		"controllers": []object{{"name": "sites", "kind": "", "state": "standby", "workers": 1, "keys": object{}, "handlers": []object{}}},
+	}}
+}
+
 // hostile returns a program whose texts are all long and contain markup.
 func hostile() scene {
 	const markup = `"'><img src=x onerror="window.broken=1"><script>window.broken=1</script>&lt;b&gt;`

@@ -50,6 +50,8 @@ func findProblems(s *dashapi.Status, controllers []*recorder) (problems, notices
 		switch {
 		case c.State == stopped:
 			notices = append(notices, dashapi.Attention{Code: stopped, Controllers: []string{c.Name}})
+		case c.State == standby && len(c.Leases) == 0: // there may be no leader, so this is no all-clear
+			notices = append(notices, dashapi.Attention{Code: "not-elected", Controllers: []string{c.Name}, Since: r.attached})
 		case c.State == notStarted && !isBlocked(c.Name, func(a dashapi.Attention) bool { return a.Informer != "" }):
 			notices = append(notices, dashapi.Attention{Code: "starting", Controllers: []string{c.Name}, Since: r.attached})
 		}

@@ -14,6 +14,8 @@ const (
 	// takingOver is the state, and the code of a notice, while that is usual for a failover.
 	takingOver    = "taking-over"
 	leaseUnusable = "lease-unusable"
+	// standby is the state while another process works, or while the election is not Hark's and this process has not won it.
+	standby = "standby"
 	// failoverLimit is how long a failover may take before it is a problem. The new holder may have to list again.
 	failoverLimit = 2 * time.Minute
 	maxMoves      = 5
@@ -36,7 +38,7 @@ func addReplicas(c *dashapi.Controller, s replicas.Status, now time.Time) {
 	switch {
 	case working || c.State != "":
 	case len(c.Others) > 0:
-		c.State = "standby"
+		c.State = standby
 	default:
 		c.State = leaseCode(c.Leases[0], now)
 	}
@@ -109,11 +111,11 @@ func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
 	return trimMoves(moves)
 }
 
-// trimMoves shortens a list that has the newest move first. It first drops moves that only balance shards: many of them
-// follow a failover, and would hide it.
+// trimMoves shortens a list that has the newest move first. It first drops the oldest of those that only create or
+// balance shards: many of them follow a failover, and would hide it.
 func trimMoves(moves []dashapi.Move) []dashapi.Move {
 	for i := len(moves) - 1; i >= 0 && len(moves) > maxMoves; i-- {
-		if moves[i].Reason == string(replicas.MoveBalanced) {
+		if reason := replicas.MoveReason(moves[i].Reason); reason == replicas.MoveCreated || reason == replicas.MoveBalanced {
 			moves = slices.Delete(moves, i, i+1)
 		}
 	}

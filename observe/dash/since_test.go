@@ -38,6 +38,8 @@ func TestLeaseFindings_countFromTheLeaseThatWasLostFirst(t *testing.T) {
 func TestTrimMoves_keepsAFailoverBehindManyBalancingMoves(t *testing.T) {
 	for reasons, want := range map[string]string{
 		"Balanced Released": "0 1",
+		"Balanced Balanced Balanced Created Created Created Created":    "0 1 2 3 4",
+		"Balanced Balanced Balanced Balanced Expired Created Created":   "0 1 2 3 4",
 		"Balanced Balanced Balanced Balanced Balanced Balanced Expired": "0 1 2 3 6",
 		"Balanced Expired Expired Released Released Released Released":  "1 2 3 4 5",
 	} {

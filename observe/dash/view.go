@@ -115,7 +115,10 @@ func (r *recorder) snapshot() *controllerSnapshot {
 		v.missing = tracker.MissingObjects()
 	}
 	c := &v.status
-	if !s.Synced {
+	switch {
+	case s.AwaitsElection:
+		c.State = standby
+	case !s.Synced:
 		c.State = notStarted
 	}
 	addReplicas(c, s.Replicas, now)

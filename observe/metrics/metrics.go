@@ -312,7 +312,7 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	send(unfinished, sum, name, name)
 	send(longest, most, name, name)
 
-	send(synced, boolToFloat(status.Synced), name)
+	send(synced, boolToFloat(status.Synced || status.AwaitsElection), name)
 	waited := 0.0
 	if !q.OldestQueued.IsZero() {
 		waited = now.Sub(q.OldestQueued).Seconds()

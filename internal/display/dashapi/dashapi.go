@@ -45,7 +45,7 @@ type Status struct {
 	Attention []Attention `json:"attention"`
 	// Notices describe what need not be a problem, but rules out an all-clear. All is well only if both lists are empty.
 	Notices []Attention `json:"notices,omitempty"`
-	// Moves are the last five of all Leases, the newest first. Those that only balance shards make room for older ones.
+	// Moves are the last five of all Leases, the newest first. Those that only create or balance shards make room for older ones.
 	Moves       []Move       `json:"moves,omitempty"`
 	Informers   []Informer   `json:"informers"`
 	Controllers []Controller `json:"controllers"`
@@ -105,7 +105,7 @@ type Attention struct {
 	//   - with keys that have waited for a cache or the server for some seconds: waiting
 	//   - with one key: stuck, loop, fight
 	//
-	// The codes of notices are stopped, starting, taking-over, all-busy, slow, catching-up, backlog and missing-object.
+	// The codes of notices are stopped, starting, not-elected, taking-over, all-busy, slow, catching-up, backlog and missing-object.
 	Code string `json:"code"`
 	// Informer is the first one with the problem. MoreInformers counts the others that cannot reach the server for the same reason.
 	Informer      string   `json:"informer,omitempty"`
@@ -218,7 +218,8 @@ type Controller struct {
 	ObjectKind string `json:"objectKind"`
 	// State is not-started, idle, keeping-up, backlog, catching-up, behind, all-busy, all-stuck or stopped. With a backlog a key has
 	// waited for over 10 s, and the trend is not known yet. If this process works with none
-	// of its Leases, it is standby, or no-worker if no other process is known to work either.
+	// of its Leases, it is standby, or no-worker if no other process is known to work either. It is also standby, without Leases,
+	// while it waits for an election that Hark does not run.
 	State string `json:"state"`
 	// Identity is the name of this process in the Leases. Others are the other processes that work.
 	// All documents know only the runs and failures of this process.

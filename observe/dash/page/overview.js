@@ -91,6 +91,8 @@ function explain(alert, state) {
     case 'stopped':
     case 'starting':
       return { heading: t(`${alert.code}.heading`, values), to: link('informers') };
+    case 'not-elected':
+      return { heading: t(`${alert.code}.heading`, values), why: t('notElectedWhy'), to: link('informers') };
     case 'lease-unusable':
     case 'taking-over':
     case 'no-worker': {
@@ -164,7 +166,7 @@ function controller(c, state) {
       ${['failing', 'parked', 'waiting', 'missing-object', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
         ${word(state, html`${number(c.keys[state])} <span class="lower">${name(state)}</span>`)}</a>`)}
       <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) })
-        : c.state === 'standby' ? t('standbyFor', { others: list(c.others), o: c.others.length }) : name(c.state))}</span></div>
+        : c.state === 'standby' && c.others ? t('standbyFor', { others: list(c.others), o: c.others.length }) : name(c.state))}</span></div>
     <dl class="gauges">
       ${gauge('depth', html`<a href="${keys('queued')}">${number(queued)}</a> ${spark(c.history?.depth, t('depth'))}`)}
       ${gauge('oldest', c.oldestQueued ? age(c.oldestQueued, state) : '–')}

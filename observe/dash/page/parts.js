@@ -69,6 +69,7 @@ const shapes = {
   'all-busy': hourglass,
   slow: hourglass,
   starting: download,
+  'not-elected': 'M5.5 4v8M10.5 4v8',
   'taking-over': arrow,
   'missing-object': `${circle}M6.5 6.5a1.5 1.5 0 1 1 1.5 2M8 11v.01`,
   'not-started': `${circle}M5 8h6`,

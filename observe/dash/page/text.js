@@ -93,6 +93,8 @@ const texts = {
   'all-busy.why': ['If the work is not that slow, open a key for its stack: {keys}', '如果任务本不该这么慢，请点开 key 查看调用栈：{keys}'],
   runsLong: ['The reconcile of {key} has been running for {age}', '{key} 的调谐已运行 {age}'],
   'stopped.heading': ['{controllers} has stopped', '{controllers} 已停止'],
+  'not-elected.heading': ['{controllers} has not started: this replica is not the leader', '{controllers} 尚未启动：本副本不是 leader'],
+  notElectedWhy: ['kubectl get lease shows whether there is one.', '可以用 kubectl get lease 查看当前有没有 leader。'],
   'starting.heading': ['{controllers} has not started: it waits for its caches to sync', '{controllers} 尚未启动，正在等待首次列出对象'],
   lacksOne: ['{key} has read {object}, which does not exist', '{key} 读取的 {object} 不存在'],
   lacksWhy: ['It runs again when that is created.', '该对象创建后会再次运行。'],

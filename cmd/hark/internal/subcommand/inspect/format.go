@@ -224,8 +224,8 @@ var problems = map[string]text.Message{
 	"parked": text.AttentionParked, "retrying": text.AttentionRetrying, "panic": text.AttentionPanic, "stuck": text.AttentionStuck,
 	"behind": text.AttentionBehind, "overrun": text.AttentionOverrun, "loop": text.AttentionLoop, "no-worker": text.AttentionNoWorker,
 	"waiting": text.AttentionWaiting, "fight": text.AttentionFight, "all-stuck": text.AttentionAllStuck, "lease-unusable": text.AttentionUnusable,
-	"stopped": text.NoticeStopped, "starting": text.NoticeStarting, "taking-over": text.NoticeTakingOver, "all-busy": text.NoticeAllBusy,
-	"slow": text.NoticeSlow, "catching-up": text.NoticeCatchingUp, "backlog": text.NoticeBacklog, "missing-object": text.NoticeMissingObjects,
+	"stopped": text.NoticeStopped, "starting": text.NoticeStarting, "not-elected": text.NoticeNotElected, "taking-over": text.NoticeTakingOver,
+	"all-busy": text.NoticeAllBusy, "slow": text.NoticeSlow, "catching-up": text.NoticeCatchingUp, "backlog": text.NoticeBacklog, "missing-object": text.NoticeMissingObjects,
 }
 
 // problemsOfOne are the texts for a problem of a single key.
