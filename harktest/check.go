@@ -47,8 +47,9 @@ type Alarm struct {
 //
 // The subtest fails if the objects differ from those without a fault and still do so 15 minutes later, if the controller
 // has created or deleted more objects or has failed to replace one, if it never stops writing, if it panics, or if
-// Scenario.Invariant fails. The comparison ignores generated names, times, versions and the order of lists, and treats a
-// condition that has gone from True to False as absent. Each alarm is confirmed by four more runs, and is reported once.
+// Scenario.Invariant fails. The comparison ignores generated names, times, versions and the order of lists, also of
+// a flat list in a string. It treats a condition that has gone from True to False as absent.
+// Each alarm is confirmed by four more runs, and is reported once.
 //
 // Some differences are allowed. If a fault makes the controller miss an intermediate state, its records of that state may
 // differ, such as an old revision or a counter of upgrades; a run in which the controller starts late shows what those are.

@@ -137,7 +137,7 @@ func (b *Baseline) findRandomFields(step int) {
 			distinct := map[string]bool{}
 			for _, r := range b.runs {
 				if other := r.stateAt(step)[id]; other != nil && r.fieldsOf(other)[path] != nil {
-					distinct[strings.Join(r.fieldsOf(other)[path], ",")] = true
+					distinct[strings.Join(withSortedItems(r.fieldsOf(other)[path]), ",")] = true
 				}
 			}
 			if len(distinct) == len(b.runs) {
@@ -344,15 +344,14 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 	compare := func(path string) {
 		d := Difference{Verdict: Differs, Object: id, Path: path}
 		switch {
-		case slices.Equal(got[path], want[path]):
-		case haveSameItems(got[path], want[path]):
+		case areAlike(got[path], want[path]):
 		case c.isRandom[d.subject()] && len(got[path]) == len(want[path]):
 		case isTime(want[path]) && len(got[path]) == len(want[path]):
 		case strings.Contains(path, "conditions[") && strings.HasSuffix(path, "].message"): // it is for people, and often tells the history
 		case strings.HasSuffix(id, "*") && strings.HasPrefix(path, "metadata.") && reference.haveHad(w, path, got[path]):
 			// Another one of several equal siblings was deleted.
 		case statusFollows && strings.HasPrefix(path, "status."):
-		case !slices.Equal(late[path], want[path]) && (recordPath.MatchString(path) || got[path] == nil && late[path] == nil):
+		case !areAlike(late[path], want[path]) && (recordPath.MatchString(path) || got[path] == nil && late[path] == nil):
 		case c.rules.ignores(d.subject()):
 		default:
 			extra, lacking := itemOnlyIn(got, want, path), itemOnlyIn(want, got, path)
@@ -375,33 +374,6 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 }
 
 func isTime(values []string) bool { return slices.Equal(values, []string{`"TIME"`}) }
-
-// itemSeparator matches what separates the items of a list in a quoted text.
-var itemSeparator = regexp.MustCompile(`\\n|[,;]`)
-
-// haveSameItems reports whether the values of a field differ at most in the order of the lines or items within each text.
-// A controller often joins a list from its cache into one text, and that list has no order.
-func haveSameItems(a, b []string) bool {
-	sortItems := func(values []string) (sorted []string) {
-		for _, value := range values {
-			text := strings.Trim(value, `"`)
-			items := itemSeparator.Split(text, -1)
-			if len(items) == 1 {
-				sorted = append(sorted, value)
-				continue
-			}
-			for i := range items {
-				items[i] = strings.TrimSpace(items[i])
-			}
-			items = append(items, itemSeparator.FindAllString(text, -1)...)
-			slices.Sort(items)
-			sorted = append(sorted, strings.Join(items, "\n"))
-		}
-		slices.Sort(sorted)
-		return sorted
-	}
-	return slices.Equal(sortItems(a), sortItems(b))
-}
 
 // itemOnlyIn returns the path of the outermost item of a list that contains a field, and of which others has no field. It
 // returns "" if there is none.

@@ -27,7 +27,7 @@ func (c Comparison) isLeftOver(run, reference *view, d Difference, step int) boo
 		isLaterDeletion := func(c Change) bool {
 			return c.Author == service.User && c.IsDeletion() && earlier < c.Step && c.Step <= step
 		}
-		if slices.Equal(got, reference.valuesAt(earlier, d)) && slices.ContainsFunc(reference.Changes, isLaterDeletion) {
+		if areAlike(got, reference.valuesAt(earlier, d)) && slices.ContainsFunc(reference.Changes, isLaterDeletion) {
 			return true
 		}
 	}
