@@ -115,7 +115,8 @@ func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
 // balance shards: many of them follow a failover, and would hide it.
 func trimMoves(moves []dashapi.Move) []dashapi.Move {
 	for i := len(moves) - 1; i >= 0 && len(moves) > maxMoves; i-- {
-		if reason := replicas.MoveReason(moves[i].Reason); reason == replicas.MoveCreated || reason == replicas.MoveBalanced {
+		isFirstHolder := moves[i].Reason == string(replicas.MoveCreated) && moves[i].From == ""
+		if isFirstHolder || moves[i].Reason == string(replicas.MoveBalanced) {
 			moves = slices.Delete(moves, i, i+1)
 		}
 	}

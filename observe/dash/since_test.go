@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -54,5 +55,13 @@ func TestTrimMoves_keepsAFailoverBehindManyBalancingMoves(t *testing.T) {
 		if got := strings.Join(kept, " "); got != want {
 			t.Errorf("of %s it keeps %s; want %s", reasons, got, want)
 		}
+	}
+}
+
+func TestTrimMoves_keepsTheMoveOfALeaseThatWasDeleted(t *testing.T) {
+	recreated := dashapi.Move{From: "a", To: "b", Reason: "Created"}
+	moves := append([]dashapi.Move{recreated}, slices.Repeat([]dashapi.Move{{Reason: "Expired"}}, maxMoves)...)
+	if newest := trimMoves(moves)[0]; newest != recreated {
+		t.Errorf("the newest move is %+v; want %+v", newest, recreated)
 	}
 }

@@ -36,7 +36,7 @@
 //
 // These metrics have no counterpart in controller-runtime. A key is an object in the work queue:
 //
-//	hark_controller_synced{controller}                 1 once the first lists are complete
+//	hark_controller_synced{controller}                 1 once the first lists are complete, and on a standby of harkctrl
 //	hark_oldest_queued_seconds{controller}             how long the oldest queued key has waited
 //	hark_parked_keys{controller}                       keys that are not retried any more
 //	hark_failing_keys{controller}                      keys that have failed since their last success, and are not parked

@@ -178,7 +178,7 @@ var (
 	unfinished = newGauge("workqueue_unfinished_work_seconds", "How many seconds of work is in progress and not yet in work_duration", "name", "controller")
 	longest    = newGauge("workqueue_longest_running_processor_seconds", "How many seconds the longest running processor has been running", "name", "controller")
 
-	synced     = newGauge("hark_controller_synced", "Whether the first lists of all kinds are complete", "controller")
+	synced     = newGauge("hark_controller_synced", "Whether the controller waits for no first list", "controller")
 	oldest     = newGauge("hark_oldest_queued_seconds", "How long the oldest queued key has waited", "controller")
 	parked     = newGauge("hark_parked_keys", "Keys that are not retried until their object or a related one changes", "controller")
 	failing    = newGauge("hark_failing_keys", "Keys that have failed since their last success, and are not parked", "controller")
