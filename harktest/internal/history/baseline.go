@@ -341,6 +341,11 @@ var recordPath = regexp.MustCompile(`^status\.|(^|\.)metadata\.(annotations|labe
 func (c Comparison) compareFields(id string, run *view, g *group, reference *view, w *group, late map[string][]string) (found []Difference) {
 	got, want := run.fieldsOf(g), reference.fieldsOf(w)
 	statusFollows := (g.hasClusterStatus || w.hasClusterStatus) && !g.hasOwnStatus && !w.hasOwnStatus
+	isExplainedByLateStart := func(path string) bool {
+		isAbsentInBoth := got[path] == nil && late[path] == nil
+		mayDependOnHistory := recordPath.MatchString(path) || isAbsentInBoth
+		return mayDependOnHistory && !areAlike(late[path], want[path])
+	}
 	compare := func(path string) {
 		d := Difference{Verdict: Differs, Object: id, Path: path}
 		switch {
@@ -351,7 +356,7 @@ func (c Comparison) compareFields(id string, run *view, g *group, reference *vie
 		case strings.HasSuffix(id, "*") && strings.HasPrefix(path, "metadata.") && reference.haveHad(w, path, got[path]):
 			// Another one of several equal siblings was deleted.
 		case statusFollows && strings.HasPrefix(path, "status."):
-		case !areAlike(late[path], want[path]) && (recordPath.MatchString(path) || got[path] == nil && late[path] == nil):
+		case isExplainedByLateStart(path):
 		case c.rules.ignores(d.subject()):
 		default:
 			extra, lacking := itemOnlyIn(got, want, path), itemOnlyIn(want, got, path)
@@ -412,11 +417,11 @@ func showDifference(got, want map[string][]string, path string) string {
 	for common < min(len(a), len(b)) && a[common] == b[common] {
 		common++
 	}
-	const context = maxShown / 4
-	if common <= maxShown-context {
+	const lead = maxShown / 4 // equal characters before the difference
+	if common <= maxShown-lead {
 		return fmt.Sprintf("%s instead of %s", showItem(got, path), showItem(want, path))
 	}
-	from := common - context
+	from := common - lead
 	return fmt.Sprintf("…%s instead of …%s", showValues([]string{string(a[from:])}), showValues([]string{string(b[from:])}))
 }
 

@@ -53,6 +53,7 @@ func TestAreAlike_ignoresOnlyTheOrderOfAFlatList(t *testing.T) {
 		{`{"a":{"x":0,"n":1,"y":0},"b":{"x":0,"n":3,"y":0}}`, `{"a":{"x":0,"n":3,"y":0},"b":{"x":0,"n":1,"y":0}}`, false},
 		{"echo 'x\n1';echo 'y\n2'", "echo 'y\n2';echo 'x\n1'", true},
 		{"a;primary\nb;replica", "a;replica\nb;primary", false},
+		{`{"a":"x;1;y","b":"x;2;y"}`, `{"a":"x;2;y","b":"x;1;y"}`, false},
 		{"cp a b", "cp b a", false},
 	} {
 		if got := areAlike([]string{strconv.Quote(c.a)}, []string{strconv.Quote(c.b)}); got != c.want {

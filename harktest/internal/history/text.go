@@ -25,15 +25,15 @@ func withSortedItems(values []string) []string {
 	return sorted
 }
 
-// nestingLine matches a line that is indented, or that begins or ends a section.
-var nestingLine = regexp.MustCompile(`(?m)^[ \t\[]|[{:]$`)
+// nesting matches the start of a JSON object, and a line that is indented or begins a section.
+var nesting = regexp.MustCompile(`(?m)\A\{|^[ \t\[]|[{:]$`)
 
 // sortItems sorts what is between the semicolons of a text, or else its lines, or else what is between its commas. It leaves a
 // text with nesting as it is, such as YAML or JSON, because the place of an item then says what it belongs to.
 func sortItems(text string) string {
 	var separator string
 	switch {
-	case nestingLine.MatchString(text):
+	case nesting.MatchString(text):
 		return text
 	case strings.Contains(text, ";"):
 		separator = ";"
