@@ -29,8 +29,9 @@ func ownedBy(t *testing.T, manager, fields string) *watch.Object {
 	return object
 }
 
-// Whoever removes something only takes it out of its owner's entry, so the owner must not be named as the writer.
-func TestWriters_nameWhoAddsButNotWhoLoses(t *testing.T) {
+// When a client removes a field, managedFields shows only that the field's former manager has lost it. That manager may not be
+// the client, so Writers must name nobody.
+func TestWriters_nameTheManagerOfAnAddedFieldButNotOfARemovedOne(t *testing.T) {
 	for name, fields := range map[string]struct{ fewer, more string }{
 		"a label":                  {`{"f:labels":{"f:a":{}}}`, `{"f:labels":{"f:a":{},"f:b":{}}}`},
 		"the last label":           {`{"f:labels":{}}`, `{"f:labels":{".":{},"f:a":{}}}`},

@@ -40,6 +40,7 @@ const dot = 'M8 6.5a1.5 1.5 0 1 0 .01 0';
 const hourglass = 'M4.5 2.5h7L4.5 13.5h7z';
 const download = 'M8 2.5v8M5 7.5l3 3 3-3M3.5 13.5h9';
 const arrow = 'M2.5 8h10M9 4.5L12.5 8 9 11.5';
+const pause = 'M5.5 4v8M10.5 4v8';
 const shapes = {
   running: 'M5 3.5v9l7-4.5z',
   queued: 'M3 4.5h10M3 8h10M3 11.5h10',
@@ -56,11 +57,11 @@ const shapes = {
   toCome: dot,
   watching: check,
   listing: download,
-  stopped: 'M5.5 4v8M10.5 4v8',
+  stopped: pause,
   forbidden: `${circle}M5 8h6`,
   silent: 'M1.5 8h3M11.5 8h3M6 6l4 4M10 6l-4 4',
   idle: dot,
-  standby: 'M5.5 4v8M10.5 4v8',
+  standby: pause,
   elsewhere: arrow,
   'keeping-up': check,
   behind: 'M2.5 12l4-3.5 2.5 2L13.5 4M13.5 8V4h-4',
@@ -69,7 +70,7 @@ const shapes = {
   'all-busy': hourglass,
   slow: hourglass,
   starting: download,
-  'not-elected': 'M5.5 4v8M10.5 4v8',
+  'not-elected': pause,
   'taking-over': arrow,
   'missing-object': `${circle}M6.5 6.5a1.5 1.5 0 1 1 1.5 2M8 11v.01`,
   'not-started': `${circle}M5 8h6`,
