@@ -8,8 +8,7 @@ before:
     - go run ./cmd/hark/internal/manual bin/manual
 
 builds:
-  - &build
-    id: hark
+  - id: hark
     binary: hark
     main: ./cmd/hark
     env: [CGO_ENABLED=0]
@@ -18,26 +17,15 @@ builds:
     flags: [-trimpath, -tags=grpcnotrace] # the Makefile explains the tag
     ldflags: ["-s -w -X github.com/gocampus/hark/cmd/hark/internal/root.released=v{{ .Version }}"]
     mod_timestamp: "{{ .CommitTimestamp }}"
-  - <<: *build
-    id: hark-apiserver
-    binary: hark-apiserver
-    main: ./cmd/hark-apiserver
 
 archives:
-  - &archive
-    id: hark
-    ids: [hark]
-    name_template: "{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
+  - name_template: "{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
     format_overrides: [{goos: windows, formats: [zip]}]
     files:
       - LICENSE
-      - &licenses {src: cmd/hark/kodata/licenses, dst: licenses}
+      - {src: cmd/hark/kodata/licenses, dst: licenses}
       - {src: bin/manual/man, dst: man}
       - {src: bin/manual/completion, dst: completion}
-  - <<: *archive
-    id: hark-apiserver
-    ids: [hark-apiserver]
-    files: [LICENSE, *licenses]
 
 checksum:
   name_template: checksums.txt # the release workflow attests the files in it
@@ -51,8 +39,7 @@ kos:
     tags: ["{{ .Version }}"]
 
 krews:
-  - ids: [hark]
-    skip_upload: true # krew's index takes dist/krew/hark.yaml by a pull request
+  - skip_upload: true # krew's index takes dist/krew/hark.yaml by a pull request
     repository: {owner: kubernetes-sigs, name: krew-index}
     homepage: https://github.com/gocampus/hark
     short_description: Watch and react to changes of objects

@@ -15,7 +15,7 @@ BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-.PHONY: help test test-rest simulate race check fmt vet lint tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build snapshot release install demo cluster compat compat-quick conformance browser compare
+.PHONY: help test test-rest simulate race check fmt vet lint tidy vuln cross fuzz soak bench bench-quick bench-go bench-replicas images build snapshot release install demo cluster compat compat-quick conformance browser
 
 help: ## what each target does
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 26
@@ -33,7 +33,7 @@ recipes: ## build modules outside the clone by the commands in the READMEs and d
 	$(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
 
 test-rest: ## the tests of the other modules that need no real server or browser
-	$(LESS_GC) $(GO) test -vet=off ./controllerruntime/... ./cmd/hark-apiserver/... ./e2e/bench/... ./e2e/cast ./e2e/compare
+	$(LESS_GC) $(GO) test -vet=off ./controllerruntime/... ./e2e/bench/... ./e2e/cast
 	$(LESS_GC) $(GO) test -vet=off -short ./e2e/cluster/...
 
 race: ## make test and controllerruntime under the race detector, without the slow planted bugs
@@ -99,7 +99,7 @@ checkers: ## random changes and faults on a real control plane, for DURATION (de
 cluster: ## tests of e2e/cluster: a real control plane, built when it is first needed
 	cd e2e/cluster && $(GO) test -count=1 -timeout 60m ./...
 
-conformance: ## harktest and hark-apiserver against a real control plane, which is built when it is first needed
+conformance: ## harktest against a real control plane, which is built when it is first needed
 	cd e2e/conformance && $(GO) test -count=1 -timeout 60m ./...
 
 compat: ## Hark beside client-go, with old servers and proxies, which it installs; RUN=Real/steady/nginx runs some
@@ -110,14 +110,6 @@ compat-quick: ## the same with one old server and no proxy
 
 browser: ## tests of the dashboard's page and of the alert rules; they need Chromium, promtool, and npm for axe-core
 	cd e2e/browser && $(GO) test -count=1 -timeout 20m ./...
-
-compare: ## the Go tests of the checkout DIR on hark-apiserver and on a real server; prints those that differ. Optional: PKG, ASSETS
-	@$(GO) build -o bin/compare ./e2e/compare
-	@exec bin/compare -dir "$(DIR)" -assets "$(ASSETS)" $(or $(PKG),./...)
-
-.PHONY: controller-runtime-tests
-controller-runtime-tests: ## controller-runtime's own quick tests on hark-apiserver; PKG=./pkg/cache runs others
-	GO="$(GO)" controllerruntime/envtest.sh $(or $(PKG),$(addprefix ./pkg/,client handler builder controller/controllerutil metrics/filters))
 
 .PHONY: cache-suite
 cache-suite: ## controller-runtime's cache tests with harkcache.New, on a real control plane
@@ -141,19 +133,15 @@ bench-quick: ## the same in a few minutes, printed alone
 bench-replicas: ## several processes for one controller; writes docs/scale.md
 	cd e2e/bench && $(GO) run ./replicas -doc ../../docs/scale.md
 
-.PHONY: bench-apiserver
-bench-apiserver: ## the start of hark-apiserver beside the real programs: time and memory; needs Linux
-	cd e2e/conformance && $(GO) test -run '^$$' -bench Start -benchtime 10x -timeout 60m .
-
 bench-go: ## benchmarks of speed and memory, package by package
 	$(GO) test -run '^$$' -bench . -benchmem $(PACKAGES)
 
 images: ## the images in the README, from the real program; needs kubectl and Chromium
 	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
-	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark ./cmd/hark-apiserver && PATH=$$bin:$$PATH $(GO) run ./e2e/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
+	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark && PATH=$$bin:$$PATH $(GO) run ./e2e/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
-build: ## bin/hark, bin/kubectl-hark and bin/hark-apiserver
-	$(GO) build $(BUILD) -o bin/ ./cmd/hark ./cmd/hark-apiserver
+build: ## bin/hark and bin/kubectl-hark
+	$(GO) build $(BUILD) -o bin/ ./cmd/hark
 	ln -sf hark bin/kubectl-hark
 
 snapshot: ## the files of a release, in dist; the image needs Docker, and SKIP=ko leaves it out

@@ -52,7 +52,7 @@
 //
 // The server stores admission webhooks and policies, but never calls them. It has no users and
 // no authorization: every request may do everything. To test these, or whether a real server
-// accepts your objects, use the program hark-apiserver. It runs Kubernetes' own code.
+// accepts your objects, use a real kube-apiserver, for example with controller-runtime's envtest.
 //
 // It converts no built-in kinds. Autoscalers exist only in autoscaling/v2. The Events of
 // events.k8s.io and those of the core group are different objects.

@@ -20,9 +20,9 @@ import (
 	"github.com/gocampus/hark/harktest/internal/fault"
 	"github.com/gocampus/hark/harktest/internal/httpapi"
 	"github.com/gocampus/hark/harktest/internal/kind"
+	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/testserver/mvcc"
 )
 
 // Server is a Kubernetes API server in memory. Its methods are safe for

@@ -9,8 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/testserver/story"
+	"github.com/gocampus/hark/harktest/internal/story"
 )
 
 // StoryOptions configures the simulated cluster. The zero value works. Numbers and
@@ -77,5 +76,5 @@ func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {
 		Nodes: o.Nodes, Schedule: o.ScheduleDelay, Start: o.StartDelay, Stop: o.StopDelay, Job: o.JobDuration,
 		Namespace: o.namespaceDelay, IsUnroutable: o.isUnroutable, Before: o.BeforeReaction,
 	}
-	return story.New(service.NewStoryCluster(s.service), played).Run(ctx)
+	return story.New(s.service, played).Run(ctx)
 }

@@ -3,11 +3,18 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../examples"
 dir=$(mktemp -d)
-export KUBECONFIG=$dir/config
-hark-apiserver --story --kubeconfig-out "$KUBECONFIG" >"$dir/log" 2>&1 &
+hark demo >"$dir/log" &
 server=$!
 trap 'kill $server; wait $server || true; rm -r "$dir"' EXIT
-until grep -q kubeconfig "$dir/log"; do sleep 0.1; done
+until grep -qs '^kubeconfig: ' "$dir/log"; do
+  kill -0 $server
+  sleep 0.1
+done
+KUBECONFIG=$(sed -n 's/^kubeconfig: //p' "$dir/log")
+export KUBECONFIG
+# The demo's own pods are in the namespace "default".
+kubectl create namespace dev >/dev/null
+kubectl config set-context --current --namespace dev >/dev/null
 
 type_() { sleep 1; echo "$ $*"; sleep 0.5; }
 

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -25,47 +24,36 @@ func TestScenarios_getTheResponsesOfTheRealServer(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scenarios: %v", err)
 	}
-	forEachSubject(t, func(t *testing.T, subject subject) {
-		comparison := newComparison(t, subject, realServer(t), subject.start(t))
-		for _, file := range files {
-			topic := strings.TrimSuffix(filepath.Base(file), ".scenario")
-			for _, s := range readScenarios(t, file) {
-				t.Run(topic+"/"+s.name, func(t *testing.T) {
-					t.Parallel()
-					comparison.run(t, topic, s)
-				})
-			}
+	comparison := newComparison(t, realServer(t), startHarktest(t))
+	for _, file := range files {
+		topic := strings.TrimSuffix(filepath.Base(file), ".scenario")
+		for _, s := range readScenarios(t, file) {
+			t.Run(topic+"/"+s.name, func(t *testing.T) {
+				t.Parallel()
+				comparison.run(t, topic, s)
+			})
 		}
-	})
+	}
 }
 
 // These scenarios restart the real server, so they run one after another.
 func TestCompaction_expiresVersionsLikeTheRealServer(t *testing.T) {
 	t.Parallel()
-	forEachSubject(t, func(t *testing.T, subject subject) {
-		if subject.startCompacting == nil {
-			return
-		}
-		comparison := newComparison(t, subject, compactingServer(t), subject.startCompacting(t))
-		for _, s := range readScenarios(t, "testdata/forgotten/compaction.scenario") {
-			t.Run(s.name, func(t *testing.T) { comparison.run(t, "compaction", s) })
-		}
-	})
+	comparison := newComparison(t, compactingServer(t), startHarktest(t))
+	for _, s := range readScenarios(t, "testdata/forgotten/compaction.scenario") {
+		t.Run(s.name, func(t *testing.T) { comparison.run(t, "compaction", s) })
+	}
 }
 
-// comparison runs scenarios with a server under test and with a real server.
+// comparison runs scenarios with harktest and with a real server.
 type comparison struct {
-	subject        subject
 	actual, tested *server
 	bin            string // a directory with kubectl
 	known          []*difference
 }
 
-func newComparison(t *testing.T, subject subject, actual, tested *server) *comparison {
-	c := &comparison{subject: subject, actual: actual, tested: tested, bin: t.TempDir()}
-	if subject.differences != "" {
-		c.known = readDifferences(t, subject.differences)
-	}
+func newComparison(t *testing.T, actual, tested *server) *comparison {
+	c := &comparison{actual: actual, tested: tested, bin: t.TempDir(), known: readDifferences(t, "testdata/differences.txt")}
 	if err := linkKubectl(c.bin); err != nil {
 		t.Fatal(err)
 	}
@@ -74,12 +62,6 @@ func newComparison(t *testing.T, subject subject, actual, tested *server) *compa
 
 // run runs a scenario with both servers at the same time.
 func (c *comparison) run(t *testing.T, topic string, s scenario) {
-	if !c.subject.complete {
-		s.steps = slices.DeleteFunc(slices.Clone(s.steps), func(s step) bool { return s.needsRules })
-	}
-	if len(s.steps) == 0 {
-		t.Skip("all steps need the rules of Kubernetes")
-	}
 	var want *transcript
 	var wantErr error
 	var other sync.WaitGroup
@@ -91,7 +73,7 @@ func (c *comparison) run(t *testing.T, topic string, s scenario) {
 		t.Fatalf("the real server: %v", wantErr)
 	}
 	if err != nil {
-		t.Fatalf("%s: %v\nthe real server:\n%s", c.subject.name, err, strings.Join(want.lines(), "\n"))
+		t.Fatalf("harktest: %v\nthe real server:\n%s", err, strings.Join(want.lines(), "\n"))
 	}
 	wantLines, gotLines := want.lines(), got.lines()
 	if os.Getenv("HARK_CONFORMANCE_PRINT") != "" {
@@ -101,7 +83,7 @@ func (c *comparison) run(t *testing.T, topic string, s scenario) {
 		wantLines, gotLines = d.removeIgnoredLines(wantLines), d.removeIgnoredLines(gotLines)
 	}
 	if diff := diffLines(wantLines, gotLines); diff != "" {
-		t.Errorf("the responses differ (- real server, + server under test; the number is the step's line in the scenario file):\n%s", diff)
+		t.Errorf("the responses differ (- real server, + harktest; the number is the step's line in the scenario file):\n%s", diff)
 	}
 }
 

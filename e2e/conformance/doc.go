@@ -1,13 +1,11 @@
-// Package conformance compares test servers with a real kube-apiserver. The variable
-// subjects lists the servers under test.
+// Package conformance compares harktest with a real kube-apiserver.
 //
 // The scenarios in testdata are requests that are sent to both servers. The test
 // fails if the transcripts of the responses differ. The accepted differences are in
-// testdata/differences*.txt, with their reasons.
+// testdata/differences.txt, with their reasons.
 //
-// Another test sends random sequences of writes, with several managers, versions and
-// webhooks. HARK_SEED and -sequences choose them. With -self, both tests compare
-// the real server with a second one.
+// Another test sends random sequences of writes, with several field managers.
+// HARK_SEED and -sequences choose them.
 //
 // Some values always differ between two servers: uids, times and random names.
 // These are normalized. A resourceVersion is replaced by its rank in the
@@ -29,9 +27,6 @@
 //	CLOSE name                                    closes it
 //	COMPACT                                       removes all old versions from the server
 //	$ command                                     a shell command, such as kubectl
-//
-// A first line that begins with "! " marks a step that needs Kubernetes' own rules for
-// built-in kinds or schemas. The comparison with harktest leaves it out.
 //
 // The next lines are "+ Header: value", then the body or standard input. A line "let
 // name = path" stores a field of the response as {name} for later steps. These

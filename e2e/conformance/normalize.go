@@ -120,8 +120,6 @@ func (n *normalizer) normalizeObject(x map[string]any, parent string) any {
 			x[n.normalizeText(key)] = n.normalizeValue(value, "", parent)
 		case key == "metadata":
 			x[key] = n.normalizeMetadata(value, mark)
-		case key == "nodePort":
-			x[key] = "PORT"
 		case key == "name" && prefix != "" && name != prefix && strings.HasPrefix(name, prefix):
 			x[key] = n.normalizeText(prefix) + "RANDOM"
 		default:
@@ -154,7 +152,7 @@ func (n *normalizer) normalizeMetadata(value any, mark bool) any {
 
 func (n *normalizer) normalizeField(text, key string) string {
 	switch {
-	case strings.HasPrefix(key, "clusterIP") && text != "None", key == "serverAddress":
+	case key == "serverAddress":
 		return "ADDRESS"
 	case key == "continue" && text != "":
 		return "TOKEN"

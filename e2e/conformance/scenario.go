@@ -21,8 +21,6 @@ type step struct {
 	body    string
 	lets    []variableBinding
 	line    int // in its file, 1 the first
-	// needsRules is true if only a server with Kubernetes' own rules answers correctly.
-	needsRules bool
 }
 
 // variableBinding stores a field of a step's answer in a variable.
@@ -73,7 +71,6 @@ func parseScenarios(text string) ([]scenario, error) {
 
 // parseStep reads the first line of a step.
 func parseStep(line string) (step, error) {
-	line, needsRules := strings.CutPrefix(line, "! ")
 	verb, target, _ := strings.Cut(line, " ")
 	if !slices.Contains(verbs, verb) {
 		return step{}, fmt.Errorf("unknown verb %q; want one of %s", verb, strings.Join(verbs, ", "))
@@ -81,7 +78,7 @@ func parseStep(line string) (step, error) {
 	if _, _, err := parseReadArguments(target); verb == "READ" && err != nil {
 		return step{}, err
 	}
-	return step{verb: verb, target: strings.TrimSpace(target), needsRules: needsRules}, nil
+	return step{verb: verb, target: strings.TrimSpace(target)}, nil
 }
 
 // parseReadArguments parses the arguments of READ: "name count".

@@ -11,7 +11,7 @@ func TestParseScenarios_readsEachStep(t *testing.T) {
 	got, err := parseScenarios(strings.Join([]string{
 		"# a comment", "", "=== one",
 		"PUT {core}/configmaps/a", "+ Accept: application/yaml", `{"a":`, `"b"}`, "let v = items/0/name", "",
-		"$ kubectl get pods | sort", "=== two", "! CLOSE w",
+		"$ kubectl get pods | sort", "=== two", "CLOSE w",
 	}, "\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -22,7 +22,7 @@ func TestParseScenarios_readsEachStep(t *testing.T) {
 				lets: []variableBinding{{name: "v", path: []string{"items", "0", "name"}}}, line: 4},
 			{verb: "$", target: "kubectl get pods | sort", line: 10},
 		}},
-		{name: "two", steps: []step{{verb: "CLOSE", target: "w", line: 12, needsRules: true}}},
+		{name: "two", steps: []step{{verb: "CLOSE", target: "w", line: 12}}},
 	}
 	if diff := cmp.Diff(got, want, cmp.AllowUnexported(scenario{}, step{}, variableBinding{})); diff != "" {
 		t.Errorf("parseScenarios (-got +want):\n%s", diff)

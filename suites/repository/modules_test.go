@@ -111,17 +111,6 @@ func TestModules_keepKubeAPIServerOutOfTheToolAndMakeTest(t *testing.T) {
 	}
 }
 
-func TestModules_requireKubernetesOnlyForTheTestServer(t *testing.T) {
-	enterRoot(t)
-	goList(t, "-m", "all") // fails if a module of k8s.io/kubernetes is not excluded at v0.0.0
-	for _, line := range goList(t, "-m", "-f={{.Path}} {{.Dir}}") {
-		path, dir, _ := strings.Cut(line, " ")
-		if version := requirements(t, dir)["k8s.io/kubernetes"]; (version != "") != (path == module+"/cmd/hark-apiserver") {
-			t.Errorf("%s requires k8s.io/kubernetes at %q", path, version)
-		}
-	}
-}
-
 // Users can upgrade one module alone. That may break a package that imports internal packages of another module, so
 // docs/compatibility.md names each such package.
 func TestModules_nameThePackagesThatUseInternalsOfAnother(t *testing.T) {

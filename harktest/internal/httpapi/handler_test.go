@@ -9,9 +9,9 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/fault"
 	"github.com/gocampus/hark/harktest/internal/kind"
+	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/testserver/mvcc"
 )
 
 func newHandler(t testing.TB) *Handler {

@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/informer/reflector"
-	"github.com/gocampus/hark/internal/program/console"
 )
 
 // Process holds the arguments, streams and environment of an invocation.

@@ -22,9 +22,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/client/renew"
-	"github.com/gocampus/hark/internal/program/console"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe/metrics"
 )

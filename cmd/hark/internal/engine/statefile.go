@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/gocampus/hark/internal/program/atomicfile"
+	"github.com/gocampus/hark/cmd/hark/internal/atomicfile"
 )
 
 // stateSchema names the format of a state file.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/gocampus/hark/internal/program/atomicfile"
+	"github.com/gocampus/hark/cmd/hark/internal/atomicfile"
 )
 
 // InUseError is returned by LockState when another process has the lock.

@@ -18,7 +18,6 @@ import (
 	runcmd "github.com/gocampus/hark/cmd/hark/internal/subcommand/run"
 	"github.com/gocampus/hark/cmd/hark/internal/subcommand/watch"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/program/console"
 )
 
 // newRoot builds the tree of commands for one invocation.
@@ -69,7 +68,7 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	})
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printHelp(env, cmd) })
-	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), demo.NewCommand(env), inspect.NewCommand(env), newMovedCommand(env, "apiserver", "hark-apiserver"), newMovedCommand(env, "envtest", "hark-apiserver envtest"), newVersionCommand(env), newCompletionCommand(env))
+	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), demo.NewCommand(env), inspect.NewCommand(env), newVersionCommand(env), newCompletionCommand(env))
 	root.SetHelpCommand(newHelpCommand(env))
 	return root
 }
@@ -121,18 +120,4 @@ func checkLang(env *cmdutil.Env, cmd *cobra.Command) error {
 		return cmdutil.UsageError(env.Say(text.BadLang, "value", fmt.Sprintf("%q", value)), env.TryHelp(cmd))
 	}
 	return nil
-}
-
-// newMovedCommand is a hidden command that names its counterpart in the program hark-apiserver.
-func newMovedCommand(env *cmdutil.Env, name, counterpart string) *cobra.Command {
-	return &cobra.Command{
-		Use: name, Short: env.Say(text.Moved), Hidden: true, DisableFlagParsing: true,
-		RunE: func(_ *cobra.Command, args []string) error {
-			line := counterpart
-			for _, arg := range args {
-				line += " " + console.Quote(arg)
-			}
-			return cmdutil.UsageError(env.Say(text.Moved), env.Say(text.TryMoved, "command", line))
-		},
-	}
 }

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
-	"github.com/gocampus/hark/internal/program/console"
+	"github.com/gocampus/hark/cmd/hark/internal/console"
 )
 
 func init() {

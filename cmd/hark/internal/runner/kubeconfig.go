@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/cmd/hark/internal/atomicfile"
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/program/atomicfile"
 	"github.com/gocampus/hark/internal/sleep"
 )
 

@@ -22,8 +22,6 @@ var (
 	BadLang  = message("--lang must be en or zh, not {value}", "--lang 只能是 en 或 zh，不能是 {value}")
 	BadColor = message("--color must be auto, always or never, not {value}", "--color 只能是 auto、always 或 never，不能是 {value}")
 	BadFor   = message("--for must not be negative: {value}", "--for 不能是负数：{value}")
-	Moved    = message("the API server for tests is a program of its own, hark-apiserver", "测试用的 API server 是一个独立的程序：hark-apiserver")
-	TryMoved = message("go install ./cmd/hark-apiserver in a clone of Hark, then: {command}", "在 Hark 的源码目录运行 go install ./cmd/hark-apiserver，然后运行：{command}")
 	BadShell = message("completion needs one shell: bash, zsh, fish or powershell", "completion 需要指定一种 shell：bash、zsh、fish 或 powershell")
 	TooMany  = message("{command} takes no arguments, got {value}", "{command} 不接受参数：{value}")
 )

@@ -1,9 +1,9 @@
 package text
 
 import (
+	"cmp"
 	"fmt"
-
-	"github.com/gocampus/hark/internal/program/console"
+	"strings"
 )
 
 // Lang is a language of the catalogue. The zero value prints English.
@@ -19,8 +19,12 @@ const (
 // ParseLang parses the value of a --lang flag: "en", "zh", or a locale of one of
 // them ("zh_CN.UTF-8", "en-GB").
 func ParseLang(value string) (Lang, error) {
-	if lang := console.Language(value); lang != "" {
-		return Lang(lang), nil
+	code := value
+	if end := strings.IndexAny(value, ".@_-"); end >= 0 {
+		code = value[:end]
+	}
+	if lang := Lang(strings.ToLower(code)); lang == English || lang == Chinese {
+		return lang, nil
 	}
 	return "", fmt.Errorf("invalid language %q: want en or zh", value)
 }
@@ -29,5 +33,12 @@ func ParseLang(value string) (Lang, error) {
 // language of the first non-empty variable among LC_ALL, LC_MESSAGES and LANG,
 // else English.
 func Detect(flag string, getenv func(string) string) Lang {
-	return Lang(console.DetectLanguage(flag, getenv))
+	if lang, err := ParseLang(flag); err == nil {
+		return lang
+	}
+	locale := cmp.Or(getenv("LC_ALL"), getenv("LC_MESSAGES"), getenv("LANG"))
+	if lang, err := ParseLang(locale); err == nil {
+		return lang
+	}
+	return English
 }

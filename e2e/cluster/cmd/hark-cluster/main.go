@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"github.com/gocampus/hark/e2e/cluster"
-	"github.com/gocampus/hark/internal/program/console"
 )
 
 var errUsage = errors.New(`usage:
@@ -54,7 +53,7 @@ func runCluster(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "export KUBECONFIG=%s\n", console.Quote(c.KubeconfigPath()))
+	fmt.Fprintf(out, "export KUBECONFIG=%q\n", c.KubeconfigPath())
 	fmt.Fprintf(os.Stderr, "The control plane is ready. Its log is %s. Ctrl+C ends it.\n", c.LogPath())
 	<-ctx.Done()
 	return c.Close()

@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // Options of a Story. The zero value works; harktest.StoryOptions describes the fields.
@@ -26,7 +28,7 @@ type Options struct {
 // Story is the state of the simulated controllers. Only the goroutine of Run uses
 // it.
 type Story struct {
-	cluster  Cluster
+	cluster  *cluster
 	nodes    []string // their names
 	options  Options
 	queue    delayQueue
@@ -44,14 +46,14 @@ type Story struct {
 	ended     map[types.UID]map[types.UID]*corev1.Pod          // the pods that have succeeded or failed
 }
 
-// New returns a story over a cluster.
-func New(c Cluster, o Options) *Story {
+// New returns a story over a service.
+func New(s *service.Service, o Options) *Story {
 	o.Schedule = cmp.Or(o.Schedule, 200*time.Millisecond)
 	o.Start = cmp.Or(o.Start, 800*time.Millisecond)
 	o.Stop = cmp.Or(o.Stop, 500*time.Millisecond)
 	o.Job = cmp.Or(o.Job, 2*time.Second)
 	return &Story{
-		cluster: c, options: o, queue: delayQueue{items: map[Ref]dueTime{}}, pods: map[types.UID]*podState{},
+		cluster: newCluster(s), options: o, queue: delayQueue{items: map[Ref]dueTime{}}, pods: map[types.UID]*podState{},
 		owned: map[types.UID]map[Ref]struct{}{}, refs: map[Ref][]metav1.OwnerReference{}, backoff: map[Ref]time.Duration{},
 		templates: map[types.UID]map[string]*corev1.PodTemplateSpec{}, ended: map[types.UID]map[types.UID]*corev1.Pod{},
 	}

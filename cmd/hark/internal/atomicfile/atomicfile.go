@@ -83,15 +83,6 @@ func checkReplaceable(path, target string) error {
 	return withPathInError(path, target, errIrregular)
 }
 
-// Absolute returns the absolute path without cleaning it: see Target.
-func Absolute(path string) (string, error) {
-	if filepath.IsAbs(path) {
-		return path, nil
-	}
-	dir, err := os.Getwd()
-	return dir + string(filepath.Separator) + path, err
-}
-
 // Write replaces the content and the mode of a file, or creates it. It follows links. The content is
 // on disk when Write returns. After an error the file is unchanged.
 func Write(path string, content []byte, mode fs.FileMode) error {

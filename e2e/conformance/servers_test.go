@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/e2e/cluster"
+	"github.com/gocampus/hark/harktest"
 )
 
 // kubeconfigVariable selects an existing control plane for the comparison, instead of a new one.
@@ -26,7 +28,8 @@ func realServer(t *testing.T) *server {
 	t.Helper()
 	path := os.Getenv(kubeconfigVariable)
 	if path == "" {
-		return startCluster(t)
+		c := cluster.Start(t, cluster.Options{})
+		return serverOf(t, c.Config(), c.KubeconfigPath())
 	}
 	config, err := clientcmd.BuildConfigFromFlags("", path)
 	if err != nil {
@@ -49,6 +52,21 @@ func compactingServer(t *testing.T) *server {
 		return c.RestartAPIServer(ctx) // its cache still has versions that the store has compacted
 	}
 	return s
+}
+
+// startHarktest starts harktest. Like the real server, it tracks managed fields.
+func startHarktest(t *testing.T) *server {
+	s := harktest.StartWith(t, harktest.Options{TLS: true, TrackManagedFields: true})
+	config := filepath.Join(t.TempDir(), "kubeconfig")
+	if err := s.WriteKubeconfig(config); err != nil {
+		t.Fatal(err)
+	}
+	started := serverOf(t, s.Config(), config)
+	started.compact = func(context.Context) error {
+		s.Compact()
+		return nil
+	}
+	return started
 }
 
 func serverOf(t *testing.T, config *rest.Config, kubeconfig string) *server {

@@ -1,5 +1,0 @@
-package plain
-
-import "testing"
-
-func TestPlain(*testing.T) {}

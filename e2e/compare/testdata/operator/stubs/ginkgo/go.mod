@@ -1,3 +1,0 @@
-module github.com/onsi/ginkgo/v2
-
-go 1.26.0
