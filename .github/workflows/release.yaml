@@ -19,7 +19,7 @@ jobs:
       - run: .ci/run test api vuln
         env:
           VULN: required
-      - run: make release
+      - run: '"$(.ci/tool goreleaser)" release --clean --timeout 90m'
         env:
           GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
       - name: Attest the archives
