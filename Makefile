@@ -16,7 +16,7 @@ LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 .PHONY: help test test-rest lint race build parity simulate soak fuzz mutants conformance cache-suite example-envtest checkers \
-	compat browser oldest recipes cross vuln bench bench-readme bench-quick bench-replicas bench-go images snapshot
+	compat browser oldest recipes cross vuln bench bench-replicas images snapshot
 
 help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 17
@@ -103,20 +103,11 @@ vuln: ## known vulnerabilities in the dependencies
 	.ci/vuln $(MODULES)
 
 bench: ## Hark beside its peers; writes docs/perf.md; ROWS=REGEXP for some groups
-	cd e2e/bench && $(GO) run . -real -rows '$(ROWS)' -doc ../../docs/perf.md
-	$(MAKE) bench-readme
-
-bench-readme: # the table and the picture of the READMEs, from the rows in docs/perf.md
-	cd e2e/bench && $(GO) run . readme ../..
-
-bench-quick: # the same in a few minutes, printed alone
-	cd e2e/bench && $(GO) run . -quick
+	$(GO) run ./e2e/bench -rows '$(ROWS)' -doc docs/perf.md
+	$(GO) run ./e2e/bench readme .
 
 bench-replicas: # several processes for one controller; writes docs/scale.md
 	cd e2e/bench && $(GO) run ./replicas -doc ../../docs/scale.md
-
-bench-go: # benchmarks of speed and memory, package by package
-	$(GO) test -run '^$$' -bench . -benchmem $(PACKAGES)
 
 images: ## the images of the README; needs kubectl and Chromium
 	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images

@@ -61,7 +61,7 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	r := &rows.Runner{Program: program, Profiles: o.profiles, Sides: o.sides, Log: os.Stderr}
+	r := &rows.Runner{Program: program, Rounds: o.rounds, StartCluster: rows.StartRealCluster, Profiles: o.profiles, Log: os.Stderr}
 	lines, err := r.All(ctx, o.groups, os.Stdout)
 	if ctx.Err() != nil {
 		return context.Cause(ctx) // err follows from it

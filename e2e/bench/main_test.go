@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"path/filepath"
@@ -9,9 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-logr/logr"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 	"github.com/gocampus/hark/e2e/bench/internal/rows"
+	"github.com/gocampus/hark/harktest"
 )
 
 // TestMain also runs the test binary as the processes of the benchmark.
@@ -23,12 +29,22 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	log.SetLogger(logr.Discard())
 	os.Exit(m.Run())
 }
 
-func measure(t *testing.T, groups []rows.Group, want int, sides ...string) []report.Line {
+// startTestServer stands in for the real cluster.
+func startTestServer(context.Context, io.Writer) (kubeconfig []byte, stop func(), err error) {
+	server, err := harktest.New(harktest.Options{})
+	if err != nil {
+		return nil, nil, err
+	}
+	return server.Kubeconfig(), func() { server.Close() }, nil
+}
+
+func measure(t *testing.T, groups []rows.Group, want int) []report.Line {
 	t.Helper()
-	r := rows.Runner{Program: input.Must(os.Executable()), Log: t.Output(), Sides: sides}
+	r := rows.Runner{Program: input.Must(os.Executable()), Rounds: 1, StartCluster: startTestServer, Log: t.Output()}
 	lines, err := r.All(t.Context(), groups, t.Output())
 	if err != nil || len(lines) != want {
 		t.Fatalf("%d rows, %v; want %d", len(lines), err, want)
@@ -42,20 +58,17 @@ func measure(t *testing.T, groups []rows.Group, want int, sides ...string) []rep
 }
 
 func TestAll_measuresEveryRow(t *testing.T) {
-	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Rounds: 1, Pods: 300}), func(g rows.Group) bool {
-		return g.NeedsRealServer() || slices.Contains([]string{"idle", "order", "failover"}, g.Name)
-	})
-	measure(t, groups, 113)
-	measure(t, groups[:1], 0, "hark+dash+http1+plain")
+	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Pods: 300}), func(g rows.Group) bool { return g.Name == "order" })
+	measure(t, groups, 34)
 }
 
 // These rows are in virtual time, so a test can judge them.
 func TestAll_reachesTheGoalsForTheOrder(t *testing.T) {
-	o, err := parse([]string{"-quick", "-rows", "^(order|failover)$"})
+	o, err := parse([]string{"-quick", "-rows", "order"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, l := range measure(t, o.groups, 27) {
+	for _, l := range measure(t, o.groups, 11) {
 		if l.Goal.Verdict(l.Ratio) == "FAIL" {
 			t.Error(l)
 		}
@@ -79,14 +92,7 @@ func TestAll_measuresEachKindOfAFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	measure(t, o.groups, 3*5)
-}
-
-func TestParse_takesEverySide(t *testing.T) {
-	o, err := parse([]string{"-sides", "hark+http1,floor+http1+plain"})
-	if err != nil || !slices.Equal(o.sides, []string{"hark+http1", "floor+http1+plain"}) {
-		t.Errorf("%+v, %v", o, err)
-	}
+	measure(t, o.groups, 3*4)
 }
 
 func TestParse_rejectsInvalidArguments(t *testing.T) {
@@ -98,15 +104,14 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 		}
 	}
 	for want, args := range map[string][]string{
-		"-rows: error parsing":          {"-rows", "("},
-		"none of pods, view":            {"-rows", "nosuch"},
-		"kubectl get pods":              {"-objects", plain},
-		"is repeated":                   {"-objects", writeFile(t, `{"kind":"List","items":[`+node+","+node+"]}")},
-		`"nosuch+http1" does not match`: {"-sides", "hark,nosuch+http1"},
-		`unknown argument "quick"`:      {"quick"},
-		"no such file":                  {"-doc", filepath.Join(dir, "missing.md")},
-		report.Begin:                    {"-doc", named},
-		"-profiles: mkdir":              {"-profiles", filepath.Join(plain, "profiles")},
+		"-rows: error parsing":     {"-rows", "("},
+		"none of pods, secrets":    {"-rows", "nosuch"},
+		"kubectl get pods":         {"-objects", plain},
+		"is repeated":              {"-objects", writeFile(t, `{"kind":"List","items":[`+node+","+node+"]}")},
+		`unknown argument "quick"`: {"quick"},
+		"no such file":             {"-doc", filepath.Join(dir, "missing.md")},
+		report.Begin:               {"-doc", named},
+		"-profiles: mkdir":         {"-profiles", filepath.Join(plain, "profiles")},
 	} {
 		if _, err := parse(args); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("parse(%q) = %v; want %q", args, err, want)
@@ -119,8 +124,8 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 
 func TestParse_makesTheDirectoryForProfiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
-	o, err := parse([]string{"-quick", "-rows", "^queue$", "-sides", "hark+http1", "-profiles", dir})
-	if err != nil || len(o.groups) != 1 || len(o.sides) != 1 {
+	o, err := parse([]string{"-quick", "-rows", "pods", "-profiles", dir})
+	if err != nil || len(o.groups) != 1 {
 		t.Fatalf("parse = %+v, %v", o, err)
 	}
 	if _, err := os.Stat(dir); err != nil {

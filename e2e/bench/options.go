@@ -1,15 +1,12 @@
 package main
 
 import (
-	"cmp"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"regexp"
 	"strings"
 
-	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 	"github.com/gocampus/hark/e2e/bench/internal/rows"
@@ -19,7 +16,7 @@ import (
 // measurement starts.
 type options struct {
 	groups        []rows.Group
-	sides         []string
+	rounds        int
 	profiles, doc string
 	someRows      bool // -rows was given, so doc keeps its other rows
 }
@@ -27,11 +24,9 @@ type options struct {
 // parse reads the arguments. It exits on an unknown flag, as flag does.
 func parse(args []string) (*options, error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
-	quick := flags.Bool("quick", false, "fewer objects and one round: a few minutes")
-	real := flags.Bool("real", false, "also measure with a real API server, which is built the first time")
+	quick := flags.Bool("quick", false, "fewer objects and one round; the goals are those for the full size")
 	rounds := flags.Int("rounds", 0, "how many times each side is measured; 0 means 2, or 1 with -quick")
 	match := flags.String("rows", "", "measure only the groups of rows that match this regular expression")
-	sides := flags.String("sides", "", "measure these sides instead of each group's own, such as hark+dash,client-go+http1+plain")
 	objects := flags.String("objects", "", "measure the objects in this `file`, from: kubectl get pods -A -o json --show-managed-fields")
 	profiles := flags.String("profiles", "", "write CPU profiles into this directory")
 	doc := flags.String("doc", "", "replace the table in this document by the measured rows; with -rows the other rows stay")
@@ -49,10 +44,10 @@ func parse(args []string) (*options, error) {
 	groups := rows.Groups(scale)
 	if *objects != "" {
 		sets, managedFields, err := input.ReadSets(*objects)
-		if err != nil || *real {
-			return nil, fmt.Errorf("-objects: %w", cmp.Or(err, errors.New("it cannot be used with -real")))
+		if err != nil {
+			return nil, fmt.Errorf("-objects: %w", err)
 		}
-		groups = rows.GroupsOf(sets, scale)
+		groups = rows.GroupsOf(sets)
 		if !managedFields {
 			fmt.Fprintln(os.Stderr, "# no object has managedFields; kubectl prints them only with --show-managed-fields")
 		}
@@ -61,24 +56,16 @@ func parse(args []string) (*options, error) {
 	if err != nil {
 		return nil, fmt.Errorf("-rows: %w", err)
 	}
-	o := &options{profiles: *profiles, doc: *doc, someRows: *match != ""}
+	o := &options{rounds: scale.Rounds, profiles: *profiles, doc: *doc, someRows: *match != ""}
 	var names []string
 	for _, g := range groups {
 		names = append(names, g.Name)
-		wantsRealServer := *real || *match != ""
-		mayRun := wantsRealServer || !g.NeedsRealServer()
-		if mayRun && pattern.MatchString(g.Name) {
+		if pattern.MatchString(g.Name) {
 			o.groups = append(o.groups, g)
 		}
 	}
 	if len(o.groups) == 0 {
 		return nil, fmt.Errorf("-rows: %q matches none of %s", *match, strings.Join(names, ", "))
-	}
-	for side := range strings.FieldsFuncSeq(*sides, func(r rune) bool { return r == ',' }) {
-		if err := client.CheckSide(side); err != nil {
-			return nil, fmt.Errorf("-sides: %w", err)
-		}
-		o.sides = append(o.sides, side)
 	}
 	return o, o.checkOutputWritable()
 }

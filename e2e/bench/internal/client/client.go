@@ -2,19 +2,13 @@
 // with a handler that enqueues keys, and a worker that reads each object.
 //
 //	client-go  its informer factory and work queue; "+strip" drops managedFields, "+slim" all but a view's fields
-//	hark       those of this project; "+controller" is a whole hark.Controller, "+dash" one with a dashboard, "+view" reads a small view,
-//	           "+replica" that of a controller of ReplicaSets
-//	floor      reads the same stream and drops it
-//	manager    a whole operator on controller-runtime; "+hark" has Hark's cache, "+strip" drops managedFields
+//	hark       those of this project; "+view" reads a small view
+//	manager    a whole operator on controller-runtime; "+hark" has Hark's cache
 //
-// "+tuned" is a peer as an expert sets it up. client-go then has "+slim" and an index of the label app. A manager has
-// "+strip", a field index of that label, and reads without a copy; with "+index" it has only the index.
+// "+tuned" is a peer as an expert sets it up. client-go then has "+slim" and an index of the label app. A manager
+// drops managedFields, has a field index of that label, and reads without a copy; with "+index" it has only the index.
 //
-// After "+controller", "+index", "+filter" and "+mapping" add functions that read each pod, and "+list" a List in each reconcile.
-// With "+siblings", a side is a controller of pods whose reconciles list the pods of their application.
-//
-// All sides use a streaming list, HTTP/2 and gzip. "+http1" and "+plain" (no gzip) after a name change that. Updates come
-// by the plain watch that follows the first one.
+// All sides use a streaming list. Updates come by the plain watch that follows the first one.
 package client
 
 import (
@@ -25,103 +19,68 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"regexp"
 	"runtime"
 	"runtime/pprof"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
+	"testing"
 	"time"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 
-	"github.com/gocampus/hark/e2e/bench/internal/apiserver"
-	"github.com/gocampus/hark/e2e/bench/internal/failover"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/order"
-	"github.com/gocampus/hark/e2e/bench/internal/report"
+	"github.com/gocampus/hark/watch"
 )
 
-// Job describes the work of a side. It syncs with the objects of a server, and
-// then handles the updates of each run.
+// Job describes the work of a side. It syncs with the objects of a server,
+// then handles updates, and then reads.
 type Job struct {
-	Side   string
-	Server apiserver.Hello `json:",omitzero"`
-	Sets   []input.Set     // only a manager reads more than the first
-	Runs   []Run
+	Side       string
+	Kubeconfig []byte
+	Sets       []input.Set // only a manager reads more than the first
+	// Updates is the number of pods that a POST to UpdateURL changes. Last changes after all others.
+	Updates   int
+	UpdateURL string
+	Last      watch.Key `json:",omitzero"`
+	// Siblings makes the side a controller of pods whose reconciles list the pods of their application.
+	Siblings bool
 	// ReadFor is the time for measuring each kind of read; 0 measures none.
 	ReadFor time.Duration
-	// Idle, if set, is a number of informers that get only bookmarks. The job then
-	// does nothing else.
-	Idle int
-	// Queue, if set, is a number of keys that go through a work queue. The job then
-	// does nothing else.
-	Queue int
-	// Reads, if set, is the number of Secrets that LoadReads has stored. The job then does nothing else.
-	Reads int
-	// WriteThenRead, if set, is a number of updates that are each followed by a read. The job then
-	// does nothing else.
-	WriteThenRead int
-	// Scope lets a namespace enter beside the objects of LoadScope. The job then does nothing else.
-	Scope bool
 	// Order plays the cases of the package order. The job then does nothing else.
 	Order bool
-	// Failover plays the case of the package failover. The job then does nothing else.
-	Failover bool
 	// Lists lists the pods of LoadLists by label. The job then does nothing else.
 	Lists bool
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
 	Profile string
 }
 
-// Run is a number of updates at a rate per second. Rate 0 means as fast as
-// possible. A Run without updates is a relist.
-type Run struct {
-	Name          string
-	Updates, Rate int
-}
-
 // Result holds the measured values by name: times in seconds, sizes in bytes.
 type Result map[string]float64
 
-// Names of values that are measured once. Each run also measures "NAME cpu" per
-// update, and the latencies "NAME p50" and "NAME p99" from the server's write to
-// the handler.
+// Names of the values in a Result.
 const (
 	SyncCPU     = "sync cpu"     // an object of the first set
-	PeakRSS     = "peak rss"     // of the process, until the last run has ended
-	ProcessHeap = "process heap" // live, after all runs and reads
+	UpdateCPU   = "update cpu"   // an update
+	PeakRSS     = "peak rss"     // of the process, until the updates have ended
+	ProcessHeap = "process heap" // live, after all updates and reads
 	Heap        = "heap"         // an object, when synced, without the heap of the empty process
-	FinalHeap   = "final heap"   // the same after the last run
-	GetCPU      = "get cpu"      // of reading a random pod from the cache
+	GetCPU      = "get cpu"      // of reading a random custom resource from the cache
 	LabelCPU    = "label cpu"    // of reading the pods of one application, in all namespaces
 	ListCPU     = "list cpu"     // of reading all pods
-	IdleCPU     = "idle cpu"     // a second
 )
 
-// callRecorder records the calls of the handler and the worker.
+// callRecorder records the calls of the worker.
 type callRecorder struct {
 	job     *Job
 	reads   map[string]func() error // by the name of their result
 	synced  chan struct{}
-	last    chan struct{} // one for each update of the pod that ends a run
-	mu      sync.Mutex    // guards heard
-	heard   []int64       // when the handler was called in a run
+	last    chan struct{} // one for each update of Job.Last
 	initial int           // initial objects that have not arrived; only the worker uses it
-}
-
-// recordHandlerCall is called by the handler.
-func (f *callRecorder) recordHandlerCall() {
-	now := time.Now().UnixNano()
-	f.mu.Lock()
-	if len(f.heard) < cap(f.heard) {
-		f.heard = append(f.heard, now)
-	}
-	f.mu.Unlock()
 }
 
 // recordWorkerCall is called by the worker.
@@ -151,10 +110,7 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 		return fmt.Errorf("client: job: %w", err)
 	}
 	if j.Order {
-		j.measureInVirtualTimeAndExit(order.Measure, out)
-	}
-	if j.Failover {
-		j.measureInVirtualTimeAndExit(failover.Measure, out)
+		j.measureOrderAndExit(out)
 	}
 	result, err := j.do()
 	if err != nil {
@@ -163,28 +119,26 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 	return json.NewEncoder(out).Encode(result)
 }
 
-func (j *Job) do() (Result, error) {
-	if j.Queue > 0 {
-		return j.measureWorkQueue()
+// measureOrderAndExit prints the result of order.Measure, and ends the process. Virtual time exists only in a
+// test, so the result is followed by a test's verdict.
+func (j *Job) measureOrderAndExit(out io.Writer) {
+	measure := func(t *testing.T) {
+		if err := json.NewEncoder(out).Encode(order.Measure(t, j.Side)); err != nil {
+			t.Error(err)
+		}
 	}
-	config, err := j.config()
+	matchAll := func(_, _ string) (bool, error) { return true, nil }
+	testing.Main(matchAll, []testing.InternalTest{{Name: j.Side, F: measure}}, nil, nil)
+}
+
+func (j *Job) do() (Result, error) {
+	config, err := clientcmd.RESTConfigFromKubeConfig(j.Kubeconfig)
 	if err != nil {
 		return nil, err
 	}
-	if j.Reads > 0 {
-		return j.measureReads(config)
-	}
+	config.QPS = -1
 	if j.Lists {
 		return j.measureLists(config)
-	}
-	if j.Scope {
-		return j.measureEntries(config)
-	}
-	if j.WriteThenRead > 0 {
-		return j.measureWriteThenRead(config)
-	}
-	if j.Idle > 0 {
-		return j.measureIdleCPU(config)
 	}
 	var watches firstWatches
 	watches.addTo(config)
@@ -196,7 +150,7 @@ func (j *Job) do() (Result, error) {
 		start = startAppOperator
 	}
 	result, empty := Result{}, liveHeap()
-	err = j.profiled("sync", func() error {
+	err = j.profiled("testing", func() error {
 		began := processCPUTime()
 		if err := start(f, config); err != nil {
 			return err
@@ -210,19 +164,13 @@ func (j *Job) do() (Result, error) {
 		return nil, err
 	}
 	result[Heap] = (liveHeap() - empty) / float64(count)
-	if len(j.Runs) > 0 {
+	if j.Updates > 0 {
 		watches.end()
-	}
-	for _, run := range j.Runs {
-		if err := j.profiled(run.Name, func() error { return f.measureRun(run, result) }); err != nil {
-			return nil, fmt.Errorf("%s: %w", run.Name, err)
+		if err := j.profiled("update", func() error { return f.measureUpdates(result) }); err != nil {
+			return nil, fmt.Errorf("updates: %w", err)
 		}
 	}
-	f.mu.Lock()
-	f.heard = nil
-	f.mu.Unlock()
 	result[PeakRSS] = procStatusBytes("VmHWM")
-	result[FinalHeap] = (liveHeap() - empty) / float64(count)
 	for _, name := range slices.Sorted(maps.Keys(f.reads)) {
 		if j.ReadFor > 0 {
 			err = errors.Join(err, j.profiled(name, func() (err error) {
@@ -236,16 +184,7 @@ func (j *Job) do() (Result, error) {
 }
 
 var starts = map[string]func(*callRecorder, *rest.Config) error{
-	"client-go": startClientGoPipeline, "hark": startHarkPipeline, "floor": startRawWatch, "manager": startManager,
-}
-
-// CheckSide returns an error for an unknown side or suffix.
-func CheckSide(side string) error {
-	const form = `(client-go(\+strip|\+slim|\+tuned)?|hark(\+controller(\+index)?(\+filter)?(\+mapping)?(\+list)?|\+dash|\+view|\+replica)?|floor|manager(\+hark)?(\+strip|\+index|\+tuned)?)(\+siblings)?(\+http1)?(\+plain)?`
-	if !regexp.MustCompile("^" + form + "$").MatchString(side) {
-		return fmt.Errorf("%q does not match %s", side, form)
-	}
-	return nil
+	"client-go": startClientGoPipeline, "hark": startHarkPipeline, "manager": startManager,
 }
 
 func (j *Job) has(suffix string) bool { return strings.Contains(j.Side, suffix) }
@@ -278,14 +217,10 @@ func liveHeap() float64 {
 	return float64(stats.HeapAlloc)
 }
 
-// measureRun measures one run.
-func (f *callRecorder) measureRun(run Run, result Result) error {
-	f.mu.Lock()
-	f.heard = make([]int64, 0, run.Updates)
-	f.mu.Unlock()
+// measureUpdates asks for the updates of the job, and adds UpdateCPU to result.
+func (f *callRecorder) measureUpdates(result Result) error {
 	began := processCPUTime()
-	url := fmt.Sprintf("%s/run?updates=%d&rate=%d", f.job.Server.Control, run.Updates, run.Rate)
-	response, err := http.Post(url, "", nil)
+	response, err := http.Post(f.job.UpdateURL, "", nil)
 	if err != nil {
 		return err
 	}
@@ -296,64 +231,8 @@ func (f *callRecorder) measureRun(run Run, result Result) error {
 	}
 	<-f.last
 	waitUntilIdle()
-	if run.Updates == 0 {
-		return nil
-	}
-	result[run.Name+" cpu"] = (processCPUTime() - began).Seconds() / float64(run.Updates)
-
-	var sent []int64
-	if err := json.NewDecoder(response.Body).Decode(&sent); err != nil {
-		return err
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if run.Rate == 0 || len(f.heard) != len(sent) { // updates of one object may have been merged
-		return nil
-	}
-	took := make([]float64, len(sent))
-	for i := range sent {
-		took[i] = float64(f.heard[i]-sent[i]) / 1e9
-	}
-	result[run.Name+" p50"] = report.Quantile(took, 0.5)
-	result[run.Name+" p99"] = report.Quantile(took, 0.99)
+	result[UpdateCPU] = (processCPUTime() - began).Seconds() / float64(f.job.Updates)
 	return nil
-}
-
-// config returns a user's configuration, with the changes that the suffixes of the
-// side's name ask for.
-func (j *Job) config() (*rest.Config, error) {
-	c := &rest.Config{Host: j.Server.URL}
-	c.CAData = j.Server.CA
-	if len(j.Server.Kubeconfig) > 0 {
-		var err error
-		c, err = clientcmd.RESTConfigFromKubeConfig(j.Server.Kubeconfig)
-		if err != nil {
-			return nil, err
-		}
-	}
-	c.QPS = -1
-	if j.has("+http1") {
-		c.NextProtos = []string{"http/1.1"}
-	}
-	c.DisableCompression = j.has("+plain")
-	return c, nil
-}
-
-// measureIdleCPU measures for ten seconds the CPU time of informers that get only bookmarks.
-func (j *Job) measureIdleCPU(config *rest.Config) (Result, error) {
-	start := startIdleClientGoInformer
-	if j.Side != "client-go" {
-		start = startIdleHarkInformer
-	}
-	for range j.Idle {
-		if err := start(config); err != nil {
-			return nil, err
-		}
-	}
-	const seconds = 10
-	began := processCPUTime()
-	time.Sleep(seconds * time.Second)
-	return Result{IdleCPU: (processCPUTime() - began).Seconds() / seconds}, nil
 }
 
 // profiled runs do, and writes a CPU profile of it if requested.

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 
@@ -15,10 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
-	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/kube"
 )
 
 // App is a custom resource with a pod template.
@@ -59,54 +55,23 @@ func (l *AppList) DeepCopyObject() runtime.Object {
 	return c
 }
 
-// startAppOperator starts an operator that reads each App when it changes, and nothing else.
+// startAppOperator starts an operator that reads each App, and nothing else.
 func startAppOperator(f *callRecorder, config *rest.Config) error {
 	scheme.Scheme.AddKnownTypes(input.Apps.GVK.GroupVersion(), &App{}, &AppList{})
 	metav1.AddToGroupVersion(scheme.Scheme, input.Apps.GVK.GroupVersion())
-	var keys []hark.Key // of every fourth App; complete when all have been reconciled
-	record := func(k hark.Key) {
-		if f.initial%4 == 1 {
-			keys = append(keys, k)
-		}
-		f.recordWorkerCall(k == f.job.Server.Last)
-	}
-	start := startAppManager
-	if f.job.Side == "hark" {
-		start = startAppController
-	}
-	get, err := start(f.job, config, record)
+	ctx := context.Background()
+	manager := f.job.newManager(config)
+	get := func(k client.ObjectKey) error { return manager.GetClient().Get(ctx, k, &App{}) }
+	var keys []client.ObjectKey // of every fourth App; complete when all have been reconciled
 	f.reads = map[string]func() error{GetCPU: func() error { return get(keys[rand.N(len(keys))]) }}
-	return err
-}
-
-func startAppManager(job *Job, config *rest.Config, record func(hark.Key)) (get func(hark.Key) error, err error) {
-	ctx, manager := context.Background(), job.newManager(config)
-	get = func(k hark.Key) error { return manager.GetClient().Get(ctx, client.ObjectKey(k), &App{}) }
-	err = ctrl.NewControllerManagedBy(manager).For(&App{}).Complete(reconcile.Func(func(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
-		k := hark.Key(r.NamespacedName)
-		record(input.Must(k, get(k)))
+	err := ctrl.NewControllerManagedBy(manager).For(&App{}).Complete(reconcile.Func(func(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
+		input.Must(r, get(r.NamespacedName))
+		if f.initial%4 == 1 {
+			keys = append(keys, r.NamespacedName)
+		}
+		f.recordWorkerCall(false)
 		return ctrl.Result{}, nil
 	}))
 	go func() { panic(manager.Start(ctx)) }() // it ends with the process
-	return get, err
-}
-
-func startAppController(_ *Job, config *rest.Config, record func(hark.Key)) (get func(hark.Key) error, err error) {
-	ctx, api, quiet := context.Background(), input.Must(kube.New(config, kube.Options{})), slog.New(slog.DiscardHandler)
-	shared := informer.NewFactory(api, informer.Options{Logger: quiet})
-	apps, err := informer.For[App](ctx, shared)
-	manager := hark.NewManager(api, hark.ManagerOptions{Logger: quiet, Cache: hark.CacheOptions{Factory: shared}})
-	controller := hark.New(manager, hark.Options[App]{
-		Workers: 1,
-		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *App) (hark.Result, error) {
-			record(k)
-			return hark.Result{}, nil
-		},
-	})
-	go func() { panic(shared.Run(ctx)) }() // they end with the process
-	go func() { panic(controller.Run(ctx)) }()
-	return func(k hark.Key) error {
-		_, err := apps.Get(ctx, k)
-		return err
-	}, err
+	return err
 }

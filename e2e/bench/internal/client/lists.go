@@ -17,8 +17,12 @@ import (
 // ListShape is a namespace with Total pods, of which a list by label returns Selected.
 type ListShape struct{ Selected, Total int }
 
-// ListShapes are the shapes that a job with Lists measures.
-var ListShapes = []ListShape{{5, 3000}, {5, 20}, {500, 500}}
+// The shapes that a job with Lists measures.
+var (
+	FewOfMany      = ListShape{5, 3000}
+	WholeNamespace = ListShape{500, 500}
+	listShapes     = []ListShape{FewOfMany, WholeNamespace}
+)
 
 // String names the namespace, and the CPU time of one list in a Result.
 func (s ListShape) String() string { return fmt.Sprintf("%d-of-%d", s.Selected, s.Total) }
@@ -26,9 +30,9 @@ func (s ListShape) String() string { return fmt.Sprintf("%d-of-%d", s.Selected, 
 // LoadLists stores the pods for a job with Lists.
 func LoadLists(server *harktest.Server) error {
 	var failures []error
-	for _, shape := range ListShapes {
+	for _, shape := range listShapes {
 		n := 0
-		for pod := range input.Must(input.Set{Kind: input.Pods, Count: shape.Total, Mix: input.Alike}.Objects()) {
+		for pod := range input.Must(input.Set{Kind: input.Pods, Count: shape.Total, Alike: true}.Objects()) {
 			pod.SetNamespace(shape.String())
 			pod.SetName(fmt.Sprint("pod-", n))
 			pod.SetUID("")
@@ -47,7 +51,7 @@ func (j *Job) measureLists(config *rest.Config) (Result, error) {
 	go func() { panic(manager.Start(ctx)) }() // it ends with the process
 	manager.GetCache().WaitForCacheSync(ctx)
 	result := Result{}
-	for _, shape := range ListShapes {
+	for _, shape := range listShapes {
 		list := func() error {
 			var pods corev1.PodList
 			err := manager.GetClient().List(ctx, &pods, client.InNamespace(shape.String()), ofApp("app-0"))

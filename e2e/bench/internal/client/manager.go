@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync/atomic"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -61,10 +60,8 @@ func (j *Job) newManager(config *rest.Config) ctrl.Manager {
 	if j.has("+hark") {
 		o.NewCache = harkcache.New
 	}
-	if j.has("+strip") || j.has("+tuned") {
-		o.Cache.DefaultTransform = cache.TransformStripManagedFields()
-	}
 	if j.has("+tuned") {
+		o.Cache.DefaultTransform = cache.TransformStripManagedFields()
 		o.Cache.DefaultUnsafeDisableDeepCopy = new(true)
 	}
 	return input.Must(ctrl.NewManager(config, o))
@@ -87,14 +84,11 @@ func (j *Job) selectorOfApps(manager ctrl.Manager) func(app string) client.ListO
 // startManager starts an operator for Widgets. It owns Deployments, and watches pods, Secrets and
 // unstructured Gadgets. Pods have a field index, and a predicate that reads both versions.
 func startManager(f *callRecorder, config *rest.Config) error {
-	if f.job.has("+siblings") {
+	if f.job.Siblings {
 		return startSiblingsManager(f, config)
 	}
 	scheme.Scheme.AddKnownTypes(input.Widgets.GVK.GroupVersion(), &Widget{}, &WidgetList{})
 	metav1.AddToGroupVersion(scheme.Scheme, input.Widgets.GVK.GroupVersion())
-	if len(f.job.Sets) < 2 {
-		return errors.New("client: a manager needs the kinds of the group manager")
-	}
 	ctx, manager := context.Background(), f.job.newManager(config)
 	ofApp := f.job.selectorOfApps(manager)
 	api := manager.GetClient()
@@ -103,22 +97,17 @@ func startManager(f *callRecorder, config *rest.Config) error {
 		err := api.List(ctx, &pods, options...)
 		return expectSome(pods.Items, err)
 	}
-	var keys []client.ObjectKey // of every fourth pod; complete before the first reconcile
 	f.reads = map[string]func() error{
-		GetCPU:   func() error { return api.Get(ctx, keys[rand.N(len(keys))], &corev1.Pod{}) },
 		LabelCPU: func() error { return listPods(ofApp(input.FewPods["app"])) },
 		ListCPU:  func() error { return listPods() },
 	}
 	readinessChanged := builder.WithPredicates(predicate.Funcs{
-		CreateFunc: func(e event.CreateEvent) bool {
+		CreateFunc: func(event.CreateEvent) bool {
 			f.initial--
-			if f.initial%4 == 0 {
-				keys = append(keys, client.ObjectKeyFromObject(e.Object))
-			}
 			return true
 		},
 		UpdateFunc: func(e event.UpdateEvent) bool {
-			f.recordWorkerCall(client.ObjectKeyFromObject(e.ObjectNew) == client.ObjectKey(f.job.Server.Last))
+			f.recordWorkerCall(client.ObjectKeyFromObject(e.ObjectNew) == client.ObjectKey(f.job.Last))
 			return e.ObjectOld.(*corev1.Pod).Status.ContainerStatuses[0].Ready != e.ObjectNew.(*corev1.Pod).Status.ContainerStatuses[0].Ready
 		},
 	})

@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -41,36 +40,6 @@ type podView struct {
 	} `json:"status"`
 }
 
-// replicaView has what a controller of ReplicaSets needs.
-type replicaView struct {
-	kube.View[corev1.Pod]
-	Metadata struct {
-		Name        string                  `json:"name"`
-		UID         types.UID               `json:"uid"`
-		Labels      map[string]string       `json:"labels"`
-		Owners      []metav1.OwnerReference `json:"ownerReferences"`
-		Created     metav1.Time             `json:"creationTimestamp"`
-		Deleted     *metav1.Time            `json:"deletionTimestamp"`
-		Annotations struct {
-			Cost string `json:"controller.kubernetes.io/pod-deletion-cost"`
-		} `json:"annotations"`
-	} `json:"metadata"`
-	Spec struct {
-		Node string `json:"nodeName"`
-	} `json:"spec"`
-	Status struct {
-		Phase      corev1.PodPhase `json:"phase"`
-		Conditions []struct {
-			Type   corev1.PodConditionType `json:"type"`
-			Status corev1.ConditionStatus  `json:"status"`
-			Since  metav1.Time             `json:"lastTransitionTime"`
-		} `json:"conditions"`
-		Containers []struct {
-			Restarts int32 `json:"restartCount"`
-		} `json:"containerStatuses"`
-	} `json:"status"`
-}
-
 // slimPod is a transform for client-go that keeps what Hark keeps for a podView.
 func slimPod(object any) (any, error) {
 	pod, ok := object.(*corev1.Pod)
@@ -93,20 +62,17 @@ func slimPod(object any) (any, error) {
 }
 
 // startViewPipeline starts an informer of views, a queue and a worker.
-func startViewPipeline[T any](f *callRecorder, client *kube.Client) {
+func startViewPipeline(f *callRecorder, client *kube.Client) {
 	ctx := context.Background()
 	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
-	pods := input.Must(informer.For[T](ctx, shared))
+	pods := input.Must(informer.For[podView](ctx, shared))
 	q := workqueue.New(workqueue.Options[hark.Key]{})
-	input.Must(pods.AddHandler(informer.Handler[T]{OnKey: func(k hark.Key) {
-		f.recordHandlerCall()
-		q.Add(k)
-	}}))
+	input.Must(pods.AddHandler(informer.Handler[podView]{OnKey: q.Add}))
 	f.reads = map[string]func() error{ListCPU: func() error { return expectSome(pods.ListReadOnly(ctx, "", nil)) }}
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 	go func() {
 		input.Must(ctx, shared.WaitSync(ctx))
-		work(f, q, f.job.Server.Last, func(k hark.Key) error {
+		work(f, q, f.job.Last, func(k hark.Key) error {
 			_, err := pods.GetReadOnly(ctx, k)
 			return err
 		})
@@ -123,7 +89,7 @@ func startSiblingsController[T any](f *callRecorder, client *kube.Client, list l
 		Workers: 1,
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
 			input.Must(k, expectSome(list(ctx, c, hark.InNamespace(k.Namespace), hark.MatchingLabels(labels.Set{"app": appOf(pod)}))))
-			f.recordWorkerCall(k == f.job.Server.Last)
+			f.recordWorkerCall(k == f.job.Last)
 			return hark.Result{}, nil
 		},
 	})
@@ -141,7 +107,7 @@ func startSiblingsManager(f *callRecorder, config *rest.Config) error {
 		input.Must(r, api.Get(ctx, r.NamespacedName, &pod))
 		err := api.List(ctx, &siblings, client.InNamespace(r.Namespace), ofApp(pod.Labels["app"]))
 		input.Must(r, expectSome(siblings.Items, err))
-		f.recordWorkerCall(hark.Key(r.NamespacedName) == f.job.Server.Last)
+		f.recordWorkerCall(hark.Key(r.NamespacedName) == f.job.Last)
 		return ctrl.Result{}, nil
 	}))
 	go func() { panic(manager.Start(context.Background())) }() // it ends with the process

@@ -24,19 +24,19 @@ import (
 )
 
 // generate yields the objects of a cluster of teams. A team runs 40 applications, each in one to
-// three namespaces. With Teams, a quarter of them are among 150 public ones, and the others are the team's own.
+// three namespaces. Without Alike, a quarter of them are among 150 public ones, and the others are the team's own.
 func (s Set) generate(yield func(client.Object) bool) {
 	left := s.Count
 	for team := 0; left > 0; team++ {
 		var objects []client.Object
 		r := newRandom("team", team)
 		for i, template := range r.Perm(150)[:40] {
-			if i >= 10 && s.Mix == Teams {
+			if i >= 10 && !s.Alike {
 				template = 150 + 40*team + i
 			}
 			for _, stage := range []string{"prod", "staging", "dev"}[:1+r.IntN(3)] {
 				w := newWorkload(fmt.Sprintf("team-%04d-%s", team, stage), template)
-				if s.Mix == Alike {
+				if s.Alike {
 					w = w.madeAlike()
 				}
 				objects = append(objects, w.objects(s)...)
@@ -106,10 +106,6 @@ func (w workload) objects(s Set) []client.Object {
 	switch s.Kind {
 	case Pods:
 		return w.pods()
-	case ReplicaSets:
-		o = &appsv1.ReplicaSet{ObjectMeta: w.metadata(w.name+"-"+w.template.Labels["pod-template-hash"], "Deployment"),
-			Spec:   appsv1.ReplicaSetSpec{Replicas: &n, Selector: selector, Template: w.template},
-			Status: appsv1.ReplicaSetStatus{Replicas: n, ReadyReplicas: n, AvailableReplicas: n, ObservedGeneration: 1}}
 	case Deployments:
 		o = &appsv1.Deployment{ObjectMeta: w.metadata(w.name, Widgets.GVK.Kind), Spec: appsv1.DeploymentSpec{Replicas: &n, Selector: selector, Template: w.template}}
 	case Secrets:

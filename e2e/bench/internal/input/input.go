@@ -7,14 +7,12 @@ import (
 	"iter"
 	"os"
 	"slices"
-	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -27,7 +25,6 @@ import (
 var (
 	Pods        = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
 	Secrets     = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
-	ReplicaSets = kindOf(appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
 	Deployments = kindOf(appsv1.SchemeGroupVersion.WithKind("Deployment"))
 	Widgets     = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "Widget"))
 	Gadgets     = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "Gadget"))
@@ -44,20 +41,9 @@ type Set struct {
 	Kind  kube.Kind
 	Count int
 	File  string // "" means generated objects
-	Mix   Mix    // of generated objects
+	// Alike makes all generated applications from one template, with ten replicas each.
+	Alike bool
 }
-
-// Mix says how much the applications of a generated cluster have in common.
-type Mix string
-
-const (
-	// Teams run mostly applications of their own.
-	Teams Mix = ""
-	// Public applications come from 150 templates that all teams use.
-	Public Mix = "public"
-	// Alike applications come from one template, and have ten replicas each.
-	Alike Mix = "alike"
-)
 
 // Objects returns the objects. Each iteration gives the same ones.
 func (s Set) Objects() (iter.Seq[client.Object], error) {
@@ -128,13 +114,9 @@ func Encode(o client.Object) []byte {
 	return Must(json.Marshal(o))
 }
 
-// Change changes an object as a cluster would. A pod's first container fails or restarts. Other objects get an annotation.
+// Change changes a generated pod as a cluster would: its first container fails or restarts.
 func Change(o client.Object, seed int) {
-	pod, ok := o.(*corev1.Pod)
-	if !ok || len(pod.Status.ContainerStatuses) == 0 {
-		o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{"example.com/change": strconv.Itoa(seed)}))
-		return
-	}
+	pod := o.(*corev1.Pod)
 	r := newRandom("change", seed)
 	now, c, status := r.time(), &pod.Status.ContainerStatuses[0], corev1.ConditionFalse
 	c.Ready = !c.Ready

@@ -12,26 +12,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/e2e/bench/internal/report"
 	"github.com/gocampus/hark/watch"
 )
 
 // Names of the measured values. Times are in seconds.
 const (
-	ChangeWait      = "change wait"       // after a restart, the 99th percentile
-	MissedChange    = "missed change"     // from the restart until the key that changed before it is done
-	MissedEarlier   = "missed earlier"    // the same if 1,000 other keys have changed after it
-	MissedChild     = "missed child"      // the same if only its child has changed
-	FirstList       = "first list"        // until it is done, under too many changes
-	QuickKeys       = "quick keys"        // until they are done, beside slow keys of another namespace
-	QuickNeighbors  = "quick neighbors"   // the same beside slow keys of their own namespace
-	HerdCalls       = "herd calls"        // of failing keys, in the busiest second of the second minute
-	LoopCalls       = "loop calls"        // of a key that fails and changes itself, in the first minute
-	UnseenLoopCalls = "unseen loop calls" // the same if it writes with a client that Hark does not know
+	MissedChange  = "missed change"  // from the restart until the key that changed before it is done
+	MissedEarlier = "missed earlier" // the same if 1,000 other keys have changed after it
+	FirstList     = "first list"     // until it is done, under too many changes
+	QuickKeys     = "quick keys"     // until they are done, beside slow keys of another namespace
+	HerdCalls     = "herd calls"     // of failing keys, in the busiest second of the second minute
+	LoopCalls     = "loop calls"     // of a key that fails and changes itself, in the first minute
 )
-
-// RestartReconcile is the mean duration of a reconcile for ChangeWait and MissedChange.
-const RestartReconcile = 100 * time.Millisecond
 
 // Measure plays all cases to a side. It needs a test, because only that can have virtual time.
 func Measure(t *testing.T, side string) map[string]float64 {
@@ -41,7 +33,7 @@ func Measure(t *testing.T, side string) map[string]float64 {
 	}
 	result := map[string]float64{}
 	for _, measure := range []func(*trial, map[string]float64){
-		restart, restartAfterManyWrites, restartAfterChildChange, overload, namespaces, oneNamespace, herd, hotLoop, unseenHotLoop,
+		restart, restartAfterManyWrites, overload, namespaces, herd, hotLoop,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			measure(&trial{t: t, start: start, random: rand.New(rand.NewPCG(1, 1))}, result)
@@ -55,11 +47,6 @@ func restart(tr *trial, result map[string]float64) {
 	missed := tr.prepareRestart()
 	tr.missed = []*object{missed}
 	tr.run(10 * time.Minute)
-	var waits []float64
-	for _, o := range tr.changes {
-		waits = append(waits, (o.starts[0] - o.created).Seconds())
-	}
-	result[ChangeWait] = report.Quantile(waits, 0.99)
 	result[MissedChange] = missed.firstEnd().Seconds()
 }
 
@@ -74,18 +61,11 @@ func restartAfterManyWrites(tr *trial, result map[string]float64) {
 	result[MissedEarlier] = missed.firstEnd().Seconds()
 }
 
-// restartAfterChildChange is like restart, but the change before the start was one of the key's child.
-func restartAfterChildChange(tr *trial, result map[string]float64) {
-	tr.owner = tr.prepareRestart()
-	tr.run(10 * time.Minute)
-	result[MissedChild] = tr.owner.firstEnd().Seconds()
-}
-
 // prepareRestart adds the first list and the later changes. It returns the object in the middle, by name and by age.
 func (tr *trial) prepareRestart() *object {
 	tr.workers = 2
-	listed := tr.list("default", 10_000, RestartReconcile)
-	tr.change("default", 300, RestartReconcile, time.Second/2, time.Second)
+	listed := tr.list("default", 10_000, 100*time.Millisecond)
+	tr.change("default", 300, 100*time.Millisecond, time.Second/2, time.Second)
 	return listed[len(listed)/2]
 }
 
@@ -100,23 +80,13 @@ func overload(tr *trial, result map[string]float64) {
 
 // namespaces has 1,000 slow changes in one namespace, and 5 s later 1,000 quick ones in another.
 func namespaces(tr *trial, result map[string]float64) {
-	result[QuickKeys] = tr.runQuickBehindSlow("quick").Seconds()
-}
-
-// oneNamespace is like namespaces, but all changes are in the same one.
-func oneNamespace(tr *trial, result map[string]float64) {
-	result[QuickNeighbors] = tr.runQuickBehindSlow("slow").Seconds()
-}
-
-// runQuickBehindSlow returns the time for the quick changes, which are in the given namespace.
-func (tr *trial) runQuickBehindSlow(namespace string) time.Duration {
 	const later = 5 * time.Second
 	tr.workers = 10
 	tr.tunedWorkers = 100
 	tr.change("slow", 1000, 10*time.Second, 0, 0)
-	quick := tr.change(namespace, 1000, 10*time.Millisecond, later, 0)
+	quick := tr.change("quick", 1000, 10*time.Millisecond, later, 0)
 	tr.run(20 * time.Minute)
-	return lastEnd(quick) - later
+	result[QuickKeys] = (lastEnd(quick) - later).Seconds()
 }
 
 // herd has 10,000 keys that always fail.
@@ -138,24 +108,13 @@ func herd(tr *trial, result map[string]float64) {
 
 // hotLoop has a reconcile that writes a new error into the status, and returns it.
 func hotLoop(tr *trial, result map[string]float64) {
-	result[LoopCalls] = float64(tr.runHotLoop())
-}
-
-// unseenHotLoop is like hotLoop, but Hark cannot tell the write from that of another process.
-func unseenHotLoop(tr *trial, result map[string]float64) {
-	tr.usesOtherClient = true
-	result[UnseenLoopCalls] = float64(tr.runHotLoop())
-}
-
-// runHotLoop returns the number of reconciles.
-func (tr *trial) runHotLoop() int {
 	tr.workers = 2
 	tr.fails = true
 	tr.writesStatus = true
 	o := tr.list("default", 1, 10*time.Millisecond)[0]
 	o.duration = 10 * time.Millisecond // exactly
 	tr.run(time.Minute)
-	return len(o.starts)
+	result[LoopCalls] = float64(len(o.starts))
 }
 
 // object is an object of a trial. Its times count from the start of the controller.
@@ -187,12 +146,9 @@ type trial struct {
 	tunedWorkers int       // replaces workers for the tuned peer, unless it is 0
 	listed       []*object // exist before the start, in the order of their keys
 	missed       []*object // are listed objects whose spec has changed before the start, in this order
-	owner        *object   // is a listed object whose child has changed last; it may be nil
 	changes      []*object // are created after the start, in this order
 	// fails makes each reconcile return an error, and writesStatus makes it change its object.
 	fails, writesStatus bool
-	// usesOtherClient makes Hark's reconcile write with a client that is not made from Hark's.
-	usesOtherClient bool
 
 	// run sets these before the side starts.
 	byKey  map[watch.Key]*object

@@ -19,7 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/controllerruntime/harkqueue"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -31,8 +30,7 @@ type startFunc func(*trial) (write func(watch.Key), stop func())
 
 var sides = map[string]startFunc{
 	"client-go":     startClientGo,
-	"manager":       func(tr *trial) (func(watch.Key), func()) { return startPriorityQueue(tr, newStockQueue) },
-	"manager+hark":  func(tr *trial) (func(watch.Key), func()) { return startPriorityQueue(tr, harkqueue.New) },
+	"manager":       startPriorityQueue,
 	"manager+tuned": startTunedQueue,
 	"hark":          startHark,
 }
@@ -55,13 +53,6 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 	for _, o := range tr.missed {
 		write(o.key)
 	}
-	var watches []hark.Watch
-	if tr.owner != nil {
-		watches = append(watches, hark.Owns[corev1.Secret]())
-		if err := server.Put(childOf(tr.owner.key)); err != nil {
-			tr.t.Fatal(err)
-		}
-	}
 	client, err := kube.New(server.Config(), kube.Options{})
 	if err != nil {
 		tr.t.Fatal(err)
@@ -70,16 +61,12 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 	config := client.Config()
 	config.QPS = -1 // as the peers have no limit
 	api, err := corev1client.NewForConfigAndClient(config, client.HTTP())
-	if tr.usesOtherClient {
-		api, err = corev1client.NewForConfig(server.Config())
-	}
 	if err != nil {
 		tr.t.Fatal(err)
 	}
 	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
 	controller := hark.New(manager, hark.Options[corev1.Pod]{
 		Workers: tr.workers,
-		Watches: watches,
 		Reconcile: func(ctx context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Pod) (hark.Result, error) {
 			return hark.Result{}, tr.reconcile(key, func(key watch.Key) {
 				patch := fmt.Appendf(nil, `{"status":{"message":"failed at %s"}}`, time.Now())
@@ -103,13 +90,6 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 	}
 }
 
-func childOf(owner watch.Key) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
-		Namespace: owner.Namespace, Name: "child",
-		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: owner.Name, UID: types.UID(owner.Name), Controller: new(true)}},
-	}}
-}
-
 // startClientGo uses client-go's queue as its sample-controller does, with the default rate limiter.
 func startClientGo(tr *trial) (write func(watch.Key), stop func()) {
 	q := clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[watch.Key]())
@@ -131,19 +111,15 @@ func startClientGo(tr *trial) (write func(watch.Key), stop func()) {
 	})
 }
 
-type (
-	requestQueue   = clientqueue.TypedRateLimitingInterface[reconcile.Request]
-	requestLimiter = clientqueue.TypedRateLimiter[reconcile.Request]
-)
-
-func newStockQueue(name string, limiter requestLimiter) requestQueue {
-	return priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = limiter })
+// newPriorityQueue returns controller-runtime's queue with its default rate limiter.
+func newPriorityQueue() priorityqueue.PriorityQueue[reconcile.Request] {
+	limiter := clientqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](5*time.Millisecond, 1000*time.Second)
+	return priorityqueue.New("order", func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = limiter })
 }
 
-// startPriorityQueue uses a queue as a controller of controller-runtime does, with its default rate limiter.
-func startPriorityQueue(tr *trial, newQueue func(string, requestLimiter) requestQueue) (write func(watch.Key), stop func()) {
-	limiter := clientqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](5*time.Millisecond, 1000*time.Second)
-	q := newQueue("order", limiter).(priorityqueue.PriorityQueue[reconcile.Request])
+// startPriorityQueue uses the queue as a controller of controller-runtime does.
+func startPriorityQueue(tr *trial) (write func(watch.Key), stop func()) {
+	q := newPriorityQueue()
 	for _, o := range tr.listed {
 		addWithPriority(q, o.key, handler.LowPriority)
 	}
@@ -154,11 +130,9 @@ func startPriorityQueue(tr *trial, newQueue func(string, requestLimiter) request
 // startTunedQueue uses controller-runtime's queue as a controller does whose author has foreseen each case:
 //   - A handler gives a listed object the priority of a change if its generation is not its observedGeneration.
 //   - GenerationChangedPredicate drops the events of writes to the status.
-//   - The rate limiter is client-go's, which also limits all retries together.
 //   - Slow reconciles get more workers.
 func startTunedQueue(tr *trial) (write func(watch.Key), stop func()) {
-	limiter := clientqueue.DefaultTypedControllerRateLimiter[reconcile.Request]()
-	q := newStockQueue("order", limiter).(priorityqueue.PriorityQueue[reconcile.Request])
+	q := newPriorityQueue()
 	for _, o := range tr.listed {
 		priority := handler.LowPriority
 		if slices.Contains(tr.missed, o) {

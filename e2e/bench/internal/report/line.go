@@ -123,13 +123,3 @@ func Spread(samples []float64) float64 {
 	}
 	return (slices.Max(samples) - slices.Min(samples)) / Median(samples)
 }
-
-// Quantile returns a quantile of the samples: with part 0.99, the value that 99 of
-// 100 samples do not exceed. It returns NaN for none.
-func Quantile(samples []float64, part float64) float64 {
-	if len(samples) == 0 {
-		return math.NaN()
-	}
-	sorted := slices.Sorted(slices.Values(samples))
-	return sorted[min(int(part*float64(len(sorted))), len(sorted)-1)]
-}

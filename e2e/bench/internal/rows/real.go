@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,10 +17,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
 	runtimeclient "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
-	"github.com/gocampus/hark/e2e/bench/internal/apiserver"
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/cluster"
@@ -28,24 +31,37 @@ import (
 // writers is the number of concurrent requests to the real API server.
 const writers = 16
 
-// measureRealServer runs a job against a real API server and its store.
-func (r *Runner) measureRealServer(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute) // after a timeout the other rows are still printed
-	defer cancel()
-	fmt.Fprintln(r.Log, "# starting a control plane")
+// StartRealCluster starts kube-apiserver and etcd, which it builds the first time.
+func StartRealCluster(ctx context.Context, log io.Writer) (kubeconfig []byte, stop func(), err error) {
+	fmt.Fprintln(log, "# starting a control plane")
 	c, err := cluster.New(ctx, cluster.Options{
 		APIServerArgs: []string{"--disable-admission-plugins=ServiceAccount,Priority"}, // the objects that they require do not exist
-		Build:         cluster.BuildOptions{Progress: r.Log},
+		Build:         cluster.BuildOptions{Progress: log},
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	defer c.Close()
-	kubeconfig, err := c.Kubeconfig("bench", "system:masters")
+	kubeconfig, err = c.Kubeconfig("bench", "system:masters")
+	if err != nil {
+		c.Close()
+		return nil, nil, err
+	}
+	return kubeconfig, func() { c.Close() }, nil
+}
+
+// measureCluster creates the objects of a job in a new cluster, and updates its pods for each side.
+func (r *Runner) measureCluster(ctx context.Context, sides []string, job client.Job) (samples, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute) // after a timeout the other rows are still printed
+	defer cancel()
+	kubeconfig, stop, err := r.StartCluster(ctx, r.Log)
 	if err != nil {
 		return nil, err
 	}
-	config := c.Config()
+	defer stop()
+	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+	if err != nil {
+		return nil, err
+	}
 	config.QPS = -1
 	config.WarningHandler = rest.NoWarnings{}
 	api, err := runtimeclient.New(config, runtimeclient.Options{})
@@ -71,12 +87,18 @@ func (r *Runner) measureRealServer(ctx context.Context, sides []string, rounds i
 		return api.Status().Update(ctx, pods[n], kubelet)
 	}
 	last := len(pods) - 1
-	control := apiserver.Control(func(ctx context.Context, updates, _ int) ([]int64, error) {
-		return nil, errors.Join(forEachParallel(ctx, updates-1, func(i int) error { return update(ctx, i*7919%last) }), update(ctx, last))
-	})
-	defer control.Close()
-	job.Server = apiserver.Hello{Kubeconfig: kubeconfig, Control: control.URL, Last: watch.Key(runtimeclient.ObjectKeyFromObject(pods[last]))}
-	return r.runAlternatingRounds(ctx, sides, rounds, job)
+	updater := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		ctx := request.Context()
+		err := forEachParallel(ctx, job.Updates-1, func(i int) error { return update(ctx, i*7919%last) }) // a prime, so that no pod repeats
+		if err := errors.Join(err, update(ctx, last)); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	}))
+	defer updater.Close()
+	job.Kubeconfig = kubeconfig
+	job.UpdateURL = updater.URL
+	job.Last = watch.Key(runtimeclient.ObjectKeyFromObject(pods[last]))
+	return r.runAlternatingRounds(ctx, sides, job)
 }
 
 const kubelet = runtimeclient.FieldOwner("kubelet")

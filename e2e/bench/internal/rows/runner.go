@@ -12,20 +12,21 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
-	"github.com/gocampus/hark/e2e/bench/internal/report"
+	"github.com/gocampus/hark/harktest"
 )
 
 // Runner runs jobs, each in a process of its own.
 type Runner struct {
 	// Program is this program's file.
 	Program string
-	// Sides replace those of each group, unless they are nil.
-	Sides []string
+	// Rounds is how many times each side is measured.
+	Rounds int
+	// StartCluster starts the empty API server for a group with updates; see StartRealCluster.
+	StartCluster func(ctx context.Context, log io.Writer) (kubeconfig []byte, stop func(), err error)
 	// Profiles is the directory for CPU profiles of the first round; "" makes none.
 	Profiles string
 	// Log receives the progress.
@@ -34,8 +35,6 @@ type Runner struct {
 
 // samples holds the measured values by side and name, one for each round.
 type samples map[string]map[string][]float64
-
-func (s samples) median(side, name string) float64 { return report.Median(s[side][name]) }
 
 func (s samples) add(side string, result client.Result) {
 	if s[side] == nil {
@@ -46,8 +45,8 @@ func (s samples) add(side string, result client.Result) {
 	}
 }
 
-// runSidesAgainstServer runs a job for each side against one server of objects.
-func (r *Runner) runSidesAgainstServer(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
+// measureStaticServer runs a job for each side against the server of package apiserver.
+func (r *Runner) measureStaticServer(ctx context.Context, sides []string, job client.Job) (samples, error) {
 	ctx, stop := context.WithCancel(ctx) // ends the server
 	defer stop()
 	command := exec.CommandContext(ctx, r.Program, "serve", string(input.Must(json.Marshal(job.Sets))))
@@ -66,21 +65,32 @@ func (r *Runner) runSidesAgainstServer(ctx context.Context, sides []string, roun
 		stop()
 		_ = command.Wait() // it was killed
 	}()
-	if err := json.NewDecoder(out).Decode(&job.Server); err != nil {
+	if err := json.NewDecoder(out).Decode(&job.Kubeconfig); err != nil {
 		return nil, fmt.Errorf("the server did not start: %w", err)
 	}
-	return r.runAlternatingRounds(ctx, sides, rounds, job)
+	return r.runAlternatingRounds(ctx, sides, job)
+}
+
+// measureLists runs a job for each side against the pods of client.LoadLists.
+func (r *Runner) measureLists(ctx context.Context, sides []string, job client.Job) (samples, error) {
+	server, err := harktest.New(harktest.Options{NoCompression: true})
+	if err != nil {
+		return nil, err
+	}
+	defer server.Close()
+	if err := client.LoadLists(server); err != nil {
+		return nil, err
+	}
+	job.Kubeconfig = server.Kubeconfig()
+	return r.runAlternatingRounds(ctx, sides, job)
 }
 
 // runAlternatingRounds runs a job for the sides in turn. Every other round has the reverse order.
-func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, rounds int, job client.Job) (samples, error) {
+func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, job client.Job) (samples, error) {
 	all, order := samples{}, slices.Clone(sides)
-	for round := range rounds {
+	for round := range r.Rounds {
 		for _, job.Side = range order {
 			job := job
-			if strings.HasPrefix(job.Side, "floor") { // it cannot list again
-				job.Runs = slices.DeleteFunc(slices.Clone(job.Runs), func(r client.Run) bool { return r.Updates == 0 })
-			}
 			if r.Profiles != "" && round == 0 {
 				job.Profile = filepath.Join(r.Profiles, profileName(job))
 			}
@@ -89,7 +99,7 @@ func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, round
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", job.Side, err)
 			}
-			fmt.Fprintf(r.Log, "# round %d of %d, %s: %.1fs\n", round+1, rounds, job.Side, time.Since(began).Seconds())
+			fmt.Fprintf(r.Log, "# round %d of %d, %s: %.1fs\n", round+1, r.Rounds, job.Side, time.Since(began).Seconds())
 			all.add(job.Side, result)
 		}
 		slices.Reverse(order)
