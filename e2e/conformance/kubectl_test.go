@@ -46,7 +46,7 @@ func execNormalized(program string, first ...string) func(*testscript.TestScript
 		if err := ts.Exec(program, append(first, args...)...); (err != nil) != wantFailure {
 			ts.Fatalf("error %v; want a failure: %t", err, wantFailure)
 		}
-		output := normalized(ts.ReadFile("stderr") + ts.ReadFile("stdout"))
+		output := replaceVaryingText(ts.ReadFile("stderr") + ts.ReadFile("stdout"))
 		_, _ = io.WriteString(ts.Stdout(), output)
 	}
 }
@@ -66,7 +66,7 @@ var varyingText = []struct {
 	{regexp.MustCompile(`(?m)^\n`), ""},
 }
 
-func normalized(text string) string {
+func replaceVaryingText(text string) string {
 	for _, d := range varyingText {
 		text = d.pattern.ReplaceAllString(text, d.instead)
 	}
