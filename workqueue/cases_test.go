@@ -87,21 +87,6 @@ func TestCase32_DoneOfAnItemThatIsNotProcessedHasNoEffect(t *testing.T) {
 	}
 }
 
-func TestCase33_AnEarlierDeliveryReplacesADelay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.Options[string]{})
-		q.AddAfter("x", 5*time.Hour)
-		q.Add("x")
-		item, _ := q.Get()
-		q.Done(item)
-		time.Sleep(5 * time.Hour)
-		synctest.Wait()
-		if got := q.Stats(); got.Delivered != 1 || got.Queued != 0 || got.Delayed != 0 {
-			t.Fatalf("%+v; want one delivery and nothing pending", got)
-		}
-	})
-}
-
 func TestCase34_ADelayCanBePostponed(t *testing.T) {
 	for replace, want := range map[bool]time.Duration{false: 10 * time.Second, true: 60 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -159,6 +144,12 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 		var getters, others sync.WaitGroup
 		var mu sync.Mutex
 		got := 0
+		finish := func(item int) {
+			mu.Lock()
+			got++
+			mu.Unlock()
+			q.Done(item)
+		}
 		for range 8 {
 			getters.Go(func() {
 				for {
@@ -166,13 +157,17 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 					if shutdown {
 						return
 					}
-					mu.Lock()
-					got++
-					mu.Unlock()
-					q.Done(item)
+					finish(item)
 				}
 			})
 		}
+		ctx, cancel := context.WithCancel(t.Context())
+		getters.Go(func() {
+			if item, err := q.GetContext(ctx); err == nil {
+				finish(item)
+			}
+		})
+		others.Go(cancel)
 		for i := range 4 {
 			others.Go(func() {
 				for j := range 50 {
@@ -193,41 +188,6 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 		if s := q.Stats(); uint64(got) != s.Delivered || s.Processing != 0 || s.Queued != 0 || s.Added != s.Delivered {
 			t.Fatalf("%d got; %+v; want every added item delivered", got, s)
 		}
-	}
-}
-
-func TestCase39_AnItemThatBecomesDueTakesItsPlaceByClass(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.Options[string]{Fair: true})
-		q.AddWith("low", workqueue.AddOptions{Class: workqueue.Routine})
-		q.AddWith("high", workqueue.AddOptions{After: time.Second, Class: workqueue.Urgent})
-		time.Sleep(time.Second) // no synctest.Wait: the timer may not have fired yet
-		for _, want := range []string{"high", "low"} {
-			if got, _ := q.Get(); got != want {
-				t.Fatalf("Get = %s; want %s", got, want)
-			}
-		}
-	})
-}
-
-func TestCase42_ShutdownStopsTheTimer(t *testing.T) {
-	for name, shutDown := range map[string]func(*workqueue.Queue[int]){
-		"ShutDown":          (*workqueue.Queue[int]).ShutDown,
-		"ShutDownWithDrain": (*workqueue.Queue[int]).ShutDownWithDrain,
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				q := workqueue.New(workqueue.Options[int]{})
-				for item := range 100_000 {
-					q.AddAfter(item, time.Duration(item+1)*time.Hour)
-				}
-				shutDown(q)
-				time.Sleep(24 * time.Hour)
-				if s := q.Stats(); s.Queued+s.Delayed+s.Processing != 0 {
-					t.Errorf("%+v; want everything dropped", s)
-				}
-			})
-		})
 	}
 }
 

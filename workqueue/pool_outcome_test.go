@@ -128,12 +128,15 @@ func TestPool_retriesAFailingItemWithBackoffUntilItSucceeds(t *testing.T) {
 
 func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, script(fail, fail, fail, fail, fail, later, fail, succeed), workqueue.PoolOptions[string]{})
-		b.queue.Add("a")
-		time.Sleep(time.Hour)
+		b := newBench(t, script(fail, fail, fail, fail, fail, later, fail, succeed, fail, succeed), workqueue.PoolOptions[string]{})
+		for range 2 {
+			b.queue.Add("a")
+			time.Sleep(10 * time.Second)
+		}
 		b.expect(t,
 			"0s a try 1 retried", "10ms a try 2 retried", "30ms a try 3 retried", "70ms a try 4 retried",
-			"150ms a try 5 retried", "310ms a try 6 requeued", "1.31s a try 1 retried", "1.32s a try 2 succeeded")
+			"150ms a try 5 retried", "310ms a try 6 requeued", "1.31s a try 1 retried", "1.32s a try 2 succeeded",
+			"10s a try 1 retried", "10.01s a try 2 succeeded")
 		b.mustEnd(t)
 	})
 }

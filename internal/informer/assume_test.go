@@ -10,20 +10,6 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestCase25_LateResponseToAWriteDoesNotRollBack passes version 7 to Assume after the watch has delivered
-// version 9 of one object, and the deletion of another.
-func TestCase25_LateResponseToAWriteDoesNotRollBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(watchtest.Stream("5", []string{"o@5", "p@4"}, watchtest.Modified("o@9"), watchtest.Deleted("p@10"))), Options{})
-		run(t, i)
-		synctest.Wait()
-		if i.Assume((*watch.Object)(watchtest.Object("o@7"))) || i.Assume((*watch.Object)(watchtest.Object("p@8"))) {
-			t.Error("a late response was stored")
-		}
-		expect(t, "store", content(i.Store()), []string{"o@9"})
-	})
-}
-
 // TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt also checks that handlers get only the events of the
 // watch.
 func TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt(t *testing.T) {

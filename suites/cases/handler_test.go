@@ -115,7 +115,12 @@ func TestCase17_PanicInAHandlerDoesNotStopItsSync(t *testing.T) {
 	playAll(t, everyWay, values, func(t *testing.T, w *world, value any) {
 		w.create("a=1", "b=1", "c=1")
 		var l, reported recorder
-		i := w.newInformer(informer.Options{OnPanic: func(p *informer.PanicError) { reported.add(p.Event.Key.Name) }})
+		i := w.newInformer(informer.Options{OnPanic: func(p *informer.PanicError) {
+			reported.add(p.Event.Key.Name)
+			if len(p.Stack) == 0 {
+				t.Error("the panic is reported without a stack")
+			}
+		}})
 		r := w.handle(i, func(e informer.Event) {
 			if e.Key.Name == "b" {
 				panic(value)
@@ -148,6 +153,10 @@ func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 		quick := w.handle(i, func(informer.Event) {}, informer.HandlerOptions{Name: "quick"})
 		w.run(i)
 		settle(time.Second)
+		err := slow.WaitSync(within(t, time.Second))
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), `"slow" is still handling initial events, 2 wait`) {
+			t.Errorf("WaitSync = %v; want the number of waiting events", err)
+		}
 		w.set("c=2") // merged into the third initial event
 		w.create("d=1")
 		for range 3 {

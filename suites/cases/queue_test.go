@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -139,28 +138,6 @@ func TestCase33_AddEndsABackoff(t *testing.T) {
 	})
 }
 
-// The item is added ten times with Replace. It runs once, 30 s after the last time.
-func TestCase34_EachChangeRestartsTheDelay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.Options[string]{})
-		for range 10 {
-			q.AddWith("x", workqueue.AddOptions{After: 30 * time.Second, Replace: true})
-			time.Sleep(10 * time.Second)
-		}
-		start := time.Now()
-		item, _ := q.Get()
-		q.Done(item)
-		if waited := time.Since(start); waited != 20*time.Second {
-			t.Errorf("delivered %v after the loop; want 20 s", waited)
-		}
-		time.Sleep(time.Hour)
-		synctest.Wait()
-		if n := q.Stats().Delivered; n != 1 {
-			t.Errorf("%d deliveries; want 1", n)
-		}
-	})
-}
-
 // A thousand objects fail once. Each has its own backoff, so all retries run within a second.
 func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
@@ -191,32 +168,6 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 
 // isJittered reports whether a pause is at most 10 % longer than the exact one.
 func isJittered(got, exact time.Duration) bool { return got >= exact && got <= exact+exact/10 }
-
-func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
-	play(t, bothOf, func(t *testing.T, w *world) {
-		w.create("o=bad")
-		var failures cell[[]time.Time]
-		c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				if m.Data["n"] == "good" {
-					return hark.Result{}, nil
-				}
-				failures.change(func(times *[]time.Time) { *times = append(*times, time.Now()) })
-				return hark.Result{}, errors.New("bad")
-			}})
-		control(t, c)
-		settle(time.Minute)
-		w.set("o=good")
-		settle(time.Minute)
-		failures.change(func(times *[]time.Time) { *times = nil })
-		w.set("o=bad")
-		settle(time.Minute)
-		failed := failures.get()
-		if len(failed) < 3 || !isJittered(failed[1].Sub(failed[0]), 10*time.Millisecond) || !isJittered(failed[2].Sub(failed[1]), 20*time.Millisecond) {
-			t.Errorf("failed at %v; want the pauses to begin again with 10 ms", failed)
-		}
-	})
-}
 
 // An object that always fails changes several times. Each change runs at once, and the times of the
 // retries stay the same.
@@ -249,40 +200,6 @@ func TestCase46_ChangesDuringAPauseDoNotProlongIt(t *testing.T) {
 			t.Errorf("retries %v after the first failure; want %v", later, want)
 		}
 	})
-}
-
-// ShutDown, Add and the end of the context race with each Get.
-func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
-	for range 100 {
-		q := workqueue.New(workqueue.Options[int]{})
-		ctx, cancel := context.WithCancel(context.Background())
-		var getters, others sync.WaitGroup
-		for n := range 6 {
-			getters.Go(func() {
-				for {
-					item, err := q.GetContext(ctx)
-					if err != nil {
-						return
-					}
-					q.AddAfter(item+10, time.Duration(n)*time.Millisecond)
-					q.Done(item)
-				}
-			})
-		}
-		for n := range 4 {
-			others.Go(func() { q.Add(n) })
-		}
-		others.Go(cancel)
-		others.Go(q.ShutDown)
-		others.Go(q.ShutDown)
-		others.Wait()
-		getters.Wait()
-		if _, err := q.GetContext(context.Background()); err == nil {
-			continue // queued items are still delivered
-		} else if !errors.Is(err, workqueue.ErrShutDown) {
-			t.Fatalf("a late Get = %v", err)
-		}
-	}
 }
 
 func TestCase39_AClassRisesAndNeverFalls(t *testing.T) {

@@ -113,6 +113,9 @@ func TestCase12_PermissionIsLostAndGivenAgain(t *testing.T) {
 		if s := status(i); !s.Synced || s.Phase != watch.PhaseWaiting || s.Reason.Type != watch.ErrorForbidden {
 			t.Errorf("status %+v; want waiting, because it is forbidden", s)
 		}
+		if retry := status(i).Retry; !retry.After(time.Now()) {
+			t.Errorf("the next try is at %v; want a time to come", retry)
+		}
 		expect(t, "store, kept meanwhile", content(i), "a=1")
 		lift()
 		settle(2 * time.Minute)
