@@ -57,6 +57,8 @@ func TestRevokedNamespace_keepsItsObjectsButIsStale(t *testing.T) {
 		w.setForbidden(admin, blog)
 		w.server.CloseWatches()
 		w.delete(blog)
+		w.settle(untilForbidden) // too short for another failure to make the cache stale
+		w.wantStale(true)
 		w.settle(untilStale)
 		w.wantSeen()
 		w.wantObjects(2)
