@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -109,8 +110,8 @@ func keyOf(object metav1.Object) hark.Key {
 
 // connect returns a client for Hark, whose requests pass a new network.
 func (c *checker) connect(config *rest.Config) (*kube.Client, *network) {
-	n := &network{random: c.random("requests"), count: c.amounts.increment}
-	config.Wrap(n.wrap)
+	n := newNetwork(c.random("requests"), c.amounts.increment)
+	config.Wrap(flaky.Intercept(n.intercept))
 	client, err := kube.New(config, kube.Options{})
 	c.must(err)
 	return client, n

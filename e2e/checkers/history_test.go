@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -78,7 +79,7 @@ func newHistoryChecker(t *testing.T) *historyChecker {
 	h.history = h.recordHistory(historyResources)
 
 	config := h.config()
-	config.Wrap(recordResponses)
+	config.Wrap(flaky.Intercept(recordResponses))
 	h.otherWriter = newAPI(config)
 	client, network := h.connect(config)
 	h.network = network

@@ -337,27 +337,25 @@ func reachedPhase(id objectID, uid types.UID, p phase) effect {
 // responseKey is the key of a *[]byte in the context of a write, which gets the body of a successful response.
 type responseKey struct{}
 
-// recordResponses is for rest.Config.Wrap. It must be nearer to the server than the network.
-func recordResponses(next http.RoundTripper) http.RoundTripper {
-	return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
-		response, err := next.RoundTrip(r)
-		if err != nil {
-			return nil, err
-		}
-		record, isWanted := r.Context().Value(responseKey{}).(*[]byte)
-		isSuccessfulWrite := r.Method != http.MethodGet && response.StatusCode < http.StatusMultipleChoices
-		if !isWanted || !isSuccessfulWrite {
-			return response, nil
-		}
-		body, err := io.ReadAll(response.Body)
-		response.Body.Close()
-		if err != nil {
-			return nil, err
-		}
-		*record = body
-		response.Body = io.NopCloser(bytes.NewReader(body))
+// recordResponses must be nearer to the server than the network.
+func recordResponses(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	response, err := next.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	record, isWanted := r.Context().Value(responseKey{}).(*[]byte)
+	isSuccessfulWrite := r.Method != http.MethodGet && response.StatusCode < http.StatusMultipleChoices
+	if !isWanted || !isSuccessfulWrite {
 		return response, nil
-	})
+	}
+	body, err := io.ReadAll(response.Body)
+	response.Body.Close()
+	if err != nil {
+		return nil, err
+	}
+	*record = body
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, nil
 }
 
 var protobufDecoder = newProtobufDecoder()

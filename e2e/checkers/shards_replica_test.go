@@ -21,6 +21,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
@@ -72,7 +73,7 @@ func (r *replica) run(ctx context.Context, settings string) error {
 	r.journal = journal
 	r.delays = r.random("reconciles")
 
-	network := &network{random: r.random("requests"), count: func(name string) { r.record(entry{Type: counted, Text: name}) }}
+	network := newNetwork(r.random("requests"), func(name string) { r.record(entry{Type: counted, Text: name}) })
 	faulty, cancel := context.WithDeadline(ctx, r.FaultsEnd)
 	defer cancel()
 	go network.disturbUntil(faulty, r.random("conditions"))
@@ -120,7 +121,7 @@ func (r *replica) connect(n *network) (*kube.Client, error) {
 	}
 	config.QPS = -1
 	config.Impersonate.UserName = replicaUser
-	config.Wrap(n.wrap)
+	config.Wrap(flaky.Intercept(n.intercept))
 	return kube.New(config, kube.Options{})
 }
 

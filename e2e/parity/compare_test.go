@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 const (
@@ -36,7 +38,7 @@ func (c comparison) allowance() (requests int, took time.Duration) {
 	requests = c.hark.unversioned
 	if requests > 0 && c.hark.refused && !c.peer.refused {
 		requests++
-		took = time.Duration(tolerance * float64(retryAfter))
+		took = time.Duration(tolerance * float64(flaky.RetryAfter))
 	}
 	return requests, took + time.Duration(requests)*roundTrip
 }

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 // ownFailure begins the text of each error that a reconciler has met by itself, and not by a read of Hark's cache.
@@ -44,7 +46,7 @@ func (l *warningLog) Write(record []byte) (int, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.refusalLogged && strings.Contains(line, refusalMessage) {
+	if !l.refusalLogged && strings.Contains(line, flaky.ThrottleMessage) {
 		l.refusalLogged = true
 		return len(record), nil
 	}

@@ -2,23 +2,20 @@ package parity
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 const (
 	// roundTrip is the time of each request. The server acts in the middle of it, so a watch that is not late
 	// brings a write before its response. That is the peer's best case, because it then reads nothing stale.
 	roundTrip = 10 * time.Millisecond
-	// retryAfter is the pause that a 429 asks for.
-	retryAfter = time.Second
-	// refusalMessage is the text of each 429.
-	refusalMessage = "the server is overloaded"
 	// watchSeconds limits the timeout of a watch. Both sides choose theirs at random, from 5 minutes upwards.
 	// It is no whole number of minutes, so the end of a watch does not race with a bookmark.
 	watchSeconds = 290
@@ -67,25 +64,18 @@ func newNetwork(r refusal) *network {
 	return &network{refusal: r, written: make(chan struct{}, 1), traffic: traffic{classes: map[string]int{}}}
 }
 
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
-// wrap is a value for rest.Config.WrapTransport.
-func (n *network) wrap(next http.RoundTripper) http.RoundTripper {
-	return roundTripper(func(r *http.Request) (*http.Response, error) {
-		if n.isFirstDiscovery(r) {
-			return next.RoundTrip(r)
-		}
-		time.Sleep(roundTrip/2 + n.skew())
-		response, err := n.send(next, withFixedWatchTimeout(r))
-		time.Sleep(roundTrip / 2)
-		if err != nil {
-			return nil, err
-		}
-		response.Body = countedBody{response.Body, n}
-		return response, nil
-	})
+func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	if n.isFirstDiscovery(r) {
+		return next.RoundTrip(r)
+	}
+	time.Sleep(roundTrip/2 + n.skew())
+	response, err := n.send(next, withFixedWatchTimeout(r))
+	time.Sleep(roundTrip / 2)
+	if err != nil {
+		return nil, err
+	}
+	flaky.OnRead(response, n.countBytes)
+	return response, nil
 }
 
 // skew returns a few nanoseconds, and more for each request. Without it, requests and late events would arrive at
@@ -111,7 +101,7 @@ func (n *network) isFirstDiscovery(r *http.Request) bool {
 
 func (n *network) send(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	if refused := n.countRequest(r); refused {
-		return tooManyRequests(r), nil
+		return flaky.Throttle(r), nil
 	}
 	response, err := next.RoundTrip(r)
 	if err != nil || r.Method == http.MethodGet {
@@ -150,17 +140,10 @@ func (n *network) snapshot() traffic {
 	return t
 }
 
-type countedBody struct {
-	io.ReadCloser
-	network *network
-}
-
-func (b countedBody) Read(p []byte) (int, error) {
-	size, err := b.ReadCloser.Read(p)
-	b.network.mu.Lock()
-	defer b.network.mu.Unlock()
-	b.network.traffic.bytes += size
-	return size, err
+func (n *network) countBytes(size int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.traffic.bytes += size
 }
 
 const discovery = "GET discovery"
@@ -199,21 +182,4 @@ func withFixedWatchTimeout(r *http.Request) *http.Request {
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = query.Encode()
 	return r
-}
-
-// tooManyRequests answers as API Priority and Fairness does.
-func tooManyRequests(r *http.Request) *http.Response {
-	if r.Body != nil {
-		r.Body.Close()
-	}
-	header := http.Header{}
-	header.Set("Content-Type", "text/plain; charset=utf-8")
-	header.Set("Retry-After", strconv.Itoa(int(retryAfter.Seconds())))
-	return &http.Response{
-		Status:     "429 Too Many Requests",
-		StatusCode: http.StatusTooManyRequests,
-		Header:     header,
-		Body:       io.NopCloser(strings.NewReader(refusalMessage)),
-		Request:    r,
-	}
 }

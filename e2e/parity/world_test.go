@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 // scenario is a reconciler, and what happens around it.
@@ -82,7 +83,7 @@ func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 			server.Inject(harktest.Fault{Verb: "watch", EventDelay: watchDelay})
 		}
 		config := server.Config()
-		config.Wrap(w.network.wrap)
+		config.Wrap(flaky.Intercept(w.network.intercept))
 		if c.rateLimit {
 			config.QPS = rest.DefaultQPS
 			config.Burst = rest.DefaultBurst

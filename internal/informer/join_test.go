@@ -1,11 +1,7 @@
 package informer_test
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"net/http"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,49 +13,17 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/placement"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
-
-// freezer can stop the data of the responses for all namespaces that are open. Later requests work.
-type freezer struct {
-	http.RoundTripper
-	freezes atomic.Int32
-}
-
-// WrappedRoundTripper lets the client close its idle connections.
-func (f *freezer) WrappedRoundTripper() http.RoundTripper { return f.RoundTripper }
-
-func (f *freezer) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := f.RoundTripper.RoundTrip(r)
-	if err == nil && r.URL.Path == "/api/v1/configmaps" {
-		before := f.freezes.Load()
-		response.Body = freezingBody{response.Body, r.Context(), func() bool { return f.freezes.Load() > before }}
-	}
-	return response, err
-}
-
-type freezingBody struct {
-	io.ReadCloser
-	ctx      context.Context
-	isFrozen func() bool
-}
-
-func (b freezingBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	if b.isFrozen() {
-		<-b.ctx.Done()
-		return 0, b.ctx.Err()
-	}
-	return n, err
-}
 
 // sharing is an informer of ConfigMaps whose scope can have enough namespaces for a shared watch. Each has the object first.
 type sharing struct {
 	*informer.Informer
 	t       *testing.T
 	server  *harktest.Server
-	network freezer
+	network *flaky.Network
 	names   []string
 	scope   *informer.NamespaceSet
 }
@@ -71,10 +35,8 @@ func startSharing(t *testing.T) *sharing {
 		s.must(s.server.Put(configMap(watch.Key{Namespace: s.names[n], Name: "first"})))
 	}
 	config := s.server.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		s.network.RoundTripper = next
-		return &s.network
-	})
+	s.network = flaky.New(flaky.Options{})
+	config.Wrap(s.network.Wrap)
 	client, err := kube.New(config, kube.Options{})
 	s.must(err)
 	t.Cleanup(client.CloseIdle)
@@ -93,6 +55,15 @@ func (s *sharing) must(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
+	}
+}
+
+// freezeSharedWatch stops the data of the open watch for all namespaces. Later requests work.
+func (s *sharing) freezeSharedWatch() {
+	for _, stream := range s.network.Streams() {
+		if stream.URL.Path == "/api/v1/configmaps" {
+			stream.Freeze(time.Hour)
+		}
 	}
 }
 
@@ -116,7 +87,7 @@ func TestScope_showsNoOlderStateOfANamespaceThatMovesToALateWatch(t *testing.T) 
 		s := startSharing(t)
 		s.setScope(s.names[:1]) // it gets a watch of its own
 		s.setScope(s.names)     // the others share one
-		s.network.freezes.Add(1)
+		s.freezeSharedWatch()
 		k := watch.Key{Namespace: s.names[0], Name: "second"}
 		s.must(s.server.Put(configMap(k)))
 		time.Sleep(time.Second)
@@ -135,7 +106,7 @@ func TestScope_showsNoDeletedItemOfANamespaceThatReturnsToALateWatch(t *testing.
 	synctest.Test(t, func(t *testing.T) {
 		s := startSharing(t)
 		s.setScope(s.names)
-		s.network.freezes.Add(1)
+		s.freezeSharedWatch()
 		k := watch.Key{Namespace: s.names[0], Name: "first"}
 		s.must(s.server.Delete(t.Context(), configMap(k)))
 		s.AddDoubt(informer.Write{Key: k, Version: 1, IsOutdated: func(*watch.Object) bool { return true }})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 // bend answers a request in place of the server. It stands in for a proxy or an aggregated API.
@@ -20,10 +21,6 @@ type request struct {
 	next http.RoundTripper
 	at   time.Duration // since the client's start
 }
-
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func forward(r *request) (*http.Response, error) { return r.next.RoundTrip(r.Request) }
 
@@ -62,9 +59,10 @@ func (b bend) on(matches ...match) bend {
 // then puts inner between b and the server.
 func (b bend) then(inner bend) bend {
 	return func(r *request) (*http.Response, error) {
-		return b(&request{r.Request, roundTripper(func(bent *http.Request) (*http.Response, error) {
-			return inner(&request{bent, r.next, r.at})
-		}), r.at})
+		wrap := flaky.Intercept(func(next http.RoundTripper, bent *http.Request) (*http.Response, error) {
+			return inner(&request{bent, next, r.at})
+		})
+		return b(&request{r.Request, wrap(r.next), r.at})
 	}
 }
 
@@ -84,12 +82,7 @@ func (b bend) header(name, value string) bend {
 }
 
 func answer(code int, body string) bend {
-	return func(r *request) (*http.Response, error) {
-		return &http.Response{
-			StatusCode: code, Header: http.Header{"Content-Type": {"application/json"}},
-			Body: io.NopCloser(strings.NewReader(body)), Request: r.Request,
-		}, nil
-	}
+	return func(r *request) (*http.Response, error) { return flaky.Respond(r.Request, code, body), nil }
 }
 
 func status(code int, reason string) string {

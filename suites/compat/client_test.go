@@ -28,6 +28,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
@@ -88,20 +89,18 @@ func (w *world) start(name string, run func(context.Context, *client) error) *cl
 		c.config.ExecProvider = plugin
 	}
 	started := time.Now()
-	c.config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return roundTripper(func(r *http.Request) (response *http.Response, err error) {
-			c.with(func(s *state) { s.requests++ })
-			if w.bend != nil {
-				response, err = w.bend(&request{r.Clone(r.Context()), next, time.Since(started)})
-			} else {
-				response, err = next.RoundTrip(r)
-			}
-			if errors.Is(err, syscall.ECONNREFUSED) {
-				c.with(func(s *state) { s.requests-- })
-			}
-			return response, err
-		})
-	})
+	c.config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (response *http.Response, err error) {
+		c.with(func(s *state) { s.requests++ })
+		if w.bend != nil {
+			response, err = w.bend(&request{r.Clone(r.Context()), next, time.Since(started)})
+		} else {
+			response, err = next.RoundTrip(r)
+		}
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			c.with(func(s *state) { s.requests-- })
+		}
+		return response, err
+	}))
 	go func() {
 		defer close(c.done)
 		if err := run(ctx, c); ctx.Err() == nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -253,16 +254,14 @@ func TestDoubt_coversAWriteWithALostResponse(t *testing.T) {
 				w := newWorld(t)
 				var creations atomic.Int32
 				config := w.Config()
-				config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-					return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
-						response, err := next.RoundTrip(r)
-						if err != nil || r.Method != http.MethodPost || creations.Add(1) != 2 {
-							return response, err
-						}
-						must(t, response.Body.Close())
-						return lose(response)
-					}}
-				})
+				config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+					response, err := next.RoundTrip(r)
+					if err != nil || r.Method != http.MethodPost || creations.Add(1) != 2 {
+						return response, err
+					}
+					must(t, response.Body.Close())
+					return lose(response)
+				}))
 				var err error
 				w.client, err = kube.New(config, kube.Options{})
 				must(t, err)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -447,15 +448,13 @@ func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
 func cutSecondWatch(t *testing.T, w world, cleanups *lines) (restore func()) {
 	var isCut atomic.Bool
 	config := w.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
-			isOfWholeKind := r.Method == http.MethodGet && !strings.Contains(r.URL.RawQuery, "Selector")
-			if isCut.Load() && isOfWholeKind {
-				return nil, syscall.ECONNREFUSED
-			}
-			return next.RoundTrip(r)
-		}}
-	})
+	config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		isOfWholeKind := r.Method == http.MethodGet && !strings.Contains(r.URL.RawQuery, "Selector")
+		if isCut.Load() && isOfWholeKind {
+			return nil, syscall.ECONNREFUSED
+		}
+		return next.RoundTrip(r)
+	}))
 	client, err := kube.New(config, kube.Options{})
 	must(t, err)
 	t.Cleanup(client.CloseIdle)

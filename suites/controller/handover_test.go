@@ -18,6 +18,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -32,10 +33,6 @@ type replica struct {
 	cut atomic.Value
 }
 
-type roundTripFunc func(*http.Request) (*http.Response, error)
-
-func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
 // startReplica starts a process that also reads Secrets, and lets a second pass.
 func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[corev1.ConfigMap]) *replica {
 	return startReplicaWith(t, w, shards, cut, hark.ManagerOptions{}, o)
@@ -45,17 +42,15 @@ func startReplicaWith(t *testing.T, w world, shards int, cut string, shared hark
 	r := &replica{}
 	r.cut.Store(cut)
 	config := w.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return roundTripFunc(func(request *http.Request) (*http.Response, error) {
-			if "hang "+path.Base(request.URL.Path) == r.cut.Load() {
-				<-request.Context().Done()
-			}
-			if cut := r.cut.Load().(string); cut != "" && strings.Contains(request.URL.Path, cut) {
-				return nil, errors.New("no route")
-			}
-			return next.RoundTrip(request)
-		})
-	})
+	config.Wrap(flaky.Intercept(func(next http.RoundTripper, request *http.Request) (*http.Response, error) {
+		if "hang "+path.Base(request.URL.Path) == r.cut.Load() {
+			<-request.Context().Done()
+		}
+		if cut := r.cut.Load().(string); cut != "" && strings.Contains(request.URL.Path, cut) {
+			return nil, errors.New("no route")
+		}
+		return next.RoundTrip(request)
+	}))
 	client, err := kube.New(config, kube.Options{})
 	must(t, err)
 	shared.Logger = cmp.Or(shared.Logger, quiet)

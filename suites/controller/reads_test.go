@@ -27,6 +27,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -121,15 +122,13 @@ func TestGet_hasFieldsThatClientGoDoesNotKnow(t *testing.T) {
 		w := newWorld(t)
 		must(t, w.Create(t.Context(), configMap("a", "x", "1")))
 		config := w.Config()
-		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-			return roundTripFunc(func(r *http.Request) (*http.Response, error) {
-				response, err := next.RoundTrip(r)
-				if err == nil {
-					response.Body = newerBody{response.Body}
-				}
-				return response, err
-			})
-		})
+		config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			response, err := next.RoundTrip(r)
+			if err == nil {
+				response.Body = newerBody{response.Body}
+			}
+			return response, err
+		}))
 		want, err := dynamic.NewForConfigOrDie(config).Resource(configMapGVR).Namespace("default").Get(t.Context(), "a", metav1.GetOptions{})
 		must(t, err)
 		r := startReader[unstructured.Unstructured](t, config, informer.Options{})
@@ -150,20 +149,18 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 				w, m := newWorld(t), configMap("a", "x", strings.Repeat("x", 5000))
 				must(t, w.Create(t.Context(), m))
 				config := w.Config()
-				config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-					return roundTripFunc(func(r *http.Request) (*http.Response, error) {
-						switch partial := strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata"); {
-						case server == serves && !partial && strings.HasSuffix(r.URL.Path, "/configmaps"):
-							t.Errorf("%s asks for whole objects", r.URL)
-						case server == ignores && partial:
-							r = r.Clone(r.Context())
-							r.Header.Set("Accept", "application/vnd.kubernetes.protobuf")
-						case server != serves && partial:
-							return &http.Response{StatusCode: server, Body: http.NoBody, Request: r}, nil
-						}
-						return next.RoundTrip(r)
-					})
-				})
+				config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+					switch partial := strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata"); {
+					case server == serves && !partial && strings.HasSuffix(r.URL.Path, "/configmaps"):
+						t.Errorf("%s asks for whole objects", r.URL)
+					case server == ignores && partial:
+						r = r.Clone(r.Context())
+						r.Header.Set("Accept", "application/vnd.kubernetes.protobuf")
+					case server != serves && partial:
+						return &http.Response{StatusCode: server, Body: http.NoBody, Request: r}, nil
+					}
+					return next.RoundTrip(r)
+				}))
 				var o informer.Options
 				o.Reflector.NoStreaming = noStreaming
 				r := startReader[metav1.PartialObjectMetadata](t, config, o)

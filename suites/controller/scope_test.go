@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/membership"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
@@ -100,14 +101,12 @@ func (w world) withRolesOnly(t *testing.T) world {
 // forbidding returns the world for an account that may not make some requests.
 func (w world) forbidding(t *testing.T, isForbidden func(*http.Request) bool) world {
 	config := w.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
-			if isForbidden(r) {
-				return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: r}, nil
-			}
-			return next.RoundTrip(r)
-		}}
-	})
+	config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		if isForbidden(r) {
+			return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: r}, nil
+		}
+		return next.RoundTrip(r)
+	}))
 	var err error
 	w.client, err = kube.New(config, kube.Options{})
 	must(t, err)

@@ -2,7 +2,6 @@ package controller_test
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -42,32 +42,18 @@ func (w world) createPodOn(t *testing.T, node, name string) *corev1.Pod {
 	return pod
 }
 
-// countedBody adds the bytes of a response to a sum.
-type countedBody struct {
-	io.ReadCloser
-	bytes *atomic.Int64
-}
-
-func (b countedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	b.bytes.Add(int64(n))
-	return n, err
-}
-
 func TestSelectedOnly_receivesNothingOfOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		var received atomic.Int64
 		config := w.Config()
-		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-			return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
-				response, err := next.RoundTrip(r)
-				if err == nil {
-					response.Body = countedBody{response.Body, &received}
-				}
-				return response, err
-			}}
-		})
+		config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			response, err := next.RoundTrip(r)
+			if err == nil {
+				flaky.OnRead(response, func(size int) { received.Add(int64(size)) })
+			}
+			return response, err
+		}))
 		var err error
 		w.client, err = kube.New(config, kube.Options{})
 		must(t, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -157,14 +158,12 @@ func TestStaleCache_isNotOneThatFollowsByLists(t *testing.T) {
 func newWorldWithoutEtcd(t *testing.T) world {
 	w := newWorld(t)
 	config := w.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
-			if strings.HasSuffix(r.URL.Path, "/configmaps") && r.URL.Query().Get("resourceVersion") == "" {
-				return &http.Response{StatusCode: http.StatusGatewayTimeout, Body: http.NoBody, Request: r}, nil
-			}
-			return next.RoundTrip(r)
-		}}
-	})
+	config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		if strings.HasSuffix(r.URL.Path, "/configmaps") && r.URL.Query().Get("resourceVersion") == "" {
+			return &http.Response{StatusCode: http.StatusGatewayTimeout, Body: http.NoBody, Request: r}, nil
+		}
+		return next.RoundTrip(r)
+	}))
 	var err error
 	w.client, err = kube.New(config, kube.Options{})
 	must(t, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -48,23 +49,6 @@ func measureUsage(watches *atomic.Int32) usage {
 	return usage{strings.Count(string(stacks), "synctest bubble"), int(watches.Load()), int(m.HeapAlloc)}
 }
 
-// watchCounter counts the watches whose contexts have not ended.
-type watchCounter struct {
-	next http.RoundTripper
-	open *atomic.Int32
-}
-
-func (c watchCounter) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Query().Has("watch") {
-		c.open.Add(1)
-		context.AfterFunc(r.Context(), func() { c.open.Add(-1) })
-	}
-	return c.next.RoundTrip(r)
-}
-
-// WrappedRoundTripper lets client-go close idle connections.
-func (c watchCounter) WrappedRoundTripper() http.RoundTripper { return c.next }
-
 // In the first half a controller stays. In the second half each round starts and stops the Elector too.
 func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -72,7 +56,13 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 		must(t, server.Create(t.Context(), configMap("a")))
 		var watches, calls atomic.Int32
 		config := server.Config()
-		config.Wrap(func(next http.RoundTripper) http.RoundTripper { return watchCounter{next, &watches} })
+		config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			if r.URL.Query().Has("watch") {
+				watches.Add(1)
+				context.AfterFunc(r.Context(), func() { watches.Add(-1) })
+			}
+			return next.RoundTrip(r)
+		}))
 		client, err := kube.New(config, kube.Options{})
 		must(t, err)
 		t.Cleanup(client.CloseIdle)

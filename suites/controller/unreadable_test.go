@@ -17,23 +17,19 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
 
-// nameEraser removes the name of the ConfigMap "nameless" from responses in JSON.
-type nameEraser struct{ next http.RoundTripper }
-
-func (e nameEraser) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := e.next.RoundTrip(request)
+// eraseName removes the name of the ConfigMap "nameless" from responses in JSON.
+func eraseName(next http.RoundTripper, request *http.Request) (*http.Response, error) {
+	response, err := next.RoundTrip(request)
 	if err == nil && strings.HasSuffix(request.URL.Path, "/configmaps") {
 		response.Body = &namelessBody{Closer: response.Body, lines: bufio.NewReader(response.Body)}
 	}
 	return response, err
 }
-
-// WrappedRoundTripper lets CloseIdle find the connections.
-func (e nameEraser) WrappedRoundTripper() http.RoundTripper { return e.next }
 
 type namelessBody struct {
 	io.Closer
@@ -60,7 +56,7 @@ func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
 				must(t, w.Create(t.Context(), configMap("a")))
 				must(t, w.Create(t.Context(), configMap("nameless")))
 				config := w.Config()
-				config.WrapTransport = func(next http.RoundTripper) http.RoundTripper { return nameEraser{next} }
+				config.Wrap(flaky.Intercept(eraseName))
 				client, err := kube.New(config, kube.Options{})
 				must(t, err)
 				t.Cleanup(client.CloseIdle)

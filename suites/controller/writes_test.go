@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"testing"
@@ -21,6 +20,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/writetest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
@@ -39,41 +40,22 @@ func TestOwnWrites_areReadAtOnce(t *testing.T) {
 func newSlowWorld(t *testing.T, lateEvents bool) world {
 	w := newWorld(t)
 	config := w.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return wrappedTransport{next, func(r *http.Request) (*http.Response, error) {
-			response, err := next.RoundTrip(r)
-			switch {
-			case err != nil:
-			case lateEvents && r.URL.Query().Has("watch"):
-				response.Body = lateBody{response.Body}
-			case !lateEvents && r.Method != http.MethodGet:
-				time.Sleep(time.Second)
-			}
-			return response, err
-		}}
-	})
+	config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		response, err := next.RoundTrip(r)
+		switch {
+		case err != nil:
+		case lateEvents && r.URL.Query().Has("watch"):
+			flaky.OnRead(response, func(int) { _ = sleep.For(r.Context(), time.Second) })
+		case !lateEvents && r.Method != http.MethodGet:
+			time.Sleep(time.Second)
+		}
+		return response, err
+	}))
 	var err error
 	w.client, err = kube.New(config, kube.Options{})
 	must(t, err)
 	t.Cleanup(w.client.CloseIdle)
 	return w
-}
-
-type wrappedTransport struct {
-	next http.RoundTripper
-	roundTripFunc
-}
-
-func (t wrappedTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
-
-type lateBody struct{ io.ReadCloser }
-
-func (b lateBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	if err == nil {
-		time.Sleep(time.Second)
-	}
-	return n, err
 }
 
 // ownWrite is a write of a reconcile. n is new for each reconcile.

@@ -26,22 +26,16 @@ func isHarksOwn(r *http.Request) bool {
 	return kind != "" && r.Context().Value(ownWriteKey{}) == nil
 }
 
-// countingTransport records requests at the client's end, so also those that a fault stops.
-type countingTransport struct {
-	*replica
-	next http.RoundTripper
-}
-
-// WrappedRoundTripper lets the client close its idle connections.
-func (t countingTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
-
-func (t countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if isHarksOwn(r) {
-		kind, _ := targetOf(r)
-		isSmall := !strings.HasSuffix(r.URL.Path, kind) || strings.Contains(r.URL.RawQuery, "metadata.name")
-		t.locked(func() { t.sent = append(t.sent, sentRequest{t.now(), r.Method, r.URL.RequestURI(), isSmall}) })
+// countRequest records requests at the client's end, so also those that a fault stops.
+func (r *replica) countRequest(next http.RoundTripper, request *http.Request) (*http.Response, error) {
+	if isHarksOwn(request) {
+		kind, _ := targetOf(request)
+		isSmall := !strings.HasSuffix(request.URL.Path, kind) || strings.Contains(request.URL.RawQuery, "metadata.name")
+		r.locked(func() {
+			r.sent = append(r.sent, sentRequest{r.now(), request.Method, request.URL.RequestURI(), isSmall})
+		})
 	}
-	return t.next.RoundTrip(r)
+	return next.RoundTrip(request)
 }
 
 // checkCosts checks that the calls and requests of a whole history are bounded by what has happened in it.

@@ -198,7 +198,11 @@ func (s *scenario) unselectUnseen() {
 	time.Sleep(2 * time.Second)
 	s.recordFault(watchFault, length, "the watches of all %s are frozen", parents)
 	for _, r := range s.live {
-		r.link.freezeIf(parents, length, func(b *body) bool { return b.selector == "" })
+		for _, stream := range r.link.streams(parents) {
+			if stream.URL.Query().Get("labelSelector") == "" {
+				stream.Freeze(length)
+			}
+		}
 	}
 	s.edit(i, touch)
 	time.Sleep(2 * time.Second)

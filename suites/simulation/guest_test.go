@@ -149,7 +149,7 @@ func (s *scenario) checkGuests(v violations) {
 		}
 	}
 	for _, r := range s.all {
-		if !hosts[r] && r.link.countOpen(guestKind) > 0 {
+		if !hosts[r] && len(r.link.streams(guestKind)) > 0 {
 			v.add("guest leaves something behind", "a watch of %s", r.name)
 		}
 	}

@@ -3,13 +3,15 @@ package simulation
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"path"
-	"strings"
+	"slices"
 	"sync"
 	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 // The faults of a link. The last four affect one kind.
@@ -25,25 +27,38 @@ const (
 
 	slowDelay = 2500 * time.Millisecond
 	lagDelay  = 700 * time.Millisecond
-	// throttlePause is the Retry-After of a throttled request.
-	throttlePause = time.Second
 )
 
 var errCutOff = errors.New("the replica is cut off")
 
-// link is the connection of one replica to the server. The kind "" means all requests.
-type link struct {
-	mu     sync.Mutex
-	faults map[[2]string]time.Time // the ends, by fault and kind
-	open   map[*body]time.Time     // the responses, and until when they are frozen
+// faultTable has the times at which faults end.
+type faultTable struct {
+	ends sync.Map // by fault, kind and namespace
 }
 
-func newLink() *link { return &link{faults: map[[2]string]time.Time{}, open: map[*body]time.Time{}} }
+func (f *faultTable) set(fault, kind, namespace string, length time.Duration) {
+	f.ends.Store([3]string{fault, kind, namespace}, time.Now().Add(length))
+}
+
+// remaining returns how long a fault will last.
+func (f *faultTable) remaining(fault, kind, namespace string) time.Duration {
+	end, isSet := f.ends.Load([3]string{fault, kind, namespace})
+	if !isSet {
+		return 0
+	}
+	return max(0, time.Until(end.(time.Time)))
+}
+
+// link is the connection of one replica to the server. The kind "" means all requests.
+type link struct {
+	network *flaky.Network
+	faults  faultTable
+}
+
+func newLink() *link { return &link{network: flaky.New(flaky.Options{CancelWrites: true})} }
 
 func (l *link) inject(fault, kind string, length time.Duration) {
-	l.mu.Lock()
-	l.faults[[2]string{fault, kind}] = time.Now().Add(length)
-	l.mu.Unlock()
+	l.faults.set(fault, kind, "", length)
 	switch fault {
 	case refused, broken, forbidden, missing:
 		l.cut(kind)
@@ -52,131 +67,72 @@ func (l *link) inject(fault, kind string, length time.Duration) {
 	}
 }
 
-// remaining returns how long a fault will last.
 func (l *link) remaining(fault, kind string) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return max(0, time.Until(l.faults[[2]string{fault, kind}]))
+	return l.faults.remaining(fault, kind, "")
 }
 
-func (l *link) isCutOff() bool { return l.remaining(refused, "")+l.remaining(silent, "") > 0 }
-
-// cut breaks the open responses.
-func (l *link) cut(kind string) { l.eachOpen(kind, func(b *body) { b.cancel() }) }
-
-// freeze holds back the data of the open responses. New requests work.
-func (l *link) freeze(kind string, length time.Duration) {
-	l.eachOpen(kind, func(b *body) { l.open[b] = time.Now().Add(length) })
+func (l *link) streams(kind string) []*flaky.Stream {
+	return slices.DeleteFunc(l.network.Streams(), func(s *flaky.Stream) bool { return kind != "" && path.Base(s.URL.Path) != kind })
 }
 
-// freezeIf is like freeze for some responses.
-func (l *link) freezeIf(kind string, length time.Duration, matches func(*body) bool) {
-	l.eachOpen(kind, func(b *body) {
-		if matches(b) {
-			l.open[b] = time.Now().Add(length)
-		}
+// streamsIn returns the streams of a kind for one namespace. "" selects those for all namespaces.
+func (l *link) streamsIn(kind, namespace string) []*flaky.Stream {
+	return slices.DeleteFunc(l.streams(kind), func(s *flaky.Stream) bool {
+		_, target := targetOf(s.Request)
+		return target != namespace
 	})
 }
 
-// countOpen returns the number of open responses.
-func (l *link) countOpen(kind string) (n int) {
-	l.eachOpen(kind, func(*body) { n++ })
-	return n
-}
-
-func (l *link) eachOpen(kind string, f func(*body)) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for b := range l.open {
-		if kind == "" || b.kind == kind {
-			f(b)
-		}
+// cut breaks the open responses.
+func (l *link) cut(kind string) {
+	for _, stream := range l.streams(kind) {
+		stream.Break()
 	}
 }
 
-func (l *link) wrap(next http.RoundTripper) http.RoundTripper { return transport{l, next} }
-
-type transport struct {
-	*link
-	next http.RoundTripper
+// freeze holds back the data of the open responses. New requests work.
+func (l *link) freeze(kind string, length time.Duration) {
+	for _, stream := range l.streams(kind) {
+		stream.Freeze(length)
+	}
 }
 
-// WrappedRoundTripper lets the client close its idle connections.
-func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
+func (l *link) connect(config *rest.Config) {
+	config.Wrap(flaky.Intercept(l.delayReads))
+	config.Wrap(l.network.Wrap)
+	config.Wrap(flaky.Intercept(l.admit))
+}
 
-func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	kind, delay := path.Base(r.URL.Path), t.remaining(silent, "")
-	if t.remaining(slow, "") > 0 {
+func (l *link) admit(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	kind, delay := path.Base(r.URL.Path), l.remaining(silent, "")
+	if l.remaining(slow, "") > 0 {
 		delay += slowDelay
 	}
 	switch err := sleep(r.Context(), delay); {
 	case err != nil:
 		return nil, err
-	case t.isCutOff():
+	case l.remaining(refused, "") > 0, l.remaining(silent, "") > 0:
 		return nil, errCutOff
-	case t.remaining(throttled, "") > 0 && isHarksOwn(r):
-		response := refusal(r, http.StatusTooManyRequests, "TooManyRequests")
-		response.Header.Set("Retry-After", fmt.Sprint(throttlePause.Seconds()))
-		return response, nil
-	case t.remaining(broken, kind) > 0:
-		return refusal(r, http.StatusInternalServerError, "InternalError"), nil
-	case t.remaining(forbidden, kind) > 0:
-		return refusal(r, http.StatusForbidden, "Forbidden"), nil
-	case t.remaining(missing, kind) > 0:
-		return refusal(r, http.StatusNotFound, "NotFound"), nil
+	case l.remaining(throttled, "") > 0 && isHarksOwn(r):
+		return flaky.Throttle(r), nil
+	case l.remaining(broken, kind) > 0:
+		return flaky.Refuse(r, http.StatusInternalServerError, "InternalError"), nil
+	case l.remaining(forbidden, kind) > 0:
+		return flaky.Refuse(r, http.StatusForbidden, "Forbidden"), nil
+	case l.remaining(missing, kind) > 0:
+		return flaky.Refuse(r, http.StatusNotFound, "NotFound"), nil
 	}
-	ctx, cancel := context.WithCancel(r.Context())
-	_, namespace := targetOf(r)
-	b := &body{link: t.link, kind: kind, namespace: namespace, selector: r.URL.Query().Get("labelSelector"),
-		cancel: cancel, sleep: func(d time.Duration) error { return sleep(ctx, d) }}
-	t.mu.Lock()
-	t.open[b] = time.Time{}
-	t.mu.Unlock()
-	context.AfterFunc(ctx, func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		delete(t.open, b)
-	})
-	response, err := t.next.RoundTrip(r.WithContext(ctx))
-	if err != nil {
-		cancel()
-		return nil, err
+	return next.RoundTrip(r)
+}
+
+func (l *link) delayReads(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	response, err := next.RoundTrip(r)
+	if err == nil {
+		flaky.OnRead(response, func(int) {
+			_ = sleep(r.Context(), min(lagDelay, l.remaining(lagging, path.Base(r.URL.Path)))) // the network reports the end
+		})
 	}
-	b.source, response.Body = response.Body, b
-	return response, nil
-}
-
-func refusal(r *http.Request, code int, reason string) *http.Response {
-	status := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":%q,"message":"refused","code":%d}`, reason, code)
-	return &http.Response{StatusCode: code, Request: r,
-		Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(status))}
-}
-
-// body is the body of a response.
-type body struct {
-	link      *link
-	kind      string
-	namespace string
-	selector  string
-	source    io.ReadCloser
-	cancel    func()
-	sleep     func(time.Duration) error // fails after cancel
-}
-
-func (b *body) Read(p []byte) (int, error) {
-	n, err := b.source.Read(p)
-	b.link.mu.Lock()
-	delay := time.Until(b.link.open[b])
-	b.link.mu.Unlock()
-	if b.sleep(max(delay, min(lagDelay, b.link.remaining(lagging, b.kind)))) != nil {
-		return 0, io.ErrUnexpectedEOF
-	}
-	return n, err
-}
-
-func (b *body) Close() error {
-	b.cancel()
-	return b.source.Close()
+	return response, err
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -3,6 +3,8 @@ package simulation
 import (
 	"slices"
 	"time"
+
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 // In a random history a busy worker or a fault can explain any delay. So a probe measures times and requests before
@@ -225,13 +227,13 @@ func (p *probe) loseResponse() {
 	if p.isWatchedForFinalizer(state{id: probed}) {
 		p.smallRequests *= 2
 	}
-	p.worker.link.inject(throttled, "", p.HookTime+p.Debounce+refusals*throttlePause-throttlePause/2)
+	p.worker.link.inject(throttled, "", p.HookTime+p.Debounce+refusals*flaky.RetryAfter-flaky.RetryAfter/2)
 	calls := p.play(script{runs: 1, outcome: failed, write: pick(p.random, patches...), losesResponse: true})
 	if calls == nil {
 		return
 	}
-	known := calls[0].ended + refusals*throttlePause
-	time.Sleep(throttlePause + throttlePause/2) // the probed key no longer needs the worker
+	known := calls[0].ended + refusals*flaky.RetryAfter
+	time.Sleep(flaky.RetryAfter + flaky.RetryAfter/2) // the probed key no longer needs the worker
 	p.expectPromptChange(bystander, "doubt holds up another key")
 	time.Sleep(known - p.now())
 	p.expectReconcile(probed, known, "late end of a wait")

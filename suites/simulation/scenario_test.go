@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -14,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 // scenario draws the changes and faults of one seed. Only one goroutine uses it.
@@ -63,7 +63,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, RequestLimit: 1}),
 		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{},
 		failedRequests: map[string]int{}, finalizerHistories: map[types.UID]*finalizerHistory{},
-		gate: &gate{rolesOnly: c.RolesOnly, faults: map[[3]string]time.Time{}},
+		gate: &gate{rolesOnly: c.RolesOnly},
 		set:  newNamespaceSet(), entered: map[string]bool{}, absences: map[string]*incident{},
 	}}
 	s.createScope()
@@ -299,10 +299,10 @@ func (s *scenario) startReplica(l *link) *replica {
 	r := &replica{history: s.history, name: fmt.Sprint("r", len(s.all)+1), link: l,
 		started: s.now(), cancel: cancel, done: make(chan struct{}), written: map[id]int{}, random: newRandom(s.random.Uint64(), 1)}
 	config := s.server.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return recordingTransport{r, next} })
-	config.Wrap(s.gate.wrap)
-	config.Wrap(l.wrap)
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{r, next} })
+	config.Wrap(flaky.Intercept(r.storeWrite))
+	config.Wrap(flaky.Intercept(s.gate.admit))
+	l.connect(config)
+	config.Wrap(flaky.Intercept(r.countRequest))
 	var err error
 	r.controller, err = newController(r, config)
 	if err != nil {

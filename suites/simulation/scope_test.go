@@ -7,11 +7,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 // With combination.Scope, namespaces enter and leave. With combination.DivideCache, they move with their shards.
@@ -232,7 +233,9 @@ func (s *scenario) moveToLateWatch() {
 	s.recordFault(watchFault, length, "the watches of all namespaces are frozen")
 	for _, r := range s.live {
 		for _, kind := range s.kinds() {
-			r.link.freezeIf(kind, length, func(b *body) bool { return b.namespace == "" })
+			for _, stream := range r.link.streamsIn(kind, "") {
+				stream.Freeze(length)
+			}
 		}
 	}
 	s.changeIn(name)
@@ -246,47 +249,23 @@ func (s *scenario) moveToLateWatch() {
 
 // gate is a part of the server. It checks Roles, and disturbs the requests for single namespaces.
 type gate struct {
+	faultTable
 	rolesOnly bool
-
-	mu     sync.Mutex
-	faults map[[3]string]time.Time // the ends, by fault, kind and namespace
 }
 
-func (g *gate) set(fault, kind, namespace string, length time.Duration) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.faults[[3]string{fault, kind, namespace}] = time.Now().Add(length)
-}
-
-func (g *gate) remaining(fault, kind, namespace string) time.Duration {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return max(0, time.Until(g.faults[[3]string{fault, kind, namespace}]))
-}
-
-func (g *gate) wrap(next http.RoundTripper) http.RoundTripper { return gateTransport{g, next} }
-
-type gateTransport struct {
-	*gate
-	next http.RoundTripper
-}
-
-// WrappedRoundTripper lets the client close its idle connections.
-func (t gateTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
-
-func (t gateTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (g *gate) admit(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	kind, namespace := targetOf(r)
 	needsClusterRole := namespace == "" && slices.Contains([]string{parents, children, inputs, guestKind}, kind)
-	if t.rolesOnly && needsClusterRole || t.remaining(forbidden, kind, namespace) > 0 {
-		return refusal(r, http.StatusForbidden, "Forbidden"), nil
+	if g.rolesOnly && needsClusterRole || g.remaining(forbidden, kind, namespace) > 0 {
+		return flaky.Refuse(r, http.StatusForbidden, "Forbidden"), nil
 	}
-	if t.remaining(broken, kind, namespace) > 0 {
-		return refusal(r, http.StatusInternalServerError, "InternalError"), nil
+	if g.remaining(broken, kind, namespace) > 0 {
+		return flaky.Refuse(r, http.StatusInternalServerError, "InternalError"), nil
 	}
-	if err := sleep(r.Context(), t.remaining(slow, kind, namespace)); err != nil {
+	if err := sleep(r.Context(), g.remaining(slow, kind, namespace)); err != nil {
 		return nil, err
 	}
-	return t.next.RoundTrip(r)
+	return next.RoundTrip(r)
 }
 
 // targetOf returns what a request of the core API group is for. Both are "" for other requests.
@@ -314,11 +293,11 @@ func (s *scenario) revokeRole(namespace string, length time.Duration) (incidents
 	for _, kind := range kinds {
 		s.gate.set(forbidden, kind, namespace, length)
 		for _, r := range s.live {
-			r.link.eachOpen(kind, func(b *body) {
-				if cuts && b.namespace == namespace {
-					b.cancel()
+			for _, stream := range r.link.streamsIn(kind, namespace) {
+				if cuts {
+					stream.Break()
 				}
-			})
+			}
 		}
 	}
 	return incidents
@@ -428,12 +407,13 @@ func (s *scenario) checkParts(v violations, r *replica) {
 				v.add("wrong parts", "%s reads %s in %s: %v", r.name, kind, name, err)
 			}
 		}
-		r.link.eachOpen(kind, func(b *body) {
+		for _, stream := range r.link.streams(kind) {
+			_, namespace := targetOf(stream.Request)
 			servesShards := s.Scope == ""
-			isNeeded := isPart[b.namespace] || b.namespace == "" && (hasParts || servesShards)
+			isNeeded := isPart[namespace] || namespace == "" && (hasParts || servesShards)
 			if !isNeeded {
-				v.add("watch is left", "%s watches %s in %q", r.name, kind, b.namespace)
+				v.add("watch is left", "%s watches %s in %q", r.name, kind, namespace)
 			}
-		})
+		}
 	}
 }

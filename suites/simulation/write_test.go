@@ -19,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/metadata"
+
+	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 // With combination.Writes, reconciles write by a client of their process. Its requests pass the faults of the link.
@@ -170,38 +172,30 @@ func (w *ownWrite) send(ctx context.Context, clients writer) error {
 	return err
 }
 
-// recordingTransport stores the writes of reconciles and records them in one step. Other requests only pass it.
-type recordingTransport struct {
-	*replica
-	next http.RoundTripper
-}
-
-// WrappedRoundTripper lets the client close its idle connections.
-func (t recordingTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
-
-func (t recordingTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+// storeWrite stores the writes of reconciles and records them in one step. Other requests only pass it.
+func (r *replica) storeWrite(next http.RoundTripper, request *http.Request) (*http.Response, error) {
 	w, _ := request.Context().Value(ownWriteKey{}).(*ownWrite)
 	if w == nil || request.Method == http.MethodGet {
-		return t.next.RoundTrip(request)
+		return next.RoundTrip(request)
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.dead || request.Context().Err() != nil {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.dead || request.Context().Err() != nil {
 		return nil, errCutOff
 	}
-	if t.newest(w.from.id) != w.from {
-		return refusal(request, http.StatusConflict, "Conflict"), nil
+	if r.newest(w.from.id) != w.from {
+		return flaky.Refuse(request, http.StatusConflict, "Conflict"), nil
 	}
 	if w.from.serial == 0 {
-		t.checkFirstChild(w.to)
+		r.checkFirstChild(w.to)
 	}
-	response, err := t.sendWithSerial(request, w.sort)
+	response, err := r.sendWithSerial(next, request, w.sort)
 	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
-		t.t.Errorf("%s %v: %v, %v", w.sort, w.to, response, err)
+		r.t.Errorf("%s %v: %v, %v", w.sort, w.to, response, err)
 		return nil, errCutOff
 	}
 	if !w.dryRun {
-		t.record(w)
+		r.record(w)
 	}
 	if w.losesResponse {
 		return nil, errCutOff
@@ -211,12 +205,12 @@ func (t recordingTransport) RoundTrip(request *http.Request) (*http.Response, er
 
 // sendWithSerial sends a request with the next serial, and reads the whole response. The simulated kinds have no
 // subresources, so it sends a scale as a patch of the object, and an eviction as a deletion. The caller holds mu.
-func (t recordingTransport) sendWithSerial(request *http.Request, sort string) (*http.Response, error) {
+func (r *replica) sendWithSerial(next http.RoundTripper, request *http.Request, sort string) (*http.Response, error) {
 	body, err := io.ReadAll(request.Body)
 	if err != nil {
 		return nil, err
 	}
-	body = bytes.ReplaceAll(body, []byte(strconv.Itoa(anySerial)), []byte(strconv.Itoa(t.serial+1)))
+	body = bytes.ReplaceAll(body, []byte(strconv.Itoa(anySerial)), []byte(strconv.Itoa(r.serial+1)))
 	request = request.Clone(context.Background())
 	request.Body = io.NopCloser(bytes.NewReader(body))
 	request.ContentLength = int64(len(body))
@@ -228,7 +222,7 @@ func (t recordingTransport) sendWithSerial(request *http.Request, sort string) (
 		request.Body = http.NoBody
 		request.ContentLength = 0
 	}
-	response, err := t.next.RoundTrip(request)
+	response, err := next.RoundTrip(request)
 	if err != nil {
 		return nil, err
 	}
@@ -242,18 +236,18 @@ func (t recordingTransport) sendWithSerial(request *http.Request, sort string) (
 }
 
 // record enters a write that the server has stored into the history. The caller holds mu.
-func (t recordingTransport) record(w *ownWrite) {
+func (r *replica) record(w *ownWrite) {
 	stored := w.to
 	if w.from.serial == 0 {
 		object := stored.object()
-		if err := t.server.Get(context.Background(), object); err != nil {
-			t.t.Error(err)
+		if err := r.server.Get(context.Background(), object); err != nil {
+			r.t.Error(err)
 		}
 		stored.uid = object.GetUID()
-		t.finalizerHistories[stored.uid] = &finalizerHistory{}
+		r.finalizerHistories[stored.uid] = &finalizerHistory{}
 	}
-	t.recordWrite(t.name+": "+w.sort, stored)
-	w.stored = t.newest(stored.id)
+	r.recordWrite(r.name+": "+w.sort, stored)
+	w.stored = r.newest(stored.id)
 }
 
 // checkFirstChild checks the creation of a child. Not even a lost response excuses a second one, unless the cache may be stale.

@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/membership"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
@@ -75,7 +76,7 @@ type world struct {
 func newWorld(t *testing.T, c combination) *world {
 	w := &world{combination: c, t: t, resource: "secrets", server: harktest.StartWith(t, harktest.Options{InMemory: true})}
 	w.config = w.server.Config()
-	w.config.Wrap(func(next http.RoundTripper) http.RoundTripper { return authorizer{w, next} })
+	w.config.Wrap(flaky.Intercept(w.authorize))
 	var err error
 	w.client, err = kube.New(w.config, kube.Options{})
 	w.must(err)
@@ -105,29 +106,22 @@ func newWorld(t *testing.T, c combination) *world {
 	return w
 }
 
-// authorizer does the work of RBAC, which harktest lacks. Named namespaces must need no more than Roles.
-type authorizer struct {
-	*world
-	next http.RoundTripper
-}
-
-func (a authorizer) WrappedRoundTripper() http.RoundTripper { return a.next }
-
-func (a authorizer) RoundTrip(r *http.Request) (*http.Response, error) {
+// authorize does the work of RBAC, which harktest lacks. Named namespaces must need no more than Roles.
+func (w *world) authorize(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	path := strings.TrimPrefix(r.URL.Path, "/api/v1/")
 	needsClusterRole := slices.Contains([]string{"secrets", "configmaps", "namespaces"}, path)
-	if needsClusterRole && a.scope.choice == byName {
-		a.t.Errorf("%s %s needs a ClusterRole", r.Method, r.URL)
+	if needsClusterRole && w.scope.choice == byName {
+		w.t.Errorf("%s %s needs a ClusterRole", r.Method, r.URL)
 	}
-	a.mu.Lock()
-	isForbidden := slices.ContainsFunc(a.forbidden, func(namespace string) bool {
+	w.mu.Lock()
+	isForbidden := slices.ContainsFunc(w.forbidden, func(namespace string) bool {
 		return path == "secrets" || strings.HasPrefix(path, "namespaces/"+namespace+"/secrets")
 	})
-	a.mu.Unlock()
+	w.mu.Unlock()
 	if isForbidden {
 		return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: r}, nil
 	}
-	return a.next.RoundTrip(r)
+	return next.RoundTrip(r)
 }
 
 // setForbidden replaces the forbidden namespaces. As on a real server, open watches go on.

@@ -1,5 +1,7 @@
-// Package flaky simulates a bad network between a client and its server. Requests and responses are
-// delayed or lost. A request may arrive after the client has given up.
+// Package flaky simulates a bad network between one client and its server, which may be a real one. A [Network]
+// delays, loses, freezes and breaks messages. An [Interceptor] lets a test choose the fate of single requests.
+//
+// For a fault of the server, which all clients see, use harktest.Fault.
 package flaky
 
 import (
@@ -9,8 +11,11 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/gocampus/hark/internal/sleep"
 )
 
 // Options of a Network. The zero value has no faults.
@@ -19,8 +24,13 @@ type Options struct {
 	Seed uint64
 	// Delay is the longest time that a request or its response takes.
 	Delay time.Duration
-	// Loss is the share of lost requests. For half of them only the response is lost.
+	// Loss is the share of lost writes. For half of them only the response is lost.
 	Loss float64
+	// CancelWrites treats writes like reads: they end when the client gives up, and Loss spares them.
+	// Otherwise a write can arrive after that.
+	CancelWrites bool
+	// WatchLag returns how late the data is that a watch gets now. It may be nil.
+	WatchLag func() time.Duration
 }
 
 // Network connects one client. It is safe for concurrent use.
@@ -28,9 +38,10 @@ type Network struct {
 	options Options
 	writes  sync.WaitGroup // writes that have not arrived
 
-	mu   sync.Mutex
-	rng  *rand.Rand
-	heal chan struct{} // closed while the network works
+	mu      sync.Mutex
+	rng     *rand.Rand
+	heal    chan struct{} // closed while the network works
+	streams []*Stream     // in the order of their start
 }
 
 // New returns a network.
@@ -53,8 +64,15 @@ func (n *Network) Cut() (heal func()) {
 // the network works and the client sends nothing.
 func (n *Network) Wait() { n.writes.Wait() }
 
-// Wrap is for rest.Config.WrapTransport.
-func (n *Network) Wrap(next http.RoundTripper) http.RoundTripper { return transport{n, next} }
+// Streams returns the open streams.
+func (n *Network) Streams() []*Stream {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.streams)
+}
+
+// Wrap is for rest.Config.Wrap.
+func (n *Network) Wrap(next http.RoundTripper) http.RoundTripper { return transport{n.roundTrip, next} }
 
 // waitUntilConnected waits until the network works, or returns the error of ctx.
 func (n *Network) waitUntilConnected(ctx context.Context) error {
@@ -70,15 +88,7 @@ func (n *Network) waitUntilConnected(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if delay == 0 {
-		return ctx.Err() // in a bubble, concurrent timers that are already due can crash Go 1.26's race detector
-	}
-	select {
-	case <-time.After(delay):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return sleep.For(ctx, delay)
 }
 
 func (n *Network) randomChance(share float64) bool {
@@ -87,58 +97,74 @@ func (n *Network) randomChance(share float64) bool {
 	return n.rng.Float64() < share
 }
 
-type transport struct {
-	network *Network
-	next    http.RoundTripper
-}
-
-// WrappedRoundTripper lets client-go close idle connections.
-func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
-
 var errReset = errors.New("flaky: connection reset")
 
-// RoundTrip implements http.RoundTripper. A write arrives also if the client gives up.
-func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodGet {
-		if err := t.network.waitUntilConnected(r.Context()); err != nil {
-			return nil, err
-		}
-		response, err := t.next.RoundTrip(r)
-		if err == nil {
-			response.Body = &delayedBody{ReadCloser: response.Body, network: t.network, ctx: r.Context()}
-		}
-		return response, err
+func (n *Network) roundTrip(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	if r.Method != http.MethodGet && !n.options.CancelWrites {
+		return n.write(next, r)
 	}
+	if err := n.waitUntilConnected(r.Context()); err != nil {
+		return nil, err
+	}
+	stream := n.open(r)
+	response, err := next.RoundTrip(stream.Request)
+	if err != nil {
+		stream.cancel()
+		return nil, err
+	}
+	if n.options.WatchLag != nil && r.URL.Query().Has("watch") {
+		response.Body = lag(stream.Context(), response.Body, n.options.WatchLag)
+	}
+	response.Body = streamBody{response.Body, stream}
+	return response, nil
+}
+
+func (n *Network) open(r *http.Request) *Stream {
+	ctx, cancel := context.WithCancel(r.Context())
+	stream := &Stream{Request: r.WithContext(ctx), network: n, cancel: cancel}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.streams = append(n.streams, stream)
+	context.AfterFunc(ctx, func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.streams = slices.DeleteFunc(n.streams, func(other *Stream) bool { return other == stream })
+	})
+	return stream
+}
+
+// write sends a request that arrives also if the client gives up.
+func (n *Network) write(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	sent, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err
 	}
 	_ = r.Body.Close()
-	if t.network.randomChance(t.network.options.Loss / 2) {
-		return nil, t.lostMessageError(r)
+	if n.randomChance(n.options.Loss / 2) {
+		return nil, n.lostMessageError(r)
 	}
 	type result struct {
 		response *http.Response
 		err      error
 	}
 	answered := make(chan result, 1)
-	t.network.writes.Go(func() {
+	n.writes.Go(func() {
 		ctx := context.WithoutCancel(r.Context())
-		_ = t.network.waitUntilConnected(ctx) // cannot fail
+		_ = n.waitUntilConnected(ctx) // cannot fail
 		write := r.Clone(ctx)
 		write.Body = io.NopCloser(bytes.NewReader(sent))
-		response, err := t.next.RoundTrip(write)
+		response, err := next.RoundTrip(write)
 		if err == nil {
 			var answer []byte
 			answer, err = io.ReadAll(response.Body)
 			_ = response.Body.Close()
 			response.Body = io.NopCloser(bytes.NewReader(answer))
 		}
-		_ = t.network.waitUntilConnected(ctx)
+		_ = n.waitUntilConnected(ctx)
 		answered <- result{response, err}
 	})
-	if t.network.randomChance(t.network.options.Loss / 2) {
-		return nil, t.lostMessageError(r)
+	if n.randomChance(n.options.Loss / 2) {
+		return nil, n.lostMessageError(r)
 	}
 	select {
 	case a := <-answered:
@@ -149,25 +175,10 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // lostMessageError returns the client's error for a lost message: a timeout, or sometimes a reset.
-func (t transport) lostMessageError(r *http.Request) error {
-	if t.network.randomChance(0.5) {
+func (n *Network) lostMessageError(r *http.Request) error {
+	if n.randomChance(0.5) {
 		return errReset
 	}
 	<-r.Context().Done()
 	return r.Context().Err()
-}
-
-// delayedBody delays the data of a list or watch.
-type delayedBody struct {
-	io.ReadCloser
-	network *Network
-	ctx     context.Context
-}
-
-func (b *delayedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	if passed := b.network.waitUntilConnected(b.ctx); passed != nil {
-		return 0, passed
-	}
-	return n, err
 }

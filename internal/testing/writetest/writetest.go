@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -27,6 +26,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -113,7 +113,7 @@ func newProcess(t *testing.T, config *rest.Config, o Options) *process {
 	config = rest.CopyConfig(config)
 	config.QPS = -1
 	p := &process{t: t, ctx: t.Context(), namespace: o.Namespace, network: &network{}, foreign: dynamic.NewForConfigOrDie(config)}
-	config.Wrap(p.network.wrap)
+	config.Wrap(flaky.Intercept(p.network.intercept))
 	client, err := kube.New(config, kube.Options{RediscoverInterval: time.Millisecond})
 	p.must(err)
 	t.Cleanup(client.CloseIdle)
@@ -238,37 +238,19 @@ type network struct {
 	lists  atomic.Int32
 }
 
-func (n *network) wrap(next http.RoundTripper) http.RoundTripper { return transport{n, next} }
-
-type transport struct {
-	*network
-	next http.RoundTripper
-}
-
-// WrappedRoundTripper lets the client close its idle connections.
-func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
-
-// RoundTrip implements http.RoundTripper.
-func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := t.next.RoundTrip(r)
+func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	answer, err := next.RoundTrip(r)
 	switch {
 	case err != nil, r.Method != http.MethodGet:
 	case r.URL.Query().Has("watch"):
-		answer.Body = lateBody{answer.Body, t.network}
+		flaky.OnRead(answer, n.waitForThaw)
 	case strings.HasSuffix(r.URL.Path, "s"): // the names of the objects do not end so
-		t.lists.Add(1)
+		n.lists.Add(1)
 	}
 	return answer, err
 }
 
-type lateBody struct {
-	io.ReadCloser
-	network *network
-}
-
-func (b lateBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	b.network.frozen.RLock()
-	defer b.network.frozen.RUnlock()
-	return n, err
+func (n *network) waitForThaw(int) {
+	n.frozen.RLock()
+	defer n.frozen.RUnlock()
 }

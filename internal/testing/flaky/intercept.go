@@ -1,0 +1,75 @@
+package flaky
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// Interceptor handles a request on its way to next.
+type Interceptor func(next http.RoundTripper, r *http.Request) (*http.Response, error)
+
+// Intercept returns a value for rest.Config.Wrap. The wrapper that is added last gets a request first.
+func Intercept(intercept Interceptor) func(http.RoundTripper) http.RoundTripper {
+	return func(next http.RoundTripper) http.RoundTripper { return transport{intercept, next} }
+}
+
+type transport struct {
+	intercept Interceptor
+	next      http.RoundTripper
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) { return t.intercept(t.next, r) }
+
+// WrappedRoundTripper lets client-go close idle connections.
+func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+// Respond answers a request with JSON, in place of the server.
+func Respond(r *http.Request, code int, body string) *http.Response {
+	if r.Body != nil {
+		_ = r.Body.Close()
+	}
+	header := http.Header{"Content-Type": {"application/json"}}
+	return &http.Response{StatusCode: code, Header: header, Body: io.NopCloser(strings.NewReader(body)), Request: r}
+}
+
+// Refuse answers a request with a Status.
+func Refuse(r *http.Request, code int, reason metav1.StatusReason) *http.Response {
+	const status = `{"kind":"Status","apiVersion":"v1","status":"Failure","code":%d,"reason":%q,"message":"refused"}`
+	return Respond(r, code, fmt.Sprintf(status, code, reason))
+}
+
+// The text of Throttle's response, and the pause that it asks for.
+const (
+	ThrottleMessage = "the server is overloaded"
+	RetryAfter      = time.Second
+)
+
+// Throttle answers a request with 429, as API Priority and Fairness does.
+func Throttle(r *http.Request) *http.Response {
+	response := Respond(r, http.StatusTooManyRequests, ThrottleMessage)
+	response.Header.Set("Content-Type", "text/plain; charset=utf-8")
+	response.Header.Set("Retry-After", fmt.Sprint(RetryAfter.Seconds()))
+	return response
+}
+
+// OnRead calls f with the size of each read of a response. The client gets the data when f returns.
+func OnRead(response *http.Response, f func(size int)) {
+	response.Body = observedBody{response.Body, f}
+}
+
+type observedBody struct {
+	io.ReadCloser
+	onRead func(size int)
+}
+
+func (b observedBody) Read(p []byte) (int, error) {
+	size, err := b.ReadCloser.Read(p)
+	b.onRead(size)
+	return size, err
+}
