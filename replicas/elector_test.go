@@ -27,7 +27,7 @@ import (
 	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
@@ -107,26 +107,15 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 	f.t.Cleanup(r.network.Wait)
 	config := f.server.Config()
 	config.WrapTransport = r.network.Wrap
-	client, err := kube.New(config, kube.Options{})
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	client := rig.Connect(f.t, config)
+	var err error
 	r.Elector, err = replicas.New(client, replicas.Options{
-		Namespace: "default", Name: "x", Identity: name, Shards: f.shards, Logger: cmp.Or(f.logger, slog.New(slog.DiscardHandler)),
+		Namespace: "default", Name: "x", Identity: name, Shards: f.shards, Logger: cmp.Or(f.logger, rig.Quiet),
 	})
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
+	rig.Must(f.t, err)
 	r.Member = membership.Join(r.Elector, func(ctx context.Context, term *membership.Term) { f.lead(ctx, term, r, run) })
 	r.SetReady(f.problem)
-	ended := make(chan error, 1)
-	go func() { ended <- r.Run(ctx) }()
-	r.stop = sync.OnceValue(func() error {
-		cancel()
-		return <-ended
-	})
-	f.t.Cleanup(func() { _ = r.stop() })
+	r.stop = rig.Start(f.t, r)
 	return r
 }
 
@@ -195,9 +184,7 @@ func shares(replicas ...*replica) (n []int) {
 func (f *fleet) lease() *coordinationv1.Lease {
 	f.t.Helper()
 	l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "x"}}
-	if err := f.server.Get(f.t.Context(), l); err != nil {
-		f.t.Fatal(err)
-	}
+	rig.Must(f.t, f.server.Get(f.t.Context(), l))
 	return l
 }
 
@@ -393,9 +380,7 @@ func TestReplicas_shareALeaseWithClientGo(t *testing.T) {
 		elect := func(name string) (stop func()) {
 			lock, err := resourcelock.New(resourcelock.LeasesResourceLock, "default", "x", nil,
 				kubernetes.NewForConfigOrDie(f.server.Config()).CoordinationV1(), resourcelock.ResourceLockConfig{Identity: name})
-			if err != nil {
-				t.Fatal(err)
-			}
+			rig.Must(t, err)
 			ctx, cancel := context.WithCancel(context.Background())
 			done := make(chan struct{})
 			begun := make(chan func(), 1)
@@ -535,10 +520,7 @@ func TestReplicas_changeTheNumberOfShards(t *testing.T) {
 }
 
 func TestNewReplicas_rejectsInvalidNames(t *testing.T) {
-	client, err := kube.New(&rest.Config{Host: "127.0.0.1:1"}, kube.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := rig.Connect(t, &rest.Config{Host: "127.0.0.1:1"})
 	for _, o := range []replicas.Options{
 		{Name: "My_App"}, {Name: "a/b"}, {Name: "x."}, {Name: "x-"}, {Name: strings.Repeat("x", 251)}, {Name: "x", Namespace: "a.b"},
 	} {
@@ -591,14 +573,9 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 		f := newFleet(t)
 		f.server.Inject(fault)
 		var logged bytes.Buffer
-		client, err := kube.New(f.server.Config(), kube.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		client := rig.Connect(t, f.server.Config())
 		r, err := replicas.New(client, replicas.Options{Name: "x", Shards: shards, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
-		if err != nil {
-			t.Fatal(err)
-		}
+		rig.Must(t, err)
 		membership.Join(r, func(context.Context, *membership.Term) {}).SetReady(nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)

@@ -3,14 +3,13 @@ package replicas_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
 
@@ -24,14 +23,9 @@ type leader struct {
 const stopTime = 30 * time.Second
 
 func startLeader(t *testing.T, server *harktest.Server, shards int) leader {
-	client, err := kube.New(server.Config(), kube.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	e, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := rig.Connect(t, server.Config())
+	e, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet})
+	rig.Must(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	l := leader{stop: stop, began: make(chan context.Context, 10)}
 	ended := make(chan error)

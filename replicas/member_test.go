@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/gocampus/hark/internal/membership"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // guest is a further member of a replica.
@@ -40,14 +40,7 @@ func (f *fleet) wantTerms(name string, n int) {
 
 // use calls Run once more.
 func (f *fleet) use(r *replica) (stop func() error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- r.Run(ctx) }()
-	stop = sync.OnceValue(func() error {
-		cancel()
-		return <-ended
-	})
-	f.t.Cleanup(func() { _ = stop() })
+	stop = rig.Start(f.t, r)
 	synctest.Wait()
 	return stop
 }

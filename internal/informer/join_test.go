@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/placement"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -32,16 +33,14 @@ func startSharing(t *testing.T) *sharing {
 	s := &sharing{t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}), scope: informer.NewNamespaceSet("of the test")}
 	for n := range placement.MaxOwnWatches + 2 {
 		s.names = append(s.names, fmt.Sprint("ns-", n))
-		s.must(s.server.Put(configMap(watch.Key{Namespace: s.names[n], Name: "first"})))
+		rig.Must(t, s.server.Put(configMap(watch.Key{Namespace: s.names[n], Name: "first"})))
 	}
 	config := s.server.Config()
 	s.network = flaky.New(flaky.Options{})
 	config.Wrap(s.network.Wrap)
-	client, err := kube.New(config, kube.Options{})
-	s.must(err)
-	t.Cleanup(client.CloseIdle)
+	client := rig.Connect(t, config)
 	kind, err := kube.KindOf[corev1.ConfigMap](t.Context(), client)
-	s.must(err)
+	rig.Must(t, err)
 	s.Informer = informer.New(listwatch.New(client, kind, kube.SourceOptions{}), informer.Options{Scope: informer.Scope{Namespaces: s.scope}})
 	go func() { _ = s.Run(t.Context()) }()
 	return s
@@ -49,13 +48,6 @@ func startSharing(t *testing.T) *sharing {
 
 func configMap(k watch.Key) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: k.Namespace, Name: k.Name}}
-}
-
-func (s *sharing) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
 }
 
 // freezeSharedWatch stops the data of the open watch for all namespaces. Later requests work.
@@ -89,7 +81,7 @@ func TestScope_showsNoOlderStateOfANamespaceThatMovesToALateWatch(t *testing.T) 
 		s.setScope(s.names)     // the others share one
 		s.freezeSharedWatch()
 		k := watch.Key{Namespace: s.names[0], Name: "second"}
-		s.must(s.server.Put(configMap(k)))
+		rig.Must(t, s.server.Put(configMap(k)))
 		time.Sleep(time.Second)
 		if !s.has(k) {
 			t.Fatalf("the watch of the namespace has not brought %s", k)
@@ -108,7 +100,7 @@ func TestScope_showsNoDeletedItemOfANamespaceThatReturnsToALateWatch(t *testing.
 		s.setScope(s.names)
 		s.freezeSharedWatch()
 		k := watch.Key{Namespace: s.names[0], Name: "first"}
-		s.must(s.server.Delete(t.Context(), configMap(k)))
+		rig.Must(t, s.server.Delete(t.Context(), configMap(k)))
 		s.AddDoubt(informer.Write{Key: k, Version: 1, IsOutdated: func(*watch.Object) bool { return true }})
 		s.setScope(s.names[1:])
 		s.setScope(s.names)

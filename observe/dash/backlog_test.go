@@ -16,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -53,10 +54,10 @@ func TestDashboard_showsAQueuedKeyAsFailingUntilItSucceeds(t *testing.T) {
 		bad := configMap("bad", "fail")
 		w := newWorld(t, dash.Options{}, bad)
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		failed := problem(get[dashapi.Status](w, "/api/state"), "retrying").Since
 		w.create(configMap("x", "wait"), configMap("y", "wait"))
-		settle(2 * time.Minute)
+		rig.Settle(2 * time.Minute)
 
 		state := get[dashapi.Status](w, "/api/state")
 		if a := problem(state, "retrying"); a.Key != "settings/shop/bad" || a.Error != "connection refused" || !a.Since.Equal(failed) {
@@ -71,7 +72,7 @@ func TestDashboard_showsAQueuedKeyAsFailingUntilItSucceeds(t *testing.T) {
 
 		w.change(bad, "")
 		close(w.let)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 0 || state.Controllers[0].Keys.Failing != 0 {
 			t.Errorf("attention %+v after the success; want none", state.Attention)
 		}
@@ -84,14 +85,14 @@ func TestDashboard_predictsTheWaitOfAKeyAndRunsItNow(t *testing.T) {
 		w.createIn("ci", 100, "")
 		w.createIn("small", 10, "")
 		run(w, w.slowSettings())
-		settle(4500 * time.Millisecond)
+		rig.Settle(4500 * time.Millisecond)
 
 		small := get[dashapi.KeyList](w, "/api/keys?state=queued&namespace=small").Keys
 		last := get[dashapi.KeyDetails](w, "/api/keys/"+small[len(small)-1].ID)
 		if last.Class != "routine" || last.Lane != "small" || last.Ahead < 12 || last.Ahead > 16 {
 			t.Errorf("key %+v; want routine work that takes turns with the other lane", last)
 		}
-		settle(30 * time.Second)
+		rig.Settle(30 * time.Second)
 		waited := get[dashapi.KeyDetails](w, "/api/keys/"+last.ID).Runs[0].Started.Sub(last.Time).Seconds()
 		if waited < last.Wait-2 || waited > last.Wait+2 {
 			t.Errorf("it waited %v s; the page said %v s", waited, last.Wait)
@@ -107,7 +108,7 @@ func TestDashboard_predictsTheWaitOfAKeyAndRunsItNow(t *testing.T) {
 		if k := get[dashapi.KeyDetails](w, "/api/keys/"+id); k.Class != "urgent" || k.Ahead != 0 {
 			t.Errorf("key %+v; want it urgent and first", k)
 		}
-		settle(2 * time.Second)
+		rig.Settle(2 * time.Second)
 		if k := get[dashapi.KeyDetails](w, "/api/keys/"+id); k.State != "done" {
 			t.Errorf("key %+v; want it done before the backlog", k)
 		}
@@ -118,10 +119,10 @@ func TestDashboard_findsANewKeyIfAskedForFreshStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		get[dashapi.KeyList](w, "/api/keys")
 		w.create(configMap("new", ""))
-		settle(50 * time.Millisecond)
+		rig.Settle(50 * time.Millisecond)
 		if keys := get[dashapi.KeyList](w, "/api/keys?q=new&fresh=true").Keys; len(keys) != 1 {
 			t.Errorf("keys %+v; want the new one", keys)
 		}
@@ -134,7 +135,7 @@ func TestDashboard_saysThatARetryWaitsForTheLimit(t *testing.T) {
 		o := w.settings()
 		o.Queue.RetryLimit = rate.NewLimiter(rate.Every(time.Hour), 1)
 		run(w, o)
-		settle(5 * time.Minute)
+		rig.Settle(5 * time.Minute)
 		if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a"); !k.Limited || !k.Failing || k.Tries != 2 {
 			t.Errorf("key %+v; want it to wait for the limit after two tries", k)
 		}
@@ -150,11 +151,11 @@ func TestDashboard_namesStuckReconcilesWithTheirStacks(t *testing.T) {
 		o.Workers = 6 // if all were stuck, that would be one problem
 		o.Timeout = time.Minute
 		run(w, o)
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 0 {
 			t.Errorf("attention %+v within the timeout; want none", state.Attention)
 		}
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		state := get[dashapi.Status](w, "/api/state")
 		if len(state.Attention) != 3 || state.Attention[0].Code != "stuck" || state.Attention[2].More != 2 {
 			t.Fatalf("attention %+v; want three stuck keys, and two more", state.Attention)
@@ -184,16 +185,16 @@ func TestDashboard_blamesNoLoopThatHasStoppedRunning(t *testing.T) {
 			return w.reconcile(ctx, c, k, m)
 		}
 		run(w, o)
-		settle(10 * time.Minute)
+		rig.Settle(10 * time.Minute)
 		if a := problem(get[dashapi.Status](w, "/api/state"), "loop"); a.Runs < 59 || a.Runs > 60 {
 			t.Errorf("loop %+v; want 60 runs a minute", a)
 		}
 		w.create(configMap("blocks", "wait"))
-		settle(30 * time.Second)
+		rig.Settle(30 * time.Second)
 		if a := problem(get[dashapi.Status](w, "/api/state"), "loop"); a.Runs < 1 || a.Runs > 30 {
 			t.Errorf("loop %+v after 30 s without a run; want at most half the rate", a)
 		}
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if a := problem(get[dashapi.Status](w, "/api/state"), "loop"); a.Code != "" {
 			t.Errorf("loop %+v after a minute without a run; want none", a)
 		}
@@ -210,12 +211,12 @@ func TestDashboard_saysWhoCausesTheLoad(t *testing.T) {
 			w.createIn(fmt.Sprint("quiet-", i), 1, "")
 		}
 		run(w, w.slowSettings())
-		settle(20500 * time.Millisecond)
+		rig.Settle(20500 * time.Millisecond)
 		for i := range 7 {
 			w.change(m, fmt.Sprint(i))
 		}
 		w.patch(m, "bob", `{"data":{"other":"1"}}`)
-		settle(200 * time.Millisecond)
+		rig.Settle(200 * time.Millisecond)
 
 		load := get[dashapi.Status](w, "/api/state").Load
 		if len(load.Namespaces) != 5 || load.Others.Bytes == 0 || load.Others.WorkerTime != 4 {
@@ -232,7 +233,7 @@ func TestDashboard_saysWhoCausesTheLoad(t *testing.T) {
 			t.Errorf("writers %+v; want exactly %+v", load.Writers, want)
 		}
 
-		settle(5 * time.Minute)
+		rig.Settle(5 * time.Minute)
 		load = get[dashapi.Status](w, "/api/state").Load
 		if len(load.Writers) != 0 || slices.ContainsFunc(load.Namespaces, func(n dashapi.NamespaceLoad) bool { return n.WorkerTime > 0 }) {
 			t.Errorf("load %+v after minutes of rest; want only bytes", load)
@@ -248,9 +249,9 @@ func TestDashboard_expectsNoWorkOfAStuckWorker(t *testing.T) {
 		o.Workers = 2
 		o.Timeout = 10 * time.Second
 		run(w, o)
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		w.createIn("ci", 50, "")
-		settle(10500 * time.Millisecond)
+		rig.Settle(10500 * time.Millisecond)
 		if last := get[dashapi.KeyList](w, "/api/keys?state=queued&desc=true").Keys[0]; last.Wait < 36 || last.Wait > 40 {
 			t.Errorf("key %+v; want a wait of 38 runs on one worker", last)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe/dash"
 )
 
@@ -46,7 +47,7 @@ func TestDashboard_forgetsAnUnwatchedChild(t *testing.T) {
 				o := w.settings()
 				o.Watches = []hark.Watch{hark.Owns[corev1.Secret]().WithLabelSelector("app=web").OnDemand()}
 				run(w, o)
-				settle(time.Second)
+				rig.Settle(time.Second)
 				own := kubernetes.NewForConfigOrDie(w.client.Config()).CoreV1().Secrets("shop")
 				other := kubernetes.NewForConfigOrDie(w.server.Config()).CoreV1().Secrets("shop")
 				child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "db", OwnerReferences: []metav1.OwnerReference{
@@ -59,10 +60,8 @@ func TestDashboard_forgetsAnUnwatchedChild(t *testing.T) {
 					t.Fatalf("%+v; want the child", got)
 				}
 				for _, step := range test.steps {
-					if err := step(t.Context(), own, other); err != nil {
-						t.Fatal(err)
-					}
-					settle(time.Second)
+					rig.Must(t, step(t.Context(), own, other))
+					rig.Settle(time.Second)
 				}
 				if got := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").UnwatchedChildren; len(got) != test.want {
 					t.Errorf("%+v; want %d unwatched children", got, test.want)

@@ -4,14 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,6 +25,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -58,42 +57,26 @@ func shop() *corev1.Namespace { return &corev1.Namespace{ObjectMeta: metav1.Obje
 
 func (w *world) create(objects ...harktest.Object) {
 	for _, o := range objects {
-		if err := w.server.Create(w.t.Context(), o); err != nil {
-			w.t.Fatal(err)
-		}
+		rig.Must(w.t, w.server.Create(w.t.Context(), o))
 	}
 }
 
 // run runs a controller until the test ends.
-func run[T any](w *world, o hark.Options[T]) (end func()) {
+func run[T any](w *world, o hark.Options[T]) (end func() error) {
 	w.t.Helper()
 	config := w.server.Config()
 	config.UserAgent = "tester/1.0"
-	client, err := kube.New(config, kube.Options{})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.t.Cleanup(client.CloseIdle)
+	client := rig.Connect(w.t, config)
 	w.client = client
 	o.Queue.Backoff = workqueue.Backoff{Base: time.Minute, Max: time.Minute}
-	shared := hark.ManagerOptions{Namespaces: w.namespaces, Observers: []observe.Observer{w.board}, Logger: slog.New(slog.DiscardHandler)}
+	shared := hark.ManagerOptions{Namespaces: w.namespaces, Observers: []observe.Observer{w.board}, Logger: rig.Quiet}
 	if w.elector != nil {
 		w.elector.Logger = shared.Logger
-		shared.Replicas, err = replicas.New(client, *w.elector)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		elector, err := replicas.New(client, *w.elector)
+		rig.Must(w.t, err)
+		shared.Replicas = elector
 	}
-	c := hark.New(hark.NewManager(client, shared), o)
-	ctx, stop := context.WithCancel(w.t.Context())
-	done := make(chan error, 1)
-	go func() { done <- c.Run(ctx) }()
-	end = sync.OnceFunc(func() {
-		stop()
-		<-done
-	})
-	w.t.Cleanup(end)
-	return end
+	return rig.Start(w.t, hark.New(hark.NewManager(client, shared), o))
 }
 
 // settings returns the options of a controller of ConfigMaps.
@@ -162,9 +145,7 @@ func (w *world) patch(m *corev1.ConfigMap, manager, patch string) {
 	config := w.server.Config()
 	config.UserAgent = manager + "/1.0"
 	api, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	rig.Must(w.t, err)
 	if _, err := api.CoreV1().ConfigMaps(m.Namespace).Patch(w.t.Context(), m.Name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}); err != nil {
 		w.t.Fatal(err)
 	}
@@ -181,17 +162,12 @@ func get[T any](w *world, path string) T {
 	return document
 }
 
-func settle(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 func TestDashboard_showsEachKeyInItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{Program: "shop"}, configMap("a", ""), configMap("b", "fail"), configMap("c", "give-up"), configMap("d", "again"), configMap("e", "wait"))
 		defer close(w.let)
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		list := get[dashapi.KeyList](w, "/api/keys")
 		var got []string
 		for _, k := range list.Keys {
@@ -235,9 +211,9 @@ func TestDashboard_showsTheCausesOfARun(t *testing.T) {
 		m := configMap("a", "")
 		w := newWorld(t, dash.Options{}, m)
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		w.change(m, "fail")
-		settle(10*time.Minute - time.Second) // nine pauses of 60 to 66 s
+		rig.Settle(10*time.Minute - time.Second) // nine pauses of 60 to 66 s
 		k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
 		if k.State != "retrying" || k.Tries != 10 || !strings.Contains(k.Object.YAML, "do: fail") {
 			t.Errorf("key %+v; want it retrying after 10 tries", k)
@@ -267,15 +243,13 @@ func TestDashboard_namesWhoChangedAField(t *testing.T) {
 		m := configMap("a", "")
 		w := newWorld(t, dash.Options{}, m)
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		w.patch(m, "zoe", `{"metadata":{"labels":{"team":"x"}}}`)
-		settle(time.Millisecond)
+		rig.Settle(time.Millisecond)
 		w.change(m, "changed")
-		settle(time.Millisecond)
-		if err := w.server.Delete(t.Context(), m); err != nil {
-			t.Fatal(err)
-		}
-		settle(time.Second)
+		rig.Settle(time.Millisecond)
+		rig.Must(t, w.server.Delete(t.Context(), m))
+		rig.Settle(time.Second)
 		var got []string
 		for _, r := range get[dashapi.Status](w, "/api/state").Runs {
 			for _, c := range r.Causes {
@@ -294,13 +268,11 @@ func TestDashboard_numbersAKeyAsItsLastRun(t *testing.T) {
 		m := configMap("a", "fail")
 		w := newWorld(t, dash.Options{}, m)
 		run(w, w.settings())
-		settle(70 * time.Second) // two tries
+		rig.Settle(70 * time.Second) // two tries
 		for try := 3; try < 6; try++ {
 			m.Data["more"] = strconv.Itoa(try)
-			if err := w.server.Update(t.Context(), m); err != nil {
-				t.Fatal(err)
-			}
-			settle(time.Second)
+			rig.Must(t, w.server.Update(t.Context(), m))
+			rig.Settle(time.Second)
 			k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
 			if k.State != "retrying" || len(k.Runs) != try || k.Tries != try || k.Runs[0].Try != try {
 				t.Errorf("%d tries; runs %+v; want %d", k.Tries, k.Runs, try)
@@ -314,11 +286,9 @@ func TestDashboard_findsTheRunsOfADeletedObject(t *testing.T) {
 		m := configMap("a", "")
 		w := newWorld(t, dash.Options{}, m, configMap("b", ""))
 		run(w, w.settings())
-		settle(time.Second)
-		if err := w.server.Delete(t.Context(), m); err != nil {
-			t.Fatal(err)
-		}
-		settle(time.Second)
+		rig.Settle(time.Second)
+		rig.Must(t, w.server.Delete(t.Context(), m))
+		rig.Settle(time.Second)
 		if list := get[dashapi.KeyList](w, "/api/keys"); len(list.Keys) != 1 {
 			t.Errorf("keys %+v; want b", list.Keys)
 		}
@@ -338,7 +308,7 @@ func TestDashboard_showsTheCauseOfRunningAndQueuedKeys(t *testing.T) {
 		w := newWorld(t, dash.Options{}, m, configMap("b", "wait"), configMap("c", "wait"))
 		defer close(w.let)
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for _, k := range get[dashapi.KeyList](w, "/api/keys").Keys {
 			if k.Cause == nil || k.Cause.Type != "initial" {
 				t.Errorf("%s %s: %+v; want initial", k.ID, k.State, k.Cause)
@@ -353,7 +323,7 @@ func TestDashboard_showsResyncsAsSuch(t *testing.T) {
 		o := w.settings()
 		o.Resync = time.Minute
 		run(w, o)
-		settle(90 * time.Second)
+		rig.Settle(90 * time.Second)
 		k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
 		if len(k.Runs) != 2 || len(k.Runs[0].Causes) != 1 || k.Runs[0].Causes[0].Type != "resync" || k.Runs[0].Causes[0].Kind != "" {
 			t.Errorf("runs %+v; want a second one by a resync, without an object that changed", k.Runs)
@@ -417,7 +387,7 @@ func TestDashboard_explainsInvalidRequests(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", ""))
 		w.namespaces = informer.NamedNamespaces("shop")
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for path, want := range map[string]string{
 			"/api/keys/settings/shop/b":  "there is no ConfigMap shop/b among those that settings watches (namespace shop)",
 			"/api/keys/other/shop/a":     `there is no controller \"other\"`,
@@ -443,7 +413,7 @@ func TestDashboard_requeuesWithTheToken(t *testing.T) {
 		w := newWorld(t, dash.Options{Actions: true, Hosts: []string{"dash.example.com"}}, configMap("a", "give-up"), configMap("b", "wait"), configMap("c", "again"))
 		defer close(w.let)
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		const body = `{"keys":["settings/shop/a","settings/shop/b","settings/shop/c","settings/shop/d","x"]}`
 		good := []string{"Authorization", "Bearer " + w.board.Token(), "Content-Type", "application/json", "Origin", "http://127.0.0.1:8088"}
 		for _, wrong := range []struct {
@@ -477,7 +447,7 @@ func TestDashboard_requeuesWithTheToken(t *testing.T) {
 		if answer.Code != http.StatusOK || strings.TrimSpace(answer.Body.String()) != want {
 			t.Errorf("%d %s; want %s", answer.Code, answer.Body, want)
 		}
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for _, id := range []string{"a", "c"} {
 			if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/"+id); len(k.Runs) != 2 || k.Runs[0].Causes[0].Type != "manual" {
 				t.Errorf("%s: %+v; want a second run with the cause manual", id, k.Runs)
@@ -508,7 +478,7 @@ func TestDashboard_sendsItsStateOnceASecond(t *testing.T) {
 			w.board.ServeHTTP(answer, r)
 			close(done)
 		}()
-		settle(2500 * time.Millisecond)
+		rig.Settle(2500 * time.Millisecond)
 		stop()
 		<-done
 		body := answer.Body.String()
@@ -536,7 +506,7 @@ func TestDashboard_explainsWhyAControllerHasNotStarted(t *testing.T) {
 				lift := w.server.Inject(c.fault)
 				begun := time.Now()
 				run(w, w.settings())
-				settle(10 * time.Minute)
+				rig.Settle(10 * time.Minute)
 				state := get[dashapi.Status](w, "/api/state")
 				if len(state.Attention) != 1 || state.Attention[0].Code != c.code || !slices.Equal(state.Attention[0].Controllers, []string{"settings"}) ||
 					state.Attention[0].Since.Sub(begun) > 3*time.Minute {
@@ -546,7 +516,7 @@ func TestDashboard_explainsWhyAControllerHasNotStarted(t *testing.T) {
 					t.Errorf("%+v; want it to wait for configmaps", c)
 				}
 				lift()
-				settle(10 * time.Minute)
+				rig.Settle(10 * time.Minute)
 				if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 0 || state.Controllers[0].State != "idle" {
 					t.Errorf("after the fault: %+v, %s; want no attention, idle", state.Attention, state.Controllers[0].State)
 				}
@@ -564,9 +534,9 @@ func TestDashboard_namesOnlyTheMissingKind(t *testing.T) {
 		o := w.settings()
 		o.Watches = append(o.Watches, widgets)
 		run(w, o)
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		lift()
-		settle(10 * time.Minute)
+		rig.Settle(10 * time.Minute)
 		state := get[dashapi.Status](w, "/api/state")
 		if len(state.Attention) != 1 || state.Attention[0].Code != "missing" || state.Attention[0].Informer != "widgets.example.com" {
 			t.Errorf("attention %+v; want only the missing widgets.example.com", state.Attention)
@@ -581,7 +551,7 @@ func TestDashboard_missingOptionalKindIsNoProblem(t *testing.T) {
 		o := w.settings()
 		o.Watches = append(o.Watches, widgets)
 		run(w, o)
-		settle(10 * time.Minute)
+		rig.Settle(10 * time.Minute)
 		state := get[dashapi.Status](w, "/api/state")
 		if len(state.Attention) != 0 {
 			t.Errorf("attention %+v; want none", state.Attention)
@@ -607,11 +577,11 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 			return hark.Result{}, nil
 		}
 		run(w, o)
-		settle(25 * time.Second)
+		rig.Settle(25 * time.Second)
 		if l := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Loop; l == nil || l.Runs < 28 || l.Runs > 32 {
 			t.Errorf("a young loop: %+v; want 30 runs a minute", l)
 		}
-		settle(5 * time.Minute)
+		rig.Settle(5 * time.Minute)
 		state := get[dashapi.Status](w, "/api/state")
 		if len(state.Attention) != 1 || state.Attention[0].Key != "settings/shop/a" || state.Attention[0].Field != "data.seen" ||
 			state.Attention[0].Runs != 20 || state.Attention[0].By != "tester" {
@@ -636,14 +606,14 @@ func TestDashboard_neverShowsValuesOfSecrets(t *testing.T) {
 			}
 			return hark.Result{}, errors.New("login with " + string(s.Data["password"]) + " failed")
 		}})
-		settle(time.Second)
+		rig.Settle(time.Second)
 		if err := w.server.Change(t.Context(), secret, func() {
 			secret.Data["password"] = []byte("new-password")
 			secret.Annotations = nil
 		}); err != nil {
 			t.Fatal(err)
 		}
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for _, path := range []string{"/api/keys/secrets/shop/a", "/api/keys", "/api/state"} {
 			body := w.request(http.MethodGet, path, "").Body.String()
 			for _, value := range []string{"old-password", "new-password", "b2xkLXBhc3N3b3Jk", "bmV3LXBhc3N3b3Jk"} {
@@ -655,10 +625,8 @@ func TestDashboard_neverShowsValuesOfSecrets(t *testing.T) {
 				t.Errorf("%s: nothing is redacted: %s", path, body)
 			}
 		}
-		if err := w.server.Delete(t.Context(), secret); err != nil {
-			t.Fatal(err)
-		}
-		settle(time.Second)
+		rig.Must(t, w.server.Delete(t.Context(), secret))
+		rig.Settle(time.Second)
 		if body := w.request(http.MethodGet, "/api/state", "").Body.String(); !strings.Contains(body, "it is deleted") {
 			t.Errorf("want the error after the deletion: %s", body)
 		}
@@ -678,7 +646,7 @@ func TestDashboard_hidesValuesOfSecretsThatAreRead(t *testing.T) {
 			return hark.Result{}, hark.Permanent(errors.New("login with " + string(login.Data["password"]) + " failed"))
 		}
 		run(w, o)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		state := get[dashapi.Status](w, "/api/state")
 		if len(state.Attention) != 1 || state.Attention[0].Code != "parked" || state.Attention[0].Error != "login with REDACTED failed" {
 			t.Errorf("attention %+v; want a parked key without the password", state.Attention)
@@ -707,11 +675,9 @@ func TestDashboard_hidesOldValuesOfSecrets(t *testing.T) {
 					time.Sleep(2 * time.Second)
 					return hark.Result{}, errors.New("login with " + string(s.Data["password"]) + " failed")
 				}})
-				settle(time.Second)
-				if err := change(w, secret); err != nil {
-					t.Fatal(err)
-				}
-				settle(1500 * time.Millisecond)
+				rig.Settle(time.Second)
+				rig.Must(t, change(w, secret))
+				rig.Settle(1500 * time.Millisecond)
 				body := w.request(http.MethodGet, "/api/state", "").Body.String()
 				if !strings.Contains(body, "login with REDACTED failed") || strings.Contains(body, "old-password") {
 					t.Errorf("the old password is not redacted: %s", body)
@@ -728,10 +694,10 @@ func TestDashboard_showsChangesThatAFilterDropped(t *testing.T) {
 		o := w.settings()
 		o.Filter = func(_, _ *corev1.ConfigMap) bool { return false }
 		run(w, o)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for _, do := range []string{"x", "y", "z"} {
 			w.change(m, do)
-			settle(time.Second)
+			rig.Settle(time.Second)
 		}
 		k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
 		if k.Dropped == nil || k.Dropped.Count != 3 || len(k.Runs) != 1 {
@@ -748,13 +714,13 @@ func TestDashboard_listsTheLastDroppedChangesOnce(t *testing.T) {
 		o.Filter = func(_, _ *corev1.ConfigMap) bool { return false }
 		o.Watches = []hark.Watch{hark.Owns[corev1.ConfigMap]().WithLabelSelector("!other"), hark.Owns[corev1.Secret]()}
 		run(w, o)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for n := range 10 {
 			w.change(m, strconv.Itoa(n))
-			settle(time.Second)
+			rig.Settle(time.Second)
 		}
 		w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"}}) // the same key in another kind
-		settle(time.Second)
+		rig.Settle(time.Second)
 		var got []string
 		for _, c := range get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Dropped.Unreconciled {
 			got = append(got, c.By+string(c.Diff[0].New))
@@ -772,16 +738,16 @@ func TestDashboard_keepsTheCauseOfAFailureAmongManyDroppedChanges(t *testing.T) 
 		o := w.settings()
 		o.Filter = func(_, new *corev1.ConfigMap) bool { return new.Name == m.Name }
 		run(w, o)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		w.change(m, "give-up")
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for n := range 40 { // more bytes than the dashboard keeps
 			busy := configMap("busy-"+strconv.Itoa(n), "")
 			w.create(busy)
-			settle(time.Second)
+			rig.Settle(time.Second)
 			w.change(busy, strings.Repeat("x", 500_000))
 		}
-		settle(time.Second)
+		rig.Settle(time.Second)
 		if c := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs[0].Causes[0]; c.By != "alice" || len(c.Diff) != 1 {
 			t.Errorf("%+v; want alice's change of data.do", c)
 		}
@@ -801,11 +767,11 @@ func TestDashboard_saysHowLongABacklogWillLast(t *testing.T) {
 			return hark.Result{}, nil
 		}
 		run(w, o)
-		settle(5 * time.Second)
+		rig.Settle(5 * time.Second)
 		if c := get[dashapi.Status](w, "/api/state").Controllers[0]; c.State != "keeping-up" {
 			t.Errorf("after 5 s: %+v; want keeping-up", c)
 		}
-		settle(30 * time.Second)
+		rig.Settle(30 * time.Second)
 		state := get[dashapi.Status](w, "/api/state")
 		if c := state.Controllers[0]; c.State != "catching-up" || c.Keys.Queued != 8 || c.History.Depth[len(c.History.Depth)-1] != 8 {
 			t.Errorf("after 35 s: %+v; want catching-up, with 8 queued keys", c)
@@ -813,7 +779,7 @@ func TestDashboard_saysHowLongABacklogWillLast(t *testing.T) {
 		if len(state.Attention) != 0 || len(state.Notices) != 1 || state.Notices[0].Left < 60 || state.Notices[0].Left > 150 {
 			t.Errorf("attention %+v, notices %+v; want only that it takes about 80 s more", state.Attention, state.Notices)
 		}
-		settle(5 * time.Minute)
+		rig.Settle(5 * time.Minute)
 		if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 0 || state.Controllers[0].State != "idle" {
 			t.Errorf("at the end: %+v; want none", state.Attention)
 		}
@@ -827,7 +793,7 @@ func TestDashboard_findsAControllerThatHangs(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", "wait"), configMap("b", "wait"), configMap("c", "wait"))
 		defer close(w.let)
 		run(w, w.settings())
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		c := get[dashapi.Status](w, "/api/state").Controllers[0]
 		if c.Keys.Running != 2 || c.Keys.Queued != 1 || c.State != "all-stuck" {
 			t.Errorf("%+v; want all-stuck, with 2 running keys and one queued", c)
@@ -844,7 +810,7 @@ func TestDashboard_countsErrorsOfOneHostAsOne(t *testing.T) {
 			return hark.Result{}, errors.New(`Get "http://` + hosts[k.Name] + "/sites/" + k.Name + `": connection refused`)
 		}
 		run(w, o)
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 || a[0].Different != 2 || a[0].Same != 2 {
 			t.Errorf("attention %+v; want 2 different errors, and 2 keys with the first", a)
 		}
@@ -863,7 +829,7 @@ func TestDashboard_countsDifferentPanicsAndHidesTheirSecrets(t *testing.T) {
 			panic(k.Name + " rejects " + string(login.Data["password"]))
 		}
 		run(w, o)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for _, path := range []string{"/api/keys/settings/shop/a", "/api/keys", "/api/state"} {
 			if body := w.request(http.MethodGet, path, "").Body.String(); strings.Contains(body, "hunter22") || !strings.Contains(body, "rejects REDACTED") {
 				t.Errorf("%s: %s; want the panic without the password", path, body)
@@ -880,7 +846,7 @@ func TestDashboard_namesEachNamespace(t *testing.T) {
 		w := newWorld(t, dash.Options{})
 		w.namespaces = informer.NamedNamespaces("a", "b", "c")
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		s := get[dashapi.Status](w, "/api/state")
 		if len(s.Informers) != 1 || s.Informers[0].Scope != "namespaces a, b, c" {
 			t.Errorf("%+v; want one informer that names all three", s.Informers)
@@ -901,7 +867,7 @@ func TestDashboard_namesViewsAndShowsThemBesideTheWholeKind(t *testing.T) {
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Reads[settingsView](), metadata, hark.Reads[podView]()}
 		run(w, o)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		var ids []string
 		for _, i := range get[dashapi.Status](w, "/api/state").Informers {
 			ids = append(ids, i.ID)
@@ -925,9 +891,9 @@ func TestDashboard_callsNoUnselectedObjectDeleted(t *testing.T) {
 		o := w.settings()
 		o.LabelSelector = "!ignored"
 		run(w, o)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		w.patch(m, "alice", `{"metadata":{"labels":{"ignored":"yes"}}}`)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		if r := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs[0]; r.Absence != "not found" {
 			t.Errorf("%+v; want not found", r)
 		}
@@ -940,10 +906,8 @@ func TestDashboard_marksAnObjectThatIsBeingDeleted(t *testing.T) {
 		held.Finalizers = []string{"example.com/backup"}
 		w := newWorld(t, dash.Options{}, held, configMap("other", ""))
 		run(w, w.settings())
-		if err := w.server.Delete(t.Context(), held); err != nil {
-			t.Fatal(err)
-		}
-		settle(time.Second)
+		rig.Must(t, w.server.Delete(t.Context(), held))
+		rig.Settle(time.Second)
 		keys := get[dashapi.KeyList](w, "/api/keys?sort=key").Keys
 		if len(keys) != 2 || !keys[0].Terminating || keys[1].Terminating {
 			t.Errorf("%+v; want two keys, and the first one terminating", keys)

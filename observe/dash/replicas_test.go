@@ -3,11 +3,9 @@ package dash_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,19 +15,19 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/replicas"
 )
 
 // replica starts a process with its own dashboard.
-func (w *world) replica(identity string, shards int) (_ *world, stop func()) {
+func (w *world) replica(identity string, shards int) (_ *world, stop func() error) {
 	own := *w
 	own.board = dash.New(dash.Options{Actions: true})
 	own.elector = &replicas.Options{Namespace: "shop", Name: "settings", Identity: identity, Shards: shards}
 	stop = run(&own, own.settings())
-	settle(time.Minute)
+	rig.Settle(time.Minute)
 	return &own, stop
 }
 
@@ -42,7 +40,7 @@ func TestDashboard_ofAStandbyNamesTheLeader(t *testing.T) {
 		if !strings.Contains(answer.Body.String(), `"why":"elsewhere"`) {
 			t.Errorf("requeue: %s; want a refusal", answer.Body)
 		}
-		settle(time.Second)
+		rig.Settle(time.Second)
 		s := get[dashapi.Status](b, "/api/state")
 		if c := s.Controllers[0]; c.State != "standby" || !slices.Equal(c.Others, []string{"a"}) || c.Counts.Runs > 0 || len(s.Runs)+len(s.Attention) > 0 {
 			t.Errorf("%+v; want a standby for a, without runs", s)
@@ -51,7 +49,7 @@ func TestDashboard_ofAStandbyNamesTheLeader(t *testing.T) {
 			t.Errorf("%+v; want a key of a", k)
 		}
 		stop()
-		settle(30 * time.Second)
+		rig.Settle(30 * time.Second)
 		if k := get[dashapi.KeyDetails](b, "/api/keys/settings/shop/x"); k.State != "retrying" || len(k.Runs) != 1 || k.Runs[0].Causes[0].Type != "takeover" {
 			t.Errorf("%+v; want a failed run after the takeover", k)
 		}
@@ -71,7 +69,7 @@ func TestDashboard_saysWhyNobodyWorks(t *testing.T) {
 			t.Errorf("%+v; want 3 forbidden Leases", p)
 		}
 		lift()
-		settle(5 * time.Minute)
+		rig.Settle(5 * time.Minute)
 		if s := get[dashapi.Status](a, "/api/state"); len(s.Attention) > 0 || s.Controllers[0].State != "idle" {
 			t.Errorf("%+v; want no problem", s)
 		}
@@ -80,17 +78,10 @@ func TestDashboard_saysWhyNobodyWorks(t *testing.T) {
 
 // leaderOfTwo starts a process with the controllers "settings" and "secrets", which share their Leases.
 func (w *world) leaderOfTwo(shards int) {
-	client, err := kube.New(w.server.Config(), kube.Options{})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.t.Cleanup(client.CloseIdle)
-	quiet := slog.New(slog.DiscardHandler)
-	elector, err := replicas.New(client, replicas.Options{Namespace: "shop", Name: "settings", Identity: "a", Shards: shards, Logger: quiet})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []observe.Observer{w.board}, Logger: quiet})
+	client := rig.Connect(w.t, w.server.Config())
+	elector, err := replicas.New(client, replicas.Options{Namespace: "shop", Name: "settings", Identity: "a", Shards: shards, Logger: rig.Quiet})
+	rig.Must(w.t, err)
+	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []observe.Observer{w.board}, Logger: rig.Quiet})
 	settings := w.settings()
 	settings.Workers = 10
 	hark.New(manager, settings)
@@ -100,10 +91,8 @@ func (w *world) leaderOfTwo(shards int) {
 			return hark.Result{}, nil
 		},
 	})
-	var running sync.WaitGroup
-	running.Go(func() { _ = manager.Run(w.t.Context()) })
-	w.t.Cleanup(running.Wait)
-	settle(10 * time.Minute)
+	rig.Start(w.t, manager)
+	rig.Settle(10 * time.Minute)
 }
 
 // leaseFindings returns the problems and notices that name a Lease.
@@ -118,11 +107,11 @@ func TestDashboard_countsNoLeaderFromTheLossOfTheLease(t *testing.T) {
 		w.server.Inject(harktest.Fault{Resource: "secrets", Code: 403})
 		w.leaderOfTwo(1)
 		w.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: 500})
-		settle(3 * time.Second)
+		rig.Settle(3 * time.Second)
 		if found := w.leaseFindings(); len(found) > 0 {
 			t.Errorf("%+v; want nothing while this process is the leader", found)
 		}
-		settle(27 * time.Second) // the Lease is lost 8 to 10 s after the first failure
+		rig.Settle(27 * time.Second) // the Lease is lost 8 to 10 s after the first failure
 		if found := w.leaseFindings(); len(found) != 1 || found[0].Code != "no-worker" || time.Since(found[0].Since).Round(5*time.Second) != 20*time.Second {
 			t.Errorf("%+v; want no leader for about 20 s", found)
 		}
@@ -138,13 +127,13 @@ func TestDashboard_countsAFailoverFromItsBeginning(t *testing.T) {
 		for i := range 10 { // in both shards
 			w.create(configMap(fmt.Sprint("o", i), "wait"))
 		}
-		settle(time.Second)
+		rig.Settle(time.Second)
 		began := time.Now()
 		b := *w
 		b.board = dash.New(dash.Options{})
 		b.elector = &replicas.Options{Namespace: "shop", Name: "settings", Identity: "b", Shards: 2}
 		run(&b, b.settings())
-		settle(5 * time.Second)
+		rig.Settle(5 * time.Second)
 		found := w.leaseFindings()
 		if len(found) != 1 || found[0].Code != "taking-over" || found[0].Reason != "Moving" || found[0].Since.Before(began) {
 			t.Errorf("%+v; want a failover that began after %v", found, began)
@@ -159,7 +148,7 @@ func TestDashboard_givesNoDurationForALeaseThatAStandbyMayNotUse(t *testing.T) {
 		b, _ := w.replica("b", 0)
 		w.server.Inject(harktest.Fault{Resource: "leases", Code: 403})
 		w.server.CloseWatches()
-		settle(10 * time.Second)
+		rig.Settle(10 * time.Second)
 		if found := b.leaseFindings(); len(found) != 1 || found[0].Code != "lease-unusable" || !found[0].Since.IsZero() {
 			t.Errorf("%+v; want an unusable Lease without a time", found)
 		}
@@ -182,7 +171,7 @@ func TestDashboard_recordsItsShardsAfterManyForeignCreations(t *testing.T) {
 				synctest.Wait()
 			}
 		}
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		for i := all - 40; i < all; i++ {
 			var workers []string
 			runs := 0

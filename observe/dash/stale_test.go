@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe/dash"
 )
 
@@ -20,10 +21,10 @@ func TestDashboard_showsAStaleCacheAndItsWaitingKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", "fail"), configMap("b", "again"))
 		run(w, w.settings())
-		settle(time.Second)
+		rig.Settle(time.Second)
 		lift := w.server.Inject(harktest.Fault{Resource: "configmaps", Code: http.StatusForbidden})
 		w.server.CloseWatches()
-		settle(2 * time.Hour)
+		rig.Settle(2 * time.Hour)
 
 		state := get[dashapi.Status](w, "/api/state")
 		if i := state.Informers[0]; !i.Stale || i.State != "forbidden" {
@@ -40,7 +41,7 @@ func TestDashboard_showsAStaleCacheAndItsWaitingKeys(t *testing.T) {
 			t.Errorf("key %+v; want its reason, and since when it waits", k)
 		}
 		lift()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if state := get[dashapi.Status](w, "/api/state"); state.Informers[0].Stale || state.Controllers[0].Keys.Waiting != 0 {
 			t.Errorf("after the recovery: %+v", state)
 		}
@@ -57,7 +58,7 @@ func TestDashboard_showsAParkedKeyWithAPendingRunAsParked(t *testing.T) {
 			return w.reconcile(ctx, c, k, m)
 		}
 		run(w, o)
-		settle(10 * time.Second)
+		rig.Settle(10 * time.Second)
 		if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a"); k.State != "parked" || k.Next.IsZero() {
 			t.Errorf("key %+v; want a parked one with its next run", k.Key)
 		}

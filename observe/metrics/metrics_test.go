@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +18,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 	"github.com/gocampus/hark/replicas"
@@ -27,16 +26,10 @@ import (
 
 func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		if err := server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}); err != nil {
-			t.Fatal(err)
-		}
-		client, err := kube.New(server.Config(), kube.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}))
 		collector, registry := newCollector(t)
-		manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}, Logger: slog.New(slog.DiscardHandler)})
+		manager := w.ManagerWith(hark.ManagerOptions{Observers: []observe.Observer{collector}})
 		hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Name: "example",
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
@@ -45,8 +38,8 @@ func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
 		})
 		go manager.Run(t.Context())
 		time.Sleep(time.Second)
-		server.Inject(harktest.Fault{Resource: "configmaps", Code: 403})
-		server.CloseWatches()
+		w.Inject(harktest.Fault{Resource: "configmaps", Code: 403})
+		w.CloseWatches()
 		time.Sleep(time.Hour)
 		expect(t, registry, "hark_informer_stale", `hark_informer_stale{informer="configmaps in all namespaces (v1)"} 1`)
 		expect(t, registry, "hark_waiting_keys", `hark_waiting_keys{controller="example"} 1`)
@@ -61,19 +54,12 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		for _, name := range []string{"good", "bad", "hopeless", "later", "slow"} {
-			if err := server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}); err != nil {
-				t.Fatal(err)
-			}
+			rig.Must(t, server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}))
 		}
 		collector, registry := newCollector(t)
 		config, err := metrics.CountRequests(server.Config(), registry)
-		if err != nil {
-			t.Fatal(err)
-		}
-		client, err := kube.New(config, kube.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		rig.Must(t, err)
+		client := rig.Connect(t, config)
 		manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}})
 		controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Name: "example", Workers: 3, Timeout: time.Second,
@@ -144,15 +130,10 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		start := func(identity string) (registry *prometheus.Registry, stop func()) {
-			client, err := kube.New(server.Config(), kube.Options{})
-			if err != nil {
-				t.Fatal(err)
-			}
+		start := func(identity string) (registry *prometheus.Registry, stop func() error) {
+			client := rig.Connect(t, server.Config())
 			elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: 2, Identity: identity})
-			if err != nil {
-				t.Fatal(err)
-			}
+			rig.Must(t, err)
 			collector, registry := newCollector(t)
 			manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []observe.Observer{collector}})
 			newController(manager, "first")
@@ -162,13 +143,7 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 			expect(t, registry, "hark_lease_status_reason",
 				`hark_lease_status_reason{name="x",reason="NotStarted"} 1`, `hark_lease_status_reason{name="x-1",reason="NotStarted"} 1`)
 			expect(t, registry, "hark_lease_holder_info")
-			ctx, cancel := context.WithCancel(t.Context())
-			done := make(chan error)
-			go func() { done <- manager.Run(ctx) }()
-			return registry, func() {
-				cancel()
-				<-done
-			}
+			return registry, rig.Start(t, manager)
 		}
 		begun := time.Now().Unix()
 		a, stopA := start("a")
@@ -212,18 +187,13 @@ func newController(manager *hark.Manager, name string) *hark.Controller[corev1.C
 func TestCollector_countsRetriesOfControllersWithOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		if err := server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}); err != nil {
-			t.Fatal(err)
-		}
+		rig.Must(t, server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}))
 		collector, registry := newCollector(t)
 		for range 2 { // the second pair replaces the stopped one
 			ctx, stop := context.WithCancel(t.Context())
 			var want []string
 			for _, label := range []string{"x", "x-2"} {
-				client, err := kube.New(server.Config(), kube.Options{})
-				if err != nil {
-					t.Fatal(err)
-				}
+				client := rig.Connect(t, server.Config())
 				c := newController(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}}), "x")
 				go func() { _ = c.Run(ctx) }()
 				for _, result := range []string{`"error"} 0`, `"requeue"} 1`, `"requeue_after"} 0`, `"success"} 1`} {
@@ -243,9 +213,7 @@ func newCollector(t *testing.T) (*metrics.Collector, *prometheus.Registry) {
 	t.Helper()
 	registry := prometheus.NewPedanticRegistry()
 	collector, err := metrics.New(registry, metrics.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	rig.Must(t, err)
 	return collector, registry
 }
 

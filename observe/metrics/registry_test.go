@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 )
@@ -29,13 +29,8 @@ func newRegistryOfAManager() *prometheus.Registry {
 func observeController(t *testing.T, registry *prometheus.Registry, o metrics.Options) {
 	t.Helper()
 	collector, err := metrics.New(registry, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	client, err := kube.New(&rest.Config{}, kube.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	rig.Must(t, err)
+	client := rig.Connect(t, &rest.Config{})
 	newController(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}}), "x")
 }
 
@@ -74,14 +69,10 @@ func TestOmitStandard_exportsOnlyTheOwnMetrics(t *testing.T) {
 func TestCountRequests_prefixesItsNameIfItIsTaken(t *testing.T) {
 	registry := newRegistryOfAManager()
 	config, err := metrics.CountRequests(&rest.Config{}, registry)
-	if err != nil {
-		t.Fatal(err)
-	}
+	rig.Must(t, err)
 	transport := config.WrapTransport(http.NewFileTransport(http.Dir(t.TempDir())))
 	response, err := transport.RoundTrip(httptest.NewRequest(http.MethodGet, "http://server/missing", nil))
-	if err != nil {
-		t.Fatal(err)
-	}
+	rig.Must(t, err)
 	defer response.Body.Close()
 	expect(t, registry, "hark_rest_client_requests_total", `hark_rest_client_requests_total{code="404",host="server",method="GET"} 1`)
 	if _, err := metrics.CountRequests(&rest.Config{}, registry); err == nil {

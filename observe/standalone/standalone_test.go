@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -23,7 +22,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/observe/metrics"
@@ -33,12 +32,10 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-var quiet = slog.New(slog.DiscardHandler)
-
 // world has a server, an informer of a type, and all observers.
 type world[T any] struct {
 	*testing.T
-	server   *harktest.Server
+	server   rig.Rig
 	factory  *informer.Factory
 	informer *informer.Informer[T]
 	board    *dash.Dashboard
@@ -49,33 +46,24 @@ type world[T any] struct {
 
 func newWorld[T any](t *testing.T, objects ...harktest.Object) *world[T] {
 	w := &world[T]{T: t, board: dash.New(dash.Options{Actions: true}), registry: prometheus.NewPedanticRegistry(), spans: tracetest.NewSpanRecorder()}
-	w.server = harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
+	w.server = rig.NewWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
 	for _, o := range objects {
-		w.must(w.server.Create(t.Context(), o))
+		rig.Must(w.T, w.server.Create(t.Context(), o))
 	}
-	client, err := kube.New(w.server.Config(), kube.Options{})
-	w.must(err)
-	t.Cleanup(client.CloseIdle)
-	w.factory = informer.NewFactory(client, informer.Options{Logger: quiet})
+	w.factory = informer.NewFactory(w.server.Client, informer.Options{Logger: rig.Quiet})
+	var err error
 	w.informer, err = informer.For[T](t.Context(), w.factory)
-	w.must(err)
+	rig.Must(w.T, err)
 	collector, err := metrics.New(w.registry, metrics.Options{})
-	w.must(err)
+	rig.Must(w.T, err)
 	traces := tracing.New(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(w.spans)))
 	w.options = standalone.Options{Name: "mine", Informers: []standalone.Informer{w.informer}, Observers: []observe.Observer{w.board, collector, traces}}
 	return w
 }
 
-func (w *world[T]) must(err error) {
-	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
-}
-
 func (w *world[T]) countSeries(metric string) int {
 	n, err := testutil.GatherAndCount(w.registry, metric)
-	w.must(err)
+	rig.Must(w.T, err)
 	return n
 }
 
@@ -84,7 +72,7 @@ func (w *world[T]) start(functions ...func(context.Context) error) {
 	for _, run := range functions {
 		done := make(chan error)
 		go func() { done <- run(w.Context()) }()
-		w.Cleanup(func() { w.must(<-done) })
+		w.Cleanup(func() { rig.Must(w.T, <-done) })
 	}
 	time.Sleep(time.Second)
 }
@@ -93,8 +81,8 @@ func (w *world[T]) start(functions ...func(context.Context) error) {
 func (w *world[T]) newPool(work func(context.Context, watch.Key) (workqueue.Result, error)) *standalone.Pool[watch.Key] {
 	queue := workqueue.New(workqueue.Options[watch.Key]{Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute}})
 	_, err := w.informer.AddHandler(informer.Handler[T]{OnKey: queue.Add})
-	w.must(err)
-	return standalone.NewPool(queue, work, workqueue.PoolOptions[watch.Key]{Logger: quiet}, w.options)
+	rig.Must(w.T, err)
+	return standalone.NewPool(queue, work, workqueue.PoolOptions[watch.Key]{Logger: rig.Quiet}, w.options)
 }
 
 func (w *world[T]) request(method, path, body string) string {
@@ -112,7 +100,7 @@ func (w *world[T]) request(method, path, body string) string {
 
 func get[D, T any](w *world[T], path string) (document D) {
 	w.Helper()
-	w.must(json.Unmarshal([]byte(w.request(http.MethodGet, path, "")), &document))
+	rig.Must(w.T, json.Unmarshal([]byte(w.request(http.MethodGet, path, "")), &document))
 	return document
 }
 
@@ -134,7 +122,7 @@ func TestPool_showsRunsWithTheirChangesToAllObservers(t *testing.T) {
 			return workqueue.Result{}, nil
 		})
 		w.start(w.factory.Run, pool.Run)
-		w.must(w.server.Change(t.Context(), m, func() { m.Data["mode"] = "bad" }))
+		rig.Must(w.T, w.server.Change(t.Context(), m, func() { m.Data["mode"] = "bad" }))
 		time.Sleep(90 * time.Second)
 
 		k := get[dashapi.KeyDetails](w, "/api/keys/mine/default/a")
@@ -148,7 +136,7 @@ func TestPool_showsRunsWithTheirChangesToAllObservers(t *testing.T) {
 		if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 1 || len(state.Informers) != 1 || state.Server == "" {
 			t.Errorf("state %+v; want a problem, an informer, and the server's version", state)
 		}
-		w.must(testutil.GatherAndCompare(w.registry, strings.NewReader(`# HELP hark_failing_keys Keys that have failed since their last success, and are not parked
+		rig.Must(w.T, testutil.GatherAndCompare(w.registry, strings.NewReader(`# HELP hark_failing_keys Keys that have failed since their last success, and are not parked
 # TYPE hark_failing_keys gauge
 hark_failing_keys{controller="mine"} 1
 `), "hark_failing_keys"))
@@ -156,9 +144,9 @@ hark_failing_keys{controller="mine"} 1
 			t.Errorf("spans %+v; want three, the last with the error", spans)
 		}
 
-		w.must(w.server.Delete(t.Context(), m))
+		rig.Must(w.T, w.server.Delete(t.Context(), m))
 		time.Sleep(time.Second)
-		w.must(w.server.Create(t.Context(), configMap("a")))
+		rig.Must(w.T, w.server.Create(t.Context(), configMap("a")))
 		time.Sleep(time.Second)
 		if runs := get[dashapi.KeyDetails](w, "/api/keys/mine/default/a").Runs; runs[0].Causes[0].Event != "added" || runs[1].Absence != "not found" {
 			t.Errorf("runs %+v; want one without an object, and one for a new object", runs)
@@ -177,7 +165,7 @@ func TestPool_worksWithoutAnInformer(t *testing.T) {
 				panic("no")
 			}
 			return workqueue.Result{}, nil
-		}, workqueue.PoolOptions[string]{Logger: quiet, MaxTries: 1, OnEnd: func(a workqueue.Attempt[string]) { ended <- a.Item }}, w.options).Run)
+		}, workqueue.PoolOptions[string]{Logger: rig.Quiet, MaxTries: 1, OnEnd: func(a workqueue.Attempt[string]) { ended <- a.Item }}, w.options).Run)
 		for _, item := range []string{"shop/a", "/tmp/100%"} {
 			queue.Add(item)
 			<-ended
@@ -239,7 +227,7 @@ func TestRunInformers_showsNoQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld[corev1.ConfigMap](t, configMap("a"))
 		w.start(w.factory.Run, func(ctx context.Context) error { return standalone.RunInformers(ctx, w.options) })
-		w.must(w.server.Create(t.Context(), configMap("b")))
+		rig.Must(w.T, w.server.Create(t.Context(), configMap("b")))
 		time.Sleep(time.Second)
 
 		state := get[dashapi.Status](w, "/api/state")

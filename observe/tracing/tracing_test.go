@@ -3,7 +3,6 @@ package tracing_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,8 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/tracing"
 )
@@ -28,22 +26,18 @@ func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {
 		spans := tracetest.NewSpanRecorder()
 		provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(spans))
 		changing, change := provider.Tracer("test").Start(t.Context(), "change")
-		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		if err := server.Create(t.Context(), &corev1.Secret{
+		w := rig.New(t)
+		if err := w.Create(t.Context(), &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", Annotations: tracing.Annotate(changing, nil)},
 			Data:       map[string][]byte{"password": []byte("hunter22")},
 		}); err != nil {
 			t.Fatal(err)
 		}
-		client, err := kube.New(server.Config(), kube.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		var within []trace.SpanContext
-		manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler), Observers: []observe.Observer{tracing.New(provider)}})
-		err = hark.New(manager, hark.Options[corev1.Secret]{
+		manager := w.ManagerWith(hark.ManagerOptions{Observers: []observe.Observer{tracing.New(provider)}})
+		err := hark.New(manager, hark.Options[corev1.Secret]{
 			Name: "example",
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret) (hark.Result, error) {
 				old := string(s.Data["password"])

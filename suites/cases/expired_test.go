@@ -12,6 +12,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // expired has the forms in which a server rejects an expired resourceVersion.
@@ -49,7 +50,7 @@ func TestCase09_ExpiredWatchListsAtTheLastVersion(t *testing.T) {
 		fault.Verb, fault.Times = "watch", 1
 		w.Inject(fault)
 		w.CloseWatches()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		want := []string{"watch rv=" + old, w.relist(old)}
 		if !w.way.streaming {
 			want = append(want, "watch rv="+old)
@@ -81,7 +82,7 @@ func TestCase09_ExpiredListLeadsToAConsistentRead(t *testing.T) {
 		}
 		w.Inject(fault)
 		w.CloseWatches()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		want := []string{"watch rv=" + old, w.relist(old), w.consistent()}
 		if !w.way.streaming {
 			want = append(want, "watch rv="+w.rv())
@@ -99,7 +100,7 @@ func TestCase09_ServerThatExpiresEveryWatchGetsFewRequests(t *testing.T) {
 		w.create("a=1")
 		w.Inject(harktest.Fault{Verb: "watch", Code: 410, EventError: true})
 		i := w.start(informer.Options{})
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		requested := w.requested("configmaps")
 		if n := len(requested); n > 2*(6+60*60/24) {
 			t.Errorf("%d requests in an hour", n)
@@ -123,12 +124,12 @@ func TestCase09_ExpiredContinueTokenStartsAFullList(t *testing.T) {
 				w.create("a=1", "b=1", "c=1", "d=1", "e=1")
 				w.Inject(harktest.Fault{Verb: "list", Skip: page, Times: 1, Delay: 10 * time.Second})
 				i, l := w.startRecorded(pagesOf2)
-				settle(5 * time.Second)
+				rig.Settle(5 * time.Second)
 				w.set("a=2")
 				w.delete("b")
 				w.create("aa=1")
 				w.Compact()
-				settle(time.Minute)
+				rig.Settle(time.Minute)
 				events := l.take()
 				if got := events[len(events)-1]; got != "DELETED b=1 initial?" {
 					t.Errorf("the last event is %s; want the deletion of b, which was in the first page", got)
@@ -150,7 +151,7 @@ func TestCase09_ContinueTokenIsRefusedTwice(t *testing.T) {
 		w.create("a=1", "b=1", "c=1")
 		w.Inject(harktest.Fault{Verb: "list", Skip: 1, Times: 2, Code: 410})
 		_, l := w.startRecorded(pagesOf2)
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		expect(t, "events", l.take(), "ADDED a=1 initial, ADDED b=1 initial, ADDED c=1 initial")
 		expect(t, "requests", w.requested("configmaps"), "list rv= limit=2, list rv= limit=2 continue, list rv=, list rv=, watch rv="+w.rv())
 	})

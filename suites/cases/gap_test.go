@@ -8,6 +8,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -58,9 +59,9 @@ func TestCase01_RelistDoesNotRestoreADeletedObject(t *testing.T) {
 				quick, held := w.record(i), newGate()
 				w.handle(i, held.note, informer.HandlerOptions{MaxPending: -1})
 				w.run(i)
-				settle(time.Second)
+				rig.Settle(time.Second)
 				input.before(w)
-				settle(time.Second)
+				rig.Settle(time.Second)
 				w.gap(true, func() { input.during(w) })
 				close(held.open)
 				expect(t, "a quick handler", quick.take(), input.quick)
@@ -81,12 +82,12 @@ func TestCase03_ChangeDuringDisconnectionReachesEveryHandler(t *testing.T) {
 		plain, resyncing, late := w.record(i), &recorder{}, &recorder{}
 		w.handle(i, resyncing.note, informer.HandlerOptions{Resync: 10 * time.Hour})
 		w.run(i)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		w.gap(forget, func() {
 			w.set("o=2")
 			w.set("o=3")
 			w.handle(i, late.note, informer.HandlerOptions{})
-			settle(0)
+			rig.Settle(0)
 		})
 		changed, merged := "MODIFIED o=1>3 relist", "MODIFIED o=1>3 relist"
 		if !forget {
@@ -110,13 +111,13 @@ func TestCase18_ChangesBetweenListAndWatchAreDelivered(t *testing.T) {
 		w.create("a=1", "b=1", "c=1")
 		w.Inject(harktest.Fault{Verb: "watch", Skip: 1, Times: 1, Delay: 10 * time.Second}) // the first request is a streaming list, which this server rejects
 		i, l := w.startRecorded(informer.Options{})
-		settle(5 * time.Second)
+		rig.Settle(5 * time.Second)
 		expect(t, "the list", l.take(), "ADDED a=1 initial, ADDED b=1 initial, ADDED c=1 initial")
 		w.delete("b")
 		w.set("c=2")
 		w.create("d=1", "e=1")
 		w.delete("e")
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		expect(t, "the watch", l.take(), "DELETED b=1 watch, MODIFIED c=1>2 watch, ADDED d=1 watch, ADDED e=1 watch, DELETED e=1 watch")
 		expect(t, "store", content(i), "a=1, c=2, d=1")
 	})
@@ -132,22 +133,22 @@ func TestCase19_HalfOpenWatchIsEndedAndResumed(t *testing.T) {
 	playAll(t, everyWay, inputs, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("o=1")
 		i := w.start(informer.Options{})
-		settle(time.Second)
+		rig.Settle(time.Second)
 		fault.Verb, fault.Silent, fault.Times = "watch", true, 1
 		w.Inject(fault)
 		w.CloseWatches()
-		settle(time.Second)
+		rig.Settle(time.Second)
 		w.set("o=2")
 		w.create("p=1")
 		w.delete("p")
 		w.create("q=1")
-		settle(3 * time.Minute)
+		rig.Settle(3 * time.Minute)
 		expect(t, "store", content(i), "o=2, q=1")
 		if n := status(i).Counts.Timeouts; n != 1 {
 			t.Errorf("%d requests timed out; want 1", n)
 		}
 		before := status(i).Counts
-		settle(2 * time.Hour)
+		rig.Settle(2 * time.Hour)
 		if after := status(i).Counts; after.Timeouts != before.Timeouts || after.Relists != before.Relists {
 			t.Errorf("in two quiet hours the counts went from %+v to %+v", before, after)
 		}
@@ -164,7 +165,7 @@ func TestCase19_HalfOpenListIsEndedToo(t *testing.T) {
 		}
 		w.Inject(harktest.Fault{Verb: verb, Resource: "configmaps", Silent: true, Times: 2})
 		i := w.start(informer.Options{})
-		settle(5 * time.Minute)
+		rig.Settle(5 * time.Minute)
 		expect(t, "store", content(i), "o=1")
 		if s := status(i); s.Reason != nil {
 			t.Errorf("status %+v; want no failure", s)

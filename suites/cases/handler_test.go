@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // whileBlocked has changes during a handler's call for x. The handler already knows o and p.
@@ -87,15 +88,15 @@ func TestCase05_ResyncDoesNotUndoAPendingChange(t *testing.T) {
 			}
 		}, informer.HandlerOptions{MaxPending: -1, Resync: time.Minute})
 		w.run(i)
-		settle(30 * time.Second)
+		rig.Settle(30 * time.Second)
 		blocked.Store(true)
 		w.set("same=2") // blocks the handler
-		settle(0)
+		rig.Settle(0)
 		l.take()
 		w.delete("gone", "again")
 		w.set("o=2")
 		w.create("again=9")
-		settle(3 * time.Minute) // three resyncs
+		rig.Settle(3 * time.Minute) // three resyncs
 		close(block)
 		events := strings.Join(l.take(), ", ")
 		for _, want := range []string{"DELETED gone=1 watch", "MODIFIED o=1>2 watch", "DELETED again=1 watch, ADDED again=9 watch", "MODIFIED same=2>2 resync"} {
@@ -130,7 +131,7 @@ func TestCase17_PanicInAHandlerDoesNotStopItsSync(t *testing.T) {
 		w.run(i)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		must(t, r.WaitSync(ctx))
+		rig.Must(t, r.WaitSync(ctx))
 		expect(t, "events", l.take(), "ADDED a=1 initial, ADDED c=1 initial")
 		expect(t, "reported", reported.take(), "b")
 		w.set("b=2")
@@ -152,7 +153,7 @@ func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 		slow := w.handle(i, func(informer.Event) { <-step }, informer.HandlerOptions{Name: "slow"})
 		quick := w.handle(i, func(informer.Event) {}, informer.HandlerOptions{Name: "quick"})
 		w.run(i)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		err := slow.WaitSync(within(t, time.Second))
 		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), `"slow" is still handling initial events, 2 wait`) {
 			t.Errorf("WaitSync = %v; want the number of waiting events", err)
@@ -176,24 +177,24 @@ func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 			t.Error("a late handler is synced before it has handled anything")
 		}
 		close(step)
-		must(t, late.WaitSync(t.Context()))
+		rig.Must(t, late.WaitSync(t.Context()))
 	})
 }
 
 // Events wait for the handler when it is closed, or when the informer stops.
 func TestCase28_NoCallStartsAfterClose(t *testing.T) {
-	ends := map[string]func(stop func(), r *informer.Registration){
-		"closed":                  func(_ func(), r *informer.Registration) { r.Close(); <-r.Done() },
-		"stopped":                 func(stop func(), _ *informer.Registration) { stop() },
-		"closed, then stopped":    func(stop func(), r *informer.Registration) { r.Close(); stop() },
-		"both at once":            func(stop func(), r *informer.Registration) { go r.Close(); stop() },
-		"closed twice at once":    func(_ func(), r *informer.Registration) { go r.Close(); r.Close(); <-r.Done() },
-		"stopped, closed at last": func(stop func(), r *informer.Registration) { stop(); r.Close() },
+	ends := map[string]func(stop func() error, r *informer.Registration){
+		"closed":                  func(_ func() error, r *informer.Registration) { r.Close(); <-r.Done() },
+		"stopped":                 func(stop func() error, _ *informer.Registration) { stop() },
+		"closed, then stopped":    func(stop func() error, r *informer.Registration) { r.Close(); stop() },
+		"both at once":            func(stop func() error, r *informer.Registration) { go r.Close(); stop() },
+		"closed twice at once":    func(_ func() error, r *informer.Registration) { go r.Close(); r.Close(); <-r.Done() },
+		"stopped, closed at last": func(stop func() error, r *informer.Registration) { stop(); r.Close() },
 	}
-	playAll(t, everyWay, ends, func(t *testing.T, w *world, end func(func(), *informer.Registration)) {
+	playAll(t, everyWay, ends, func(t *testing.T, w *world, end func(func() error, *informer.Registration)) {
 		w.create("a=1")
 		i := w.newInformer(informer.Options{})
-		stop := w.runWithStop(i)
+		stop := rig.Start(t, i)
 		running, calls, ended := 0, 0, false
 		r := w.handle(i, func(informer.Event) {
 			running++
@@ -204,7 +205,7 @@ func TestCase28_NoCallStartsAfterClose(t *testing.T) {
 			time.Sleep(time.Second)
 			running--
 		}, informer.HandlerOptions{MaxPending: 1000, Resync: 500 * time.Millisecond})
-		settle(1500 * time.Millisecond)
+		rig.Settle(1500 * time.Millisecond)
 		for range 20 {
 			w.set("a=2")
 			w.set("a=3")
@@ -215,7 +216,7 @@ func TestCase28_NoCallStartsAfterClose(t *testing.T) {
 			t.Errorf("%d calls are running after the end", running)
 		}
 		w.set("a=4")
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if calls == 0 {
 			t.Error("the handler was never called")
 		}
@@ -230,9 +231,9 @@ func TestCase28_HandlerClosesItself(t *testing.T) {
 		var r *informer.Registration
 		r = w.handle(i, func(informer.Event) { calls++; r.Close() }, informer.HandlerOptions{})
 		w.run(i)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		w.set("a=2")
-		settle(time.Second)
+		rig.Settle(time.Second)
 		if calls != 1 || len(i.Status().Handlers) != 0 {
 			t.Errorf("%d calls, %d handlers left; want 1 and none", calls, len(i.Status().Handlers))
 		}
@@ -246,7 +247,7 @@ func TestCase28_HandlerClosesDuringARelist(t *testing.T) {
 		i, other := w.startRecorded(informer.Options{})
 		l := &recorder{}
 		r := w.handle(i, l.note, informer.HandlerOptions{})
-		settle(time.Second)
+		rig.Settle(time.Second)
 		l.take()
 		w.gap(true, func() {
 			w.set("a=2")

@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // hook is a reconciler that always fails for object a. For others it records the state and the
@@ -44,8 +45,8 @@ func (h *hook) run(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.Con
 func (h *hook) firstRuns() []string { return slices.Sorted(slices.Values(h.runs.take())) }
 
 func (h *hook) start(w *world) (stop func() error) {
-	h.controller = hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1, Reconcile: h.run})
-	return control(w.t, h.controller)
+	h.controller = hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1, Reconcile: h.run})
+	return rig.Start(w.t, h.controller)
 }
 
 func TestCase45_FailingHookDoesNotBlockOthers(t *testing.T) {
@@ -59,14 +60,14 @@ func TestCase45_FailingHookDoesNotBlockOthers(t *testing.T) {
 		w.create("a=1", "b=1", "c=1")
 		h := &hook{fail: fail}
 		h.start(w)
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		expect(t, "first runs", h.firstRuns(), "b=1 of 3, c=1 of 3")
 		for n := 2; n < 6; n++ {
 			w.set(fmt.Sprintf("b=%d", n))
-			settle(time.Second)
+			rig.Settle(time.Second)
 		}
 		expect(t, "runs", h.runs.take(), "b=2 of 3, b=3 of 3, b=4 of 3, b=5 of 3")
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		if n := h.failures.get(); n < 1 || n > 30 {
 			t.Errorf("the failing key ran %d times in an hour; want 1 to 30", n)
 		}
@@ -91,24 +92,24 @@ func TestCase45_SnapshotsAreNeverSilentlyEmpty(t *testing.T) {
 		w.create("b=1", "c=1", "d=1")
 		h := &hook{}
 		stop := h.start(w)
-		settle(time.Second)
-		must(t, stop())
+		rig.Settle(time.Second)
+		rig.Must(t, stop())
 		expect(t, "runs", h.firstRuns(), "b=1 of 3, c=1 of 3, d=1 of 3")
 
 		fault.Resource = "configmaps"
 		lift := w.Inject(fault)
 		stop = h.start(w)
-		settle(2 * time.Minute)
+		rig.Settle(2 * time.Minute)
 		expect(t, "runs without a list", h.runs.take(), "")
 		if err := stop(); err == nil || !strings.Contains(err.Error(), "configmaps") {
 			t.Errorf("Run = %v; want an error that names the missing kind", err)
 		}
 		stop = h.start(w)
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		lift()
-		settle(5 * time.Minute)
+		rig.Settle(5 * time.Minute)
 		expect(t, "runs after a list", h.firstRuns(), "b=1 of 3, c=1 of 3, d=1 of 3")
-		must(t, stop())
+		rig.Must(t, stop())
 	})
 }
 
@@ -118,13 +119,13 @@ func TestCase45_SnapshotsStayWholeDuringARelist(t *testing.T) {
 		w.create("b=1", "c=1", "d=1")
 		h := &hook{}
 		h.start(w)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		h.runs.take()
 		w.gap(true, func() {}, harktest.Fault{Resource: "configmaps", Times: 4, CutAfterBytes: 100},
 			harktest.Fault{Resource: "configmaps", BytesPerSecond: 40})
 		for range 20 {
 			h.controller.Enqueue(hark.Key{Namespace: "default", Name: "b"}, 0)
-			settle(time.Second)
+			rig.Settle(time.Second)
 		}
 		runs := h.runs.take()
 		if len(runs) != 20 {
@@ -148,13 +149,13 @@ func TestCase45_MonitorIsLostAndMadeAgain(t *testing.T) {
 			shared, stop := w.acquire(set, w.resolve("configmaps"))
 			var events recorder
 			_, err := shared.Handle(func(e informer.Event) { events.add(e.Key.Name + "=" + number(e.New)) }, informer.HandlerOptions{})
-			must(t, err)
-			settle(5 * time.Second)
+			rig.Must(t, err)
+			rig.Settle(5 * time.Second)
 			if shared.Store().Len() != 0 {
 				t.Error("the store is not empty before the list")
 			}
-			must(t, shared.WaitSync(t.Context()))
-			settle(time.Second)
+			rig.Must(t, shared.WaitSync(t.Context()))
+			rig.Settle(time.Second)
 			expect(t, "objects", slices.Sorted(slices.Values(events.take())), fmt.Sprintf("b=%d, c=1", n+1))
 			stop()
 			w.set(fmt.Sprintf("b=%d", n+2))

@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // An informer runs while it has a user. After the last one, the factory makes a new informer.
@@ -23,7 +24,7 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 		w.create("a=1")
 		set := w.shared()
 		first, releaseFirst := w.acquire(set, w.kind)
-		must(t, first.WaitSync(within(t, time.Second)))
+		rig.Must(t, first.WaitSync(within(t, time.Second)))
 		second, releaseSecond := w.acquire(set, w.kind)
 		releaseFirst()
 		w.set("a=2")
@@ -37,7 +38,7 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 		}
 		w.set("a=3")
 		third, _ := w.acquire(set, w.kind)
-		must(t, third.WaitSync(within(t, time.Second)))
+		rig.Must(t, third.WaitSync(within(t, time.Second)))
 		if third.Status().Reflector.ResourceVersion != w.rv() {
 			t.Errorf("the third user's store is at %s; want %s", third.Status().Reflector.ResourceVersion, w.rv())
 		}
@@ -47,7 +48,7 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 func TestCase14_StoppedInformerReturnsErrStopped(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		i := w.newInformer(informer.Options{})
-		w.runWithStop(i)()
+		rig.Start(t, i)()
 		if err := i.Run(t.Context()); !errors.Is(err, informer.ErrStopped) {
 			t.Errorf("Run = %v; want ErrStopped", err)
 		}
@@ -67,11 +68,11 @@ func TestCase15_AnotherUIDIsDeleteAndAdd(t *testing.T) {
 		w.handle(i, quick.note, informer.HandlerOptions{MaxPending: 100})
 		w.handle(i, slow.note, informer.HandlerOptions{Resync: 10 * time.Second})
 		w.run(i)
-		settle(5 * time.Second)
+		rig.Settle(5 * time.Second)
 		w.gap(forget, func() { w.delete("o"); w.create("o=2"); w.delete("o"); w.create("o=3") })
 		w.delete("o") // and during the watch
 		w.create("o=4")
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		for what, l := range map[string]*uids{"quick": quick, "slow": slow} {
 			if l.wrong != "" {
 				t.Errorf("%s handler: %s", what, l.wrong)
@@ -125,12 +126,12 @@ func TestCase24_DeletionOfAnUnknownObject(t *testing.T) {
 			play(t, everyWay, func(t *testing.T, w *world) {
 				w.create("a=1")
 				i, l := w.startRecorded(informer.Options{})
-				settle(time.Second)
+				rig.Settle(time.Second)
 				l.take()
 				input.fault.Verb, input.fault.Times = "watch", 1
 				w.Inject(input.fault)
 				w.CloseWatches()
-				settle(time.Second)
+				rig.Settle(time.Second)
 				w.create("o=1")
 				w.delete("o")
 				w.create("n=1")
@@ -148,25 +149,25 @@ func TestCase24_DeletionOfAnUnknownObject(t *testing.T) {
 // of its owner.
 func TestCase24_DeletionsReachAControllerByKey(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
-		owner := configMap("owner", "1")
-		must(t, w.Create(t.Context(), owner))
+		owner := rig.ConfigMap("owner", "n", "1")
+		rig.Must(t, w.Create(t.Context(), owner))
 		w.create("gone=1")
 		owned := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "owned",
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}}}
-		must(t, w.Create(t.Context(), owned))
+		rig.Must(t, w.Create(t.Context(), owned))
 		var runs recorder
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				runs.add(fmt.Sprintf("%s %v", k.Name, m != nil))
 				return hark.Result{}, nil
 			}})
-		control(t, c)
-		settle(time.Second)
+		rig.Start(t, c)
+		rig.Settle(time.Second)
 		runs.take()
 		w.gap(true, func() {
 			w.delete("gone")
-			must(t, w.Delete(t.Context(), owned))
+			rig.Must(t, w.Delete(t.Context(), owned))
 		})
 		got := runs.take()
 		slices.Sort(got)

@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -56,7 +57,7 @@ func TestCase21_OneObjectKeepsNoListAlive(t *testing.T) {
 func deletions(_ *harktest.Server, remove func()) { remove() }
 
 func bigMap(n int) harktest.Object {
-	m := configMap(fmt.Sprintf("m%05d", n), strings.Repeat("x", bigObject))
+	m := rig.ConfigMap(fmt.Sprintf("m%05d", n), "n", strings.Repeat("x", bigObject))
 	m.Labels = map[string]string{"number": fmt.Sprint(n)}
 	return m
 }
@@ -65,16 +66,14 @@ func bigMap(n int) harktest.Object {
 // returns the informer and the size of all n objects in bytes.
 func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server, remove func())) (*informer.Informer, int) {
 	server, err := harktest.New(harktest.Options{NoStreamingLists: !way.streaming})
-	must(t, err)
+	rig.Must(t, err)
 	defer server.Close()
 	for k := range n {
-		must(t, server.Preload(bigMap(k)))
+		rig.Must(t, server.Preload(bigMap(k)))
 	}
-	client, err := kube.New(server.Config(), kube.Options{})
-	must(t, err)
-	defer client.CloseIdle()
+	client := rig.Connect(t, server.Config())
 	kind, err := client.Resolve(t.Context(), "configmaps")
-	must(t, err)
+	rig.Must(t, err)
 	i := informer.New(listwatch.New(client, kind, kube.SourceOptions{Namespace: "default", JSON: way.encoding == wire.JSON}), informer.Options{
 		Indexes: map[string]informer.IndexFunc{"number": byNumber}, Reflector: reflector.Options{MinBackoff: 10 * time.Millisecond}})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -83,7 +82,7 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 		defer close(done)
 		_ = i.Run(ctx)
 	}()
-	must(t, i.WaitSync(t.Context()))
+	rig.Must(t, i.WaitSync(t.Context()))
 	held := 0
 	for o := range i.Store().All() {
 		held += (*wire.Object)(o).Size()
@@ -91,7 +90,7 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 	removal(server, func() {
 		for k := range n {
 			if k != n/2 {
-				must(t, server.Delete(t.Context(), bigMap(k)))
+				rig.Must(t, server.Delete(t.Context(), bigMap(k)))
 			}
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -21,10 +22,10 @@ func (w *world) widgets(o reflector.Options) (i *informer.Informer, events, stat
 	w.make(widgetDefinition(), newWidget("x", int64(1)), newWidget("y", int64(1)))
 	events, states = &recorder{}, &recorder{}
 	o.OnStatus = func(s watch.Status) { states.add(s.Phase.String()) }
-	i = informer.New(listwatch.New(w.client, widgetKind, kube.SourceOptions{}), informer.Options{Reflector: o})
+	i = informer.New(listwatch.New(w.Client, widgetKind, kube.SourceOptions{}), informer.Options{Reflector: o})
 	w.handle(i, func(e informer.Event) { events.add(string(e.Type) + " " + e.Key.Name) }, informer.HandlerOptions{MaxPending: 100})
 	w.run(i)
-	settle(time.Second)
+	rig.Settle(time.Second)
 	expect(w.t, "the beginning", events.take(), "ADDED x, ADDED y")
 	return i, events, states
 }
@@ -32,10 +33,10 @@ func (w *world) widgets(o reflector.Options) (i *informer.Informer, events, stat
 // checkHour checks that an informer sends few requests while its kind is missing for an hour.
 func (w *world) checkHour(i *informer.Informer, states *recorder, most int) {
 	w.t.Helper()
-	settle(10 * time.Second)
+	rig.Settle(10 * time.Second)
 	w.ForgetRequests()
 	states.take()
-	settle(time.Hour)
+	rig.Settle(time.Hour)
 	if n := len(w.Requests()); n > most {
 		w.t.Errorf("%d requests in an hour; want at most %d", n, most)
 	}
@@ -51,7 +52,7 @@ func (w *world) checkHour(i *informer.Informer, states *recorder, most int) {
 func TestCase13_DefinitionIsDeletedAndMadeAgain(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		i, l, states := w.widgets(reflector.Options{})
-		must(t, w.Delete(t.Context(), widgetDefinition()))
+		rig.Must(t, w.Delete(t.Context(), widgetDefinition()))
 		w.checkHour(i, states, 80) // about 15 attempts, each with a discovery request, and a list and a watch of the definition
 		expect(t, "deleted with their definition", l.take(), "DELETED x, DELETED y")
 		w.make(widgetDefinition(), newWidget("x", int64(2)))
@@ -71,7 +72,7 @@ func TestCase13_DefinitionIsDeletedDuringAnOutage(t *testing.T) {
 	policies := map[string]bool{"kept": false, "dropped": true}
 	playAll(t, bothOf, policies, func(t *testing.T, w *world, drop bool) {
 		i, l, states := w.widgets(reflector.Options{DropMissing: drop})
-		w.gap(true, func() { must(t, w.Delete(t.Context(), widgetDefinition())) })
+		w.gap(true, func() { rig.Must(t, w.Delete(t.Context(), widgetDefinition())) })
 		w.checkHour(i, states, 60)
 		wantEvents, wantStore := "", "x, y"
 		if drop {
@@ -83,7 +84,7 @@ func TestCase13_DefinitionIsDeletedDuringAnOutage(t *testing.T) {
 		expect(t, "store", names(i), wantStore)
 		w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 10})
 		w.make(widgetDefinition(), newWidget("x", int64(2)))
-		settle(6 * time.Minute) // the watch of definitions has a higher version than the server, so it is silent
+		rig.Settle(6 * time.Minute) // the watch of definitions has a higher version than the server, so it is silent
 		wantEvents = "ADDED x, DELETED x, DELETED y"
 		if drop {
 			wantEvents = "ADDED x"
@@ -103,11 +104,11 @@ func TestCase13_WithoutPermissionForDefinitions(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		i, l, states := w.widgets(reflector.Options{})
 		w.Inject(harktest.Fault{Resource: "customresourcedefinitions", Code: 403})
-		must(t, w.Delete(t.Context(), widgetDefinition()))
+		rig.Must(t, w.Delete(t.Context(), widgetDefinition()))
 		w.checkHour(i, states, 60)
 		l.take()
 		w.make(widgetDefinition(), newWidget("x", int64(2)))
-		settle(6 * time.Minute)
+		rig.Settle(6 * time.Minute)
 		expect(t, "events", l.take(), "ADDED x")
 	})
 }
@@ -117,15 +118,15 @@ func TestCase13_DefinitionIsCreatedAndDeleted(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		i, l, _ := w.widgets(reflector.Options{})
 		for _, pause := range []time.Duration{0, time.Second, time.Minute, 10 * time.Minute} {
-			must(t, w.Delete(t.Context(), widgetDefinition()))
-			settle(pause)
+			rig.Must(t, w.Delete(t.Context(), widgetDefinition()))
+			rig.Settle(pause)
 			w.make(widgetDefinition(), newWidget("x", int64(2)))
-			settle(30 * time.Second)
+			rig.Settle(30 * time.Second)
 			expect(t, "store after "+pause.String(), names(i), "x")
 		}
 		l.take()
-		must(t, w.Delete(t.Context(), widgetDefinition()))
-		settle(time.Minute)
+		rig.Must(t, w.Delete(t.Context(), widgetDefinition()))
+		rig.Settle(time.Minute)
 		expect(t, "events", l.take(), "DELETED x")
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -24,15 +25,15 @@ func TestCase53_OutageInWhichTheVersionExpired(t *testing.T) {
 			}
 		}}})
 		w.run(i)
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		outage.change(func(on *bool) { *on = true })
 		up := w.GoDown()
 		time.Sleep(5 * time.Minute)
 		w.delete("a")
 		w.Compact()
-		must(t, up())
+		rig.Must(t, up())
 		w.ForgetRequests()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		expect(t, "store", content(i), "b=1")
 		var first, last time.Time
 		for _, r := range w.Requests() {
@@ -53,11 +54,11 @@ func TestCase54_OverloadedServerGetsFewRequests(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1")
 		i := w.start(informer.Options{})
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		w.Inject(harktest.Fault{Verb: "watch", Code: 503, Delay: 6 * time.Second})
 		w.CloseWatches()
 		w.ForgetRequests()
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		if n := len(w.requested("configmaps")); n < 120 || n > 260 || status(i).Counts.Relists > 0 {
 			t.Errorf("%d requests in an hour; want a watch and a check about every 36 s, and no relist", n)
 		}
@@ -72,7 +73,7 @@ func TestCase55_WatchesThatEndAfterOneEvent(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1")
 		i := w.start(informer.Options{})
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", AfterEvents: 1, EventError: true, Code: 500})
 		w.CloseWatches()
 		w.ForgetRequests()
@@ -85,7 +86,7 @@ func TestCase55_WatchesThatEndAfterOneEvent(t *testing.T) {
 		if n := len(w.requested("configmaps")); n > 20 {
 			t.Errorf("%d requests in 10 s", n)
 		}
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		expect(t, "store", content(i), "a=3")
 	})
 }

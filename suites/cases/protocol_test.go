@@ -12,6 +12,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -36,7 +37,7 @@ func TestCase07_EndOfInitialEventsNeverComes(t *testing.T) {
 		}}})
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
-		must(t, i.WaitSync(ctx))
+		rig.Must(t, i.WaitSync(ctx))
 		expect(t, "events", l.take(), "ADDED a=1 initial, ADDED b=1 initial")
 		if shown := reasons.take(); len(shown) > 0 {
 			t.Errorf("the list worked, but the status had %q", shown)
@@ -57,9 +58,9 @@ func TestCase07_ServerClosesBeforeTheEndOfInitialEvents(t *testing.T) {
 		w.create("a=1")
 		w.Inject(harktest.Fault{Verb: "watch", NoInitialEnd: true})
 		i := w.start(informer.Options{})
-		settle(3 * time.Second)
+		rig.Settle(3 * time.Second)
 		w.CloseWatches()
-		settle(time.Second)
+		rig.Settle(time.Second)
 		expect(t, "store", content(i), "a=1")
 		if s := status(i); !s.Synced || s.Phase != watch.PhaseWatching {
 			t.Errorf("status %+v; want it synced, by a list", s)
@@ -86,7 +87,7 @@ func TestCase07_ListFollowsAnyFailedStreamingList(t *testing.T) {
 		}}})
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		must(t, i.WaitSync(ctx))
+		rig.Must(t, i.WaitSync(ctx))
 		expect(t, "store", content(i), "a=1")
 	})
 }
@@ -132,7 +133,7 @@ func TestCase08_ServerWithNewVersionNumbersIsAccepted(t *testing.T) {
 			w.delete("b")
 			w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: start})
 		})
-		settle(10 * time.Minute) // a server may keep a watch with a too high version open and silent
+		rig.Settle(10 * time.Minute) // a server may keep a watch with a too high version open and silent
 		expect(t, "store", content(i), "a=2, c=1")
 		l.take()
 		w.set("c=2")

@@ -13,31 +13,20 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/workqueue"
 )
-
-// pool runs workers for a queue. The function stop returns the result of Run.
-func pool(q *workqueue.Queue[string], f func(context.Context, string) (workqueue.Result, error), o workqueue.PoolOptions[string]) (stop func() error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	p := workqueue.NewPool(q, f, o)
-	go func() { done <- p.Run(ctx) }()
-	return func() error {
-		cancel()
-		return <-done
-	}
-}
 
 func TestCase31_DrainRunsWhatIsQueued(t *testing.T) {
 	for _, workers := range []int{1, 3, 20} {
 		synctest.Test(t, func(t *testing.T) {
 			q := workqueue.New(workqueue.Options[string]{})
 			var ran cell[[]string]
-			stop := pool(q, func(_ context.Context, item string) (workqueue.Result, error) {
+			stop := rig.Start(t, workqueue.NewPool(q, func(_ context.Context, item string) (workqueue.Result, error) {
 				time.Sleep(time.Second)
 				ran.change(func(items *[]string) { *items = append(*items, item) })
 				return workqueue.Result{}, nil
-			}, workqueue.PoolOptions[string]{Workers: workers})
+			}, workqueue.PoolOptions[string]{Workers: workers}))
 			synctest.Wait()
 			var all []string
 			for n := range 10 {
@@ -61,10 +50,10 @@ func TestCase31_DrainRunsWhatIsQueued(t *testing.T) {
 func TestCase31_DrainThatTakesTooLongNamesTheRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
-		stop := pool(q, func(context.Context, string) (workqueue.Result, error) {
+		stop := rig.Start(t, workqueue.NewPool(q, func(context.Context, string) (workqueue.Result, error) {
 			time.Sleep(time.Second)
 			return workqueue.Result{}, nil
-		}, workqueue.PoolOptions[string]{Workers: 1})
+		}, workqueue.PoolOptions[string]{Workers: 1}))
 		for n := range 5 {
 			q.Add(fmt.Sprint(n))
 		}
@@ -85,7 +74,7 @@ func TestCase32_FunctionThatCallsDoneItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
 		var running, most, runs cell[int]
-		stop := pool(q, func(_ context.Context, item string) (workqueue.Result, error) {
+		stop := rig.Start(t, workqueue.NewPool(q, func(_ context.Context, item string) (workqueue.Result, error) {
 			running.change(func(n *int) { *n++ })
 			most.change(func(n *int) { *n = max(*n, running.get()) })
 			q.Done(item) // the pool calls Done too
@@ -93,7 +82,7 @@ func TestCase32_FunctionThatCallsDoneItself(t *testing.T) {
 			running.change(func(n *int) { *n-- })
 			runs.change(func(n *int) { *n++ })
 			return workqueue.Result{}, nil
-		}, workqueue.PoolOptions[string]{Workers: 4})
+		}, workqueue.PoolOptions[string]{Workers: 4}))
 		for range 100 { // most are added during a run
 			q.Add("x")
 			time.Sleep(300 * time.Millisecond)
@@ -142,11 +131,11 @@ func TestCase33_AddEndsABackoff(t *testing.T) {
 func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		for n := range 1000 {
-			must(t, w.Preload(configMap(fmt.Sprintf("m%d", n), "1")))
+			rig.Must(t, w.Preload(rig.ConfigMap(fmt.Sprintf("m%d", n), "n", "1")))
 		}
 		tries, start := map[string]int{}, time.Time{}
 		var last time.Duration
-		c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1,
+		c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				if start.IsZero() {
 					start = time.Now()
@@ -158,8 +147,8 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 				last = time.Since(start)
 				return hark.Result{}, nil
 			}})
-		control(t, c)
-		settle(time.Hour)
+		rig.Start(t, c)
+		rig.Settle(time.Hour)
 		if len(tries) != 1000 || last > time.Second {
 			t.Errorf("%d objects were run, the last one %v after the first failure; want 1000 within a second", len(tries), last)
 		}
@@ -175,23 +164,23 @@ func TestCase46_ChangesDuringAPauseDoNotProlongIt(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("o=0")
 		var runs cell[[]time.Time]
-		c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+		c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
 			Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: time.Minute}},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs.change(func(times *[]time.Time) { *times = append(*times, time.Now()) })
 				return hark.Result{}, errors.New("bad")
 			}})
-		control(t, c)
-		settle(time.Second)
+		rig.Start(t, c)
+		rig.Settle(time.Second)
 		first := runs.get()[0]
 		for n := range 10 {
 			w.set(fmt.Sprintf("o=%d", n+1))
-			settle(time.Second)
+			rig.Settle(time.Second)
 		}
 		if n := len(runs.get()); n != 11 {
 			t.Errorf("%d runs after ten changes; want 11", n)
 		}
-		settle(10 * time.Minute)
+		rig.Settle(10 * time.Minute)
 		var later []time.Duration
 		for _, at := range runs.get()[11:] {
 			later = append(later, at.Sub(first))

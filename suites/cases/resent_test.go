@@ -6,6 +6,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // resent has changes during an outage. Then the server sends its whole state instead of these
@@ -41,14 +42,14 @@ func TestCase51_ServerSendsItsStateOnResume(t *testing.T) {
 			}) {
 				w.create(input.before...)
 				i, l := w.startRecorded(informer.Options{})
-				settle(time.Hour)
+				rig.Settle(time.Hour)
 				l.take()
 				w.ForgetRequests()
 				w.gap(false, func() { input.gap(w) }, harktest.Fault{Verb: "watch", IgnoreVersion: true, Times: times})
 				expect(t, "store", content(i), input.store)
 				w.create("live=1")
 				expect(t, "store after a live change", content(i), input.store+", live=1")
-				settle(time.Hour)
+				rig.Settle(time.Hour)
 				if n := len(w.answered("configmaps")); n > 60 {
 					t.Errorf("%d requests in an hour", n)
 				}

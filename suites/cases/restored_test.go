@@ -6,6 +6,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // After a restore an object has other content, but the version that the informer knows.
@@ -43,7 +44,7 @@ func TestCase52_RestoredServerGivesAVersionOutAgain(t *testing.T) {
 func TestCase52_OneVersionIsDeliveredOnce(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		_, l := w.startRecorded(informer.Options{})
-		settle(time.Second)
+		rig.Settle(time.Second)
 		w.create("a=1")
 		w.set("a=2")
 		l.take()

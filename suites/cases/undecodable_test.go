@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -30,17 +31,17 @@ var unfit = map[string]any{
 // A controller parks the key of the bad object until the object is repaired.
 func TestCase11_OneUndecodableObjectLeavesTheOthersUsable(t *testing.T) {
 	playAll(t, bothOf, unfit, func(t *testing.T, w *world, bad any) {
-		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetKind.GVK}))
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetKind.GVK}))
 		two, three := newWidget("two", bad), newWidget("three", int64(3))
 		w.make(newWidget("one", int64(1)), two, three)
 		var runs recorder
-		c := hark.New(w.manager(), hark.Options[widget]{GVK: widgetKind.GVK, Workers: 1,
+		c := hark.New(w.Manager(), hark.Options[widget]{GVK: widgetKind.GVK, Workers: 1,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, o *widget) (hark.Result, error) {
 				runs.add(fmt.Sprintf("%s %d", k.Name, o.Spec.Size))
 				return hark.Result{}, nil
 			}})
-		control(t, c)
-		settle(time.Minute)
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		got := runs.take()
 		slices.Sort(got)
 		expect(t, "runs", got, "one 1, three 3")
@@ -48,10 +49,10 @@ func TestCase11_OneUndecodableObjectLeavesTheOthersUsable(t *testing.T) {
 		if len(parked) != 1 || parked[0].Item.Name != "two" || !strings.Contains(parked[0].Err.Error(), "default/two") {
 			t.Errorf("parked %+v; want two, with an error that names it", parked)
 		}
-		must(t, w.Change(t.Context(), three, func() { three.Object["spec"] = map[string]any{"size": int64(4)} }))
-		settle(time.Minute)
-		must(t, w.Change(t.Context(), two, func() { two.Object["spec"] = map[string]any{"size": int64(2)} }))
-		settle(time.Minute)
+		rig.Must(t, w.Change(t.Context(), three, func() { three.Object["spec"] = map[string]any{"size": int64(4)} }))
+		rig.Settle(time.Minute)
+		rig.Must(t, w.Change(t.Context(), two, func() { two.Object["spec"] = map[string]any{"size": int64(2)} }))
+		rig.Settle(time.Minute)
 		expect(t, "runs, repaired", runs.take(), "three 4, two 2")
 		if n := len(c.Parked()); n != 0 {
 			t.Errorf("%d keys are parked after the repair", n)
@@ -78,14 +79,14 @@ func TestCase11_MalformedEventIsReportedAndItsChangeArrives(t *testing.T) {
 				var reported recorder
 				i := w.start(informer.Options{Reflector: reflector.Options{
 					OnBadObject: func(bad *watch.Error) { reported.add(bad.Error()) }}})
-				settle(time.Second)
+				rig.Settle(time.Second)
 				w.Inject(harktest.Fault{Verb: "watch", MalformedEvent: true, Times: 1, AfterEvents: events})
 				w.CloseWatches()
-				settle(time.Second)
+				rig.Settle(time.Second)
 				w.set("a=2")
 				w.set("b=2")
 				w.delete("c")
-				settle(10 * time.Minute)
+				rig.Settle(10 * time.Minute)
 				expect(t, "store", content(i), "a=2, b=2")
 				if s := status(i); s.Reason != nil || len(reported.take()) == 0 {
 					t.Errorf("status %+v; want no failure, and the event reported", s)
@@ -99,10 +100,10 @@ func TestCase11_MalformedEventIsReportedAndItsChangeArrives(t *testing.T) {
 func TestCase11_ErrorAppearsWhenTheObjectIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, everyWay[1])
-		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetKind.GVK}))
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetKind.GVK}))
 		w.make(newWidget("one", int64(1)), newWidget("two", "big"))
-		i := w.run(informer.New(listwatch.New(w.client, widgetKind, kube.SourceOptions{}), informer.Options{}))
-		must(t, i.WaitSync(t.Context()))
+		i := w.run(informer.New(listwatch.New(w.Client, widgetKind, kube.SourceOptions{}), informer.Options{}))
+		rig.Must(t, i.WaitSync(t.Context()))
 		if o, err := kube.As[widget](object(t, i, "one")); err != nil || o.Spec.Size != 1 {
 			t.Errorf("one = %+v, %v", o, err)
 		}

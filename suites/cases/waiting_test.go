@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -18,12 +17,13 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 func (w *world) shared() *factory.Factory {
-	return factory.New(w.client, slog.New(slog.DiscardHandler))
+	return factory.New(w.Client, rig.Quiet)
 }
 
 // acquire uses an informer of a factory until release is called, or the test ends.
@@ -61,15 +61,15 @@ func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 		w.Inject(fault)
 		set := w.shared()
 		refused, fine := w.use(set, w.kind), w.use(set, w.resolve("secrets"))
-		must(t, fine.WaitSync(within(t, time.Second)))
+		rig.Must(t, fine.WaitSync(within(t, time.Second)))
 		err := refused.WaitSync(within(t, 30*time.Second))
 		known, ok := errors.AsType[*watch.Error](err)
 		if !ok || known.Code != fault.Code || !errors.Is(err, context.DeadlineExceeded) ||
 			!strings.Contains(err.Error(), fault.Message) {
 			t.Errorf("WaitSync = %v; want the deadline and the reason", err)
 		}
-		must(t, refused.WaitSync(within(t, 20*36*time.Second)))
-		settle(time.Second)
+		rig.Must(t, refused.WaitSync(within(t, 20*36*time.Second)))
+		rig.Settle(time.Second)
 		if s := refused.Status().Reflector; s.Reason != nil || s.Phase != watch.PhaseWatching || refused.Store().Len() == 0 {
 			t.Errorf("status %+v; want no failure", s)
 		}
@@ -104,10 +104,10 @@ func TestCase12_PermissionIsLostAndGivenAgain(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		w.create("a=1")
 		i := w.start(informer.Options{})
-		settle(time.Second)
+		rig.Settle(time.Second)
 		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 403})
 		w.CloseWatches()
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		w.set("a=2")
 		w.Compact()
 		if s := status(i); !s.Synced || s.Phase != watch.PhaseWaiting || s.Reason.Type != watch.ErrorForbidden {
@@ -118,7 +118,7 @@ func TestCase12_PermissionIsLostAndGivenAgain(t *testing.T) {
 		}
 		expect(t, "store, kept meanwhile", content(i), "a=1")
 		lift()
-		settle(2 * time.Minute)
+		rig.Settle(2 * time.Minute)
 		expect(t, "store", content(i), "a=2")
 	})
 }
@@ -143,8 +143,8 @@ func TestCase23_StopInterruptsEverythingAtOnce(t *testing.T) {
 		fault.Resource = "configmaps"
 		w.Inject(fault)
 		i := w.newInformer(informer.Options{})
-		stop := w.runWithStop(i)
-		settle(5*time.Minute + 7*time.Second)
+		stop := rig.Start(t, i)
+		rig.Settle(5*time.Minute + 7*time.Second)
 		before := time.Now()
 		stop()
 		if passed := time.Since(before); passed != 0 {
@@ -169,19 +169,19 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 	}
 	playAll(t, bothOf, faults, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("a=1")
-		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}, Data: map[string][]byte{"s": make([]byte, 1000)}}))
+		rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}, Data: map[string][]byte{"s": make([]byte, 1000)}}))
 		fault.Resource = "secrets"
 		w.Inject(fault)
 		set := w.shared()
 		maps, bad, pods := w.use(set, w.kind), w.use(set, w.resolve("secrets")), w.use(set, w.resolve("pods"))
-		must(t, maps.WaitSync(within(t, time.Second)))
-		must(t, pods.WaitSync(within(t, time.Second)))
+		rig.Must(t, maps.WaitSync(within(t, time.Second)))
+		rig.Must(t, pods.WaitSync(within(t, time.Second)))
 		w.set("a=2")
 		synctest.Wait()
 		if maps.Status().Reflector.ResourceVersion != w.rv() {
 			t.Errorf("the good informer is at %s; want %s", maps.Status().Reflector.ResourceVersion, w.rv())
 		}
-		must(t, pods.WaitSync(within(t, time.Minute)))
+		rig.Must(t, pods.WaitSync(within(t, time.Minute)))
 		if bad.WaitSync(within(t, time.Minute)) == nil {
 			t.Error("WaitSync of the bad kind = nil")
 		}
@@ -195,7 +195,7 @@ func TestCase29_UnknownKindDoesNotBlockItsSiblings(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		set := w.shared()
 		bad, good := w.use(set, widgetKind), w.use(set, w.kind)
-		must(t, good.WaitSync(within(t, time.Second)))
+		rig.Must(t, good.WaitSync(within(t, time.Second)))
 		known, ok := errors.AsType[*watch.Error](bad.WaitSync(within(t, time.Minute)))
 		if !ok || known.Type != watch.ErrorNotFound {
 			t.Errorf("WaitSync of the unknown kind = %v; want NotFound", known)

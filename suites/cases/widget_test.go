@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -53,7 +54,7 @@ var widgetKind = kube.Kind{
 func (w *world) make(objects ...*unstructured.Unstructured) {
 	w.t.Helper()
 	for _, o := range objects {
-		must(w.t, w.Create(w.t.Context(), o))
+		rig.Must(w.t, w.Create(w.t.Context(), o))
 	}
 }
 

@@ -1,39 +1,29 @@
 package cases
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
-	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
-
-	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	typed "github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-// world has an in-memory API server and a client, in virtual time. Its objects are ConfigMaps in
+// world is a rig with one way to list and watch. Its objects are ConfigMaps in
 // the namespace default. The state of an object is its field n.
 type world struct {
-	*harktest.Server
-	t      *testing.T
-	way    way
-	client *kube.Client
-	kind   kube.Kind
+	rig.Rig
+	t    *testing.T
+	way  way
+	kind kube.Kind
 }
 
 // way is a request type and an encoding.
@@ -82,37 +72,17 @@ func playAll[I any](t *testing.T, ways []way, inputs map[string]I, test func(t *
 }
 
 func newWorld(t *testing.T, way way) *world {
-	server := harktest.StartWith(t, harktest.Options{InMemory: true, StartVersion: 1000, NoStreamingLists: !way.streaming})
-	client, err := kube.New(server.Config(), kube.Options{})
-	must(t, err)
-	t.Cleanup(client.CloseIdle)
-	w := &world{Server: server, t: t, way: way, client: client}
+	w := &world{t: t, way: way}
+	w.Rig = rig.NewWith(t, harktest.Options{InMemory: true, StartVersion: 1000, NoStreamingLists: !way.streaming})
 	w.kind = w.resolve("configmaps")
 	return w
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// settle lets time pass, and then waits until all goroutines are blocked.
-func settle(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
-
 func (w *world) resolve(name string) kube.Kind {
 	w.t.Helper()
-	kind, err := w.client.Resolve(w.t.Context(), name)
-	must(w.t, err)
+	kind, err := w.Client.Resolve(w.t.Context(), name)
+	rig.Must(w.t, err)
 	return kind
-}
-
-func configMap(name, n string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Data: map[string]string{"n": n}}
 }
 
 // create creates objects, given as "name=n".
@@ -120,7 +90,7 @@ func (w *world) create(objects ...string) {
 	w.t.Helper()
 	for _, text := range objects {
 		name, n, _ := strings.Cut(text, "=")
-		must(w.t, w.Create(w.t.Context(), configMap(name, n)))
+		rig.Must(w.t, w.Create(w.t.Context(), rig.ConfigMap(name, "n", n)))
 	}
 }
 
@@ -128,14 +98,14 @@ func (w *world) create(objects ...string) {
 func (w *world) set(text string) {
 	w.t.Helper()
 	name, n, _ := strings.Cut(text, "=")
-	m := configMap(name, "")
-	must(w.t, w.Change(w.t.Context(), m, func() { m.Data["n"] = n }))
+	m := rig.ConfigMap(name)
+	rig.Must(w.t, w.Change(w.t.Context(), m, func() { m.Data["n"] = n }))
 }
 
 func (w *world) delete(names ...string) {
 	w.t.Helper()
 	for _, name := range names {
-		must(w.t, w.Delete(w.t.Context(), configMap(name, "")))
+		rig.Must(w.t, w.Delete(w.t.Context(), rig.ConfigMap(name)))
 	}
 }
 
@@ -155,17 +125,7 @@ func (w *world) gap(forget bool, changes func(), then ...harktest.Fault) {
 	for _, fault := range then {
 		w.Inject(fault)
 	}
-	settle(time.Minute)
-}
-
-// clientset returns a client of client-go.
-func (w *world) clientset() *kubernetes.Clientset {
-	w.t.Helper()
-	transport := &http.Transport{DialContext: w.Config().Dial}
-	w.t.Cleanup(transport.CloseIdleConnections)
-	c, err := kubernetes.NewForConfigAndClient(w.Config(), &http.Client{Transport: transport})
-	must(w.t, err)
-	return c
+	rig.Settle(time.Minute)
 }
 
 // requested returns the requests for a resource since the last ForgetRequests, such as "list rv=5"
@@ -210,7 +170,7 @@ func (w *world) rv() string { return fmt.Sprint(w.Version()) }
 // source returns a source of ConfigMaps with the world's encoding.
 func (w *world) source(o kube.SourceOptions) *listwatch.Source {
 	o.JSON = w.way.encoding == wire.JSON
-	return listwatch.New(w.client, w.kind, o)
+	return listwatch.New(w.Client, w.kind, o)
 }
 
 // start runs an informer of the world's ConfigMaps until the test ends.
@@ -233,30 +193,14 @@ func (w *world) newInformer(o informer.Options) *informer.Informer {
 }
 
 func (w *world) run(i *informer.Informer) *informer.Informer {
-	w.runWithStop(i)
+	rig.Start(w.t, i)
 	return i
-}
-
-// runWithStop runs an informer until stop is called or the test ends.
-func (w *world) runWithStop(i *informer.Informer) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = i.Run(ctx)
-	}()
-	stop = func() {
-		cancel()
-		<-done
-	}
-	w.t.Cleanup(stop)
-	return stop
 }
 
 func (w *world) handle(i *informer.Informer, f func(informer.Event), o informer.HandlerOptions) *informer.Registration {
 	w.t.Helper()
 	r, err := i.Handle(f, o)
-	must(w.t, err)
+	rig.Must(w.t, err)
 	return r
 }
 
@@ -292,24 +236,3 @@ func status(i *informer.Informer) watch.Status {
 	synctest.Wait()
 	return i.Status().Reflector
 }
-
-// manager returns a Manager that logs nothing. Without namespaces it watches all.
-func (w *world) manager(namespaces ...string) *hark.Manager {
-	return hark.NewManager(w.client, hark.ManagerOptions{Namespaces: typed.NamedNamespaces(namespaces...), Logger: quiet})
-}
-
-// control runs a controller until stop is called or the test ends. The function stop returns the
-// result of Run.
-func control[T any](t *testing.T, c *hark.Controller[T]) (stop func() error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- c.Run(ctx) }()
-	stop = sync.OnceValue(func() error {
-		cancel()
-		return <-done
-	})
-	t.Cleanup(func() { _ = stop() })
-	return stop
-}
-
-var quiet = slog.New(slog.DiscardHandler)

@@ -9,11 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"k8s.io/client-go/kubernetes"
-
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -21,12 +20,12 @@ import (
 func (w *world) written(text string) *corev1.ConfigMap {
 	w.t.Helper()
 	name, n, _ := strings.Cut(text, "=")
-	maps := w.clientset().CoreV1().ConfigMaps("default")
+	maps := w.Clientset().CoreV1().ConfigMaps("default")
 	m, err := maps.Get(w.t.Context(), name, metav1.GetOptions{})
-	must(w.t, err)
+	rig.Must(w.t, err)
 	m.Data["n"] = n
 	m, err = maps.Update(w.t.Context(), m, metav1.UpdateOptions{})
-	must(w.t, err)
+	rig.Must(w.t, err)
 	return m
 }
 
@@ -34,7 +33,7 @@ func (w *world) written(text string) *corev1.ConfigMap {
 func (w *world) assume(i *informer.Informer, m *corev1.ConfigMap) bool {
 	w.t.Helper()
 	encoded, err := kube.Encode(m)
-	must(w.t, err)
+	rig.Must(w.t, err)
 	return i.Assume(encoded)
 }
 
@@ -54,15 +53,15 @@ func TestCase25_LateResponseToAWriteDoesNotRollBack(t *testing.T) {
 			play(t, everyWay, func(t *testing.T, w *world) {
 				w.create("o=1")
 				i := w.start(informer.Options{})
-				settle(time.Second)
+				rig.Settle(time.Second)
 				response := w.written("o=2")
 				input.do(w)
-				settle(time.Second)
+				rig.Settle(time.Second)
 				if w.assume(i, response) {
 					t.Error("the late response was stored")
 				}
 				expect(t, "store", content(i), input.want)
-				settle(time.Hour)
+				rig.Settle(time.Hour)
 				expect(t, "store, later", content(i), input.want)
 			})
 		})
@@ -75,11 +74,11 @@ func TestCase25_ResponseIsVisibleWhileTheWatchIsSilent(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("o=1", "p=1", "q=1")
 		i, l := w.startRecorded(informer.Options{})
-		settle(time.Second)
+		rig.Settle(time.Second)
 		l.take()
 		lift := w.Inject(harktest.Fault{Verb: "watch", Silent: true})
 		w.CloseWatches()
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for _, text := range []string{"o=2", "p=2", "q=2"} {
 			if !w.assume(i, w.written(text)) {
 				t.Errorf("the response to %s was not stored", text)
@@ -91,7 +90,7 @@ func TestCase25_ResponseIsVisibleWhileTheWatchIsSilent(t *testing.T) {
 		expect(t, "store", content(i), "o=2, p=2, q=2")
 		expect(t, "events", l.take(), "")
 		lift()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		expect(t, "store", content(i), "o=2, p=3")
 		expect(t, "events", l.take(), "MODIFIED o=1>2 watch, MODIFIED p=1>2 watch, MODIFIED q=1>2 watch, MODIFIED p=2>3 watch, DELETED q=2 watch")
 	})
@@ -102,11 +101,11 @@ func TestCase25_ResponseIsVisibleWhileTheWatchIsSilent(t *testing.T) {
 func TestCase25_ResponseOutsideTheSelectionIsDropped(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		i := w.run(informer.New(w.source(kube.SourceOptions{Namespace: "kube-system"}), informer.Options{}))
-		settle(time.Second)
-		m := configMap("stray", "1")
-		must(t, w.Create(t.Context(), m))
+		rig.Settle(time.Second)
+		m := rig.ConfigMap("stray", "n", "1")
+		rig.Must(t, w.Create(t.Context(), m))
 		w.assume(i, m)
-		settle(2 * time.Minute)
+		rig.Settle(2 * time.Minute)
 		expect(t, "store", content(i), "")
 	})
 }
@@ -115,11 +114,9 @@ func TestCase25_ResponseOutsideTheSelectionIsDropped(t *testing.T) {
 // write again.
 func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
-		api, err := kubernetes.NewForConfigAndClient(w.client.Config(), w.client.HTTP())
-		must(t, err)
-		maps := api.CoreV1().ConfigMaps("default")
+		maps := w.Clientset().CoreV1().ConfigMaps("default")
 		var writes cell[int]
-		c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1,
+		c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				if m == nil || m.Data["done"] != "" {
 					return hark.Result{}, nil
@@ -129,18 +126,18 @@ func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 				_, err := maps.Update(ctx, m, metav1.UpdateOptions{})
 				return hark.Result{RequeueAfter: time.Second}, err
 			}})
-		control(t, c)
-		settle(time.Second)
+		rig.Start(t, c)
+		rig.Settle(time.Second)
 		lift := w.Inject(harktest.Fault{Verb: "watch", Silent: true, AfterEvents: 1}) // it delivers o, and then nothing
 		w.CloseWatches()
-		settle(time.Second)
+		rig.Settle(time.Second)
 		w.create("o=1")
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if n := writes.get(); n != 1 {
 			t.Errorf("%d writes; want 1", n)
 		}
 		lift()
-		settle(10 * time.Minute)
+		rig.Settle(10 * time.Minute)
 		if n := writes.get(); n != 1 {
 			t.Errorf("%d writes in the end; want 1", n)
 		}

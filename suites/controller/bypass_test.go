@@ -17,10 +17,11 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // sendFunc sends a request in a reconcile. other is a second server.
-type sendFunc func(ctx context.Context, w, other world) error
+type sendFunc func(ctx context.Context, w, other rig.Rig) error
 
 func TestController_warnsOnceOfWritesThatItCannotSee(t *testing.T) {
 	apiOf := func(config *rest.Config) corev1client.SecretInterface {
@@ -38,16 +39,16 @@ func TestController_warnsOnceOfWritesThatItCannotSee(t *testing.T) {
 		send     sendFunc
 		warnings int
 	}{
-		"another client writes": {func(ctx context.Context, w, _ world) error { return create(ctx, w.Config()) }, 1},
-		"another client deletes": {func(ctx context.Context, w, _ world) error {
+		"another client writes": {func(ctx context.Context, w, _ rig.Rig) error { return create(ctx, w.Config()) }, 1},
+		"another client deletes": {func(ctx context.Context, w, _ rig.Rig) error {
 			return apiOf(w.Config()).DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{})
 		}, 1},
-		"both clients write": {func(ctx context.Context, w, _ world) error {
-			return errors.Join(create(ctx, w.client.Config()), create(ctx, w.Config()))
+		"both clients write": {func(ctx context.Context, w, _ rig.Rig) error {
+			return errors.Join(create(ctx, w.Client.Config()), create(ctx, w.Config()))
 		}, 1},
-		"the right client writes": {func(ctx context.Context, w, _ world) error { return create(ctx, w.client.Config()) }, 0},
-		"another client reads":    {func(ctx context.Context, w, _ world) error { return read(ctx, w.Config()) }, 0},
-		"a POST to another host": {func(ctx context.Context, w, other world) error {
+		"the right client writes": {func(ctx context.Context, w, _ rig.Rig) error { return create(ctx, w.Client.Config()) }, 0},
+		"another client reads":    {func(ctx context.Context, w, _ rig.Rig) error { return read(ctx, w.Config()) }, 0},
+		"a POST to another host": {func(ctx context.Context, w, other rig.Rig) error {
 			config := other.Config()
 			config.Host = strings.Replace(config.Host, "://", "://other.", 1)
 			config.Insecure = config.CAData != nil // the certificate is not for that name
@@ -66,22 +67,22 @@ func TestController_warnsOnceOfWritesThatItCannotSee(t *testing.T) {
 // countWarnings returns the number of warnings after five reconciles.
 func countWarnings(t *testing.T, protocol string, send sendFunc) int {
 	o := harktest.Options{InMemory: true, TLS: protocol == "HTTP/2.0"}
-	w, other := newWorldWith(t, o), newWorldWith(t, o)
-	response, err := w.client.HTTP().Get(w.URL() + "/version")
-	must(t, err)
-	must(t, response.Body.Close())
+	w, other := rig.NewWith(t, o), rig.NewWith(t, o)
+	response, err := w.Client.HTTP().Get(w.URL() + "/version")
+	rig.Must(t, err)
+	rig.Must(t, response.Body.Close())
 	wantEqual(t, response.Proto, protocol)
 
 	createMany(t, w, "default", "m", 5)
 	var log starts
-	c := hark.New(w.loggingManager(log.logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+	c := hark.New(loggingManager(w, log.logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 		Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			if err := send(ctx, w, other); err != nil {
 				t.Error(err)
 			}
 			return hark.Result{}, nil
 		}})
-	start(t, c)
-	settle(time.Minute)
+	rig.Start(t, c)
+	rig.Settle(time.Minute)
 	return len(log.logged("not made from kube.Client.Config"))
 }

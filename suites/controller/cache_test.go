@@ -21,6 +21,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func secret(namespace, name, team string) *corev1.Secret {
@@ -35,18 +36,18 @@ func TestList_selects(t *testing.T) {
 }
 
 func selects(t *testing.T, watch hark.Watch) {
-	w := newWorld(t)
-	owner := configMap("owner")
-	must(t, w.Create(t.Context(), owner))
-	must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "other"}}))
+	w := rig.New(t)
+	owner := rig.ConfigMap("owner")
+	rig.Must(t, w.Create(t.Context(), owner))
+	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "other"}}))
 	for _, s := range []*corev1.Secret{secret("default", "a", "red"), secret("default", "b", "blue"), secret("other", "a", "red"), secret("default", "c", "green")} {
 		if s.Name == "c" {
 			s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
 		}
-		must(t, w.Create(t.Context(), s))
+		rig.Must(t, w.Create(t.Context(), s))
 	}
 	selector, err := labels.Parse("team in (red, blue)")
-	must(t, err)
+	rig.Must(t, err)
 	inputs := map[string]struct {
 		options []hark.ListOption
 		want    string
@@ -58,16 +59,16 @@ func selects(t *testing.T, watch hark.Watch) {
 		"labels in a namespace": {[]hark.ListOption{hark.InNamespace("other"), hark.MatchingLabels(map[string]string{"team": "red"})}, "other/a"},
 		"a selector":            {[]hark.ListOption{hark.MatchingLabelsSelector(selector)}, "default/a, default/b, other/a"},
 		"an owner":              {[]hark.ListOption{hark.ControlledBy(owner)}, "default/c"},
-		"no owner":              {[]hark.ListOption{hark.ControlledBy(configMap("stranger"))}, ""}, // an object without a UID was never created
+		"no owner":              {[]hark.ListOption{hark.ControlledBy(rig.ConfigMap("stranger"))}, ""}, // an object without a UID was never created
 		"two fields":            {[]hark.ListOption{hark.MatchingField("initial", "g"), hark.MatchingField("initial", "r")}, ""},
 		"two namespaces":        {[]hark.ListOption{hark.InNamespace("default"), hark.InNamespace("other")}, ""},
-		"two owners":            {[]hark.ListOption{hark.ControlledBy(configMap("stranger")), hark.ControlledBy(owner)}, ""},
+		"two owners":            {[]hark.ListOption{hark.ControlledBy(rig.ConfigMap("stranger")), hark.ControlledBy(owner)}, ""},
 		"an index":              {[]hark.ListOption{hark.MatchingField("initial", "g")}, "default/c"},
 		"an index, a namespace": {[]hark.ListOption{hark.MatchingField("initial", "r"), hark.InNamespace("other")}, "other/a"},
 	}
-	c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watch},
+	c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watch},
 		Indexes: []hark.Index{hark.IndexField("initial", func(s *corev1.Secret) []string { return []string{string(s.Data["for"][:1])} })}})
-	start(t, c)
+	rig.Start(t, c)
 	<-c.Synced()
 	for what, input := range inputs {
 		var got []string
@@ -108,13 +109,13 @@ func newWidget(name string, size any) *unstructured.Unstructured {
 // The server is down at first. The CustomResourceDefinition is created later.
 func TestWatches_waitsForTheKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		up := w.GoDown()
 		var log strings.Builder
 		var seen lines
 		widgets := watches(func(_ *hark.Cache, o *widget) []hark.Key { return []hark.Key{{Namespace: o.Namespace, Name: "a"}} }).OfKind(widgetGVK)
-		start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{
 			Watches: []hark.Watch{widgets},
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				for _, o := range list[widget](t, c) {
@@ -122,19 +123,19 @@ func TestWatches_waitsForTheKind(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}}))
-		settle(time.Minute)
-		must(t, up())
-		settle(time.Minute)
+		rig.Settle(time.Minute)
+		rig.Must(t, up())
+		rig.Settle(time.Minute)
 		if text := log.String(); !strings.Contains(text, `watch=Widget.example.com reason="the server doesn't have a resource type`) || strings.Contains(text, "controller started") {
 			t.Errorf("log before the definition:\n%s", text)
 		}
-		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
-		settle(time.Minute)
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		rig.Settle(time.Minute)
 		if !strings.Contains(log.String(), "controller started") {
 			t.Errorf("log after the definition:\n%s", log.String())
 		}
-		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
-		settle(time.Second)
+		rig.Must(t, w.Create(t.Context(), newWidget("one", int64(1))))
+		rig.Settle(time.Second)
 		seen.want(t, "a one 1")
 	})
 }
@@ -142,20 +143,20 @@ func TestWatches_waitsForTheKind(t *testing.T) {
 // The key of the owner has no namespace.
 func TestOwns_runsAClusterScopedOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}
-		must(t, w.Create(t.Context(), node))
+		rig.Must(t, w.Create(t.Context(), node))
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.Node]{Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()},
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.Node]{Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, n *corev1.Node) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k, n != nil))
 				return hark.Result{}, nil
 			}}))
 		synctest.Wait()
 		seen.want(t, "n true")
-		m := configMap("owned")
+		m := rig.ConfigMap("owned")
 		m.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(node, corev1.SchemeGroupVersion.WithKind("Node"))}
-		must(t, w.Create(t.Context(), m))
+		rig.Must(t, w.Create(t.Context(), m))
 		synctest.Wait()
 		seen.want(t, "n true")
 	})
@@ -163,9 +164,9 @@ func TestOwns_runsAClusterScopedOwner(t *testing.T) {
 
 func TestGenerationChanged_ignoresStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[appsv1.Deployment]{Filter: hark.GenerationChanged[appsv1.Deployment],
+		rig.Start(t, hark.New(w.Manager(), hark.Options[appsv1.Deployment]{Filter: hark.GenerationChanged[appsv1.Deployment],
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 				seen.add(fmt.Sprint(d != nil && d.DeletionTimestamp == nil))
 				return hark.Result{}, nil
@@ -192,12 +193,12 @@ func TestGenerationChanged_ignoresStatus(t *testing.T) {
 			{"gone", func() error { return w.Change(t.Context(), d, func() { d.Finalizers = nil }) }, "false"},
 		}
 		for _, step := range steps {
-			must(t, step.do())
+			rig.Must(t, step.do())
 			synctest.Wait()
 			t.Log(step.what)
 			seen.want(t, step.want)
 		}
-		if !hark.GenerationChanged(configMap("a"), configMap("a")) {
+		if !hark.GenerationChanged(rig.ConfigMap("a"), rig.ConfigMap("a")) {
 			t.Error("an update of a kind without generations is ignored")
 		}
 	})
@@ -206,12 +207,12 @@ func TestGenerationChanged_ignoresStatus(t *testing.T) {
 // An object with a finalizer would otherwise never go away.
 func TestFilter_doesNotDropDeletions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		m := configMap("a")
+		w := rig.New(t)
+		m := rig.ConfigMap("a")
 		m.Finalizers = []string{"example.com/wait"}
-		must(t, w.Create(t.Context(), m))
+		rig.Must(t, w.Create(t.Context(), m))
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Filter: func(_, _ *corev1.ConfigMap) bool { return false },
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprint(m != nil && m.DeletionTimestamp == nil))
@@ -219,10 +220,10 @@ func TestFilter_doesNotDropDeletions(t *testing.T) {
 			}}))
 		synctest.Wait()
 		seen.want(t, "true")
-		must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"a": "b"} }))
+		rig.Must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"a": "b"} }))
 		synctest.Wait()
 		seen.want(t, "")
-		must(t, w.Delete(t.Context(), m.DeepCopy()))
+		rig.Must(t, w.Delete(t.Context(), m.DeepCopy()))
 		synctest.Wait()
 		seen.want(t, "false")
 	})
@@ -231,14 +232,14 @@ func TestFilter_doesNotDropDeletions(t *testing.T) {
 // The filters of a Watch apply to updates alone, and not to other Watches of the kind.
 func TestWatches_filterUpdates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		to := func(name string) func(*hark.Cache, *corev1.Secret) []hark.Key {
 			return func(*hark.Cache, *corev1.Secret) []hark.Key { return []hark.Key{{Namespace: "default", Name: name}} }
 		}
 		relabelled := func(old, new *corev1.Secret) bool { return !maps.Equal(old.Labels, new.Labels) }
 		filled := func(_, new *corev1.Secret) bool { return len(new.Data) > 0 }
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Watches: []hark.Watch{watches(to("all")), watches(to("some"), relabelled, filled), hark.Owns(relabelled)},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(k.Name)
@@ -259,7 +260,7 @@ func TestWatches_filterUpdates(t *testing.T) {
 			{"labels with data", func() error { return w.Change(t.Context(), s, label("2")) }, "all, owner, some"},
 			{"deleted", func() error { return w.Delete(t.Context(), s.DeepCopy()) }, "all, owner, some"},
 		} {
-			must(t, step.do())
+			rig.Must(t, step.do())
 			synctest.Wait()
 			t.Log(step.what)
 			seen.want(t, step.want)
@@ -270,23 +271,23 @@ func TestWatches_filterUpdates(t *testing.T) {
 // A panic in a filter is logged, and the key is run anyway.
 func TestFilter_doesNotStopAResync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		m := configMap("a")
-		must(t, w.Create(t.Context(), m))
+		w := rig.New(t)
+		m := rig.ConfigMap("a")
+		rig.Must(t, w.Create(t.Context(), m))
 		var log strings.Builder
 		var seen lines
-		start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{
 			Resync: time.Minute,
 			Filter: func(_, new *corev1.ConfigMap) bool { return new.Data["panic"] == "" || panicsWith("no filter today") },
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add("run")
 				return hark.Result{}, nil
 			}}))
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.want(t, "run")
-		settle(90 * time.Second)
+		rig.Settle(90 * time.Second)
 		seen.want(t, "run")
-		must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"panic": "yes"} }))
+		rig.Must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"panic": "yes"} }))
 		synctest.Wait()
 		seen.want(t, "run")
 		if !strings.Contains(log.String(), "no filter today") || !strings.Contains(log.String(), "panicsWith") {
@@ -305,7 +306,7 @@ func TestNew_panicsAtMistakes(t *testing.T) {
 		"with and without a GVK":          {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
 		"add hark.Reads[v1.Pod]() to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
 	}
-	manager := newWorld(t).manager()
+	manager := rig.New(t).Manager()
 	for want, o := range inputs {
 		func() {
 			defer func() {
@@ -320,17 +321,17 @@ func TestNew_panicsAtMistakes(t *testing.T) {
 
 func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
-		must(t, w.Create(t.Context(), newWidget("one", int64(1))))
-		must(t, w.Create(t.Context(), newWidget("a", "big")))
+		w := rig.New(t)
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		rig.Must(t, w.Create(t.Context(), newWidget("one", int64(1))))
+		rig.Must(t, w.Create(t.Context(), newWidget("a", "big")))
 		widgets := hark.Reads[widget]().OfKind(widgetGVK)
-		controller := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+		controller := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
 			Reconcile: nothing, Watches: []hark.Watch{widgets},
 			Indexes: []hark.Index{hark.IndexField("size", func(o *widget) []string { return []string{fmt.Sprint(o.Spec.Size)} })}})
 		c := controller.Cache()
 		early := errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, keyA))
-		start(t, controller)
+		rig.Start(t, controller)
 		<-controller.Synced()
 		if err := errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, keyA)); !apierrors.IsNotFound(err) {
 			t.Errorf("Get of a missing object: %v", err)
@@ -361,20 +362,20 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 // The controller has the Secrets of its two namespaces, and the red ones of one of these and of a third.
 func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for _, namespace := range []string{"a", "b", "c", "d"} {
-			must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
-			must(t, w.Create(t.Context(), secret(namespace, "s", "red")))
+			rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+			rig.Must(t, w.Create(t.Context(), secret(namespace, "s", "red")))
 		}
 		shared := hark.Reads[corev1.Secret]().InNamespaces("b", "c").WithLabelSelector("team=red")
 		var seen lines
-		start(t, hark.New(w.manager("a", "b", "a"), hark.Options[corev1.Secret]{Watches: []hark.Watch{shared},
+		rig.Start(t, hark.New(w.Manager("a", "b", "a"), hark.Options[corev1.Secret]{Watches: []hark.Watch{shared},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
 				_, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: "c", Name: "s"})
 				seen.add(fmt.Sprint(k, len(list[corev1.Secret](t, c)), err))
 				return hark.Result{}, nil
 			}}))
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.want(t, "a/s 3 <nil>, b/s 3 <nil>")
 		for _, r := range w.Requests() {
 			if r.Resource == "secrets" && r.Namespace == "" {
@@ -386,7 +387,7 @@ func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
 
 func TestRun_rejectsTwoControllersOfOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		manager := newWorld(t).manager()
+		manager := rig.New(t).Manager()
 		hark.New(manager, idle)
 		hark.New(manager, idle)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -25,10 +26,10 @@ var keyA = hark.Key{Namespace: "default", Name: "a"}
 // The filter is busy while a value goes from 1 to 2 and back. A reconcile reads the 2.
 func TestFilter_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 	belowAndAtTheBound(t, func(t *testing.T, maxPending int) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a", "n", "1")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "n", "1")))
 		var last atomic.Value
-		manager := w.managerWith(hark.ManagerOptions{Cache: hark.CacheOptions{MaxPending: maxPending}})
+		manager := w.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{MaxPending: maxPending}})
 		c := hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Filter: func(old, new *corev1.ConfigMap) bool {
 				time.Sleep(time.Minute)
@@ -38,14 +39,14 @@ func TestFilter_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 				last.Store(m.Data["n"])
 				return hark.Result{}, nil
 			}})
-		start(t, c)
+		rig.Start(t, c)
 		for i, n := range []string{"1", "2", "1"} {
-			settle(time.Second)
-			must(t, c.Enqueue(keyA, 0))
-			settle(time.Second)
-			must(t, w.Update(t.Context(), configMap("a", "n", n, "other", fmt.Sprint(i))))
+			rig.Settle(time.Second)
+			rig.Must(t, c.Enqueue(keyA, 0))
+			rig.Settle(time.Second)
+			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "n", n, "other", fmt.Sprint(i))))
 		}
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		if last.Load() != "1" {
 			t.Errorf("the last reconcile saw %s; want 1", last.Load())
 		}
@@ -83,27 +84,27 @@ func toTeam(_ *hark.Cache, s *corev1.Secret) []hark.Key {
 // The mapping is busy while a Secret is created, counted and deleted. Only the key a has an object.
 func TestWatches_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 	belowAndAtTheBound(t, func(t *testing.T, maxPending int) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var counts sync.Map
-		manager := w.managerWith(hark.ManagerOptions{Cache: hark.CacheOptions{MaxPending: maxPending}})
+		manager := w.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{MaxPending: maxPending}})
 		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts),
 			Watches: []hark.Watch{watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key {
 				time.Sleep(time.Minute)
 				return toTeam(c, s)
 			})}})
-		start(t, c)
+		rig.Start(t, c)
 		<-c.Synced()
-		must(t, w.Create(t.Context(), secret("default", "busy", "other")))
+		rig.Must(t, w.Create(t.Context(), secret("default", "busy", "other")))
 		for _, name := range []string{"a", "b"} {
-			must(t, w.Create(t.Context(), secret("default", name, name)))
-			settle(time.Second)
-			must(t, c.Enqueue(hark.Key{Namespace: "default", Name: name}, 0))
-			settle(10 * time.Second)
+			rig.Must(t, w.Create(t.Context(), secret("default", name, name)))
+			rig.Settle(time.Second)
+			rig.Must(t, c.Enqueue(hark.Key{Namespace: "default", Name: name}, 0))
+			rig.Settle(10 * time.Second)
 			wantCount(t, &counts, name, 1)
-			must(t, w.Delete(t.Context(), secret("default", name, name)))
+			rig.Must(t, w.Delete(t.Context(), secret("default", name, name)))
 		}
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		wantCount(t, &counts, "a", 0)
 		wantCount(t, &counts, "b", 0)
 	})
@@ -111,14 +112,14 @@ func TestWatches_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 
 func TestWatches_reconcilesAllKeysIfAMappingFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var counts sync.Map
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts),
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts),
 			Watches: []hark.Watch{hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })}}))
-		settle(time.Second)
-		must(t, w.Create(t.Context(), secret("default", "s", "a")))
-		settle(time.Second)
+		rig.Settle(time.Second)
+		rig.Must(t, w.Create(t.Context(), secret("default", "s", "a")))
+		rig.Settle(time.Second)
 		wantCount(t, &counts, "a", 1)
 	})
 }
@@ -126,26 +127,26 @@ func TestWatches_reconcilesAllKeysIfAMappingFails(t *testing.T) {
 // No event follows for the written Secret: it is deleted before the next list.
 func TestOwnWrite_isUndoneByAReconcileAfterARelist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var counts sync.Map
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts), Watches: []hark.Watch{watches(toTeam)}})
-		start(t, c)
-		settle(time.Minute)
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts), Watches: []hark.Watch{watches(toTeam)}})
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		lift := w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Code: 410})
 		liftLists := w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 410})
 		w.CloseWatches()
-		settle(time.Second)
+		rig.Settle(time.Second)
 		s := secret("default", "s", "a")
-		_, err := w.clientset().CoreV1().Secrets("default").Create(t.Context(), s, metav1.CreateOptions{})
-		must(t, err)
-		must(t, c.Enqueue(keyA, 0))
-		settle(time.Second)
+		_, err := w.Clientset().CoreV1().Secrets("default").Create(t.Context(), s, metav1.CreateOptions{})
+		rig.Must(t, err)
+		rig.Must(t, c.Enqueue(keyA, 0))
+		rig.Settle(time.Second)
 		wantCount(t, &counts, "a", 1)
-		must(t, w.Delete(t.Context(), s))
+		rig.Must(t, w.Delete(t.Context(), s))
 		lift()
 		liftLists()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		wantCount(t, &counts, "a", 0)
 	})
 }
@@ -160,10 +161,10 @@ func describe(k hark.Key, m *corev1.ConfigMap) string {
 
 func TestReconcile_getsANewObjectDespiteAFailingDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a", "v", "old")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "v", "old")))
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: 10 * time.Minute}},
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: 10 * time.Minute}},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(describe(k, m))
 				if m == nil {
@@ -171,36 +172,36 @@ func TestReconcile_getsANewObjectDespiteAFailingDeletion(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}}))
-		settle(time.Second)
-		must(t, w.Delete(t.Context(), configMap("a")))
-		settle(time.Second)
+		rig.Settle(time.Second)
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(time.Second)
 		seen.want(t, "a absent, a present old")
-		must(t, w.Create(t.Context(), configMap("a", "v", "new")))
-		settle(time.Hour)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "v", "new")))
+		rig.Settle(time.Hour)
 		seen.want(t, "a present new")
 	})
 }
 
 func TestReconcile_getsNilUnderASelectorWithoutARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for _, name := range []string{"a", "b"} {
-			m := configMap(name)
+			m := rig.ConfigMap(name)
 			m.Labels = map[string]string{"team": "red"}
-			must(t, w.Create(t.Context(), m))
+			rig.Must(t, w.Create(t.Context(), m))
 		}
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{LabelSelector: "team=red",
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{LabelSelector: "team=red",
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(describe(k, m))
 				return hark.Result{}, nil
 			}}))
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.want(t, "a present, b present")
 		w.ForgetRequests()
-		must(t, w.Update(t.Context(), configMap("a")))
-		must(t, w.Delete(t.Context(), configMap("b")))
-		settle(time.Second)
+		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a")))
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("b")))
+		rig.Settle(time.Second)
 		seen.want(t, "a absent, b absent")
 		if requests := w.Requests(); len(requests) > 0 {
 			t.Errorf("requests: %v", requests)
@@ -210,19 +211,19 @@ func TestReconcile_getsNilUnderASelectorWithoutARequest(t *testing.T) {
 
 func TestWatches_pausesBetweenRoundsForAFailingMapping(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var calls atomic.Int32
 		failing := hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls), Watches: []hark.Watch{failing}}))
-		settle(time.Minute)
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls), Watches: []hark.Watch{failing}}))
+		rig.Settle(time.Minute)
 		calls.Store(0)
 		for i := range 20 {
-			must(t, w.Create(t.Context(), secret("default", fmt.Sprint("s", i), "a")))
-			settle(time.Second)
+			rig.Must(t, w.Create(t.Context(), secret("default", fmt.Sprint("s", i), "a")))
+			rig.Settle(time.Second)
 		}
 		during := calls.Load()
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		if during != 3 || calls.Load() != 4 {
 			t.Errorf("%d reconciles during 20 failures, and %d in all; want 3, and one after the last failure", during, calls.Load())
 		}
@@ -231,14 +232,14 @@ func TestWatches_pausesBetweenRoundsForAFailingMapping(t *testing.T) {
 
 func TestEnqueue_withADelayLeavesResyncOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var calls atomic.Int32
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls), Resync: time.Minute})
-		start(t, c)
-		settle(time.Second)
-		must(t, c.Enqueue(keyA, 24*time.Hour))
-		settle(time.Hour + 30*time.Second)
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls), Resync: time.Minute})
+		rig.Start(t, c)
+		rig.Settle(time.Second)
+		rig.Must(t, c.Enqueue(keyA, 24*time.Hour))
+		rig.Settle(time.Hour + 30*time.Second)
 		if calls.Load() != 61 {
 			t.Errorf("%d reconciles; want 61", calls.Load())
 		}
@@ -247,18 +248,18 @@ func TestEnqueue_withADelayLeavesResyncOn(t *testing.T) {
 
 func TestMaxTries_countsTheFailuresOfAPauseOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Queue: hark.QueueOptions{MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}}, Reconcile: writesToANilMap})
-		start(t, c)
-		settle(time.Millisecond)
-		must(t, w.Update(t.Context(), configMap("a", "v", "2")))
-		settle(time.Second)
+		rig.Start(t, c)
+		rig.Settle(time.Millisecond)
+		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "v", "2")))
+		rig.Settle(time.Second)
 		if len(c.Parked()) != 0 {
 			t.Error("the key is parked within its first pause")
 		}
-		settle(66 * time.Second)
+		rig.Settle(66 * time.Second)
 		if len(c.Parked()) != 1 || c.Parked()[0].Tries != 3 {
 			t.Errorf("parked: %v; want the key after 3 tries", c.Parked())
 		}
@@ -267,16 +268,16 @@ func TestMaxTries_countsTheFailuresOfAPauseOnce(t *testing.T) {
 
 func TestParked_keepsALimitedNumberOfDeletedObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		w := rig.New(t)
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, hark.Permanent(errors.New("no"))
 			}})
-		start(t, c)
+		rig.Start(t, c)
 		<-c.Synced()
 		for i := range 1200 {
-			must(t, w.Create(t.Context(), configMap(fmt.Sprint("m", i))))
-			must(t, w.Delete(t.Context(), configMap(fmt.Sprint("m", i))))
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap(fmt.Sprint("m", i))))
+			rig.Must(t, w.Delete(t.Context(), rig.ConfigMap(fmt.Sprint("m", i))))
 			synctest.Wait()
 		}
 		if n := c.Status().Queue.Parked; n != 1000 {
@@ -287,9 +288,9 @@ func TestParked_keepsALimitedNumberOfDeletedObjects(t *testing.T) {
 
 func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		must(t, w.Create(t.Context(), secret("default", "a", "swordfish-1234")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Must(t, w.Create(t.Context(), secret("default", "a", "swordfish-1234")))
 		leak := func(ctx context.Context, c *hark.Cache) error {
 			s, _ := hark.Get[corev1.Secret](ctx, c, keyA)
 			panic(fmt.Errorf("cannot log in with %s", s.Data["for"]))
@@ -297,14 +298,14 @@ func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 		var log strings.Builder
 		var observed lines
 		ended := hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed.add(r.Err.Error()) }}
-		manager := w.managerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []observe.Observer{ended}})
+		manager := w.ManagerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []observe.Observer{ended}})
 		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 			Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, leak(ctx, c)
 			}})
-		start(t, c)
-		settle(time.Second)
+		rig.Start(t, c)
+		rig.Settle(time.Second)
 		if text := log.String() + c.Parked()[0].Err.Error(); strings.Count(text, "cannot log in with swordfish-1234") != 2 {
 			t.Errorf("want the error unchanged, twice, in:\n%s", text)
 		}

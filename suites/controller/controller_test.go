@@ -1,7 +1,6 @@
 package controller_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,99 +18,20 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/testing/randtest"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// world is a server in memory and a client, for a synctest bubble.
-type world struct {
-	*harktest.Server
-	client *kube.Client
-}
-
-func newWorld(t *testing.T) world {
-	t.Helper()
-	return newWorldWith(t, harktest.Options{InMemory: true})
-}
-
-func newWorldWith(t *testing.T, o harktest.Options) world {
-	t.Helper()
-	server := harktest.StartWith(t, o)
-	client, err := kube.New(server.Config(), kube.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.CloseIdle)
-	return world{server, client}
-}
-
-// manager returns a Manager that logs nothing. Without namespaces it watches all.
-func (w world) manager(namespaces ...string) *hark.Manager {
-	return w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces(namespaces...)})
-}
-
-// managerWith returns a Manager that logs nothing, unless the options have a Logger.
-func (w world) managerWith(o hark.ManagerOptions) *hark.Manager {
-	o.Logger = cmp.Or(o.Logger, quiet)
-	return hark.NewManager(w.client, o)
-}
-
 // loggingManager is like manager, with a logger.
-func (w world) loggingManager(logger *slog.Logger, namespaces ...string) *hark.Manager {
-	return w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces(namespaces...), Logger: logger})
+func loggingManager(w rig.Rig, logger *slog.Logger, namespaces ...string) *hark.Manager {
+	return w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces(namespaces...), Logger: logger})
 }
-
-// clientset returns a client whose writes the controller sees.
-func (w world) clientset() *kubernetes.Clientset {
-	config := w.client.Config()
-	config.QPS = -1
-	clientset, err := kubernetes.NewForConfigAndClient(config, w.client.HTTP())
-	if err != nil {
-		panic(err)
-	}
-	return clientset
-}
-
-func configMap(name string, data ...string) *corev1.ConfigMap {
-	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Data: map[string]string{}}
-	for i := 0; i+1 < len(data); i += 2 {
-		m.Data[data[i]] = data[i+1]
-	}
-	return m
-}
-
-// start runs a controller in the background. stop ends it and returns the result of Run.
-func start[T any](t *testing.T, c *hark.Controller[T]) (stop func() error) {
-	return startFunc(t, c.Run)
-}
-
-// startFunc is like start for any Run method.
-func startFunc(t *testing.T, run func(context.Context) error) (stop func() error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- run(ctx) }()
-	stop = sync.OnceValue(func() error {
-		cancel()
-		return <-done
-	})
-	t.Cleanup(func() { _ = stop() })
-	return stop
-}
-
-var quiet = slog.New(slog.DiscardHandler)
 
 func logTo(log *strings.Builder) *slog.Logger { return slog.New(slog.NewTextHandler(log, nil)) }
-
-// settle lets time pass in a bubble, and then waits until all goroutines are blocked.
-func settle(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
 
 // list is hark.List where no error is expected.
 func list[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
@@ -128,14 +48,6 @@ func watches[T any](keys func(*hark.Cache, *T) []hark.Key, filters ...func(old, 
 	return hark.Watches(func(_ context.Context, c *hark.Cache, object *T) ([]hark.Key, error) { return keys(c, object), nil }, filters...)
 }
 
-// must fails the test if err is not nil.
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // TestController_reconcilesEveryKeyAfterItsLastChange changes objects at random, breaks watches, and lets runs fail.
 // In the end each key must have run successfully with its last version. No two runs of a key may
 // overlap.
@@ -146,9 +58,9 @@ func TestController_reconcilesEveryKeyAfterItsLastChange(t *testing.T) {
 func everyKeyIsRun(t *testing.T, seed uint64) {
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		w := newWorld(t)
+		w := rig.New(t)
 		r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
-		stop := start(t, hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+		stop := rig.Start(t, hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
 			Reconcile: r.reconcile, Workers: 4,
 		}))
 		want := map[hark.Key]string{}
@@ -167,7 +79,7 @@ func everyKeyIsRun(t *testing.T, seed uint64) {
 			}
 			time.Sleep(time.Duration(rng.IntN(50)) * time.Millisecond)
 		}
-		settle(time.Hour) // longer than the remaining backoffs
+		rig.Settle(time.Hour) // longer than the remaining backoffs
 		for k, version := range want {
 			if r.done[k] != version {
 				t.Errorf("%s: the last successful run saw version %q; the last change made %q", k, r.done[k], version)
@@ -183,19 +95,19 @@ func everyKeyIsRun(t *testing.T, seed uint64) {
 	})
 }
 
-func mutate(t *testing.T, w world, rng *rand.Rand, name string, n int, want map[hark.Key]string) {
+func mutate(t *testing.T, w rig.Rig, rng *rand.Rand, name string, n int, want map[hark.Key]string) {
 	t.Helper()
 	k := hark.Key{Namespace: "default", Name: name}
-	m := configMap(name, "n", fmt.Sprint(n))
+	m := rig.ConfigMap(name, "n", fmt.Sprint(n))
 	switch version, exists := want[k]; {
 	case !exists || version == "":
-		must(t, w.Create(t.Context(), m))
+		rig.Must(t, w.Create(t.Context(), m))
 		want[k] = m.ResourceVersion
 	case rng.IntN(4) == 0:
-		must(t, w.Delete(t.Context(), m))
+		rig.Must(t, w.Delete(t.Context(), m))
 		want[k] = ""
 	default:
-		must(t, w.Update(t.Context(), m))
+		rig.Must(t, w.Update(t.Context(), m))
 		want[k] = m.ResourceVersion
 	}
 }
@@ -238,11 +150,11 @@ func (r *recorder) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, m *
 // Controllers of one client share a watch. Their indexes may have the same names.
 func TestRun_sharesAWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a", "color", "red")))
-		must(t, w.Create(t.Context(), configMap("b", "color", "blue")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "color", "red")))
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b", "color", "blue")))
 		var seen lines
-		manager := w.manager()
+		manager := w.Manager()
 		addController := func(name string, value func(m *corev1.ConfigMap) []string) {
 			hark.New(manager, hark.Options[corev1.ConfigMap]{
 				Name: name, Indexes: []hark.Index{hark.IndexField("value", value)},
@@ -255,12 +167,9 @@ func TestRun_sharesAWatch(t *testing.T) {
 		}
 		addController("one", func(m *corev1.ConfigMap) []string { return []string{m.Name} })
 		addController("two", func(m *corev1.ConfigMap) []string { return []string{"a", "b"} })
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error)
-		go func() { done <- manager.Run(ctx) }()
+		stop := rig.Start(t, manager)
 		synctest.Wait()
-		cancel()
-		must(t, <-done)
+		rig.Must(t, stop())
 		synctest.Wait() // the server has seen the end of the watch
 		watches := 0
 		for _, r := range w.Requests() {
@@ -277,8 +186,8 @@ func TestRun_sharesAWatch(t *testing.T) {
 
 func TestRun_namesTheControllerThatFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		entered := make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -287,7 +196,7 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 			synctest.Wait() // the other controller has synced
 			cancel()
 		}()
-		manager := w.managerWith(hark.ManagerOptions{DrainTimeout: time.Second})
+		manager := w.ManagerWith(hark.ManagerOptions{DrainTimeout: time.Second})
 		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "stuck",
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				close(entered)
@@ -307,12 +216,12 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 
 func TestOwns_runsTheOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		first, second := configMap("first"), configMap("second")
-		must(t, w.Create(t.Context(), first))
-		must(t, w.Create(t.Context(), second))
+		w := rig.New(t)
+		first, second := rig.ConfigMap("first"), rig.ConfigMap("second")
+		rig.Must(t, w.Create(t.Context(), first))
+		rig.Must(t, w.Create(t.Context(), second))
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1,
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				owned := 0
@@ -331,16 +240,16 @@ func TestOwns_runsTheOwner(t *testing.T) {
 		reference := func(m *corev1.ConfigMap, group string) metav1.OwnerReference {
 			return *metav1.NewControllerRef(m, schema.GroupVersionKind{Group: group, Version: "v1", Kind: "ConfigMap"})
 		}
-		must(t, w.Create(t.Context(), ownedBy(reference(first, ""))))
+		rig.Must(t, w.Create(t.Context(), ownedBy(reference(first, ""))))
 		synctest.Wait()
 		seen.want(t, "first 1")
-		must(t, w.Update(t.Context(), ownedBy(reference(second, "")))) // the former owner is run too
+		rig.Must(t, w.Update(t.Context(), ownedBy(reference(second, "")))) // the former owner is run too
 		synctest.Wait()
 		seen.want(t, "first 0, second 1")
-		must(t, w.Update(t.Context(), ownedBy(reference(first, "example.com")))) // another kind of that name
+		rig.Must(t, w.Update(t.Context(), ownedBy(reference(first, "example.com")))) // another kind of that name
 		synctest.Wait()
 		seen.want(t, "second 0")
-		must(t, w.Delete(t.Context(), ownedBy()))
+		rig.Must(t, w.Delete(t.Context(), ownedBy()))
 		synctest.Wait()
 		seen.want(t, "")
 	})
@@ -349,10 +258,10 @@ func TestOwns_runsTheOwner(t *testing.T) {
 // A controller can watch its own kind, and one kind with both Owns and Watches.
 func TestWatches_ofOneKindAddUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		base := configMap("base")
-		must(t, w.Create(t.Context(), base))
-		must(t, w.Create(t.Context(), configMap("user", "needs", "base", "secret", "token")))
+		w := rig.New(t)
+		base := rig.ConfigMap("base")
+		rig.Must(t, w.Create(t.Context(), base))
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("user", "needs", "base", "secret", "token")))
 		users := func(field string) func(*hark.Cache, metav1.Object) []hark.Key {
 			return func(c *hark.Cache, o metav1.Object) (keys []hark.Key) {
 				for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField(field, o.GetName())) {
@@ -365,7 +274,7 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 			return hark.IndexField(field, func(m *corev1.ConfigMap) []string { return []string{m.Data[field]} })
 		}
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Resync:  time.Hour,
 			Filter:  func(_, new *corev1.ConfigMap) bool { return new.Name != "base" },
 			Indexes: []hark.Index{index("needs"), index("secret")},
@@ -379,18 +288,18 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 				return hark.Result{}, nil
 			},
 		}))
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.want(t, "base, user")
-		must(t, w.Change(t.Context(), base, func() { base.Data = map[string]string{"a": "b"} }))
+		rig.Must(t, w.Change(t.Context(), base, func() { base.Data = map[string]string{"a": "b"} }))
 		synctest.Wait()
 		seen.want(t, "user") // the filter is for the changed object's own key
 
 		token := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "token", OwnerReferences: []metav1.OwnerReference{
 			*metav1.NewControllerRef(base, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}}}
-		must(t, w.Create(t.Context(), token))
+		rig.Must(t, w.Create(t.Context(), token))
 		synctest.Wait()
 		seen.want(t, "base, user")
-		settle(70 * time.Minute)
+		rig.Settle(70 * time.Minute)
 		seen.want(t, "base, user")
 	})
 }
@@ -428,11 +337,11 @@ func (l *lines) want(t *testing.T, want string) {
 
 func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		m := configMap("bad", "is", "bad")
-		must(t, w.Create(t.Context(), m))
+		w := rig.New(t)
+		m := rig.ConfigMap("bad", "is", "bad")
+		rig.Must(t, w.Create(t.Context(), m))
 		runs := 0
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				runs++
 				if m.Data["is"] == "bad" {
@@ -440,8 +349,8 @@ func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}})
-		start(t, c)
-		settle(time.Hour)
+		rig.Start(t, c)
+		rig.Settle(time.Hour)
 		parked := c.Parked()
 		if runs != 1 || len(parked) != 1 || parked[0].Item.Name != "bad" || c.Status().Queue.Parked != 1 {
 			t.Fatalf("%d runs, parked %+v; want one run, and the key parked", runs, parked)
@@ -449,9 +358,9 @@ func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 		if !c.Unpark(parked[0].Item) {
 			t.Error("Unpark = false for a parked key")
 		}
-		settle(time.Second)
-		must(t, w.Change(t.Context(), m, func() { m.Data["is"] = "good" }))
-		settle(time.Second)
+		rig.Settle(time.Second)
+		rig.Must(t, w.Change(t.Context(), m, func() { m.Data["is"] = "good" }))
+		rig.Settle(time.Second)
 		if runs != 3 || len(c.Parked()) != 0 {
 			t.Errorf("%d runs, parked %+v; want a run for Unpark and one for the change, and nothing parked", runs, c.Parked())
 		}
@@ -460,15 +369,15 @@ func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 
 func TestGVK_setsTheKindOfUnstructuredObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a", "color", "red")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "color", "red")))
 		var seen *unstructured.Unstructured
-		c := hark.New(w.manager(), hark.Options[unstructured.Unstructured]{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+		c := hark.New(w.Manager(), hark.Options[unstructured.Unstructured]{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, u *unstructured.Unstructured) (hark.Result, error) {
 				seen = u
 				return hark.Result{}, nil
 			}})
-		start(t, c)
+		rig.Start(t, c)
 		synctest.Wait()
 		if color, _, _ := unstructured.NestedString(seen.Object, "data", "color"); color != "red" || seen.GetKind() != "ConfigMap" {
 			t.Errorf("saw %v", seen)
@@ -486,24 +395,24 @@ func TestReadOnly_sharesADecodedObject(t *testing.T) {
 		true: hark.GetReadOnly[corev1.ConfigMap], false: hark.Get[corev1.ConfigMap],
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			must(t, w.Create(t.Context(), configMap("a", "color", "red")))
+			w := rig.New(t)
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "color", "red")))
 			var seen []*corev1.ConfigMap
-			c := hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+			c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
 				Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, own *corev1.ConfigMap) (hark.Result, error) {
 					own.Data["color"] = "modified" // no other reader may see this
 					m, err := get(ctx, c, k)
 					seen = append(seen, m)
 					return hark.Result{}, err
 				}})
-			start(t, c)
+			rig.Start(t, c)
 			synctest.Wait()
-			must(t, c.Enqueue(keyA, 0))
+			rig.Must(t, c.Enqueue(keyA, 0))
 			synctest.Wait()
 			if len(seen) != 2 || (seen[0] == seen[1]) != readOnly {
 				t.Fatalf("read only %t: %d runs saw %p", readOnly, len(seen), seen)
 			}
-			must(t, w.Update(t.Context(), configMap("a", "color", "blue")))
+			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "color", "blue")))
 			synctest.Wait()
 			if len(seen) != 3 || seen[2].Data["color"] != "blue" || seen[0].Data["color"] != "red" || seen[2].Kind != "ConfigMap" {
 				t.Errorf("read only %t: after a change %d runs saw %v", readOnly, len(seen), seen)
@@ -514,15 +423,15 @@ func TestReadOnly_sharesADecodedObject(t *testing.T) {
 
 func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Message: `configmaps is forbidden: User "x" cannot list resource "configmaps"`})
 		var log strings.Builder
-		c := hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{
+		c := hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, errors.New("ran before the caches were synced")
 			}})
-		stop := start(t, c)
-		settle(time.Minute)
+		stop := rig.Start(t, c)
+		rig.Settle(time.Minute)
 		err := stop()
 		if err == nil || !strings.Contains(err.Error(), "cannot list resource") || !strings.Contains(err.Error(), "configmaps in all namespaces") {
 			t.Errorf("Run = %v; want what was waited for and why", err)
@@ -538,8 +447,8 @@ func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
 
 func TestRun_failsForUnstructuredWithoutAGVK(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		err := hark.New(w.manager(), hark.Options[unstructured.Unstructured]{
+		w := rig.New(t)
+		err := hark.New(w.Manager(), hark.Options[unstructured.Unstructured]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
 				return hark.Result{}, nil
 			}}).Run(t.Context())
@@ -552,12 +461,12 @@ func TestRun_failsForUnstructuredWithoutAGVK(t *testing.T) {
 // A retry would not cure these.
 func TestRun_rejectsInvalidSelections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		pods := hark.Reads[corev1.Pod]().WithFieldSelector("spec.nodeName")
 		for want, c := range map[string]*hark.Controller[corev1.ConfigMap]{
-			`v1.ConfigMap: label selector "a in (b"`: hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, LabelSelector: "a in (b"}),
-			`v1.Pod: field selector "spec.nodeName"`: hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{pods}}),
-			`namespace "shop,team": a lower`:         hark.New(w.manager("shop,team"), idle),
+			`v1.ConfigMap: label selector "a in (b"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, LabelSelector: "a in (b"}),
+			`v1.Pod: field selector "spec.nodeName"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{pods}}),
+			`namespace "shop,team": a lower`:         hark.New(w.Manager("shop,team"), idle),
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			if err := c.Run(ctx); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), want) {
@@ -570,14 +479,14 @@ func TestRun_rejectsInvalidSelections(t *testing.T) {
 
 func TestRun_keepsTheReasonAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var log strings.Builder
 		lift := w.Inject(harktest.Fault{Code: 503})
-		stop := start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
+		stop := rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
 		synctest.Wait()
 		lift()
 		w.Inject(harktest.Fault{Silent: true})
-		settle(10 * time.Second) // the next try waits for its response
+		rig.Settle(10 * time.Second) // the next try waits for its response
 		if err := stop(); err == nil || !strings.Contains(err.Error(), "shutting down") || strings.Contains(log.String(), "recovered") {
 			t.Errorf("Run = %v, and the log is:\n%s", err, log.String())
 		}
@@ -587,14 +496,14 @@ func TestRun_keepsTheReasonAtTheEnd(t *testing.T) {
 // A test often ends its server while the controller still ends.
 func TestRun_isQuietAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var log strings.Builder
 		end := make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() {
-			ended <- hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{
+			ended <- hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					<-end
 					return hark.Result{}, nil
@@ -617,11 +526,11 @@ func nothing(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Re
 
 func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("good")))
-		must(t, w.Create(t.Context(), configMap("bad")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("good")))
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("bad")))
 		runs := map[string]int{}
-		start(t, hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{Resync: time.Minute, Workers: 1,
+		rig.Start(t, hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{Resync: time.Minute, Workers: 1,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				runs[k.Name]++
 				if k.Name == "bad" {
@@ -629,7 +538,7 @@ func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}}))
-		settle(10*time.Minute + 31*time.Second)
+		rig.Settle(10*time.Minute + 31*time.Second)
 		if runs["bad"] != 1 || runs["good"] != 11 {
 			t.Errorf("runs %v; want 1 of bad and 11 of good", runs)
 		}
@@ -638,10 +547,10 @@ func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 
 func TestWatches_logsAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}}))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}}))
 		var log strings.Builder
-		start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: nothing,
+		rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: nothing,
 			Watches: []hark.Watch{watches(func(*hark.Cache, *corev1.Secret) []hark.Key { panic("no keys today") })}}))
 		synctest.Wait()
 		if !strings.Contains(log.String(), "no keys today") {
@@ -652,19 +561,19 @@ func TestWatches_logsAPanic(t *testing.T) {
 
 func TestController_waitsUntilTheServerIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		up := w.GoDown()
 		var log strings.Builder
 		runs := 0
-		start(t, hark.New(w.loggingManager(logTo(&log), "default"), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(loggingManager(w, logTo(&log), "default"), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs++
 				return hark.Result{}, nil
 			}}))
-		settle(time.Minute)
-		must(t, up())
-		must(t, w.Create(t.Context(), configMap("a")))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
+		rig.Must(t, up())
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(time.Minute)
 		if runs != 1 || strings.Count(log.String(), "watch failed, retrying") != 1 || !strings.Contains(log.String(), "watch recovered") || !strings.Contains(log.String(), "controller started") {
 			t.Errorf("%d runs, log:\n%s", runs, log.String())
 		}
@@ -684,39 +593,36 @@ func TestController_logsFailuresOfEveryKind(t *testing.T) {
 }
 
 func logsFailures(t *testing.T, resource string, shared bool) {
-	w := newWorld(t)
+	w := rig.New(t)
 	allow := w.Inject(harktest.Fault{Resource: resource, Code: 403, Message: "no permission for " + resource})
 	var log strings.Builder
-	manager := w.loggingManager(logTo(&log))
+	manager := loggingManager(w, logTo(&log))
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
 	if shared {
 		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "other", Reconcile: nothing})
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error)
-	go func() { done <- manager.Run(ctx) }()
-	settle(8 * time.Second)
+	stop := rig.Start(t, manager)
+	rig.Settle(8 * time.Second)
 	const started = `msg="controller started" controller=configmap`
 	failed := fmt.Sprintf(`msg="watch failed, retrying" watch="%s in all namespaces (v1)" reason="list %s in all namespaces: no permission`, resource, resource)
 	if n := strings.Count(log.String(), failed); n != 1 || strings.Contains(log.String(), started) {
 		t.Errorf("%d lines with %s; want 1 in:\n%s", n, failed, log.String())
 	}
 	allow()
-	settle(time.Minute)
+	rig.Settle(time.Minute)
 	if !strings.Contains(log.String(), `msg="watch recovered"`) || !strings.Contains(log.String(), started) {
 		t.Errorf("want the recovery and the start in:\n%s", log.String())
 	}
-	cancel()
-	must(t, <-done)
+	rig.Must(t, stop())
 }
 
 func TestController_logsTheStackOfAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var log strings.Builder
-		start(t, hark.New(w.loggingManager(logTo(&log), "default"), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(loggingManager(w, logTo(&log), "default"), hark.Options[corev1.ConfigMap]{
 			Queue: hark.QueueOptions{MaxTries: 1}, Reconcile: writesToANilMap}))
 		synctest.Wait()
 		if !strings.Contains(log.String(), "assignment to entry in nil map") || !strings.Contains(log.String(), "controller_test.writesToANilMap") {

@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -35,19 +36,19 @@ func (h *countedHosts) UnmarshalJSON(raw []byte) error {
 
 func TestGet_decodesTheJSONOfACustomResourceAtMostTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, gvk, k := newWorld(t), schema.FromAPIVersionAndKind("example.com/v1", "Site"), hark.Key{Namespace: "default", Name: "a"}
-		must(t, w.Register(harktest.Kind{GroupVersionKind: gvk}))
+		w, gvk, k := rig.New(t), schema.FromAPIVersionAndKind("example.com/v1", "Site"), hark.Key{Namespace: "default", Name: "a"}
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: gvk}))
 		_, err := w.Load(strings.NewReader(`{"apiVersion": "example.com/v1", "kind": "Site", "metadata": {"namespace": "default", "name": "a"}, "hosts": ["one"]}`))
-		must(t, err)
-		factory := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		rig.Must(t, err)
+		factory := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		sites, err := informer.Select[countedSite](t.Context(), factory, gvk, kube.SourceOptions{})
-		must(t, err)
-		c := hark.New(w.managerSharing(factory), hark.Options[countedSite]{GVK: gvk,
+		rig.Must(t, err)
+		c := hark.New(managerSharing(w, factory), hark.Options[countedSite]{GVK: gvk,
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *countedSite) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
-		startFunc(t, factory.Run)
-		start(t, c)
+		rig.Start(t, factory)
+		rig.Start(t, c)
 		synctest.Wait()
 
 		for name, get := range map[string]func() (*countedSite, error){
@@ -57,7 +58,7 @@ func TestGet_decodesTheJSONOfACustomResourceAtMostTwice(t *testing.T) {
 			hostDecodings.Store(0)
 			for range 5 {
 				site, err := get()
-				must(t, err)
+				rig.Must(t, err)
 				if site.Hosts[0] != "one" || site.Kind != "Site" {
 					t.Errorf("the %s returns %v", name, site)
 				}

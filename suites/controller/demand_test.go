@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func secretsOnDemand() hark.Options[corev1.ConfigMap] {
@@ -22,7 +23,7 @@ func secretsOnDemand() hark.Options[corev1.ConfigMap] {
 }
 
 // wantFetches checks the number of lists of Secrets since the last call. The informers stream theirs.
-func (w world) wantFetches(t *testing.T, want int) {
+func wantFetches(t *testing.T, w rig.Rig, want int) {
 	t.Helper()
 	got := 0
 	for _, r := range w.Requests() {
@@ -60,10 +61,10 @@ func readNamed(values *lines) func(context.Context, *hark.Cache, *corev1.ConfigM
 
 func TestOnDemand_keepsAnObjectWhileAKeyDependsOnIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		large := secret("default", "x", "red")
 		large.Annotations = map[string]string{"applied": strings.Repeat("secret ", 5000)}
-		must(t, w.Create(t.Context(), large))
+		rig.Must(t, w.Create(t.Context(), large))
 		var values lines
 		r := startReading(t, w, secretsOnDemand(), readNamed(&values))
 		for object := range r.Status().Informers[1].All {
@@ -73,48 +74,48 @@ func TestOnDemand_keepsAnObjectWhileAKeyDependsOnIt(t *testing.T) {
 		}
 		values.add(valueOf(t.Context(), r.Cache(), "x"))
 		values.add(valueOf(t.Context(), r.Cache(), "x"))
-		w.wantFetches(t, 2) // nothing is kept outside of a reconcile
-		r.after(w.Update(t.Context(), configMap("a", "read", "x x missing")), "a")
-		r.after(w.Update(t.Context(), configMap("a", "read", "x")), "a")
+		wantFetches(t, w, 2) // nothing is kept outside of a reconcile
+		r.after(w.Update(t.Context(), rig.ConfigMap("a", "read", "x x missing")), "a")
+		r.after(w.Update(t.Context(), rig.ConfigMap("a", "read", "x")), "a")
 		values.add(valueOf(t.Context(), r.Cache(), "x"))
 		values.want(t, "not found, red, red, red, red, red, red")
-		w.wantFetches(t, 1)
+		wantFetches(t, w, 1)
 
 		r.after(w.Update(t.Context(), secret("default", "x", "blue")), "a")
 		values.want(t, "blue")
-		w.wantFetches(t, 1)
-		r.after(w.Update(t.Context(), configMap("a")), "a")
-		r.after(w.Update(t.Context(), configMap("a", "read", "x")), "a")
-		w.wantFetches(t, 1)
+		wantFetches(t, w, 1)
+		r.after(w.Update(t.Context(), rig.ConfigMap("a")), "a")
+		r.after(w.Update(t.Context(), rig.ConfigMap("a", "read", "x")), "a")
+		wantFetches(t, w, 1)
 	})
 }
 
 func TestOnDemand_sharesARequestThatOutlivesItsFirstReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), secret("default", "x", "red")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), secret("default", "x", "red")))
 		var values lines
 		o := secretsOnDemand()
 		o.Workers = 3
 		o.Timeout = 3 * time.Second
 		r := startReading(t, w, o, readNamed(&values))
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Delay: 4 * time.Second})
-		r.after(w.Update(t.Context(), configMap("a", "read", "x")), "a")
-		must(t, w.Create(t.Context(), configMap("b", "read", "x")))
-		must(t, w.Create(t.Context(), configMap("c", "read", "x")))
-		settle(time.Minute)
+		r.after(w.Update(t.Context(), rig.ConfigMap("a", "read", "x")), "a")
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b", "read", "x")))
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("c", "read", "x")))
+		rig.Settle(time.Minute)
 		if len(values.all) != 3 || !strings.HasPrefix(values.all[0], "hark: get secrets default/x") || values.all[1]+values.all[2] != "redred" {
 			t.Errorf("got %q, want a timeout and two values", values.all)
 		}
-		w.wantFetches(t, 1)
+		wantFetches(t, w, 1)
 	})
 }
 
 func TestOnDemand_neverTakesAFailureForAbsence(t *testing.T) {
 	for _, fault := range []harktest.Fault{{Code: 404}, {Code: 403}, {Code: 500}, {Refuse: true}, {Silent: true}, {CutAfterBytes: 20}} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			must(t, w.Create(t.Context(), secret("default", "x", "red")))
+			w := rig.New(t)
+			rig.Must(t, w.Create(t.Context(), secret("default", "x", "red")))
 			r := startReading(t, w, secretsOnDemand(), readNamed(nil))
 			fault.Verb = "list"
 			lift := w.Inject(fault)
@@ -135,18 +136,18 @@ func TestOnDemand_neverTakesAFailureForAbsence(t *testing.T) {
 
 func TestOnDemand_doesNotGoBackToALateWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), secret("default", "x", "red")))
-		must(t, w.Create(t.Context(), secret("default", "y", "red")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), secret("default", "x", "red")))
+		rig.Must(t, w.Create(t.Context(), secret("default", "y", "red")))
 		var values lines
 		r := startReading(t, w, secretsOnDemand(), readNamed(&values))
 		lift := w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true})
 		w.CloseWatches()
-		settle(2 * time.Second)
-		must(t, w.Update(t.Context(), secret("default", "x", "blue")))
-		must(t, w.Update(t.Context(), secret("default", "x", "green")))
-		must(t, w.Delete(t.Context(), secret("default", "y", "")))
-		r.after(w.Update(t.Context(), configMap("a", "read", "x y x y")), "a")
+		rig.Settle(2 * time.Second)
+		rig.Must(t, w.Update(t.Context(), secret("default", "x", "blue")))
+		rig.Must(t, w.Update(t.Context(), secret("default", "x", "green")))
+		rig.Must(t, w.Delete(t.Context(), secret("default", "y", "")))
+		r.after(w.Update(t.Context(), rig.ConfigMap("a", "read", "x y x y")), "a")
 		values.want(t, "green, green, not found, not found")
 		for team, want := range map[string]int{"red": 0, "green": 1} {
 			if got := list[corev1.Secret](t, r.Cache(), hark.MatchingLabels(map[string]string{"team": team})); len(got) != want {
@@ -154,21 +155,21 @@ func TestOnDemand_doesNotGoBackToALateWatch(t *testing.T) {
 			}
 		}
 		lift()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		for _, value := range values.all {
 			if value != "green" && value != "not found" {
 				t.Errorf("read %s while the watch caught up", value)
 			}
 		}
-		w.wantFetches(t, 2)
+		wantFetches(t, w, 2)
 	})
 }
 
 func TestOnDemand_listsManyObjectsWithOneRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for n := range 30 {
-			must(t, w.Create(t.Context(), secret("default", fmt.Sprint("s", n), []string{"red", "red", "blue"}[n%3])))
+			rig.Must(t, w.Create(t.Context(), secret("default", fmt.Sprint("s", n), []string{"red", "red", "blue"}[n%3])))
 		}
 		var counts lines
 		r := startReading(t, w, secretsOnDemand(), func(_ context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
@@ -179,18 +180,18 @@ func TestOnDemand_listsManyObjectsWithOneRequest(t *testing.T) {
 			counts.add(fmt.Sprint(count))
 			return nil
 		})
-		w.wantFetches(t, 1)
+		wantFetches(t, w, 1)
 		r.after(w.Update(t.Context(), secret("default", "s2", "red")), "a")
-		w.wantFetches(t, 1)
+		wantFetches(t, w, 1)
 		r.after(w.Update(t.Context(), secret("default", "s0", "blue")), "a")
-		w.wantFetches(t, 0)
+		wantFetches(t, w, 0)
 		counts.want(t, "20, 20, 21")
 	})
 }
 
 func TestOnDemand_worksForOwnsAndBesideAWholeWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		red := hark.Owns[corev1.Secret]().WithLabelSelector("team=red")
 		metadata := hark.Reads[metav1.PartialObjectMetadata]().OfKind(corev1.SchemeGroupVersion.WithKind("Secret"))
 		var values lines
@@ -201,21 +202,21 @@ func TestOnDemand_worksForOwnsAndBesideAWholeWatch(t *testing.T) {
 			}
 			return nil
 		})
-		owner := configMap("a")
-		must(t, w.Get(t.Context(), owner))
+		owner := rig.ConfigMap("a")
+		rig.Must(t, w.Get(t.Context(), owner))
 		child := secret("default", "x", "blue")
 		child.Annotations = map[string]string{"note": "kept"}
 		child.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
 		r.after(w.Create(t.Context(), child), "a")
 		r.after(r.Enqueue(keyA, 0), "a")
 		values.want(t, "blue, blue")
-		w.wantFetches(t, 1)
+		wantFetches(t, w, 1)
 
 		r.after(w.Create(t.Context(), secret("default", "y", "red")))
 		if got := valueOf(t.Context(), r.Cache(), "y"); got != "red" {
 			t.Errorf("got %s", got)
 		}
-		w.wantFetches(t, 0)
+		wantFetches(t, w, 0)
 		if m, err := hark.Get[metav1.PartialObjectMetadata](t.Context(), r.Cache(), hark.Key{Namespace: "default", Name: "x"}); err != nil || m.Annotations["note"] != "kept" {
 			t.Errorf("the watch of the metadata has %v, %v", m, err)
 		}
@@ -241,7 +242,7 @@ func TestOnDemand_refusesWhatNeedsWholeObjects(t *testing.T) {
 					t.Errorf("New panics with %s; want %s", got, c.want)
 				}
 			}()
-			hark.New(newWorld(t).manager(), hark.Options[corev1.ConfigMap]{Watches: c.watches, Indexes: c.indexes,
+			hark.New(rig.New(t).Manager(), hark.Options[corev1.ConfigMap]{Watches: c.watches, Indexes: c.indexes,
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					return hark.Result{}, nil
 				}})

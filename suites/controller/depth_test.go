@@ -13,6 +13,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -40,15 +41,15 @@ func TestController_reconcilesObjectsOfTheGreatestDepth(t *testing.T) {
 // reconcileDeepWidgets has a listed and a watched widget with the 10,000 levels that an API server accepts. They
 // also come as the responses to the patches of the finalizer.
 func reconcileDeepWidgets[T any](t *testing.T, o harktest.Options) {
-	w := newWorldWith(t, o)
-	must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+	w := rig.NewWith(t, o)
+	rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
 	create := func(name string) {
 		object := newWidget(name, nil)
 		object.Object["spec"] = "innermost"
 		for range 9999 {
 			object.Object["spec"] = []any{object.Object["spec"]}
 		}
-		must(t, w.Create(t.Context(), object))
+		rig.Must(t, w.Create(t.Context(), object))
 	}
 	create("listed")
 	seen := make(chan string, 100)
@@ -58,7 +59,7 @@ func reconcileDeepWidgets[T any](t *testing.T, o harktest.Options) {
 		}
 		return hark.Result{}, nil
 	}
-	start(t, hark.New(w.manager(), hark.Options[T]{GVK: widgetGVK, Finalizer: hark.Finalizer[T]{Name: ours, Cleanup: record}, Reconcile: record}))
+	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{GVK: widgetGVK, Finalizer: hark.Finalizer[T]{Name: ours, Cleanup: record}, Reconcile: record}))
 	time.Sleep(time.Second)
 	create("watched")
 	time.Sleep(time.Second)

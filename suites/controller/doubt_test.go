@@ -19,11 +19,10 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-func (w world) countRequests(matches func(harktest.Request) bool) (n int) {
+func countRequests(w rig.Rig, matches func(harktest.Request) bool) (n int) {
 	for _, r := range w.Requests() {
 		if matches(r) {
 			n++
@@ -38,14 +37,14 @@ func isSmallList(r harktest.Request) bool { return r.Verb == "list" && r.Namespa
 func isWatch(r harktest.Request) bool { return r.Verb == "watch" }
 
 // createPod creates a Pod on a node, so that it is terminating after an eviction. It has its name as the label app.
-func (w world) createPod(t *testing.T, namespace, name string) {
+func createPod(t *testing.T, w rig.Rig, namespace, name string) {
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": name}}, Spec: onePodContainer}
 	pod.Spec.NodeName = "node"
-	must(t, w.Create(t.Context(), pod))
+	rig.Must(t, w.Create(t.Context(), pod))
 }
 
-func (w world) evict(ctx context.Context, namespace, name string) error {
-	return w.clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
+func evict(ctx context.Context, w rig.Rig, namespace, name string) error {
+	return w.Clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
 }
 
 // The watch is very late, and the server refuses the list that follows an eviction for 20 s.
@@ -72,12 +71,12 @@ func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 		},
 	}
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.createPod(t, "default", "a")
-		w.createPod(t, "default", "b")
+		w := rig.New(t)
+		createPod(t, w, "default", "a")
+		createPod(t, w, "default", "b")
 		var s starts
 		var done lines
-		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
+		c := hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 			Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				s.add(k)
@@ -87,23 +86,23 @@ func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 				}
 				return hark.Result{}, err
 			}})
-		start(t, c)
-		settle(time.Minute)
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		w.ForgetRequests()
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429, RetryAfter: 5 * time.Second, Times: 4})
 		ctx, cancel := context.WithCancel(t.Context())
-		must(t, w.evict(ctx, "default", "a"))
+		rig.Must(t, evict(ctx, w, "default", "a"))
 		cancel()
 		for name := range reads {
-			must(t, w.Create(t.Context(), configMap(name)))
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name)))
 		}
-		settle(time.Millisecond)
+		rig.Settle(time.Millisecond)
 		done.want(t, "other-label, other-name, other-namespace")
 
-		settle(20*time.Second - 2*time.Millisecond)
+		rig.Settle(20*time.Second - 2*time.Millisecond)
 		done.want(t, "")
-		settle(time.Millisecond)
+		rig.Settle(time.Millisecond)
 		done.want(t, "waits-for-get, waits-for-list, waits-with-v")
 		if pod, err := hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA); err != nil || pod.DeletionTimestamp == nil {
 			t.Errorf("Get = %v, %v; want a terminating Pod", pod, err)
@@ -111,7 +110,7 @@ func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 		if names, _ := s.take(); len(names) != 9 || c.Status().Counts.Failures > 0 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
 			t.Errorf("reconciles %v, counts %+v, log %q; want 9, no failure, and one warning", names, c.Status().Counts, s.logged(""))
 		}
-		if lists, watches := w.countRequests(isSmallList), w.countRequests(isWatch); lists != 5 || watches > 0 {
+		if lists, watches := countRequests(w, isSmallList), countRequests(w, isWatch); lists != 5 || watches > 0 {
 			t.Errorf("%d lists and %d new watches; want 5 and none", lists, watches)
 		}
 	})
@@ -119,39 +118,39 @@ func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 
 func TestDoubt_letsAReconcileReadItsOwnEviction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.createPod(t, "default", "a")
-		must(t, w.Create(t.Context(), configMap("drain")))
+		w := rig.New(t)
+		createPod(t, w, "default", "a")
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("drain")))
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Delay: 100 * time.Millisecond})
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				must(t, w.evict(ctx, "default", "a"))
+				rig.Must(t, evict(ctx, w, "default", "a"))
 				pod, err := hark.Get[corev1.Pod](ctx, c, keyA)
 				seen.add(fmt.Sprint(err, " terminating ", err == nil && pod.DeletionTimestamp != nil))
 				return hark.Result{}, err
 			}}))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen.want(t, "<nil> terminating true")
 	})
 }
 
 func TestDoubt_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.createPod(t, "default", "a")
+		w := rig.New(t)
+		createPod(t, w, "default", "a")
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprint("known ", errorOf(hark.Get[corev1.Pod](ctx, c, keyA)) == nil))
 				return hark.Result{}, nil
 			}}))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
-		must(t, w.evict(t.Context(), "default", "a"))
-		must(t, w.Create(t.Context(), configMap("a")))
-		settle(5 * time.Second)
+		rig.Must(t, evict(t.Context(), w, "default", "a"))
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(5 * time.Second)
 		seen.want(t, "known false, known true")
 	})
 }
@@ -159,54 +158,54 @@ func TestDoubt_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
 // A tenant has taken the permission to list out of its Role.
 func TestDoubt_ofOneNamespaceDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.createPod(t, "default", "a")
+		w := rig.New(t)
+		createPod(t, w, "default", "a")
 		for i := range 20 {
-			w.createPod(t, "kube-system", fmt.Sprint("p", i))
+			createPod(t, w, "kube-system", fmt.Sprint("p", i))
 		}
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
-		start(t, c)
-		settle(time.Minute)
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		w.ForgetRequests()
 		w.Inject(harktest.Fault{Verb: "list", Namespace: "kube-system", Code: 403})
 		for i := range 20 {
-			must(t, w.evict(t.Context(), "kube-system", fmt.Sprint("p", i)))
+			rig.Must(t, evict(t.Context(), w, "kube-system", fmt.Sprint("p", i)))
 		}
-		settle(time.Minute)
-		if lists := w.countRequests(isSmallList); lists > 30 {
+		rig.Settle(time.Minute)
+		if lists := countRequests(w, isSmallList); lists > 30 {
 			t.Errorf("%d lists in a minute; want one for each write, and the retries of one", lists)
 		}
 		w.Inject(harktest.Fault{Verb: "list", Namespace: "default", Code: 429, RetryAfter: time.Second, Times: 1})
-		must(t, w.evict(t.Context(), "default", "a"))
-		must(t, errorOf(hark.List[corev1.Pod](t.Context(), c.Cache(), hark.InNamespace("default"))))
+		rig.Must(t, evict(t.Context(), w, "default", "a"))
+		rig.Must(t, errorOf(hark.List[corev1.Pod](t.Context(), c.Cache(), hark.InNamespace("default"))))
 	})
 }
 
 func TestDoubt_waitsForTheWatchWithoutARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		api := w.clientset().AppsV1().Deployments("default")
+		w := rig.New(t)
+		api := w.Clientset().AppsV1().Deployments("default")
 		d := createDeployment(t, api)
 		var seen lines
-		c := hark.New(w.manager(), hark.Options[appsv1.Deployment]{Queue: hark.QueueOptions{MaxTries: 1},
+		c := hark.New(w.Manager(), hark.Options[appsv1.Deployment]{Queue: hark.QueueOptions{MaxTries: 1},
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, d *appsv1.Deployment) (hark.Result, error) {
 				seen.add(fmt.Sprint(*d.Spec.Replicas))
 				return hark.Result{}, nil
 			}})
-		start(t, c)
-		settle(time.Minute)
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		seen.want(t, "1")
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
-		must(t, updateScale(t.Context(), api, d, 7))
-		must(t, c.Enqueue(keyA, 0))
+		rig.Must(t, updateScale(t.Context(), api, d, 7))
+		rig.Must(t, c.Enqueue(keyA, 0))
 		if _, err := hark.Get[appsv1.Deployment](t.Context(), c.Cache(), keyA); !errors.Is(err, hark.ErrNotSynced) {
 			t.Errorf("Get returned %v; want ErrNotSynced", err)
 		}
 		seen.want(t, "")
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen.dropRepeats()
 		seen.want(t, "7")
-		if lists := w.countRequests(isSmallList); lists > 0 {
+		if lists := countRequests(w, isSmallList); lists > 0 {
 			t.Errorf("%d lists", lists)
 		}
 	})
@@ -215,27 +214,27 @@ func TestDoubt_waitsForTheWatchWithoutARequest(t *testing.T) {
 // Five controllers select different objects.
 func TestOwnWrites_ofDeletionsCauseNoList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		createMany(t, w, "default", "t0", 10)
 		var first *hark.Controller[corev1.ConfigMap]
 		for i := 4; i >= 0; i-- {
-			first = hark.New(w.manager(), hark.Options[corev1.ConfigMap]{LabelSelector: fmt.Sprint("tenant=t", i), Reconcile: nothing})
-			start(t, first)
+			first = hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{LabelSelector: fmt.Sprint("tenant=t", i), Reconcile: nothing})
+			rig.Start(t, first)
 		}
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
-		api := w.clientset().CoreV1().ConfigMaps("default")
-		must(t, api.Delete(t.Context(), "t00", metav1.DeleteOptions{}))
-		must(t, api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "tenant=none"}))
+		api := w.Clientset().CoreV1().ConfigMaps("default")
+		rig.Must(t, api.Delete(t.Context(), "t00", metav1.DeleteOptions{}))
+		rig.Must(t, api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "tenant=none"}))
 		if n := len(list[corev1.ConfigMap](t, first.Cache())); n != 9 {
 			t.Errorf("%d objects are left; want 9", n)
 		}
-		must(t, api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
+		rig.Must(t, api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
 		if n := len(list[corev1.ConfigMap](t, first.Cache())); n > 0 {
 			t.Errorf("%d objects are left", n)
 		}
-		settle(time.Minute)
-		if lists := w.countRequests(isSmallList); lists > 0 {
+		rig.Settle(time.Minute)
+		if lists := countRequests(w, isSmallList); lists > 0 {
 			t.Errorf("%d lists", lists)
 		}
 	})
@@ -251,25 +250,20 @@ func TestDoubt_coversAWriteWithALostResponse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := rig.New(t)
 				var creations atomic.Int32
-				config := w.Config()
-				config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+				w = w.Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 					response, err := next.RoundTrip(r)
 					if err != nil || r.Method != http.MethodPost || creations.Add(1) != 2 {
 						return response, err
 					}
-					must(t, response.Body.Close())
+					rig.Must(t, response.Body.Close())
 					return lose(response)
-				}))
-				var err error
-				w.client, err = kube.New(config, kube.Options{})
-				must(t, err)
-				t.Cleanup(w.client.CloseIdle)
-				must(t, w.Create(t.Context(), configMap("a")))
+				})
+				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 				w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: 3 * time.Second})
-				api := w.clientset().CoreV1().Secrets("default")
-				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+				api := w.Clientset().CoreV1().Secrets("default")
+				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 					Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 						children, err := hark.List[corev1.Secret](ctx, c, hark.ControlledBy(m))
 						for n := len(children); err == nil && n < 3; n++ {
@@ -279,8 +273,8 @@ func TestDoubt_coversAWriteWithALostResponse(t *testing.T) {
 						}
 						return hark.Result{}, err
 					}}))
-				settle(time.Minute)
-				if n, lists := creations.Load(), w.countRequests(isSmallList); n != 3 || lists != 1 {
+				rig.Settle(time.Minute)
+				if n, lists := creations.Load(), countRequests(w, isSmallList); n != 3 || lists != 1 {
 					t.Errorf("%d creations and %d lists; want 3 and 1", n, lists)
 				}
 			})
@@ -291,14 +285,14 @@ func TestDoubt_coversAWriteWithALostResponse(t *testing.T) {
 // The program may create objects of an optional kind, but not list them.
 func TestOwnWrites_ofAnUnavailableKindAreNotKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 403})
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Code: 403})
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]().Optional()}})
-		start(t, c)
-		settle(time.Minute)
-		must(t, errorOf(w.clientset().CoreV1().Secrets("default").Create(t.Context(), secret("default", "a", ""), metav1.CreateOptions{})))
-		settle(time.Minute)
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]().Optional()}})
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
+		rig.Must(t, errorOf(w.Clientset().CoreV1().Secrets("default").Create(t.Context(), secret("default", "a", ""), metav1.CreateOptions{})))
+		rig.Settle(time.Minute)
 		if kept := c.Status().Informers[1].Assumed; kept > 0 {
 			t.Errorf("the store keeps %d objects", kept)
 		}
@@ -308,17 +302,17 @@ func TestOwnWrites_ofAnUnavailableKindAreNotKept(t *testing.T) {
 func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 	const megabytes = 80
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
-		start(t, c)
-		settle(time.Minute)
+		w := rig.New(t)
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
-		api := w.clientset().CoreV1().ConfigMaps("default")
+		api := w.Clientset().CoreV1().ConfigMaps("default")
 		content := strings.Repeat("x", 1_000_000)
 		for i := range megabytes {
-			m := configMap(fmt.Sprint("m", i), "content", content)
-			must(t, errorOf(api.Create(t.Context(), m, metav1.CreateOptions{})))
-			must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: m.Name})))
+			m := rig.ConfigMap(fmt.Sprint("m", i), "content", content)
+			rig.Must(t, errorOf(api.Create(t.Context(), m, metav1.CreateOptions{})))
+			rig.Must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: m.Name})))
 		}
 		if s := c.Status().Informers[0]; s.Objects != megabytes || s.Assumed > megabytes/2 {
 			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Assumed)
@@ -328,16 +322,16 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 
 func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		createMany(t, w, "default", "m", 3)
 		lift := w.Inject(harktest.Fault{Verb: "patch", Code: 429})
 		var s starts
-		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{
+		c := hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{
 			Queue: hark.QueueOptions{MaxTries: 1}, Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}, Reconcile: s.taking(0, nil)})
-		start(t, c)
-		settle(5 * time.Minute)
+		rig.Start(t, c)
+		rig.Settle(5 * time.Minute)
 		lift()
-		settle(30 * time.Second)
+		rig.Settle(30 * time.Second)
 		if names, _ := s.take(); len(names) != 3 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
 			t.Errorf("reconciles %v, log %q; want all three, and one warning", names, s.logged(""))
 		}
@@ -347,34 +341,34 @@ func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
 // Another writer has taken the Secret out of the list, and the watch has not told that yet.
 func TestDoubt_hidesADeletedItemFromTheListThatItHasLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), secret("default", "s", "a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), secret("default", "s", "a")))
 		var counts sync.Map
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts), Watches: []hark.Watch{hark.Owns[corev1.Secret]()}}))
-		settle(time.Minute)
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts), Watches: []hark.Watch{hark.Owns[corev1.Secret]()}}))
+		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: time.Minute})
-		must(t, w.Update(t.Context(), secret("default", "s", "b")))
-		must(t, w.clientset().CoreV1().Secrets("default").DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "team=b"}))
-		must(t, w.Create(t.Context(), configMap("a")))
-		settle(time.Second)
+		rig.Must(t, w.Update(t.Context(), secret("default", "s", "b")))
+		rig.Must(t, w.Clientset().CoreV1().Secrets("default").DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "team=b"}))
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(time.Second)
 		wantCount(t, &counts, "a", 0)
 	})
 }
 
 func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		must(t, w.Create(t.Context(), secret("default", "a", "")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Must(t, w.Create(t.Context(), secret("default", "a", "")))
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
 		var s starts
 		var seen lines
 		o := readingSecret(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]().OnDemand()}
-		start(t, hark.New(w.loggingManager(s.logger()), o))
-		settle(4 * time.Second)
+		rig.Start(t, hark.New(loggingManager(w, s.logger()), o))
+		rig.Settle(4 * time.Second)
 		seen.want(t, "")
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.want(t, "default/a found true")
 		if lines := s.logged("ERROR"); len(lines) > 0 {
 			t.Errorf("the log has %q", lines)
@@ -384,20 +378,20 @@ func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
 
 func TestDoubt_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
-		settle(time.Minute)
-		api := w.clientset().CoreV1().ConfigMaps("default")
+		w := rig.New(t)
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
+		rig.Settle(time.Minute)
+		api := w.Clientset().CoreV1().ConfigMaps("default")
 		for _, refusal := range []harktest.Fault{{Code: 409}, {Code: 429}, {Code: 500, Message: `Internal error occurred: failed calling webhook "a.example.com"`}} {
 			refusal.Verb = "create"
 			lift := w.Inject(refusal)
-			if _, err := api.Create(t.Context(), configMap("a"), metav1.CreateOptions{}); err == nil || !strings.Contains(err.Error(), refusal.Message) {
+			if _, err := api.Create(t.Context(), rig.ConfigMap("a"), metav1.CreateOptions{}); err == nil || !strings.Contains(err.Error(), refusal.Message) {
 				t.Errorf("Create returned %v; want the server's error", err)
 			}
 			lift()
 		}
-		settle(time.Minute)
-		if lists := w.countRequests(isSmallList); lists > 0 {
+		rig.Settle(time.Minute)
+		if lists := countRequests(w, isSmallList); lists > 0 {
 			t.Errorf("%d lists", lists)
 		}
 	})
@@ -405,18 +399,18 @@ func TestDoubt_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
 
 func TestDoubt_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		api := w.clientset().AppsV1().Deployments("default")
+		w := rig.New(t)
+		api := w.Clientset().AppsV1().Deployments("default")
 		d := createDeployment(t, api)
-		must(t, w.Create(t.Context(), configMap("a")))
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
 		var runs atomic.Int32
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()},
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				must(t, updateScale(ctx, api, d, runs.Add(1)+1))
+				rig.Must(t, updateScale(ctx, api, d, runs.Add(1)+1))
 				return hark.Result{}, errorOf(hark.Get[appsv1.Deployment](ctx, c, keyA))
 			}}))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if runs.Load() != 2 {
 			t.Errorf("%d reconciles; want one that waits, and one that finishes", runs.Load())
 		}
@@ -425,19 +419,19 @@ func TestDoubt_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
 
 func TestDoubt_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		w.Inject(harktest.Fault{Verb: "create", Resource: "secrets", Code: 500})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Delay: 6 * time.Second})
-		api := w.clientset().CoreV1().Secrets("default")
+		api := w.Clientset().CoreV1().Secrets("default")
 		var s starts
-		start(t, hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		rig.Start(t, hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				s.add(k)
 				failure := errorOf(api.Create(ctx, childOf(m, "child"), metav1.CreateOptions{}))
 				return hark.Result{}, errors.Join(failure, errorOf(hark.List[corev1.Secret](ctx, c)))
 			}}))
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		if names, _ := s.take(); len(names) > 40 || len(s.logged("reconcile failed")) != len(names) {
 			t.Errorf("%d reconciles, %d in the log; want at most twice the 20 of the backoff, and all", len(names), len(s.logged("reconcile failed")))
 		}
@@ -446,21 +440,21 @@ func TestDoubt_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
 
 func TestDoubt_sharesOneListAmongTheWritesToAName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
-		start(t, c)
-		settle(time.Minute)
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 503})
-		api := w.clientset().CoreV1()
+		api := w.Clientset().CoreV1()
 		for i := range 100 {
 			_ = setData(t.Context(), api, "", "n", i) // it fails
-			settle(50 * time.Millisecond)
+			rig.Settle(50 * time.Millisecond)
 		}
 		lift()
-		settle(30 * time.Second) // the longest pause
-		must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA)))
-		if lists := w.countRequests(isSmallList); lists > 20 {
+		rig.Settle(30 * time.Second) // the longest pause
+		rig.Must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA)))
+		if lists := countRequests(w, isSmallList); lists > 20 {
 			t.Errorf("%d lists for 100 writes", lists)
 		}
 	})

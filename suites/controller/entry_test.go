@@ -18,12 +18,13 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // nodeFor creates a Node whose mapping in keysOfNode names a key in a namespace.
-func (w world) nodeFor(t *testing.T, name, namespace string) {
+func nodeFor(t *testing.T, w rig.Rig, name, namespace string) {
 	t.Helper()
-	must(t, w.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"for": namespace}}}))
+	rig.Must(t, w.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"for": namespace}}}))
 }
 
 func keysOfNode(node *corev1.Node) []hark.Key {
@@ -32,13 +33,13 @@ func keysOfNode(node *corev1.Node) []hark.Key {
 
 func TestScope_mapsOnlyTheObjectsThatHaveNamedANamespaceWhichEnters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.tenant(t, "comes", false)
-		w.tenant(t, "unnamed", false)
-		w.nodeFor(t, "early", "comes")
-		w.nodeFor(t, "deleted", "comes")
+		w := rig.New(t)
+		createTenant(t, w, "comes", false)
+		createTenant(t, w, "unnamed", false)
+		nodeFor(t, w, "early", "comes")
+		nodeFor(t, w, "deleted", "comes")
 		for n := range 30 {
-			w.nodeFor(t, fmt.Sprint("node-", n), "elsewhere")
+			nodeFor(t, w, fmt.Sprint("node-", n), "elsewhere")
 		}
 		var mappings atomic.Int32
 		var seen lines
@@ -47,18 +48,18 @@ func TestScope_mapsOnlyTheObjectsThatHaveNamedANamespaceWhichEnters(t *testing.T
 			mappings.Add(1)
 			return keysOfNode(node), nil
 		})}
-		start(t, hark.New(w.managerIn(webTeam), o))
-		settle(time.Minute)
-		w.nodeFor(t, "late", "comes")
-		must(t, w.Delete(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "deleted"}}))
-		settle(time.Minute)
+		rig.Start(t, hark.New(managerIn(w, webTeam), o))
+		rig.Settle(time.Minute)
+		nodeFor(t, w, "late", "comes")
+		rig.Must(t, w.Delete(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "deleted"}}))
+		rig.Settle(time.Minute)
 
 		mappings.Store(0)
-		w.label(t, "unnamed", true)
-		settle(time.Minute)
+		labelTenant(t, w, "unnamed", true)
+		rig.Settle(time.Minute)
 		seen.want(t, "unnamed")
-		w.label(t, "comes", true)
-		settle(time.Minute)
+		labelTenant(t, w, "comes", true)
+		rig.Settle(time.Minute)
 		if got := strings.Join(seen.all, ", "); !strings.Contains(got, "comes gone") || mappings.Load() != 2 {
 			t.Errorf("reconciled %q after %d mappings; want the key without an object, after those of its 2 Nodes", got, mappings.Load())
 		}
@@ -67,23 +68,23 @@ func TestScope_mapsOnlyTheObjectsThatHaveNamedANamespaceWhichEnters(t *testing.T
 
 func TestScope_forgetsTheFailingKeysOfANamespaceThatLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for _, name := range []string{"stays", "leaves"} {
-			w.tenant(t, name, true)
-			w.nodeFor(t, name, name)
+			createTenant(t, w, name, true)
+			nodeFor(t, w, name, name)
 		}
-		c := hark.New(w.managerIn(webTeam), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 2},
+		c := hark.New(managerIn(w, webTeam), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 2},
 			Watches: []hark.Watch{hark.Watches(func(_ context.Context, _ *hark.Cache, node *corev1.Node) ([]hark.Key, error) {
 				return keysOfNode(node), nil
 			})},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, errors.New("it fails")
 			}})
-		start(t, c)
-		settle(time.Minute)
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		before := c.Status().Queue.Parked
-		w.label(t, "leaves", false)
-		settle(time.Second)
+		labelTenant(t, w, "leaves", false)
+		rig.Settle(time.Second)
 		if after := c.Status().Queue.Parked; before != 4 || after != 2 {
 			t.Errorf("%d keys are parked before, and %d after; want 2 in each namespace that is watched", before, after)
 		}
@@ -93,13 +94,13 @@ func TestScope_forgetsTheFailingKeysOfANamespaceThatLeaves(t *testing.T) {
 func TestFinalizer_isSharedOnlyUnderSelectorsThatExcludeEachOther(t *testing.T) {
 	for selector, isRefused := range map[string]bool{"team=db": false, "!team": false, "tier=gold": true, "team in (db, web)": true, "": true} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
+			w := rig.New(t)
 			o := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/test", Cleanup: nothing}, Reconcile: nothing}
-			start(t, hark.New(w.managerIn(webTeam), o))
-			settle(time.Second)
+			rig.Start(t, hark.New(managerIn(w, webTeam), o))
+			rig.Settle(time.Second)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if err := hark.New(w.managerIn(informer.LabeledNamespaces(selector)), o).Run(ctx); (err != nil) != isRefused {
+			if err := hark.New(managerIn(w, informer.LabeledNamespaces(selector)), o).Run(ctx); (err != nil) != isRefused {
 				t.Errorf("beside %s, Run with the selector %q returns %v; want an error: %t", teamWeb, selector, err, isRefused)
 			}
 		})
@@ -107,12 +108,12 @@ func TestFinalizer_isSharedOnlyUnderSelectorsThatExcludeEachOther(t *testing.T) 
 }
 
 // twoTenants has the namespaces shop and blog, each with its ConfigMap.
-func twoTenants(t *testing.T) (world, *informer.NamespaceSet) {
-	w := newWorld(t)
-	w.tenant(t, "shop", false)
-	w.tenant(t, "blog", false)
+func twoTenants(t *testing.T) (rig.Rig, *informer.NamespaceSet) {
+	w := rig.New(t)
+	createTenant(t, w, "shop", false)
+	createTenant(t, w, "blog", false)
 	set := informer.NewNamespaceSet()
-	must(t, set.Set("shop", "blog"))
+	rig.Must(t, set.Set("shop", "blog"))
 	return w, set
 }
 
@@ -132,20 +133,20 @@ func TestScope_losesNoKeyOfAMappingThatCannotReadItsNamespace(t *testing.T) {
 	t.Run("that enters, for a cluster-scoped key", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, set := twoTenants(t)
-			must(t, set.Set("shop"))
-			w.nodeFor(t, "node", "none")
-			must(t, w.Create(t.Context(), secret()))
+			rig.Must(t, set.Set("shop"))
+			nodeFor(t, w, "node", "none")
+			rig.Must(t, w.Create(t.Context(), secret()))
 			var runs atomic.Int32
-			start(t, hark.New(w.managerIn(set.Namespaces()), hark.Options[corev1.Node]{
+			rig.Start(t, hark.New(managerIn(w, set.Namespaces()), hark.Options[corev1.Node]{
 				Watches: []hark.Watch{hark.Reads[corev1.ConfigMap](), afterRead(hark.Key{Name: "node"})},
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Node) (hark.Result, error) {
 					runs.Add(1)
 					return hark.Result{}, nil
 				}}))
-			settle(time.Minute)
+			rig.Settle(time.Minute)
 			w.Inject(harktest.Fault{Resource: "configmaps", Delay: time.Second})
-			must(t, set.Set("shop", "blog"))
-			settle(time.Minute)
+			rig.Must(t, set.Set("shop", "blog"))
+			rig.Settle(time.Minute)
 			if runs.Load() != 2 {
 				t.Errorf("%d reconciles; want one at the start, and one for the Secret", runs.Load())
 			}
@@ -154,15 +155,15 @@ func TestScope_losesNoKeyOfAMappingThatCannotReadItsNamespace(t *testing.T) {
 	t.Run("that leaves, for a key of another one", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, set := twoTenants(t)
-			must(t, w.Create(t.Context(), secret()))
+			rig.Must(t, w.Create(t.Context(), secret()))
 			var seen lines
 			o := notingValues(&seen)
 			o.Watches = []hark.Watch{afterRead(hark.Key{Namespace: "shop", Name: "a"})}
-			start(t, hark.New(w.managerIn(set.Namespaces()), o))
-			settle(time.Minute)
+			rig.Start(t, hark.New(managerIn(w, set.Namespaces()), o))
+			rig.Settle(time.Minute)
 			seen.all = nil
-			must(t, set.Set("shop"))
-			settle(time.Minute)
+			rig.Must(t, set.Set("shop"))
+			rig.Settle(time.Minute)
 			seen.want(t, "shop")
 		})
 	})
@@ -175,11 +176,11 @@ func TestScope_runsNoOtherKeyWhenANamespaceWithAForbiddenOptionalKindLeaves(t *t
 		var seen lines
 		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Secret]().Optional()}
-		start(t, hark.New(w.managerIn(set.Namespaces()), o))
-		settle(time.Minute)
+		rig.Start(t, hark.New(managerIn(w, set.Namespaces()), o))
+		rig.Settle(time.Minute)
 		seen.all = nil
-		must(t, set.Set("shop"))
-		settle(time.Minute)
+		rig.Must(t, set.Set("shop"))
+		rig.Settle(time.Minute)
 		seen.want(t, "")
 	})
 }
@@ -187,19 +188,19 @@ func TestScope_runsNoOtherKeyWhenANamespaceWithAForbiddenOptionalKindLeaves(t *t
 func TestScope_losesNoDeletionWhileANamespaceMovesFromAForbiddenSharedWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var isRevoked atomic.Bool
-		w := newWorld(t).forbidding(t, func(r *http.Request) bool { return isRevoked.Load() && r.URL.Path == "/api/v1/configmaps" })
+		w := forbidding(rig.New(t), func(r *http.Request) bool { return isRevoked.Load() && r.URL.Path == "/api/v1/configmaps" })
 		for n := range 20 {
-			w.tenant(t, fmt.Sprint("ns-", n), true)
+			createTenant(t, w, fmt.Sprint("ns-", n), true)
 		}
 		var seen lines
-		start(t, hark.New(w.managerIn(webTeam), notingValues(&seen)))
-		settle(time.Minute)
+		rig.Start(t, hark.New(managerIn(w, webTeam), notingValues(&seen)))
+		rig.Settle(time.Minute)
 		seen.all = nil
 		isRevoked.Store(true)
 		w.CloseWatches()
-		settle(time.Second)
-		must(t, w.Delete(t.Context(), mapIn("ns-7")))
-		settle(time.Minute)
+		rig.Settle(time.Second)
+		rig.Must(t, w.Delete(t.Context(), mapIn("ns-7")))
+		rig.Settle(time.Minute)
 		if got := strings.Join(seen.all, ", "); !strings.Contains(got, "ns-7 gone") || strings.Count(got, "gone") != 1 {
 			t.Errorf("reconciled %s; want the one deletion", got)
 		}
@@ -211,27 +212,27 @@ func TestTerm_beginsWithoutABrokenNamespaceAndNeverReadsItsOldState(t *testing.T
 		synctest.Test(t, func(t *testing.T) {
 			w, _ := twoTenants(t)
 			startReplica := func(seen *lines) func() error {
-				manager := w.electedManager(t, informer.NamedNamespaces("shop", "blog"))
-				defer settle(5 * time.Second)
-				return start(t, hark.New(manager, notingValues(seen)))
+				manager := electedManager(t, w, informer.NamedNamespaces("shop", "blog"))
+				defer rig.Settle(5 * time.Second)
+				return rig.Start(t, hark.New(manager, notingValues(seen)))
 			}
 			var seen lines
 			stopLeader := startReplica(new(lines))
 			startReplica(&seen)
 			mend := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "blog", Code: code})
 			w.CloseWatches()
-			settle(2 * time.Second)
-			w.setValue(t, "blog", " changed")
-			must(t, stopLeader())
-			settle(10 * time.Second)
+			rig.Settle(2 * time.Second)
+			setValue(t, w, "blog", " changed")
+			rig.Must(t, stopLeader())
+			rig.Settle(10 * time.Second)
 			seen.want(t, "shop")
 			w.ForgetRequests()
-			settle(time.Minute)
-			if n := w.requests(func(harktest.Request) bool { return true }); n > 100 {
+			rig.Settle(time.Minute)
+			if n := countMapRequests(w, func(harktest.Request) bool { return true }); n > 100 {
 				t.Errorf("%d: %d requests in a minute; want retries with pauses", code, n)
 			}
 			mend()
-			settle(time.Minute)
+			rig.Settle(time.Minute)
 			seen.all = slices.Compact(seen.all) // its event and the end of its wait may each run it
 			seen.want(t, "blog changed")
 		})

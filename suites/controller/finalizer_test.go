@@ -20,15 +20,14 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 const ours, theirs = "example.com/ours", "example.com/theirs"
 
 // finalized has a selected ConfigMap, and the options of a controller that records its calls.
 type finalized struct {
-	world
+	rig.Rig
 	t       *testing.T
 	object  *corev1.ConfigMap
 	logger  *slog.Logger // nil means none
@@ -39,9 +38,9 @@ type finalized struct {
 
 func testFinalizer(t *testing.T, test func(*testing.T, *finalized)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &finalized{world: newWorld(t), t: t, object: configMap("a"), cleanup: func() (hark.Result, error) { return hark.Result{}, nil }}
+		f := &finalized{Rig: rig.New(t), t: t, object: rig.ConfigMap("a"), cleanup: func() (hark.Result, error) { return hark.Result{}, nil }}
 		f.object.Labels = map[string]string{"on": "yes"}
-		must(t, f.Create(t.Context(), f.object))
+		rig.Must(t, f.Create(t.Context(), f.object))
 		f.options = hark.Options[corev1.ConfigMap]{
 			Finalizer: hark.Finalizer[corev1.ConfigMap]{
 				Name: ours,
@@ -61,27 +60,27 @@ func testFinalizer(t *testing.T, test func(*testing.T, *finalized)) {
 }
 
 func (f *finalized) start() (stop func() error) {
-	return start(f.t, hark.New(f.loggingManager(f.logger), f.options))
+	return rig.Start(f.t, hark.New(loggingManager(f.Rig, f.logger), f.options))
 }
 
-func (f *finalized) delete() { must(f.t, f.Delete(f.t.Context(), configMap("a"))) }
+func (f *finalized) delete() { rig.Must(f.t, f.Delete(f.t.Context(), rig.ConfigMap("a"))) }
 
 func (f *finalized) label(value string) {
-	must(f.t, f.Change(f.t.Context(), f.object, func() { f.object.Labels["on"] = value }))
+	rig.Must(f.t, f.Change(f.t.Context(), f.object, func() { f.object.Labels["on"] = value }))
 }
 
 func (f *finalized) setFinalizers(names ...string) {
-	m := configMap("a")
-	must(f.t, f.Change(f.t.Context(), m, func() { m.Finalizers = names }))
+	m := rig.ConfigMap("a")
+	rig.Must(f.t, f.Change(f.t.Context(), m, func() { m.Finalizers = names }))
 }
 
 // want checks the calls of the next two minutes, and then the finalizers, or "gone".
 func (f *finalized) want(calls, finalizers string) {
 	f.t.Helper()
-	settle(2 * time.Minute)
+	rig.Settle(2 * time.Minute)
 	f.calls.want(f.t, calls)
 	got := "gone"
-	if m := configMap("a"); !apierrors.IsNotFound(f.Get(f.t.Context(), m)) {
+	if m := rig.ConfigMap("a"); !apierrors.IsNotFound(f.Get(f.t.Context(), m)) {
 		got = strings.Join(m.Finalizers, " ")
 	}
 	if got != finalizers {
@@ -103,11 +102,11 @@ func TestFinalizer_staysUntilTheCleanupHasSucceeded(t *testing.T) {
 		}
 		stop := f.start()
 		f.want("reconcile true", ours)
-		must(t, stop())
+		rig.Must(t, stop())
 		f.delete()
 		f.options.Queue.MaxTries = 2
-		c := hark.New(f.manager(), f.options)
-		start(t, c)
+		c := hark.New(f.Manager(), f.options)
+		rig.Start(t, c)
 		f.want("a deleted, a deleted", ours)
 		c.Unpark(c.Parked()[0].Item)
 		f.want("a deleted", ours)
@@ -123,14 +122,14 @@ func TestFinalizer_keepsOtherFinalizers(t *testing.T) {
 		f.cleanup = func() (hark.Result, error) { f.setFinalizers(ours, theirs); return hark.Result{}, nil }
 		f.Inject(harktest.Fault{Verb: "patch", Times: 1, Delay: 2 * time.Second})
 		stop := f.start()
-		settle(time.Second)
+		rig.Settle(time.Second)
 		f.setFinalizers(theirs) // while the patch is on its way
 		f.want("reconcile true", theirs+" "+ours)
 		f.setFinalizers(theirs, "example.com/third")
 		f.want("reconcile true", theirs+" example.com/third "+ours)
 		f.delete()
 		f.want("a deleted", theirs)
-		must(t, stop())
+		rig.Must(t, stop())
 		f.start()
 		f.want("", theirs)
 	})
@@ -140,7 +139,7 @@ func TestFinalizer_staysOnANewObjectOfTheName(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.cleanup = func() (hark.Result, error) {
 			f.setFinalizers()
-			next := configMap("a")
+			next := rig.ConfigMap("a")
 			next.Finalizers = []string{ours}
 			return hark.Result{}, f.Create(t.Context(), next)
 		}
@@ -155,8 +154,8 @@ func TestFinalizer_needsTheRightToPatch(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.Inject(harktest.Fault{Verb: "patch", Code: 403, Message: "cannot patch"})
 		f.options.Queue.MaxTries = 2
-		c := hark.New(f.manager(), f.options)
-		start(t, c)
+		c := hark.New(f.Manager(), f.options)
+		rig.Start(t, c)
 		f.want("", "")
 		if err := c.Parked()[0].Err; err.Error() != "add finalizer "+ours+": cannot patch" {
 			t.Error(err)
@@ -170,7 +169,7 @@ func TestFinalizer_needsAValidNameOfItsOwn(t *testing.T) {
 			other := f.options
 			other.Name = "other"
 			other.Finalizer.Name = name
-			manager := f.manager()
+			manager := f.Manager()
 			hark.New(manager, f.options)
 			hark.New(manager, other)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -191,23 +190,23 @@ func TestFinalizer_needsDecodableObjects(t *testing.T) {
 }
 
 func finalizeWidgets[T any](t *testing.T, wantCalls, wantLeft string) {
-	w := newWorld(t)
-	must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
-	must(t, w.Preload(newWidget("good", int64(1)), newWidget("bad", "x"), newWidget("broken", int64(1))))
+	w := rig.New(t)
+	rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+	rig.Must(t, w.Preload(newWidget("good", int64(1)), newWidget("bad", "x"), newWidget("broken", int64(1))))
 	var calls, left lines
 	record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
 		calls.add(k.Name)
 		return hark.Result{}, nil
 	}
-	start(t, hark.New(w.manager(), hark.Options[T]{
+	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{
 		GVK: widgetGVK, Finalizer: hark.Finalizer[T]{Name: ours, Cleanup: record}, Reconcile: record, Filter: func(_, _ *T) bool { return false },
 	}))
-	settle(time.Minute)
+	rig.Settle(time.Minute)
 	broken := newWidget("broken", "x")
-	must(t, w.Change(t.Context(), broken, func() { broken.Object["spec"] = map[string]any{"size": "x"} }))
+	rig.Must(t, w.Change(t.Context(), broken, func() { broken.Object["spec"] = map[string]any{"size": "x"} }))
 	for _, name := range []string{"good", "bad", "broken"} {
-		must(t, w.Delete(t.Context(), newWidget(name, nil)))
-		settle(time.Minute)
+		rig.Must(t, w.Delete(t.Context(), newWidget(name, nil)))
+		rig.Settle(time.Minute)
 		if w.Get(t.Context(), newWidget(name, nil)) == nil {
 			left.add(name)
 		}
@@ -225,8 +224,8 @@ func TestLogger_namesControllerAndKey(t *testing.T) {
 			return hark.Result{}, nil
 		}
 		stop := f.start()
-		settle(time.Minute)
-		must(t, stop())
+		rig.Settle(time.Minute)
+		rig.Must(t, stop())
 		if !strings.Contains(log.String(), "msg=hello controller=configmap key=default/a\n") {
 			t.Error(log.String())
 		}
@@ -256,14 +255,14 @@ func TestFinalizer_harmsNoUnselectedObjectBeforeItsDeletion(t *testing.T) {
 		f.want("reconcile true", ours)
 		f.label("no")
 		f.want("", ours)
-		must(t, stop())
+		rig.Must(t, stop())
 		stop = f.start()
 		f.want("", ours)
 
 		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
 		f.delete()
 		f.want("a deleted", ours)
-		must(t, stop())
+		rig.Must(t, stop())
 		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
 		f.start()
 		f.want("a deleted", "gone")
@@ -285,10 +284,10 @@ func TestFinalizer_cleansUpAnObjectThatADeletionHasOverlooked(t *testing.T) {
 			f.Inject(harktest.Fault{Verb: "delete", RemovalDelay: time.Minute})
 			api := kubernetes.NewForConfigOrDie(f.Config())
 			go func() { _ = api.CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{}) }()
-			settle(time.Second)
+			rig.Settle(time.Second)
 			stop := f.start()
 			f.want("a deleted, a deleted, a deleted, reconcile true", "gone")
-			must(t, stop())
+			rig.Must(t, stop())
 		})
 	}
 }
@@ -319,10 +318,10 @@ func TestFinalizer_letsANewObjectWaitForAMinuteAtMost(t *testing.T) {
 		f.options.LabelSelector = ""
 		stop := f.start()
 		f.want("reconcile true", ours)
-		must(t, f.Drop(configMap("a")))
-		settle(time.Second)
-		must(t, f.Create(t.Context(), configMap("a")))
-		settle(time.Second)
+		rig.Must(t, f.Drop(rig.ConfigMap("a")))
+		rig.Settle(time.Second)
+		rig.Must(t, f.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(time.Second)
 		f.calls.want(t, "a deleted, a deleted")
 		f.want("a deleted, reconcile true", ours)
 		if err := stop(); !errors.Is(err, hark.ErrUnfinished) {
@@ -334,27 +333,27 @@ func TestFinalizer_letsANewObjectWaitForAMinuteAtMost(t *testing.T) {
 func TestFinalizer_takesOverFormerNames(t *testing.T) {
 	const former, current = "widget.example.com", "widgets"
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		w := rig.New(t)
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
 		for _, name := range []string{"living", "terminating"} {
 			object := newWidget(name, int64(1))
 			object.SetFinalizers([]string{former, theirs})
-			must(t, w.Create(t.Context(), object))
+			rig.Must(t, w.Create(t.Context(), object))
 		}
-		must(t, w.Delete(t.Context(), newWidget("terminating", nil)))
+		rig.Must(t, w.Delete(t.Context(), newWidget("terminating", nil)))
 		var calls lines
 		record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *widget) (hark.Result, error) {
 			calls.add(k.Name)
 			return hark.Result{}, nil
 		}
-		start(t, hark.New(w.manager(), hark.Options[widget]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[widget]{
 			GVK: widgetGVK, Finalizer: hark.Finalizer[widget]{Name: current, FormerNames: []string{former}, Cleanup: record}, Reconcile: record,
 		}))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		calls.want(t, "living, terminating")
 		for name, want := range map[string]string{"living": theirs + " " + current, "terminating": theirs} {
 			object := newWidget(name, nil)
-			must(t, w.Get(t.Context(), object))
+			rig.Must(t, w.Get(t.Context(), object))
 			if got := strings.Join(object.GetFinalizers(), " "); got != want {
 				t.Errorf("%s has %q; want %q", name, got, want)
 			}
@@ -389,7 +388,7 @@ func TestFinalizer_doesNotDelayAStopForALongRequeueAfter(t *testing.T) {
 		f.options.LabelSelector = ""
 		stop := f.start()
 		f.want("reconcile true", ours)
-		must(t, f.Drop(configMap("a")))
+		rig.Must(t, f.Drop(rig.ConfigMap("a")))
 		f.want("a deleted", "gone")
 		began := time.Now()
 		if err := stop(); !errors.Is(err, hark.ErrUnfinished) || time.Since(began) > time.Second {
@@ -408,7 +407,7 @@ func TestFinalizer_cleansUpASelectedObjectThatWasReleased(t *testing.T) {
 			f.Inject(harktest.Fault{Verb: "watch", Skip: late % 2, Times: 1, Delay: 10 * time.Second})
 			f.Inject(harktest.Fault{Verb: "patch", Delay: time.Second})
 			f.CloseWatches()
-			settle(5 * time.Second)
+			rig.Settle(5 * time.Second)
 			f.setFinalizers()
 			f.delete()
 			f.want("a deleted", "gone")
@@ -438,28 +437,24 @@ func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
 		f.start()
 		f.want("a deleted", ours)
 		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
-		m := configMap("a")
-		must(t, f.Change(t.Context(), m, func() { m.Data = map[string]string{"repaired": "yes"} }))
+		m := rig.ConfigMap("a")
+		rig.Must(t, f.Change(t.Context(), m, func() { m.Data = map[string]string{"repaired": "yes"} }))
 		f.want("a deleted", "gone")
 	})
 }
 
 // cutSecondWatch starts a controller with a finalizer and a selector, and then cuts off its watch of the whole kind.
-func cutSecondWatch(t *testing.T, w world, cleanups *lines) (restore func()) {
+func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *lines) (restore func()) {
 	var isCut atomic.Bool
-	config := w.Config()
-	config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	w = w.Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 		isOfWholeKind := r.Method == http.MethodGet && !strings.Contains(r.URL.RawQuery, "Selector")
 		if isCut.Load() && isOfWholeKind {
 			return nil, syscall.ECONNREFUSED
 		}
 		return next.RoundTrip(r)
-	}))
-	client, err := kube.New(config, kube.Options{})
-	must(t, err)
-	t.Cleanup(client.CloseIdle)
-	manager := hark.NewManager(client, hark.ManagerOptions{Logger: quiet})
-	start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+	})
+	manager := hark.NewManager(w.Client, hark.ManagerOptions{Logger: rig.Quiet})
+	rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 		LabelSelector: "!other",
 		Finalizer: hark.Finalizer[corev1.ConfigMap]{
 			Name: "example.com/dns",
@@ -470,7 +465,7 @@ func cutSecondWatch(t *testing.T, w world, cleanups *lines) (restore func()) {
 		},
 		Reconcile: nothing,
 	}))
-	settle(time.Minute)
+	rig.Settle(time.Minute)
 	isCut.Store(true)
 	w.CloseWatches()
 	return func() { isCut.Store(false) }
@@ -479,33 +474,33 @@ func cutSecondWatch(t *testing.T, w world, cleanups *lines) (restore func()) {
 // The metadata of the whole kind has the object only from the response to a patch. So no event tells of its end.
 func TestFinalizer_cleansUpAVanishedObjectThatTheSecondWatchNeverHad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var cleanups lines
 		restore := cutSecondWatch(t, w, &cleanups)
-		m := configMap("a")
-		must(t, w.Create(t.Context(), m))
-		settle(time.Minute)
-		must(t, w.Drop(m))
-		settle(time.Minute)
-		must(t, w.Create(t.Context(), secret("default", "later", "")))
+		m := rig.ConfigMap("a")
+		rig.Must(t, w.Create(t.Context(), m))
+		rig.Settle(time.Minute)
+		rig.Must(t, w.Drop(m))
+		rig.Settle(time.Minute)
+		rig.Must(t, w.Create(t.Context(), secret("default", "later", "")))
 		w.Compact()
 		restore()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		cleanups.want(t, "a")
 	})
 }
 
 func TestFinalizer_sparesAnUnselectedObjectThatTheSecondWatchLacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var cleanups lines
 		cutSecondWatch(t, w, &cleanups)
-		m := configMap("a")
+		m := rig.ConfigMap("a")
 		m.Finalizers = []string{"example.com/dns"}
-		must(t, w.Create(t.Context(), m))
-		settle(time.Minute)
-		must(t, w.Change(t.Context(), m, func() { m.Labels = map[string]string{"other": "yes"} }))
-		settle(time.Minute)
+		rig.Must(t, w.Create(t.Context(), m))
+		rig.Settle(time.Minute)
+		rig.Must(t, w.Change(t.Context(), m, func() { m.Labels = map[string]string{"other": "yes"} }))
+		rig.Settle(time.Minute)
 		cleanups.want(t, "")
 	})
 }

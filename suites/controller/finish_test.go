@@ -10,15 +10,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestFinalizer_retriesACleanupAtAStopAfterAnEarlierReconcileIsParked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		cleanups := 0
-		manager := hark.NewManager(w.client, hark.ManagerOptions{Logger: quiet})
-		stop := start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+		manager := hark.NewManager(w.Client, hark.ManagerOptions{Logger: rig.Quiet})
+		stop := rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				time.Sleep(10 * time.Second)
 				return hark.Result{}, hark.Permanent(errors.New("no"))
@@ -34,10 +35,10 @@ func TestFinalizer_retriesACleanupAtAStopAfterAnEarlierReconcileIsParked(t *test
 				},
 			},
 		}))
-		settle(time.Second)
-		must(t, w.Drop(configMap("a")))
-		settle(time.Second)
-		must(t, stop())
+		rig.Settle(time.Second)
+		rig.Must(t, w.Drop(rig.ConfigMap("a")))
+		rig.Settle(time.Second)
+		rig.Must(t, stop())
 		if cleanups != 2 {
 			t.Errorf("%d clean-ups; want 2", cleanups)
 		}

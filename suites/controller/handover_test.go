@@ -18,8 +18,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 )
@@ -34,15 +33,14 @@ type replica struct {
 }
 
 // startReplica starts a process that also reads Secrets, and lets a second pass.
-func startReplica(t *testing.T, w world, shards int, cut string, o hark.Options[corev1.ConfigMap]) *replica {
+func startReplica(t *testing.T, w rig.Rig, shards int, cut string, o hark.Options[corev1.ConfigMap]) *replica {
 	return startReplicaWith(t, w, shards, cut, hark.ManagerOptions{}, o)
 }
 
-func startReplicaWith(t *testing.T, w world, shards int, cut string, shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap]) *replica {
+func startReplicaWith(t *testing.T, w rig.Rig, shards int, cut string, shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap]) *replica {
 	r := &replica{}
 	r.cut.Store(cut)
-	config := w.Config()
-	config.Wrap(flaky.Intercept(func(next http.RoundTripper, request *http.Request) (*http.Response, error) {
+	w = w.Through(func(next http.RoundTripper, request *http.Request) (*http.Response, error) {
 		if "hang "+path.Base(request.URL.Path) == r.cut.Load() {
 			<-request.Context().Done()
 		}
@@ -50,21 +48,20 @@ func startReplicaWith(t *testing.T, w world, shards int, cut string, shared hark
 			return nil, errors.New("no route")
 		}
 		return next.RoundTrip(request)
-	}))
-	client, err := kube.New(config, kube.Options{})
-	must(t, err)
-	shared.Logger = cmp.Or(shared.Logger, quiet)
+	})
+	shared.Logger = cmp.Or(shared.Logger, rig.Quiet)
 	o.Watches = append(o.Watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false })) // a late event would cause a further reconcile
-	shared.Replicas, err = replicas.New(client, replicas.Options{Name: "x", Shards: shards, Logger: shared.Logger})
-	must(t, err)
+	var err error
+	shared.Replicas, err = replicas.New(w.Client, replicas.Options{Name: "x", Shards: shards, Logger: shared.Logger})
+	rig.Must(t, err)
 	work := o.Reconcile
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 		r.seen.add(describe(k, m))
 		return work(ctx, c, k, m)
 	}
-	r.Controller = hark.New(hark.NewManager(client, shared), o)
-	r.stop = start(t, r.Controller)
-	settle(time.Second)
+	r.Controller = hark.New(hark.NewManager(w.Client, shared), o)
+	r.stop = rig.Start(t, r.Controller)
+	rig.Settle(time.Second)
 	return r
 }
 
@@ -73,27 +70,27 @@ var idle = hark.Options[corev1.ConfigMap]{Reconcile: nothing}
 // The standby's watches deliver nothing, and report no failure.
 func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for _, name := range []string{"again", "changed", "gone"} {
-			must(t, w.Create(t.Context(), configMap(name, "v", "old")))
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name, "v", "old")))
 		}
 		leader := startReplica(t, w, 1, "", idle)
 		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 4, DropEvents: 100})
-		must(t, w.Create(t.Context(), secret("default", "first", "changed")))
+		rig.Must(t, w.Create(t.Context(), secret("default", "first", "changed")))
 		w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
 		var counts sync.Map
 		standby := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts)})
-		must(t, w.Delete(t.Context(), configMap("again")))
-		must(t, w.Create(t.Context(), configMap("again", "v", "new")))
-		must(t, w.Update(t.Context(), configMap("changed", "v", "new")))
-		must(t, w.Delete(t.Context(), configMap("gone")))
-		must(t, w.Create(t.Context(), secret("default", "second", "changed")))
-		settle(time.Second)
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("again")))
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("again", "v", "new")))
+		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("changed", "v", "new")))
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
+		rig.Must(t, w.Create(t.Context(), secret("default", "second", "changed")))
+		rig.Settle(time.Second)
 		if len(list[corev1.Secret](t, standby.Cache())) != 1 {
 			t.Fatal("the standby is not behind")
 		}
-		must(t, leader.stop())
-		settle(time.Second)
+		rig.Must(t, leader.stop())
+		rig.Settle(time.Second)
 		standby.seen.dropRepeats() // the term does not wait for the mapping of the second Secret
 		standby.seen.want(t, "again present new, changed present new, gone absent")
 		wantCount(t, &counts, "changed", 2)
@@ -104,7 +101,7 @@ func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 func TestTerm_listsALargeKindOnlyIfNoBookmarkProvesItsCache(t *testing.T) {
 	for _, hasBookmarks := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
+			w := rig.New(t)
 			wantLists := func(want int) {
 				t.Helper()
 				lists := slices.DeleteFunc(w.Requests(), func(r harktest.Request) bool {
@@ -115,24 +112,24 @@ func TestTerm_listsALargeKindOnlyIfNoBookmarkProvesItsCache(t *testing.T) {
 					t.Errorf("with bookmarks %t: %d lists, want %d", hasBookmarks, len(lists), want)
 				}
 			}
-			large := configMap("large", "v", "old")
+			large := rig.ConfigMap("large", "v", "old")
 			large.Annotations = map[string]string{"padding": strings.Repeat("x", 100_000)}
-			must(t, w.Create(t.Context(), large))
+			rig.Must(t, w.Create(t.Context(), large))
 			leader := startReplica(t, w, 1, "", idle)
-			settle(time.Second)
+			rig.Settle(time.Second)
 			leader.seen.want(t, "large present old")
 			wantLists(1)
 
 			w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
 			standby := startReplica(t, w, 1, "", idle)
-			must(t, w.Update(t.Context(), configMap("large", "v", "new")))
+			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("large", "v", "new")))
 			lists := 2
 			if !hasBookmarks {
 				w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 2, NoBookmarks: true})
 				lists++
 			}
-			must(t, leader.stop())
-			settle(7 * time.Second)
+			rig.Must(t, leader.stop())
+			rig.Settle(7 * time.Second)
 			standby.seen.want(t, "large present new")
 			wantLists(lists)
 		})
@@ -143,20 +140,20 @@ func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 	for _, shards := range []int{1, 4} {
 		for _, cutAtStart := range []string{"secrets", ""} {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := rig.New(t)
 				broken := startReplica(t, w, shards, cutAtStart, idle)
 				broken.cut.Store("secrets")
 				w.CloseWatches()
-				settle(time.Minute)
+				rig.Settle(time.Minute)
 				if holds := broken.Status().Replicas.Leases[0].Working; holds != (cutAtStart == "") {
 					t.Errorf("alone, with %q cut at the start: it works: %t", cutAtStart, holds)
 				}
 				healthy := startReplica(t, w, shards, "", idle)
-				settle(10 * time.Second)
+				rig.Settle(10 * time.Second)
 				for _, name := range []string{"a", "b", "c", "d"} {
-					must(t, w.Create(t.Context(), configMap(name)))
+					rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name)))
 				}
-				settle(time.Second)
+				rig.Settle(time.Second)
 				healthy.seen.want(t, "a present, b present, c present, d present")
 			})
 		}
@@ -167,21 +164,21 @@ func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 	for _, shards := range []int{1, 4} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
+			w := rig.New(t)
 			w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Code: http.StatusForbidden})
-			must(t, w.Create(t.Context(), configMap("a")))
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 			first := startReplica(t, w, shards, "", idle)
-			settle(30 * time.Second)
+			rig.Settle(30 * time.Second)
 			first.seen.want(t, "a present")
 			second := startReplica(t, w, shards, "", idle)
-			settle(time.Minute) // it may ask for Leases before its first watch has failed
+			rig.Settle(time.Minute) // it may ask for Leases before its first watch has failed
 			before := second.Status().Replicas.Leases
-			settle(5 * time.Minute)
+			rig.Settle(5 * time.Minute)
 			if after := second.Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b replicas.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
 				t.Errorf("the Leases keep moving: %v, then %v", before, after)
 			}
 			first.cut.Store("coordination")
-			settle(30 * time.Second)
+			rig.Settle(30 * time.Second)
 			second.seen.want(t, "a present")
 		})
 	}
@@ -190,7 +187,7 @@ func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 func TestHandOver_waitsOnlyForRunningReconciles(t *testing.T) {
 	for drain, want := range map[time.Duration]error{time.Minute: nil, time.Second: hark.ErrUnfinished} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
+			w := rig.New(t)
 			first := startReplicaWith(t, w, 1, "", hark.ManagerOptions{DrainTimeout: drain}, hark.Options[corev1.ConfigMap]{Workers: 1,
 				Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					select {
@@ -199,13 +196,13 @@ func TestHandOver_waitsOnlyForRunningReconciles(t *testing.T) {
 					}
 					return hark.Result{}, ctx.Err()
 				}})
-			must(t, w.Create(t.Context(), configMap("a")))
-			must(t, w.Create(t.Context(), configMap("b")))
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b")))
 			second := startReplica(t, w, 1, "", idle)
 			if err := first.stop(); !errors.Is(err, want) {
 				t.Errorf("Run = %v; want %v", err, want)
 			}
-			settle(time.Second)
+			rig.Settle(time.Second)
 			first.seen.want(t, "a present")
 			second.seen.want(t, "a present, b present")
 		})
@@ -215,21 +212,21 @@ func TestHandOver_waitsOnlyForRunningReconciles(t *testing.T) {
 // Nobody works for ten minutes. The key "s" has no object: only a mapping names it.
 func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		must(t, w.Create(t.Context(), secret("default", "s", "s")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Must(t, w.Create(t.Context(), secret("default", "s", "s")))
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 403})
 		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watches(toTeam)}})
 		if err := r.Enqueue(keyA, 0); !errors.Is(err, hark.ErrNotWorking) {
 			t.Errorf("Enqueue on a standby = %v", err)
 		}
-		must(t, w.Delete(t.Context(), configMap("a")))
-		settle(10 * time.Minute)
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(10 * time.Minute)
 		if r.Status().Counts.Runs != 0 {
 			t.Errorf("a standby counts %d reconciles", r.Status().Counts.Runs)
 		}
 		lift()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		r.seen.want(t, "s absent")
 	})
 }
@@ -241,8 +238,8 @@ func (h hooks) Attach(observe.Controller) observe.Hooks { return observe.Hooks(h
 func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 	for _, hook := range []string{"Started", "Ended"} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			must(t, w.Create(t.Context(), configMap("a")))
+			w := rig.New(t)
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 			blocked := hooks{Ended: func(context.Context, *observe.Reconcile) { time.Sleep(time.Hour) }}
 			want := "a present"
 			if hook == "Started" {
@@ -251,9 +248,9 @@ func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []observe.Observer{blocked}}, idle)
 			standby := startReplica(t, w, 1, "", idle)
 			go func() { _ = leader.stop() }()
-			settle(time.Second)
+			rig.Settle(time.Second)
 			standby.seen.want(t, "a present")
-			settle(2 * time.Hour)
+			rig.Settle(2 * time.Hour)
 			leader.seen.want(t, want)
 		})
 	}
@@ -261,14 +258,14 @@ func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 
 func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		leader, stuck := startReplica(t, w, 1, "", idle), startReplica(t, w, 1, "", idle)
 		stuck.cut.Store("hang secrets")
-		must(t, leader.stop())
-		settle(time.Second)
+		rig.Must(t, leader.stop())
+		rig.Settle(time.Second)
 		healthy := startReplica(t, w, 1, "", idle)
-		settle(25 * time.Second)
+		rig.Settle(25 * time.Second)
 		stuck.seen.want(t, "")
 		healthy.seen.want(t, "a present")
 	})
@@ -277,19 +274,19 @@ func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
 // No other process has worked, so the caches need no list, which one kind would not get.
 func TestTerm_resumesAfterALateRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("gone")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
 		r := startReplica(t, w, 1, "", idle)
 		r.seen.want(t, "gone present")
 		r.cut.Store("secrets")
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
-		settle(time.Minute)
-		must(t, w.Create(t.Context(), configMap("a")))
-		must(t, w.Delete(t.Context(), configMap("gone")))
-		settle(time.Second)
+		rig.Settle(time.Minute)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
+		rig.Settle(time.Second)
 		r.seen.want(t, "")
 		lift()
-		settle(10 * time.Second)
+		rig.Settle(10 * time.Second)
 		r.seen.want(t, "a present, gone absent")
 	})
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // sink is a logr.LogSink that notes each line.
@@ -55,8 +56,8 @@ func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
 	for _, way := range []string{"option", "context"} {
 		t.Run(way, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				must(t, w.Create(t.Context(), configMap("a")))
+				w := rig.New(t)
+				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 				w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Times: 2})
 				var seen lines
 				logger := logr.New(sink{seen: &seen})
@@ -65,10 +66,10 @@ func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
 					o.Logger = slog.New(logr.ToSlogHandler(logger))
 					logger = logr.Discard()
 				}
-				c := hark.New(hark.NewManager(w.client, o), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail})
-				stop := startFunc(t, func(ctx context.Context) error { return c.Run(klog.NewContext(ctx, logger)) })
-				settle(time.Minute)
-				must(t, stop())
+				c := hark.New(hark.NewManager(w.Client, o), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail})
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				rig.Must(t, c.Run(klog.NewContext(ctx, logger)))
 				const key = "[controller configmap key default/a]"
 				log := strings.Join(seen.all, "\n")
 				for _, want := range []string{
@@ -86,12 +87,12 @@ func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
 
 func TestLogr_writesToTheSlogLoggerOfTheOptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var log strings.Builder
-		stop := start(t, hark.New(w.loggingManager(logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail}))
-		settle(time.Minute)
-		must(t, stop())
+		stop := rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail}))
+		rig.Settle(time.Minute)
+		rig.Must(t, stop())
 		for _, want := range []string{`INFO msg="by klog"`, `ERROR msg="by logr"`, `ERROR msg="reconcile failed"`} {
 			want += " controller=configmap key=default/a"
 			if !strings.Contains(log.String(), want) {

@@ -19,16 +19,16 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestManager_electsForAllControllersButThoseOfEveryReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var seen lines
 		startProcess := func(process string) (stop func() error) {
-			manager := w.electedManager(t, informer.Namespaces{})
+			manager := electedManager(t, w, informer.Namespaces{})
 			add := func(name string, everyReplica bool) *hark.Controller[corev1.ConfigMap] {
 				return hark.New(manager, hark.Options[corev1.ConfigMap]{Name: name, EveryReplica: everyReplica,
 					Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
@@ -39,30 +39,30 @@ func TestManager_electsForAllControllersButThoseOfEveryReplica(t *testing.T) {
 			add("first", false)
 			add("second", false)
 			add("local", true)
-			stopEarly := startFunc(t, manager.Run)
-			settle(time.Second)
-			stopLate := start(t, add("late", false))
-			settle(time.Minute)
+			stopEarly := rig.Start(t, manager)
+			rig.Settle(time.Second)
+			stopLate := rig.Start(t, add("late", false))
+			rig.Settle(time.Minute)
 			return func() error { return errors.Join(stopEarly(), stopLate()) }
 		}
 		stopLeader := startProcess("leader")
 		seen.want(t, "leader first, leader late, leader local, leader second")
 		startProcess("standby")
 		seen.want(t, "standby local")
-		must(t, stopLeader())
-		settle(time.Minute)
+		rig.Must(t, stopLeader())
+		rig.Settle(time.Minute)
 		seen.want(t, "standby first, standby late, standby second")
 	})
 }
 
 func TestEveryReplica_takesNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var calls atomic.Int32
-		start(t, hark.New(w.electedManager(t, informer.Namespaces{}), hark.Options[corev1.ConfigMap]{EveryReplica: true, Reconcile: counting(&calls)}))
-		settle(time.Minute)
-		if n := w.countRequests(func(r harktest.Request) bool { return r.Resource == "leases" }); n > 0 || calls.Load() != 1 {
+		rig.Start(t, hark.New(electedManager(t, w, informer.Namespaces{}), hark.Options[corev1.ConfigMap]{EveryReplica: true, Reconcile: counting(&calls)}))
+		rig.Settle(time.Minute)
+		if n := countRequests(w, func(r harktest.Request) bool { return r.Resource == "leases" }); n > 0 || calls.Load() != 1 {
 			t.Errorf("%d requests for Leases and %d reconciles; want 0 and 1", n, calls.Load())
 		}
 	})
@@ -70,30 +70,30 @@ func TestEveryReplica_takesNoLease(t *testing.T) {
 
 func TestManager_refusesToRunWithoutANewController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		manager := newWorld(t).manager()
+		manager := rig.New(t).Manager()
 		wantError(t, manager.Run(t.Context()), "call hark.New before Run")
 		hark.New(manager, idle)
-		stop := startFunc(t, manager.Run)
-		settle(time.Second)
+		stop := rig.Start(t, manager)
+		rig.Settle(time.Second)
 		wantError(t, manager.Run(t.Context()), "call hark.New before Run")
 		wantEqual(t, readyz(manager), http.StatusOK)
-		must(t, stop())
+		rig.Must(t, stop())
 	})
 }
 
 func TestManager_sharesAWatchAmongCallsOfRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		manager := w.manager()
-		stopFirst := start(t, hark.New(manager, idle))
-		settle(time.Second)
+		w := rig.New(t)
+		manager := w.Manager()
+		stopFirst := rig.Start(t, hark.New(manager, idle))
+		rig.Settle(time.Second)
 		var calls atomic.Int32
-		start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)}))
-		settle(time.Second)
-		must(t, stopFirst())
-		must(t, w.Create(t.Context(), configMap("a")))
-		settle(time.Second)
-		if watches := w.requests(isWatch); watches != 1 || calls.Load() != 1 {
+		rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)}))
+		rig.Settle(time.Second)
+		rig.Must(t, stopFirst())
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(time.Second)
+		if watches := countMapRequests(w, isWatch); watches != 1 || calls.Load() != 1 {
 			t.Errorf("%d watches and %d reconciles; want 1 of each", watches, calls.Load())
 		}
 	})
@@ -101,7 +101,7 @@ func TestManager_sharesAWatchAmongCallsOfRun(t *testing.T) {
 
 func TestProbes_areReadyOnlyWhileAllControllersRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		manager := newWorld(t).manager()
+		manager := rig.New(t).Manager()
 		probes := manager.Probes()
 		get := func(path string) string {
 			answer := httptest.NewRecorder()
@@ -110,22 +110,22 @@ func TestProbes_areReadyOnlyWhileAllControllersRun(t *testing.T) {
 		}
 		want := func(readiness string) {
 			t.Helper()
-			settle(time.Second)
+			rig.Settle(time.Second)
 			wantEqual(t, get("/readyz"), readiness)
 			wantEqual(t, get("/healthz"), "200 ok")
 		}
 		want("503 there is no controller yet")
 		hark.New(manager, idle)
 		want("503 configmap: waiting for the call of Run")
-		stop := startFunc(t, manager.Run)
+		stop := rig.Start(t, manager)
 		want("200 ok")
 		late := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "late", Reconcile: nothing})
 		want("503 late: waiting for the call of Run")
-		stopLate := start(t, late)
+		stopLate := rig.Start(t, late)
 		want("200 ok")
-		must(t, stopLate())
+		rig.Must(t, stopLate())
 		want("200 ok")
-		must(t, stop())
+		rig.Must(t, stop())
 		want("503 the controllers have stopped")
 	})
 }
@@ -139,10 +139,7 @@ func wantError(t *testing.T, err error, want string) {
 }
 
 func TestName_isTheKindInLowerCase(t *testing.T) {
-	client, err := kube.New(&rest.Config{}, kube.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := rig.Connect(t, &rest.Config{})
 	manager := hark.NewManager(client, hark.ManagerOptions{})
 	typed := hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // testNeeded is testFinalizer for a controller that wants its finalizer only on objects with the data needed=yes.
@@ -33,8 +34,8 @@ func testNeeded(t *testing.T, test func(*testing.T, *finalized)) {
 }
 
 func (f *finalized) setNeeded(value string) {
-	m := configMap("a")
-	must(f.t, f.Change(f.t.Context(), m, func() { m.Data = map[string]string{"needed": value} }))
+	m := rig.ConfigMap("a")
+	rig.Must(f.t, f.Change(f.t.Context(), m, func() { m.Data = map[string]string{"needed": value} }))
 }
 
 func TestNeeded_sparesOtherObjectsTheFinalizerAndTheCleanup(t *testing.T) {
@@ -45,8 +46,8 @@ func TestNeeded_sparesOtherObjectsTheFinalizerAndTheCleanup(t *testing.T) {
 		f.want("reconcile false", "")
 		f.delete()
 		f.want("", "gone")
-		must(t, stop())
-		wantEqual(t, f.requests(func(r harktest.Request) bool { return r.Verb == "patch" }), 0)
+		rig.Must(t, stop())
+		wantEqual(t, countMapRequests(f.Rig, func(r harktest.Request) bool { return r.Verb == "patch" }), 0)
 	})
 }
 
@@ -78,7 +79,7 @@ func TestNeeded_passesTheFilterOnlyToAddTheFinalizer(t *testing.T) {
 
 func TestNeeded_keepsTheBackoffOfOtherObjects(t *testing.T) {
 	testNeeded(t, func(t *testing.T, f *finalized) {
-		api := f.clientset().CoreV1()
+		api := f.Clientset().CoreV1()
 		var tries atomic.Int32
 		f.options.Queue.Backoff.Base = 10 * time.Minute
 		f.options.Reconcile = func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
@@ -89,7 +90,7 @@ func TestNeeded_keepsTheBackoffOfOtherObjects(t *testing.T) {
 		}
 		f.start()
 		f.want("failed", "")
-		settle(10 * time.Minute)
+		rig.Settle(10 * time.Minute)
 		f.want("failed", "")
 	})
 }
@@ -97,8 +98,8 @@ func TestNeeded_keepsTheBackoffOfOtherObjects(t *testing.T) {
 func TestNeeded_parksTheKeyAfterAPanicUntilTheObjectChanges(t *testing.T) {
 	testNeeded(t, func(t *testing.T, f *finalized) {
 		f.options.Filter = rejectAll
-		c := hark.New(f.manager(), f.options)
-		start(t, c)
+		c := hark.New(f.Manager(), f.options)
+		rig.Start(t, c)
 		f.want("reconcile false", "")
 		f.setNeeded("panic")
 		f.want("", "")

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // gadget is a custom type that no scheme has.
@@ -46,16 +47,16 @@ func got[T any](t *testing.T, c *hark.Cache, k hark.Key, field func(*T) any) str
 }
 
 func TestNewCache_answersLikeTheCacheOfAController(t *testing.T) {
-	owner := configMap("owner")
+	owner := rig.ConfigMap("owner")
 	owner.UID = "1"
 	team := func(s *corev1.Secret) any { return s.Labels["team"] }
 	c, err := hark.NewCache([]runtime.Object{
 		owner, secret("other", "a", "red"), childOf(owner, "child"), secret("default", "b", "blue"), secret("default", "a", "red"),
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}},
-		&gadget{ObjectMeta: configMap("a").ObjectMeta, Size: 3},
+		&gadget{ObjectMeta: rig.ConfigMap("a").ObjectMeta, Size: 3},
 		newWidget("a", int64(4)),
 	}, hark.IndexField("team", func(s *corev1.Secret) []string { return []string{s.Labels["team"]} }))
-	must(t, err)
+	rig.Must(t, err)
 	const allSecrets = "default/a default/b default/child other/a"
 	for name, test := range map[string]struct{ got, want string }{
 		"an object":              {got(t, c, keyA, team), "red"},
@@ -81,7 +82,7 @@ func TestNewCache_answersLikeTheCacheOfAController(t *testing.T) {
 		}
 	}
 	for _, form := range secretForms() {
-		must(t, c.List(t.Context(), form.list, hark.InNamespace("other")))
+		rig.Must(t, c.List(t.Context(), form.list, hark.InNamespace("other")))
 		wantEqual(t, teamsIn(t, form.list), "a=red")
 	}
 	wantError(t, errorOf(hark.List[corev1.Secret](t.Context(), c, hark.MatchingField("color", "red"))), "no index")
@@ -89,10 +90,10 @@ func TestNewCache_answersLikeTheCacheOfAController(t *testing.T) {
 
 func TestNewCache_keepsKindsApart(t *testing.T) {
 	c, err := hark.NewCache([]runtime.Object{
-		secret("default", "a", "red"), configMap("a"), newWidget("a", int64(1)), &gadget{ObjectMeta: configMap("g").ObjectMeta},
+		secret("default", "a", "red"), rig.ConfigMap("a"), newWidget("a", int64(1)), &gadget{ObjectMeta: rig.ConfigMap("g").ObjectMeta},
 		ofKind(newWidget("b", int64(1)), podGVK),
 	})
-	must(t, err)
+	rig.Must(t, err)
 	wantEqual(t, listed[corev1.Pod](t, c), "default/b")
 	wantEqual(t, listed[gadget](t, c), "default/g")
 	wantEqual(t, listed[unstructured.Unstructured](t, c.OfKind(widgetGVK)), "default/a")
@@ -100,22 +101,22 @@ func TestNewCache_keepsKindsApart(t *testing.T) {
 }
 
 func TestNewCache_sharesNothingWithItsCaller(t *testing.T) {
-	given := configMap("a", "color", "red")
+	given := rig.ConfigMap("a", "color", "red")
 	c, err := hark.NewCache([]runtime.Object{given})
-	must(t, err)
+	rig.Must(t, err)
 	given.Data["color"] = "modified"
 	for range 3 {
 		m, err := hark.Get[corev1.ConfigMap](t.Context(), c, keyA)
-		must(t, err)
+		rig.Must(t, err)
 		wantEqual(t, m.Data["color"], "red")
 		m.Data["color"] = "modified"
 	}
 }
 
 func TestNewCache_refusesDuplicatesAndObjectsWithoutAName(t *testing.T) {
-	wantError(t, errorOf(hark.NewCache([]runtime.Object{configMap("a"), configMap("a")})), "default/a is given twice")
-	wantError(t, errorOf(hark.NewCache([]runtime.Object{configMap("a"), ofKind(newWidget("a", nil), configMapGVK)})), "default/a is given twice")
-	wantError(t, errorOf(hark.NewCache([]runtime.Object{configMap("")})), "name")
+	wantError(t, errorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), rig.ConfigMap("a")})), "default/a is given twice")
+	wantError(t, errorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), ofKind(newWidget("a", nil), configMapGVK)})), "default/a is given twice")
+	wantError(t, errorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("")})), "name")
 }
 
 func TestCache_zeroValueRefersToNewCache(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestGet_reportsAMissingObjectUnderASelector(t *testing.T) {
@@ -29,11 +30,11 @@ func TestGet_reportsAMissingObjectUnderASelector(t *testing.T) {
 		"a second one is forbidden": {[]hark.Watch{secrets("by=me"), secrets("", "default", "shop")}, false, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
+			w := rig.New(t)
 			w.Inject(harktest.Fault{Resource: "secrets", Namespace: "shop", Code: http.StatusForbidden})
-			c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: test.watches, Reconcile: nothing})
-			start(t, c)
-			settle(time.Second)
+			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: test.watches, Reconcile: nothing})
+			rig.Start(t, c)
+			rig.Settle(time.Second)
 			_, err := hark.Get[corev1.Secret](t.Context(), c.Cache(), hark.Key{Namespace: "shop", Name: "child"})
 			if err == nil || apierrors.IsNotFound(err) != test.isNotFound || errors.Is(err, hark.ErrOutsideSelection) != test.isOutside {
 				t.Errorf("%s: %v; want not found %t, and outside %t", name, err, test.isNotFound, test.isOutside)

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 var secretGVK = corev1.SchemeGroupVersion.WithKind("Secret")
@@ -42,7 +43,7 @@ func secretForms() map[string]struct{ object, list runtime.Object } {
 // teamsIn returns NAME=TEAM for each item of a list.
 func teamsIn(t *testing.T, list runtime.Object) string {
 	var teams []string
-	must(t, meta.EachListItem(list, func(item runtime.Object) error {
+	rig.Must(t, meta.EachListItem(list, func(item runtime.Object) error {
 		o := item.(metav1.Object)
 		teams = append(teams, o.GetName()+"="+o.GetLabels()["team"])
 		return nil
@@ -54,9 +55,9 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 	for name, form := range secretForms() {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, ctx := newWorld(t), t.Context()
-				must(t, w.Put(secret("default", "b", "blue"), secret("default", "a", "red"), configMap("a")))
-				controller := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{
+				w, ctx := rig.New(t), t.Context()
+				rig.Must(t, w.Put(secret("default", "b", "blue"), secret("default", "a", "red"), rig.ConfigMap("a")))
+				controller := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{
 					hark.ReadsObject(form.object),
 					hark.ReadsObject(ofKind(&unstructured.Unstructured{}, configMapGVK)),
 					hark.ReadsObject(ofKind(&metav1.PartialObjectMetadata{}, configMapGVK)),
@@ -65,11 +66,11 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 				if err := c.Get(ctx, keyA, form.object); !errors.Is(err, hark.ErrNotSynced) {
 					t.Errorf("Get before Run: %v; want ErrNotSynced", err)
 				}
-				start(t, controller)
+				rig.Start(t, controller)
 				<-controller.Synced()
 
 				for range 3 {
-					must(t, c.Get(ctx, keyA, form.object))
+					rig.Must(t, c.Get(ctx, keyA, form.object))
 					o := form.object.(metav1.Object)
 					wantEqual(t, o.GetLabels(), map[string]string{"team": "red"})
 					wantEqual(t, form.object.GetObjectKind().GroupVersionKind(), secretGVK)
@@ -80,9 +81,9 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 				if err := c.Get(ctx, hark.Key{Namespace: "default", Name: "missing"}, form.object); !apierrors.IsNotFound(err) {
 					t.Errorf("Get: %v; want not found", err)
 				}
-				must(t, c.List(ctx, form.list))
+				rig.Must(t, c.List(ctx, form.list))
 				wantEqual(t, teamsIn(t, form.list), "a=red b=blue")
-				must(t, c.List(ctx, form.list, hark.MatchingLabels(map[string]string{"team": "blue"})))
+				rig.Must(t, c.List(ctx, form.list, hark.MatchingLabels(map[string]string{"team": "blue"})))
 				wantError(t, c.List(ctx, form.list, hark.MatchingField("color", "red")), "no index")
 				wantEqual(t, teamsIn(t, form.list), "b=blue")
 			})
@@ -92,8 +93,8 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 
 func TestCache_refusesWhatItCannotFill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		controller := hark.New(newWorld(t).manager(), idle)
-		start(t, controller)
+		controller := hark.New(rig.New(t).Manager(), idle)
+		rig.Start(t, controller)
 		<-controller.Synced()
 		c, ctx := controller.Cache(), t.Context()
 		for name, form := range secretForms() {
@@ -112,10 +113,10 @@ func TestOwnsObjectAndReadsObject_runTheOwnerAndTheReader(t *testing.T) {
 	for name, form := range secretForms() {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, owner := newWorld(t), configMap("owner")
-				must(t, errors.Join(w.Create(t.Context(), owner), w.Create(t.Context(), configMap("reader"))))
+				w, owner := rig.New(t), rig.ConfigMap("owner")
+				rig.Must(t, errors.Join(w.Create(t.Context(), owner), w.Create(t.Context(), rig.ConfigMap("reader"))))
 				var seen lines
-				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 					Watches: []hark.Watch{hark.OwnsObject(form.object), hark.ReadsObject(form.object)},
 					Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 						if k.Name == "reader" {
@@ -124,13 +125,13 @@ func TestOwnsObjectAndReadsObject_runTheOwnerAndTheReader(t *testing.T) {
 						seen.add(k.Name)
 						return hark.Result{}, nil
 					}}))
-				settle(time.Second)
+				rig.Settle(time.Second)
 				seen.want(t, "owner, reader found false")
-				must(t, w.Create(t.Context(), childOf(owner, "child")))
-				settle(time.Second)
+				rig.Must(t, w.Create(t.Context(), childOf(owner, "child")))
+				rig.Settle(time.Second)
 				seen.want(t, "owner")
-				must(t, w.Create(t.Context(), secret("default", "a", "red")))
-				settle(time.Second)
+				rig.Must(t, w.Create(t.Context(), secret("default", "a", "red")))
+				rig.Settle(time.Second)
 				seen.want(t, "reader found true")
 			})
 		})
@@ -141,17 +142,17 @@ func TestAnyOwner_runsEveryOwnerOfTheKind(t *testing.T) {
 	for name, form := range secretForms() {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := rig.New(t)
 				var all, controlling starts
-				manager := w.manager()
+				manager := w.Manager()
 				owns := hark.OwnsObject(form.object)
 				hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "all", Watches: []hark.Watch{owns.AnyOwner()}, Reconcile: all.taking(0, nil)})
 				hark.New(manager, hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{owns}, Reconcile: controlling.taking(0, nil)})
-				startFunc(t, manager.Run)
+				rig.Start(t, manager)
 				after := func(err error, wantAll, wantControlling string) {
 					t.Helper()
-					must(t, err)
-					settle(time.Second)
+					rig.Must(t, err)
+					rig.Settle(time.Second)
 					for s, want := range map[*starts]string{&all: wantAll, &controlling: wantControlling} {
 						names, _ := s.take()
 						slices.Sort(names)
@@ -177,7 +178,7 @@ func TestAnyOwner_runsEveryOwnerOfTheKind(t *testing.T) {
 }
 
 func TestAnyOwner_panicsWhereItCannotWork(t *testing.T) {
-	manager, owns := newWorld(t).manager(), hark.Owns[corev1.Secret]()
+	manager, owns := rig.New(t).Manager(), hark.Owns[corev1.Secret]()
 	for name, test := range map[string]struct {
 		watches []hark.Watch
 		want    string

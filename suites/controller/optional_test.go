@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // widgetDefinition returns a definition whose plural cannot be guessed.
@@ -56,30 +57,30 @@ func readingWidgets(seen *lines) hark.Options[corev1.ConfigMap] {
 func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 	for scope, namespace := range map[string]string{"Namespaced": "default", "Cluster": ""} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			must(t, w.Create(t.Context(), configMap("a")))
+			w := rig.New(t)
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 			var seen lines
-			start(t, hark.New(w.manager("default"), readingWidgets(&seen)))
-			settle(time.Second)
+			rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
+			rig.Settle(time.Second)
 			seen.want(t, "missing")
 			for range 2 {
-				settle(time.Hour)
+				rig.Settle(time.Hour)
 				seen.want(t, "")
 				definition := widgetDefinition(scope)
-				must(t, w.Create(t.Context(), definition))
-				settle(2 * time.Second)
+				rig.Must(t, w.Create(t.Context(), definition))
+				rig.Settle(2 * time.Second)
 				seen.want(t, "not found")
 
 				object := newWidget("a", int64(1))
 				object.SetNamespace(namespace)
-				must(t, w.Create(t.Context(), object))
-				settle(time.Minute)
+				rig.Must(t, w.Create(t.Context(), object))
+				rig.Settle(time.Minute)
 				seen.want(t, "size 1")
-				must(t, w.Delete(t.Context(), object))
-				settle(time.Minute)
+				rig.Must(t, w.Delete(t.Context(), object))
+				rig.Settle(time.Minute)
 				seen.want(t, "not found")
-				must(t, w.Delete(t.Context(), definition))
-				settle(2 * time.Second)
+				rig.Must(t, w.Delete(t.Context(), definition))
+				rig.Settle(2 * time.Second)
 				seen.want(t, "missing")
 			}
 		})
@@ -89,20 +90,20 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 // The pauses between requeues of all keys do not apply.
 func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var seen lines
-		start(t, hark.New(w.manager("default"), readingWidgets(&seen)))
-		settle(time.Second)
+		rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
+		rig.Settle(time.Second)
 		seen.want(t, "missing")
 		for range 4 {
 			definition := widgetDefinition("Namespaced")
-			must(t, w.Create(t.Context(), definition))
-			settle(2 * time.Second)
+			rig.Must(t, w.Create(t.Context(), definition))
+			rig.Settle(2 * time.Second)
 			seen.want(t, "not found")
-			settle(4 * time.Second) // the end of a shorter watch is a failure, with a backoff
-			must(t, w.Delete(t.Context(), definition))
-			settle(2 * time.Second)
+			rig.Settle(4 * time.Second) // the end of a shorter watch is a failure, with a backoff
+			rig.Must(t, w.Delete(t.Context(), definition))
+			rig.Settle(2 * time.Second)
 			seen.want(t, "missing")
 		}
 	})
@@ -110,50 +111,50 @@ func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
 
 func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		w.Inject(harktest.Fault{Verb: "list", Resource: "customresourcedefinitions", Code: 403})
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "customresourcedefinitions", Code: 403})
 		grant := w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
 		var seen lines
-		start(t, hark.New(w.manager("default"), readingWidgets(&seen)))
-		settle(time.Hour)
+		rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
+		rig.Settle(time.Hour)
 		seen.want(t, "missing")
 
-		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		must(t, w.Create(t.Context(), newWidget("a", int64(1))))
-		settle(16 * time.Second)
+		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		rig.Must(t, w.Create(t.Context(), newWidget("a", int64(1))))
+		rig.Settle(16 * time.Second)
 		seen.want(t, "unknown")
 		grant()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen.dropRepeats() // the key has waited for the kind, and all keys run when it comes
 		seen.want(t, "size 1")
 
 		w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
 		w.CloseWatches()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen.want(t, "unknown")
 	})
 }
 
 func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		must(t, w.Create(t.Context(), newWidget("a", int64(1))))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		rig.Must(t, w.Create(t.Context(), newWidget("a", int64(1))))
 		w.Inject(harktest.Fault{Resource: "widgetry", Delay: 3 * time.Second})
 		var seen lines
-		c := hark.New(w.manager("default"), readingWidgets(&seen))
-		start(t, c)
-		settle(time.Minute)
+		c := hark.New(w.Manager("default"), readingWidgets(&seen))
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		seen.want(t, "size 1")
 
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
-		api, err := dynamic.NewForConfigAndClient(w.client.Config(), w.client.HTTP())
-		must(t, err)
+		api, err := dynamic.NewForConfigAndClient(w.Client.Config(), w.Client.HTTP())
+		rig.Must(t, err)
 		resource := schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "widgetry"}
-		must(t, api.Resource(resource).Namespace("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
+		rig.Must(t, api.Resource(resource).Namespace("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
 		if _, err := hark.Get[widget](t.Context(), c.Cache(), keyA); !apierrors.IsNotFound(err) {
 			t.Errorf("Get after the deletion: %v", err)
 		}
@@ -162,31 +163,31 @@ func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) 
 
 func TestOptional_keepsNoReplicaFromItsTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var seen lines
 		first := startReplica(t, w, 1, "", readingWidgets(&seen))
 		startReplica(t, w, 1, "", readingWidgets(&seen))
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		seen.want(t, "missing")
-		must(t, first.stop())
-		settle(time.Second)
+		rig.Must(t, first.stop())
+		rig.Settle(time.Second)
 		seen.want(t, "missing")
 	})
 }
 
 func TestWatches_beginsSoonAfterTheDefinitionOfARequiredKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var seen lines
 		o := readingWidgets(&seen)
 		o.Watches[0] = hark.Reads[widget]().OfKind(widgetGVK)
-		start(t, hark.New(w.manager("default"), o))
-		settle(time.Hour)
+		rig.Start(t, hark.New(w.Manager("default"), o))
+		rig.Settle(time.Hour)
 		seen.want(t, "")
-		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		settle(time.Second)
+		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		rig.Settle(time.Second)
 		seen.want(t, "not found")
 	})
 }

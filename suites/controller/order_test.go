@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // starts records the reconciles of a controller. It is also its log.
@@ -68,38 +69,38 @@ func (s *starts) logged(text string) []string {
 }
 
 // createMany creates the objects PREFIX0, PREFIX1 and so on, with the label tenant=PREFIX.
-func createMany(t *testing.T, w world, namespace, prefix string, n int) {
+func createMany(t *testing.T, w rig.Rig, namespace, prefix string, n int) {
 	for i := range n {
-		m := configMap(fmt.Sprint(prefix, i))
+		m := rig.ConfigMap(fmt.Sprint(prefix, i))
 		m.Namespace = namespace
 		m.Labels = map[string]string{"tenant": prefix}
-		must(t, w.Create(t.Context(), m))
+		rig.Must(t, w.Create(t.Context(), m))
 	}
 }
 
 func TestOrder_changesGoBeforeTheFirstList(t *testing.T) {
 	for _, shards := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			terminating := configMap("terminating")
+			w := rig.New(t)
+			terminating := rig.ConfigMap("terminating")
 			terminating.Finalizers = []string{"example.com/other"}
-			must(t, w.Create(t.Context(), terminating))
-			must(t, w.Delete(t.Context(), terminating))
+			rig.Must(t, w.Create(t.Context(), terminating))
+			rig.Must(t, w.Delete(t.Context(), terminating))
 			createMany(t, w, "default", "o", 100)
-			must(t, w.Update(t.Context(), configMap("o50", "changed", "while down")))
+			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("o50", "changed", "while down")))
 
 			var s starts
 			o := hark.Options[corev1.ConfigMap]{Workers: 1, Reconcile: s.taking(2*time.Second, nil)}
 			if shards == 0 {
-				start(t, hark.New(w.manager("default"), o))
-				settle(time.Second)
+				rig.Start(t, hark.New(w.Manager("default"), o))
+				rig.Settle(time.Second)
 			} else {
 				startReplicaWith(t, w, shards, "", hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default")}, o)
 			}
-			settle(4 * time.Second)
-			must(t, w.Create(t.Context(), configMap("new")))
-			must(t, w.Update(t.Context(), configMap("o7", "lifted", "yes")))
-			settle(time.Hour)
+			rig.Settle(4 * time.Second)
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
+			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("o7", "lifted", "yes")))
+			rig.Settle(time.Hour)
 			names, _ := s.take()
 			if want := []string{"terminating", "o50", "o99", "new", "o7", "o98"}; !slices.Equal(names[:6], want) || len(names) != 102 {
 				t.Errorf("%d shards: %d reconciles, beginning with %v; want 102, and %v", shards, len(names), names[:6], want)
@@ -118,7 +119,7 @@ func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
 		}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
+			w := rig.New(t)
 			var s starts
 			o.Workers = 1
 			o.Reconcile = func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
@@ -129,18 +130,18 @@ func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}
-			c := hark.New(w.manager(), o)
-			start(t, c)
-			settle(time.Second)
+			c := hark.New(w.Manager(), o)
+			rig.Start(t, c)
+			rig.Settle(time.Second)
 			createMany(t, w, "default", "o", 100) // each is a change once
-			settle(10 * time.Minute)
-			must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: configMap("s").ObjectMeta}))
-			settle(1500 * time.Millisecond)
+			rig.Settle(10 * time.Minute)
+			rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: rig.ConfigMap("s").ObjectMeta}))
+			rig.Settle(1500 * time.Millisecond)
 
 			s.take()
 			backlog := c.Status().Queue.QueuedRoutine
-			must(t, w.Create(t.Context(), configMap("new")))
-			settle(time.Second)
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
+			rig.Settle(time.Second)
 			if names, _ := s.take(); backlog < 20 || !slices.Equal(names, []string{"new"}) {
 				t.Errorf("%s: %v ran next, with a backlog of %d", name, names, backlog)
 			}
@@ -165,9 +166,9 @@ func TestOrder_lanesShareTheWorkers(t *testing.T) {
 		"a lane that panics": {"kube-public", func(context.Context, *hark.Cache, hark.Key) string { panic("no") }},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
+			w := rig.New(t)
 			var quick starts
-			start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Lane: c.lane},
+			rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Lane: c.lane},
 				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					if strings.HasPrefix(k.Name, "slow") {
 						time.Sleep(10 * time.Second)
@@ -177,11 +178,11 @@ func TestOrder_lanesShareTheWorkers(t *testing.T) {
 					}
 					return hark.Result{}, nil
 				}}))
-			settle(time.Second)
+			rig.Settle(time.Second)
 			createMany(t, w, "default", "slow", 100)
-			settle(5 * time.Second)
+			rig.Settle(5 * time.Second)
 			createMany(t, w, c.namespace, "quick", 100)
-			settle(7 * time.Second)
+			rig.Settle(7 * time.Second)
 			if names, _ := quick.take(); len(names) != 100 {
 				t.Errorf("%s: %d quick keys have run 2 s after the first slow ones; want all", name, len(names))
 			}
@@ -191,11 +192,11 @@ func TestOrder_lanesShareTheWorkers(t *testing.T) {
 
 func TestResync_keepsTheIntervalOfEachKeyAtItsOwnPhase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		createMany(t, w, "default", "o", 300)
 		var s starts
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Resync: time.Minute, Reconcile: s.taking(0, nil)}))
-		settle(5 * time.Minute)
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Resync: time.Minute, Reconcile: s.taking(0, nil)}))
+		rig.Settle(5 * time.Minute)
 		names, times := s.take()
 		last, perSecond := map[string]time.Time{}, map[int64]int{}
 		for i, name := range names {
@@ -215,19 +216,19 @@ func TestResync_keepsTheIntervalOfEachKeyAtItsOwnPhase(t *testing.T) {
 
 func TestRetryLimit_boundsRetriesAndDelaysNoChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		createMany(t, w, "default", "o", 300)
 		var s starts
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{RetryLimit: rate.NewLimiter(10, 1)},
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{RetryLimit: rate.NewLimiter(10, 1)},
 			Reconcile: s.taking(0, errors.New("throttled"))})
-		start(t, c)
-		settle(20 * time.Second)
+		rig.Start(t, c)
+		rig.Settle(20 * time.Second)
 		if names, _ := s.take(); len(names) < 490 || len(names) > 501 || c.Status().Queue.Failing != 300 {
 			t.Errorf("%d reconciles in 20 s, %+v; want 300, 10 retries a second, and all keys failing", len(names), c.Status().Queue)
 		}
-		must(t, w.Create(t.Context(), configMap("new")))
-		must(t, w.Update(t.Context(), configMap("o1", "v", "2")))
-		settle(200 * time.Millisecond)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
+		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("o1", "v", "2")))
+		rig.Settle(200 * time.Millisecond)
 		names, _ := s.take()
 		if len(names) < 3 || !slices.Contains(names, "new") || !slices.Contains(names, "o1") {
 			t.Errorf("%v ran within 200 ms; want new and o1 among them", names)
@@ -237,11 +238,11 @@ func TestRetryLimit_boundsRetriesAndDelaysNoChange(t *testing.T) {
 
 func TestRetryAfter_setsThePauseOfOneFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var s starts
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: s.taking(0, hark.RetryAfter(errors.New("429"), time.Minute))}))
-		settle(90 * time.Second)
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: s.taking(0, hark.RetryAfter(errors.New("429"), time.Minute))}))
+		rig.Settle(90 * time.Second)
 		if _, times := s.take(); len(times) != 2 || times[1].Sub(times[0]) < time.Minute {
 			t.Errorf("reconciles at %v; want a second one after a minute", times)
 		}
@@ -250,17 +251,17 @@ func TestRetryAfter_setsThePauseOfOneFailure(t *testing.T) {
 
 func TestDebounce_mergesABurstOfChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var s starts
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Debounce: time.Second}, Reconcile: s.taking(0, nil)}))
-		settle(time.Millisecond)
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Debounce: time.Second}, Reconcile: s.taking(0, nil)}))
+		rig.Settle(time.Millisecond)
 		first, _ := s.take()
 		for i := range 100 {
-			must(t, w.Update(t.Context(), configMap("a", "v", fmt.Sprint(i))))
-			settle(50 * time.Millisecond)
+			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "v", fmt.Sprint(i))))
+			rig.Settle(50 * time.Millisecond)
 		}
-		settle(time.Second)
+		rig.Settle(time.Second)
 		if later, _ := s.take(); len(first) != 1 || len(later) != 1 {
 			t.Errorf("%d reconciles at once, and %d for 100 changes; want one each", len(first), len(later))
 		}
@@ -280,15 +281,15 @@ func (s *starts) hangUntil(release <-chan struct{}) hark.Reconcile[corev1.Config
 
 func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("stuck")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
 		release := make(chan struct{})
 		defer close(release)
 		var s, standby starts
 		first := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Logger: s.logger(), DrainTimeout: 3 * time.Second},
 			hark.Options[corev1.ConfigMap]{Timeout: 2 * time.Second, Reconcile: s.hangUntil(release)})
 		startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: standby.taking(0, nil)})
-		settle(5 * time.Second)
+		rig.Settle(5 * time.Second)
 		lines := s.logged("reconcile is stuck")
 		if len(lines) != 1 || !strings.Contains(lines[0], "key=default/stuck") || !strings.Contains(lines[0], "hangUntil") {
 			t.Errorf("the log has %q; want one line with key and stack", lines)
@@ -306,7 +307,7 @@ func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T)
 		if took := returned.Sub(stopped); took != 4*time.Second {
 			t.Errorf("Run returned after %v; want 4 s", took)
 		}
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if _, times := standby.take(); len(times) != 1 || times[0].Sub(returned) < 10*time.Second || times[0].Sub(returned) > 16*time.Second {
 			t.Errorf("Run returned at %v, and the standby has worked at %v; want it after the Lease has expired", returned, times)
 		}
@@ -315,18 +316,18 @@ func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T)
 
 func TestStuckReconcile_doesNotStopTheOtherKeysAfterALateRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("stuck")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
 		release := make(chan struct{})
 		defer close(release)
 		var s starts
 		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: s.hangUntil(release)})
 		r.cut.Store("leases")
-		settle(12 * time.Second)
+		rig.Settle(12 * time.Second)
 		r.cut.Store("")
-		must(t, w.Create(t.Context(), configMap("other")))
-		must(t, w.Update(t.Context(), configMap("stuck", "v", "2")))
-		settle(20 * time.Second)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("other")))
+		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("stuck", "v", "2")))
+		rig.Settle(20 * time.Second)
 		if names, _ := s.take(); !slices.Equal(names, []string{"stuck", "other"}) {
 			t.Errorf("reconciles of %v; want stuck once, and other", names)
 		}
@@ -335,7 +336,7 @@ func TestStuckReconcile_doesNotStopTheOtherKeysAfterALateRenewal(t *testing.T) {
 
 func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		createMany(t, w, "default", "o", 10)
 		release := make(chan struct{})
 		defer close(release)
@@ -348,13 +349,13 @@ func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}})
-		settle(10 * time.Second)
+		rig.Settle(10 * time.Second)
 		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.taking(0, nil)})
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		s.take()
 		second.take()
 		createMany(t, w, "default", "new", 10)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		here, _ := s.take()
 		there, _ := second.take()
 		if len(here)+len(there) != 10 || len(there) == 0 {
@@ -365,7 +366,7 @@ func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
 
 func TestHandOver_waitsForAReconcileWithinItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		createMany(t, w, "default", "o", 10)
 		startReplicaWith(t, w, 2, "", hark.ManagerOptions{DrainTimeout: 5 * time.Second}, hark.Options[corev1.ConfigMap]{Workers: 10, Timeout: 2 * time.Minute,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
@@ -376,10 +377,10 @@ func TestHandOver_waitsForAReconcileWithinItsTimeout(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}})
-		settle(10 * time.Second)
+		rig.Settle(10 * time.Second)
 		var second starts
 		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.taking(0, nil)})
-		settle(2 * time.Minute)
+		rig.Settle(2 * time.Minute)
 		if names, _ := second.take(); len(names) == 0 {
 			t.Error("no shard was handed over")
 		}

@@ -19,6 +19,7 @@ import (
 	appsv1client "k8s.io/client-go/kubernetes/typed/apps/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -102,12 +103,12 @@ func TestOwnChanges_loseNoChangeBehindAWriteThatChangesNothing(t *testing.T) {
 		for _, lateEvents := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					testWriteThatChangesNothing[appsv1.Deployment](t, newSlowWorld(t, lateEvents), c.own, c.other)
+					testWriteThatChangesNothing[appsv1.Deployment](t, newSlowRig(t, lateEvents), c.own, c.other)
 				})
 			})
 			t.Run(fmt.Sprintf("%s, late events %t, metadata only", name, lateEvents), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					testWriteThatChangesNothing[metav1.PartialObjectMetadata](t, newSlowWorld(t, lateEvents), c.own, c.other)
+					testWriteThatChangesNothing[metav1.PartialObjectMetadata](t, newSlowRig(t, lateEvents), c.own, c.other)
 				})
 			})
 		}
@@ -123,33 +124,33 @@ func createDeployment(t *testing.T, api appsv1client.DeploymentInterface) *appsv
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: onePodContainer},
 		},
 	}, metav1.CreateOptions{})
-	must(t, err)
+	rig.Must(t, err)
 	return d
 }
 
 // The first reconcile changes nothing, after a change of another writer. Nor does the second one, which that change must cause.
-func testWriteThatChangesNothing[T any](t *testing.T, w world, own, other deploymentWrite) {
-	api := w.clientset().AppsV1().Deployments("default")
+func testWriteThatChangesNothing[T any](t *testing.T, w rig.Rig, own, other deploymentWrite) {
+	api := w.Clientset().AppsV1().Deployments("default")
 	foreign := appsv1client.NewForConfigOrDie(w.Config()).Deployments("default")
 	d := createDeployment(t, api)
-	must(t, own(t.Context(), api, d, 1))
+	rig.Must(t, own(t.Context(), api, d, 1))
 	var seen lines
 	var n int32
-	start(t, hark.New(w.manager(), hark.Options[T]{GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
+	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
 		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
 			d, err := foreign.Get(ctx, k.Name, metav1.GetOptions{})
-			must(t, err)
+			rig.Must(t, err)
 			n++
 			seen.add(fmt.Sprint(n))
 			if n == 1 {
-				must(t, other(ctx, foreign, d, 7))
+				rig.Must(t, other(ctx, foreign, d, 7))
 			}
-			must(t, own(ctx, api, d, 1))
+			rig.Must(t, own(ctx, api, d, 1))
 			return hark.Result{}, hark.Permanent(errors.New("no"))
 		}}))
-	settle(5 * time.Second)
+	rig.Settle(5 * time.Second)
 	seen.want(t, "1, 2")
-	settle(time.Hour)
+	rig.Settle(time.Hour)
 	seen.want(t, "")
 }
 
@@ -182,7 +183,7 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 	}
 	pods := hark.Owns[corev1.Pod]()
 	for name, c := range map[string]struct {
-		run     func(*testing.T, world, []hark.Watch, func(context.Context) error)
+		run     func(*testing.T, rig.Rig, []hark.Watch, func(context.Context) error)
 		watches []hark.Watch
 		write   write
 	}{
@@ -199,21 +200,21 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 			for _, lateEvents := range []bool{true, false} {
 				t.Run(fmt.Sprintf("%s, %v, late events %t", name, failure, lateEvents), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
-						w := newSlowWorld(t, lateEvents)
-						api, err := kubernetes.NewForConfigAndClient(w.client.Config(), w.client.HTTP())
-						must(t, err)
+						w := newSlowRig(t, lateEvents)
+						api, err := kubernetes.NewForConfigAndClient(w.Client.Config(), w.Client.HTTP())
+						rig.Must(t, err)
 						owner := createDeployment(t, api.AppsV1().Deployments("default"))
-						must(t, w.Create(t.Context(), podOf(owner, "child")))
+						rig.Must(t, w.Create(t.Context(), podOf(owner, "child")))
 						var runs atomic.Int32
 						c.run(t, w, c.watches, func(ctx context.Context) error {
 							return cmp.Or(c.write(ctx, api, owner, runs.Add(1)+1), failure)
 						})
-						settle(time.Hour)
+						rig.Settle(time.Hour)
 						const byBackoff = 20
 						if n := runs.Load(); n > 2*byBackoff {
 							t.Errorf("%d reconciles in an hour; the backoff allows %d", n, byBackoff)
 						}
-						if lists := w.countRequests(isSmallList); lists > 0 {
+						if lists := countRequests(w, isSmallList); lists > 0 {
 							t.Errorf("%d lists", lists)
 						}
 					})
@@ -223,8 +224,8 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 	}
 }
 
-func runDeployments[T any](t *testing.T, w world, watches []hark.Watch, reconcile func(context.Context) error) {
-	start(t, hark.New(w.manager(), hark.Options[T]{GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"), Watches: watches,
+func runDeployments[T any](t *testing.T, w rig.Rig, watches []hark.Watch, reconcile func(context.Context) error) {
+	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"), Watches: watches,
 		Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *T) (hark.Result, error) {
 			return hark.Result{}, reconcile(ctx)
 		}}))
@@ -256,19 +257,19 @@ func TestOwnChanges_ofParkedKeysLeaveTheRateLimitFree(t *testing.T) {
 func parkKeysThatPatch[T any](resource string, watches ...hark.Watch) func(*testing.T) {
 	return func(t *testing.T) {
 		const keys = 100
-		w := newWorld(t)
+		w := rig.New(t)
 		for n := range keys {
-			owner := configMap(fmt.Sprint("m", n))
-			must(t, w.Create(t.Context(), owner))
-			must(t, w.Create(t.Context(), childOf(owner, owner.Name)))
+			owner := rig.ConfigMap(fmt.Sprint("m", n))
+			rig.Must(t, w.Create(t.Context(), owner))
+			rig.Must(t, w.Create(t.Context(), childOf(owner, owner.Name)))
 		}
-		config := w.client.Config()
+		config := w.Client.Config()
 		config.QPS = 5
 		config.Burst = 10
-		api, err := kubernetes.NewForConfigAndClient(config, w.client.HTTP())
-		must(t, err)
+		api, err := kubernetes.NewForConfigAndClient(config, w.Client.HTTP())
+		rig.Must(t, err)
 		var runs atomic.Int32
-		start(t, hark.New(w.manager(), hark.Options[T]{Watches: watches,
+		rig.Start(t, hark.New(w.Manager(), hark.Options[T]{Watches: watches,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
 				patch := fmt.Appendf(nil, `{"data":{"failed":"%08d"}}`, runs.Add(1)) // also valid as base64
 				request := api.CoreV1().RESTClient().Patch(types.MergePatchType).Namespace(k.Namespace).Resource(resource).Name(k.Name)
@@ -280,7 +281,7 @@ func parkKeysThatPatch[T any](resource string, watches ...hark.Watch) func(*test
 			after      time.Duration
 			runsPerKey int32
 		}{{55 * time.Second, 2}, {150 * time.Second, 3}, {10 * time.Minute, 5}, {time.Hour, 9}} {
-			settle(bound.after - time.Since(began))
+			rig.Settle(bound.after - time.Since(began))
 			if n := runs.Load(); n > bound.runsPerKey*keys {
 				t.Errorf("%d reconciles after %v; want at most %d", n, bound.after, bound.runsPerKey*keys)
 			}

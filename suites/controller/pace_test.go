@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -28,17 +29,17 @@ func setData(ctx context.Context, api corev1client.CoreV1Interface, manager, nam
 
 func TestRequeueAfter_isExact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		createMany(t, w, "default", "job", 10)
 		var s starts
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				s.add(k)
 				return hark.Result{RequeueAfter: time.Until(time.Now().Truncate(time.Hour).Add(time.Hour))}, nil
 			}}))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		s.take()
-		settle(3 * time.Hour)
+		rig.Settle(3 * time.Hour)
 		_, times := s.take()
 		isLate := func(at time.Time) bool { return !at.Equal(at.Truncate(time.Hour)) }
 		if len(times) != 30 || slices.ContainsFunc(times, isLate) {
@@ -59,15 +60,15 @@ func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				must(t, w.Create(t.Context(), configMap("a")))
-				must(t, w.Create(t.Context(), secret("default", "a", "")))
-				api := w.clientset().CoreV1()
+				w := rig.New(t)
+				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+				rig.Must(t, w.Create(t.Context(), secret("default", "a", "")))
+				api := w.Clientset().CoreV1()
 				var s starts
 				toKey := watches(func(*hark.Cache, *corev1.ConfigMap) []hark.Key {
 					return []hark.Key{{Namespace: "default", Name: c.key}}
 				})
-				start(t, hark.New(w.loggingManager(s.logger()), hark.Options[corev1.Secret]{Watches: []hark.Watch{toKey},
+				rig.Start(t, hark.New(loggingManager(w, s.logger()), hark.Options[corev1.Secret]{Watches: []hark.Watch{toKey},
 					Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 100, Rest: time.Second}},
 					Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
 						if k.Name != c.key {
@@ -77,9 +78,9 @@ func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
 						time.Sleep(time.Millisecond)
 						return c.result, setData(ctx, api, "", "n", time.Now())
 					}}))
-				settle(time.Minute)
+				rig.Settle(time.Minute)
 				s.take()
-				settle(time.Minute)
+				rig.Settle(time.Minute)
 				if names, _ := s.take(); len(names) < 59 || len(names) > 60 {
 					t.Errorf("%d reconciles in the second minute; want one a second", len(names))
 				}
@@ -87,11 +88,11 @@ func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
 					t.Errorf("the log has %q; want one line with the change", lines)
 				}
 
-				settle(500 * time.Millisecond)
+				rig.Settle(500 * time.Millisecond)
 				s.take()
 				changed := time.Now()
-				must(t, setData(t.Context(), api, "", "other", 1))
-				settle(time.Millisecond)
+				rig.Must(t, setData(t.Context(), api, "", "other", 1))
+				rig.Settle(time.Millisecond)
 				if _, times := s.take(); len(times) == 0 || !times[0].Equal(changed) {
 					t.Errorf("another writer's change at %v has run at %v", changed, times)
 				}
@@ -133,11 +134,11 @@ func TestPace_slowsNoHonestWork(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				must(t, w.Create(t.Context(), configMap("a")))
-				api := w.clientset().CoreV1()
+				w := rig.New(t)
+				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+				api := w.Clientset().CoreV1()
 				var s starts
-				manager := w.loggingManager(s.logger())
+				manager := loggingManager(w, s.logger())
 				controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
 					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 						if number(m, "done") == steps {
@@ -145,14 +146,14 @@ func TestPace_slowsNoHonestWork(t *testing.T) {
 						}
 						return c.own(ctx, api, m)
 					}})
-				start(t, controller)
+				rig.Start(t, controller)
 				if c.foreign != nil {
-					start(t, hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{
+					rig.Start(t, hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{
 						Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 							return hark.Result{}, c.foreign(ctx, api, m)
 						}}))
 				}
-				settle(steps*stepTime + time.Millisecond)
+				rig.Settle(steps*stepTime + time.Millisecond)
 				if done := number(list[corev1.ConfigMap](t, controller.Cache())[0], "done"); done != steps {
 					t.Errorf("%d steps are done; want %d", done, steps)
 				}
@@ -166,20 +167,20 @@ func TestPace_slowsNoHonestWork(t *testing.T) {
 
 func TestFight_isNamedOnceAndNotSlowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorldWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
-		must(t, w.Create(t.Context(), configMap("a", "size", "1")))
-		api := w.clientset().CoreV1()
+		w := rig.NewWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "size", "1")))
+		api := w.Clientset().CoreV1()
 		var s starts
-		c := hark.New(w.loggingManager(s.logger()), hark.Options[corev1.ConfigMap]{
+		c := hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{
 			Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 10, Rest: time.Second}},
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, setData(ctx, api, "operator", "size", 3)
 			}})
-		start(t, c)
-		settle(time.Second)
+		rig.Start(t, c)
+		rig.Settle(time.Second)
 		for i := range 120 {
-			must(t, setData(t.Context(), api, "autoscaler", "size", 4+i%3))
-			settle(50 * time.Millisecond)
+			rig.Must(t, setData(t.Context(), api, "autoscaler", "size", 4+i%3))
+			rig.Settle(50 * time.Millisecond)
 			if size := list[corev1.ConfigMap](t, c.Cache())[0].Data["size"]; size != "3" {
 				t.Fatalf("change %d is not answered", i)
 			}
@@ -202,22 +203,22 @@ func TestOrder_manyKeysOfOneEventDelayNoChange(t *testing.T) {
 	for name, secrets := range map[string]hark.Watch{"Reads": hark.Reads[corev1.Secret](), "a mapping": everyKey} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := rig.New(t)
 				createMany(t, w, "default", "reader", readers)
 				var s starts
-				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Workers: 1, Watches: []hark.Watch{secrets},
+				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Workers: 1, Watches: []hark.Watch{secrets},
 					Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 						s.add(k)
 						time.Sleep(time.Second)
 						return hark.Result{}, errorOf(hark.List[corev1.Secret](ctx, c))
 					}}))
-				settle(time.Hour)
-				must(t, w.Create(t.Context(), secret("default", "shared", "")))
-				settle(1500 * time.Millisecond)
+				rig.Settle(time.Hour)
+				rig.Must(t, w.Create(t.Context(), secret("default", "shared", "")))
+				rig.Settle(1500 * time.Millisecond)
 				s.take()
-				must(t, w.Create(t.Context(), configMap("new")))
-				must(t, w.Update(t.Context(), configMap("reader99", "changed", "yes")))
-				settle(time.Hour)
+				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
+				rig.Must(t, w.Update(t.Context(), rig.ConfigMap("reader99", "changed", "yes")))
+				rig.Settle(time.Hour)
 				names, _ := s.take()
 				first := strings.Join(names[:3], " ")
 				if !strings.Contains(first, "new") || !strings.Contains(first, "reader99") || len(names) < readers-1 {

@@ -15,18 +15,14 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestProbes_showWhyAControllerIsNotReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		lift := server.Inject(harktest.Fault{Resource: "pods", Code: http.StatusForbidden, Message: "pods is forbidden"})
-		client, err := kube.New(server.Config(), kube.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		manager := hark.NewManager(client, hark.ManagerOptions{})
+		w := rig.New(t)
+		lift := w.Inject(harktest.Fault{Resource: "pods", Code: http.StatusForbidden, Message: "pods is forbidden"})
+		manager := w.Manager()
 		controller := hark.New(manager, hark.Options[corev1.Pod]{Name: "example",
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
@@ -40,9 +36,7 @@ func TestProbes_showWhyAControllerIsNotReady(t *testing.T) {
 			}
 		}
 		get("/readyz", http.StatusServiceUnavailable, "example: waiting for the call of Run")
-		ctx, stop := context.WithCancel(t.Context())
-		done := make(chan error)
-		go func() { done <- manager.Run(ctx) }()
+		stop := rig.Start(t, manager)
 		time.Sleep(time.Second)
 		get("/readyz", http.StatusServiceUnavailable, "example: waiting for the first list of pods in all namespaces (v1): ")
 		get("/readyz", http.StatusServiceUnavailable, "pods is forbidden")
@@ -50,57 +44,42 @@ func TestProbes_showWhyAControllerIsNotReady(t *testing.T) {
 		lift()
 		<-controller.Synced()
 		get("/readyz", http.StatusOK, "ok")
-		stop()
-		<-done
+		rig.Must(t, stop())
 	})
 }
 
 func TestProbes_showWhichKindIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		client, err := kube.New(server.Config(), kube.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		manager := hark.NewManager(client, hark.ManagerOptions{})
+		w := rig.New(t)
+		manager := w.Manager()
 		hark.New(manager, hark.Options[unstructured.Unstructured]{
 			Name: "example", GVK: schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
-		ctx, stop := context.WithCancel(t.Context())
-		done := make(chan error)
-		go func() { done <- manager.Run(ctx) }()
+		rig.Start(t, manager)
 		time.Sleep(time.Minute)
 		answer := httptest.NewRecorder()
 		manager.Probes().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 		if want := `example: waiting for the first list of Widget.example.com: `; !strings.HasPrefix(answer.Body.String(), want) || !strings.Contains(answer.Body.String(), "the server doesn't have") {
 			t.Errorf("/readyz: %s; want %s and the reason", answer.Body, want)
 		}
-		stop()
-		<-done
 	})
 }
 
 func TestProbes_showThatExistingObjectsAreHandled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		client, err := kube.New(server.Config(), kube.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		w := rig.New(t)
 		slow := func(*hark.Cache, *corev1.Namespace) []hark.Key {
 			time.Sleep(time.Minute)
 			return nil
 		}
-		manager := hark.NewManager(client, hark.ManagerOptions{})
+		manager := w.Manager()
 		controller := hark.New(manager, hark.Options[corev1.Pod]{Name: "example", Watches: []hark.Watch{watches(slow)},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
-		ctx, stop := context.WithCancel(t.Context())
-		done := make(chan error)
-		go func() { done <- manager.Run(ctx) }()
+		stop := rig.Start(t, manager)
 		time.Sleep(30 * time.Second)
 		answer := httptest.NewRecorder()
 		manager.Probes().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
@@ -108,7 +87,6 @@ func TestProbes_showThatExistingObjectsAreHandled(t *testing.T) {
 			t.Errorf("/readyz: %q; want %q", got, want)
 		}
 		<-controller.Synced()
-		stop()
-		<-done
+		rig.Must(t, stop())
 	})
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -45,15 +46,13 @@ type reader[T any] struct {
 }
 
 func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) reader[T] {
-	client, err := kube.New(config, kube.Options{})
-	must(t, err)
-	t.Cleanup(client.CloseIdle)
-	manager := hark.NewManager(client, hark.ManagerOptions{Logger: quiet})
+	client := rig.Connect(t, config)
+	manager := hark.NewManager(client, hark.ManagerOptions{Logger: rig.Quiet})
 	c := hark.New(manager, hark.Options[T]{GVK: configMapGVK,
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *T) (hark.Result, error) { return hark.Result{}, nil }})
-	start(t, c)
+	rig.Start(t, c)
 	kind, err := client.KindFor(t.Context(), configMapGVK)
-	must(t, err)
+	rig.Must(t, err)
 	source := listwatch.New(client, kind, listwatch.OptionsFor(kube.SourceOptions{}, reflect.TypeFor[T]()))
 	plain := informer.New(source, o)
 	go func() { _ = plain.Run(t.Context()) }()
@@ -63,15 +62,15 @@ func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) r
 // read returns default/a, on which both must agree, and its stored size.
 func (r reader[T]) read(t *testing.T) (object *T, size int) {
 	t.Helper()
-	settle(2 * time.Minute)
+	rig.Settle(2 * time.Minute)
 	object, err := hark.Get[T](t.Context(), r.cache, defaultA)
-	must(t, err)
+	rig.Must(t, err)
 	raw, _ := r.plain.Store().Get(defaultA)
 	other := new(T)
-	must(t, r.source.Kind().Decode(raw, other))
+	rig.Must(t, r.source.Kind().Decode(raw, other))
 	wantEqual(t, other, object)
 	document, err := r.source.Kind().JSON(raw)
-	must(t, err)
+	rig.Must(t, err)
 	return object, len(document)
 }
 
@@ -87,15 +86,15 @@ func TestGet_allowsExtractAndApply(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
 		api, me := kubernetes.NewForConfigOrDie(server.Config()).CoreV1().ConfigMaps("default"), metav1.ApplyOptions{FieldManager: "me"}
 		want, err := api.Apply(t.Context(), applycorev1.ConfigMap("a", "default").WithData(map[string]string{"x": "1"}), me)
-		must(t, err)
+		rig.Must(t, err)
 		r := startReader[corev1.ConfigMap](t, server.Config(), informer.Options{})
 		for n := range 20 {
 			got, _ := r.read(t)
 			wantEqual(t, got.ObjectMeta, want.ObjectMeta)
 			own, err := applycorev1.ExtractConfigMap(got, "me")
-			must(t, err)
+			rig.Must(t, err)
 			want, err = api.Apply(t.Context(), own.WithLabels(map[string]string{"n": fmt.Sprint(n)}), me)
-			must(t, err)
+			rig.Must(t, err)
 			wantEqual(t, want.Data["x"], "1")
 		}
 	})
@@ -119,8 +118,8 @@ func TestGet_hasFieldsThatClientGoDoesNotKnow(t *testing.T) {
 		Soon map[string]string `json:"soon"`
 	}
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a", "x", "1")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "x", "1")))
 		config := w.Config()
 		config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 			response, err := next.RoundTrip(r)
@@ -130,7 +129,7 @@ func TestGet_hasFieldsThatClientGoDoesNotKnow(t *testing.T) {
 			return response, err
 		}))
 		want, err := dynamic.NewForConfigOrDie(config).Resource(configMapGVR).Namespace("default").Get(t.Context(), "a", metav1.GetOptions{})
-		must(t, err)
+		rig.Must(t, err)
 		r := startReader[unstructured.Unstructured](t, config, informer.Options{})
 		tree, _ := r.read(t)
 		wantEqual(t, tree, want)
@@ -146,8 +145,8 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 		for _, noStreaming := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				t.Log(server, noStreaming)
-				w, m := newWorld(t), configMap("a", "x", strings.Repeat("x", 5000))
-				must(t, w.Create(t.Context(), m))
+				w, m := rig.New(t), rig.ConfigMap("a", "x", strings.Repeat("x", 5000))
+				rig.Must(t, w.Create(t.Context(), m))
 				config := w.Config()
 				config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 					switch partial := strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata"); {
@@ -166,18 +165,18 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 				r := startReader[metav1.PartialObjectMetadata](t, config, o)
 				for range 2 {
 					want, err := metadata.NewForConfigOrDie(w.Config()).Resource(configMapGVR).Namespace("default").Get(t.Context(), "a", metav1.GetOptions{})
-					must(t, err)
+					rig.Must(t, err)
 					got, size := r.read(t)
 					wantEqual(t, got.ObjectMeta, want.ObjectMeta)
 					wantEqual(t, size < 5000, server == serves)
-					must(t, w.Change(t.Context(), m, func() { m.Data["x"] += "x" }))
+					rig.Must(t, w.Change(t.Context(), m, func() { m.Data["x"] += "x" }))
 				}
 				whole := listwatch.New(r.source.Client(), r.source.Kind(), kube.SourceOptions{})
 				uid, _, err := whole.Lookup(t.Context(), defaultA)
 				if server == 500 {
 					uid, _, err = whole.Lookup(t.Context(), defaultA)
 				}
-				must(t, err)
+				rig.Must(t, err)
 				wantEqual(t, uid, string(m.UID))
 			})
 		}
@@ -187,9 +186,9 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 func TestOfKind_readsOneTypeAsSeveralKinds(t *testing.T) {
 	type partial = metav1.PartialObjectMetadata
 	synctest.Test(t, func(t *testing.T) {
-		w, s := newWorld(t), secret("default", "a", "red")
-		must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
-		must(t, errors.Join(w.Create(t.Context(), s), w.Create(t.Context(), configMap("a", "x", "1")), w.Create(t.Context(), newWidget("a", "large"))))
+		w, s := rig.New(t), secret("default", "a", "red")
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		rig.Must(t, errors.Join(w.Create(t.Context(), s), w.Create(t.Context(), rig.ConfigMap("a", "x", "1")), w.Create(t.Context(), newWidget("a", "large"))))
 		kinds := []schema.GroupVersionKind{corev1.SchemeGroupVersion.WithKind("Secret"), configMapGVK, widgetGVK}
 		o := hark.Options[corev1.ConfigMap]{Reconcile: nothing, Indexes: []hark.Index{
 			hark.IndexField("name", func(m *partial) []string { return []string{m.Name} }),
@@ -198,8 +197,8 @@ func TestOfKind_readsOneTypeAsSeveralKinds(t *testing.T) {
 		for _, gvk := range kinds {
 			o.Watches = append(o.Watches, hark.Reads[partial]().OfKind(gvk))
 		}
-		c := hark.New(w.manager(), o)
-		start(t, c)
+		c := hark.New(w.Manager(), o)
+		rig.Start(t, c)
 		<-c.Synced()
 		for _, gvk := range kinds {
 			if got := list[partial](t, c.Cache().OfKind(gvk), hark.MatchingField("name", "a")); len(got) != 1 || got[0].GroupVersionKind() != gvk {

@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/workqueue"
@@ -48,7 +49,7 @@ func TestReplicas_shareTheKeys(t *testing.T) {
 func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	shards := 1 + rng.IntN(maxShards)
-	w := newWorld(t)
+	w := rig.New(t)
 	r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
 	type process struct {
 		elector *replicas.Elector
@@ -60,13 +61,11 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		t.Cleanup(network.Wait)
 		config := w.Config()
 		config.WrapTransport = network.Wrap
-		client, err := kube.New(config, kube.Options{})
-		must(t, err)
-		t.Cleanup(client.CloseIdle)
-		elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: quiet})
-		must(t, err)
-		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector, Logger: quiet})
-		return process{elector, network, start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+		client := rig.Connect(t, config)
+		elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet})
+		rig.Must(t, err)
+		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector, Logger: rig.Quiet})
+		return process{elector, network, rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Reconcile: r.reconcile, Workers: 4,
 			Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: 10 * time.Second}},
 		}))}
@@ -80,7 +79,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	for n := range 600 {
 		if n == 400 { // from now on all processes run, and notice every deletion
 			pending.Wait()
-			settle(time.Minute)
+			rig.Settle(time.Minute)
 			for k, version := range want {
 				if version == "" {
 					delete(want, k)
@@ -106,7 +105,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		}
 	}
 	pending.Wait()
-	settle(time.Minute)
+	rig.Settle(time.Minute)
 	least, most := shards, 0
 	for _, p := range processes {
 		working := 0
@@ -123,7 +122,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 			t.Logf("%+v", p.elector.Status())
 		}
 	}
-	settle(time.Minute) // longer than the remaining backoffs
+	rig.Settle(time.Minute) // longer than the remaining backoffs
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for k, version := range want {
@@ -139,35 +138,35 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 // A process without the Lease runs nothing. Its successor runs the objects that exist.
 func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		must(t, w.Create(t.Context(), configMap("b")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b")))
 		var seen lines
 		launch := func(name string) (stop func() error) {
-			elector, err := replicas.New(w.client, replicas.Options{Namespace: "default", Name: "x", Identity: name, Logger: quiet})
-			must(t, err)
-			manager := w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
-			return start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+			elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Identity: name, Logger: rig.Quiet})
+			rig.Must(t, err)
+			manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
+			return rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 					seen.add(fmt.Sprintf("%s %s %t", name, k.Name, m != nil))
 					return hark.Result{}, nil
 				}}))
 		}
 		stop := launch("one")
-		settle(time.Second)
+		rig.Settle(time.Second)
 		launch("two")
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen.want(t, "one a true, one b true")
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
-		settle(11 * time.Second) // nobody may work
-		must(t, w.Delete(t.Context(), configMap("b")))
-		settle(time.Second)
+		rig.Settle(11 * time.Second) // nobody may work
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("b")))
+		rig.Settle(time.Second)
 		seen.want(t, "")
 		if stop() == nil {
 			t.Error("the Lease could not be released, and Run does not say so")
 		}
 		lift()
-		settle(20 * time.Second)
+		rig.Settle(20 * time.Second)
 		seen.want(t, "two a true")
 	})
 }
@@ -176,14 +175,14 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 // has ended.
 func TestReplicas_serveSeveralControllers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("m")))
-		must(t, w.Create(t.Context(), secret("default", "s", "red")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("m")))
+		rig.Must(t, w.Create(t.Context(), secret("default", "s", "red")))
 		var seen lines
 		launch := func(name string) (stop context.CancelFunc) {
-			elector, err := replicas.New(w.client, replicas.Options{Name: "x", Identity: name, Logger: quiet})
-			must(t, err)
-			manager := w.managerWith(hark.ManagerOptions{Replicas: elector})
+			elector, err := replicas.New(w.Client, replicas.Options{Name: "x", Identity: name, Logger: rig.Quiet})
+			rig.Must(t, err)
+			manager := w.ManagerWith(hark.ManagerOptions{Replicas: elector})
 			hark.New(manager, hark.Options[corev1.ConfigMap]{
 				FieldSelector: "metadata.name=m",
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
@@ -208,16 +207,16 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 			return cancel
 		}
 		stop := launch("one")
-		settle(time.Second)
+		rig.Settle(time.Second)
 		launch("two")
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.want(t, "one ConfigMap")
 		stop()
-		settle(5 * time.Second)
+		rig.Settle(5 * time.Second)
 		seen.want(t, "")
-		settle(5 * time.Second)
+		rig.Settle(5 * time.Second)
 		seen.want(t, "one Secret, two ConfigMap")
-		settle(10 * time.Second)
+		rig.Settle(10 * time.Second)
 		seen.want(t, "two Secret")
 	})
 }
@@ -226,13 +225,13 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 // process loses the Lease. The key must run when the process has the Lease again.
 func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("gone")))
-		elector, err := replicas.New(w.client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
-		must(t, err)
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
+		elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+		rig.Must(t, err)
 		var seen lines
-		manager := w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
-		start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+		manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
+		rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Workers: 1,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
@@ -241,18 +240,18 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}}))
-		settle(time.Second)
-		must(t, w.Create(t.Context(), configMap("slow")))
-		settle(time.Second)
+		rig.Settle(time.Second)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("slow")))
+		rig.Settle(time.Second)
 		seen.want(t, "gone true, slow true")
-		must(t, w.Delete(t.Context(), configMap("gone")))
-		settle(time.Second)
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
+		rig.Settle(time.Second)
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
-		settle(20 * time.Second)
+		rig.Settle(20 * time.Second)
 		seen.want(t, "")
-		must(t, w.Update(t.Context(), configMap("slow", "is", "quick")))
+		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("slow", "is", "quick")))
 		lift()
-		settle(10 * time.Second)
+		rig.Settle(10 * time.Second)
 		seen.want(t, "gone false, slow true")
 	})
 }
@@ -260,25 +259,25 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 // The owner must run only in the process that has its shard.
 func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		const owners = 10
 		var secrets []*corev1.Secret
 		for i := range owners {
-			owner := configMap(fmt.Sprintf("m%d", i))
-			must(t, w.Create(t.Context(), owner))
+			owner := rig.ConfigMap(fmt.Sprintf("m%d", i))
+			rig.Must(t, w.Create(t.Context(), owner))
 			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("s%d", i), OwnerReferences: []metav1.OwnerReference{
 				*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
 			}}}
-			must(t, w.Create(t.Context(), secret))
+			rig.Must(t, w.Create(t.Context(), secret))
 			secrets = append(secrets, secret)
 		}
 		var mu sync.Mutex
 		runs := map[hark.Key]string{} // the processes that ran it
 		for _, name := range []string{"a", "b"} {
-			elector, err := replicas.New(w.client, replicas.Options{Name: "x", Identity: name, Shards: 6, Logger: quiet})
-			must(t, err)
-			manager := w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
-			start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+			elector, err := replicas.New(w.Client, replicas.Options{Name: "x", Identity: name, Shards: 6, Logger: rig.Quiet})
+			rig.Must(t, err)
+			manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
+			rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 				Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					mu.Lock()
@@ -287,12 +286,12 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 					return hark.Result{}, nil
 				}}))
 		}
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		clear(runs)
 		for _, s := range secrets {
-			must(t, w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"new": nil} }))
+			rig.Must(t, w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"new": nil} }))
 		}
-		settle(time.Second)
+		rig.Settle(time.Second)
 		by := map[string]int{}
 		for _, name := range runs {
 			by[name]++
@@ -308,11 +307,11 @@ func TestReplicas_endBeforeTheServerOfATest(t *testing.T) {
 	for range 20 {
 		synctest.Test(t, func(t *testing.T) {
 			client, err := kube.New(harktest.StartWith(t, harktest.Options{InMemory: true}).Config(), kube.Options{})
-			must(t, err)
+			rig.Must(t, err)
 			for range 2 {
-				elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
-				must(t, err)
-				manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Logger: quiet})
+				elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+				rig.Must(t, err)
+				manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Logger: rig.Quiet})
 				c := hark.New(manager, hark.Options[corev1.Namespace]{
 					Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Namespace) (hark.Result, error) {
 						return hark.Result{}, nil

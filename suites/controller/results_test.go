@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -53,32 +54,32 @@ func readsOfPods(c *hark.Cache) map[string]func(context.Context) error {
 
 func TestRead_onDemandEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.createPod(t, "default", "a")
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Reads[corev1.Pod]().OnDemand()}})
-		start(t, c)
-		settle(time.Second)
+		w := rig.New(t)
+		createPod(t, w, "default", "a")
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Reads[corev1.Pod]().OnDemand()}})
+		rig.Start(t, c)
+		rig.Settle(time.Second)
 		lift := w.Inject(harktest.Fault{Resource: "pods", Delay: time.Minute})
 		wantEndWithContext(t, context.DeadlineExceeded, readsOfPods(c.Cache()))
 		lift()
-		must(t, errorOf(hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA)))
+		rig.Must(t, errorOf(hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA)))
 	})
 }
 
 func TestRead_afterAnEvictionEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.createPod(t, "default", "a")
+		w := rig.New(t)
+		createPod(t, w, "default", "a")
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
-		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		pods, err := informer.For[corev1.Pod](t.Context(), f)
-		must(t, err)
-		startFunc(t, f.Run)
-		c := hark.New(w.managerSharing(f), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
-		start(t, c)
+		rig.Must(t, err)
+		rig.Start(t, f)
+		c := hark.New(managerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		rig.Start(t, c)
 		<-c.Synced()
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Delay: time.Minute})
-		must(t, w.evict(t.Context(), "default", "a"))
+		rig.Must(t, evict(t.Context(), w, "default", "a"))
 		reads := readsOfPods(c.Cache())
 		reads["Informer.Get"] = func(ctx context.Context) error { return errorOf(pods.Get(ctx, keyA)) }
 		reads["Informer.List"] = func(ctx context.Context) error { return errorOf(pods.List(ctx, "default", nil)) }
@@ -91,16 +92,16 @@ func TestRead_afterAnEvictionEndsWithItsContext(t *testing.T) {
 func TestList_sortsByNamespaceAndName(t *testing.T) {
 	const want = "a/1 a/10 a/2 a/x a-b/1 a-b/10 a-b/2 a-b/x b/1 b/10 b/2 b/x"
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		namespaces := []string{"b", "a-b", "a"}
 		for _, name := range []string{"x", "2", "10", "1"} {
 			for _, namespace := range namespaces {
-				must(t, w.Put(secret(namespace, name, "red")))
+				rig.Must(t, w.Put(secret(namespace, name, "red")))
 			}
 		}
 		check := func(objects []*corev1.Secret, err error) {
 			t.Helper()
-			must(t, err)
+			rig.Must(t, err)
 			wantEqual(t, keysOf(objects), want)
 		}
 		ctx, secrets, red := t.Context(), hark.Reads[corev1.Secret](), labels.Set{"team": "red"}
@@ -111,20 +112,20 @@ func TestList_sortsByNamespaceAndName(t *testing.T) {
 			{secrets.OnDemand()},
 			{secrets.InNamespaces(namespaces...).OnDemand()},
 		} {
-			c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: watches})
-			start(t, c)
+			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: watches})
+			rig.Start(t, c)
 			<-c.Synced()
 			check(hark.List[corev1.Secret](ctx, c.Cache()))
 			check(hark.ListReadOnly[corev1.Secret](ctx, c.Cache(), hark.MatchingLabels(red)))
 		}
 		for _, scope := range []informer.Namespaces{{}, informer.NamedNamespaces(namespaces...)} {
-			f := informer.NewFactory(w.client, informer.Options{Namespaces: scope, Logger: quiet})
+			f := informer.NewFactory(w.Client, informer.Options{Namespaces: scope, Logger: rig.Quiet})
 			i, err := informer.For[corev1.Secret](ctx, f)
-			must(t, err)
+			rig.Must(t, err)
 			byTeam, err := i.AddIndex("team", func(s *corev1.Secret) []string { return []string{s.Labels["team"]} })
-			must(t, err)
-			startFunc(t, f.Run)
-			must(t, f.WaitSync(ctx))
+			rig.Must(t, err)
+			rig.Start(t, f)
+			rig.Must(t, f.WaitSync(ctx))
 			check(i.List(ctx, "", nil))
 			check(i.ListReadOnly(ctx, "", red.AsSelector()))
 			check(byTeam.List(ctx, "red"))
@@ -142,28 +143,28 @@ type labeled struct {
 
 func TestView_isCopiedUnlessTheReadIsReadOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, ctx := newWorld(t), t.Context()
-		must(t, w.Create(ctx, secret("default", "a", "red")))
-		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		w, ctx := rig.New(t), t.Context()
+		rig.Must(t, w.Create(ctx, secret("default", "a", "red")))
+		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		i, err := informer.For[labeled](ctx, f)
-		must(t, err)
-		startFunc(t, f.Run)
+		rig.Must(t, err)
+		rig.Start(t, f)
 		modify := func(v *labeled, err error) {
 			t.Helper()
-			must(t, err)
+			rig.Must(t, err)
 			wantEqual(t, v.Metadata.Labels["team"], "red")
 			v.Metadata.Labels["team"] = "modified"
 		}
-		c := hark.New(w.managerSharing(f), hark.Options[labeled]{
+		c := hark.New(managerSharing(w, f), hark.Options[labeled]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, v *labeled) (hark.Result, error) {
 				v.Metadata.Labels["team"] = "modified by Reconcile"
 				return hark.Result{}, nil
 			}})
-		start(t, c)
-		settle(time.Second)
+		rig.Start(t, c)
+		rig.Settle(time.Second)
 
 		shared, err := hark.GetReadOnly[labeled](ctx, c.Cache(), keyA)
-		must(t, err)
+		rig.Must(t, err)
 		only := func(all []*labeled, err error) (*labeled, error) { return all[0], err }
 		modify(hark.Get[labeled](ctx, c.Cache(), keyA))
 		modify(only(hark.List[labeled](ctx, c.Cache())))

@@ -20,8 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/membership"
-	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
 
@@ -29,40 +28,40 @@ const teamWeb = "team=web"
 
 var webTeam = informer.LabeledNamespaces(teamWeb)
 
-func (w world) managerIn(namespaces informer.Namespaces) *hark.Manager {
-	return w.managerWith(hark.ManagerOptions{Namespaces: namespaces})
+func managerIn(w rig.Rig, namespaces informer.Namespaces) *hark.Manager {
+	return w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces})
 }
 
 // electedManager returns the Manager of one of several replicas, which have one Lease.
-func (w world) electedManager(t *testing.T, namespaces informer.Namespaces) *hark.Manager {
-	elector, err := replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
-	must(t, err)
-	return w.managerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: elector})
+func electedManager(t *testing.T, w rig.Rig, namespaces informer.Namespaces) *hark.Manager {
+	elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Logger: rig.Quiet})
+	rig.Must(t, err)
+	return w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: elector})
 }
 
 // dividingElector returns an Elector that divides the cache.
-func (w world) dividingElector(t *testing.T, shards int) *replicas.Elector {
-	elector, err := replicas.New(w.client, replicas.Options{Name: "test", Shards: shards, ByNamespace: true, DivideCache: true, Logger: quiet})
-	must(t, err)
+func dividingElector(t *testing.T, w rig.Rig, shards int) *replicas.Elector {
+	elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Shards: shards, ByNamespace: true, DivideCache: true, Logger: rig.Quiet})
+	rig.Must(t, err)
 	return elector
 }
 
-// tenant creates a namespace with the ConfigMap a.
-func (w world) tenant(t *testing.T, name string, labelled bool) {
+// createTenant creates a namespace with the ConfigMap a.
+func createTenant(t *testing.T, w rig.Rig, name string, labelled bool) {
 	t.Helper()
-	must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
-	must(t, w.Create(t.Context(), mapIn(name)))
-	w.label(t, name, labelled)
+	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+	rig.Must(t, w.Create(t.Context(), mapIn(name)))
+	labelTenant(t, w, name, labelled)
 }
 
 func mapIn(namespace string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "a"}}
 }
 
-func (w world) label(t *testing.T, name string, labelled bool) {
+func labelTenant(t *testing.T, w rig.Rig, name string, labelled bool) {
 	t.Helper()
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
-	must(t, w.Change(t.Context(), namespace, func() {
+	rig.Must(t, w.Change(t.Context(), namespace, func() {
 		namespace.Labels = nil
 		if labelled {
 			namespace.Labels = map[string]string{"team": "web"}
@@ -70,14 +69,14 @@ func (w world) label(t *testing.T, name string, labelled bool) {
 	}))
 }
 
-func (w world) setValue(t *testing.T, namespace, value string) {
+func setValue(t *testing.T, w rig.Rig, namespace, value string) {
 	t.Helper()
 	m := mapIn(namespace)
-	must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"v": value} }))
+	rig.Must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"v": value} }))
 }
 
-// requests counts the requests for ConfigMaps that match.
-func (w world) requests(matches func(harktest.Request) bool) (n int) {
+// countMapRequests counts the requests for ConfigMaps that match.
+func countMapRequests(w rig.Rig, matches func(harktest.Request) bool) (n int) {
 	for _, r := range w.Requests() {
 		if r.Resource == "configmaps" && matches(r) {
 			n++
@@ -93,25 +92,19 @@ func isListOfAll(r harktest.Request) bool {
 	return !isNarrow && (r.Verb == "list" || r.Query.Has("sendInitialEvents"))
 }
 
-// withRolesOnly returns the world for an account that may read only the Namespaces of the whole cluster.
-func (w world) withRolesOnly(t *testing.T) world {
-	return w.forbidding(t, func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces") })
+// withRolesOnly returns the rig for an account that may read only the Namespaces of the whole cluster.
+func withRolesOnly(w rig.Rig) rig.Rig {
+	return forbidding(w, func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces") })
 }
 
-// forbidding returns the world for an account that may not make some requests.
-func (w world) forbidding(t *testing.T, isForbidden func(*http.Request) bool) world {
-	config := w.Config()
-	config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+// forbidding returns the rig for an account that may not make some requests.
+func forbidding(w rig.Rig, isForbidden func(*http.Request) bool) rig.Rig {
+	return w.Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 		if isForbidden(r) {
 			return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: r}, nil
 		}
 		return next.RoundTrip(r)
-	}))
-	var err error
-	w.client, err = kube.New(config, kube.Options{})
-	must(t, err)
-	t.Cleanup(w.client.CloseIdle)
-	return w
+	})
 }
 
 // notingValues returns options for a controller that notes the namespace and the value of each reconcile.
@@ -128,17 +121,17 @@ func notingValues(seen *lines) hark.Options[corev1.ConfigMap] {
 }
 
 // inEachPlacement runs a test for a namespace with a watch of its own, and for one that shares the watch of 20 others.
-func inEachPlacement(t *testing.T, test func(*testing.T, world)) {
+func inEachPlacement(t *testing.T, test func(*testing.T, rig.Rig)) {
 	for name, others := range map[string]int{"own watch": 0, "shared watch": 20, "roles only": 20} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := rig.New(t)
 				for n := range others {
 					namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("other-", n), Labels: map[string]string{"team": "web"}}}
-					must(t, w.Create(t.Context(), namespace))
+					rig.Must(t, w.Create(t.Context(), namespace))
 				}
 				if name == "roles only" {
-					w = w.withRolesOnly(t)
+					w = withRolesOnly(w)
 				}
 				test(t, w)
 			})
@@ -149,27 +142,27 @@ func inEachPlacement(t *testing.T, test func(*testing.T, world)) {
 func objectsOf(c *hark.Controller[corev1.ConfigMap]) int { return c.Status().Informers[0].Objects }
 
 func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
-	inEachPlacement(t, func(t *testing.T, w world) {
-		w.tenant(t, "stays", true)
-		w.tenant(t, "comes", false)
+	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
+		createTenant(t, w, "stays", true)
+		createTenant(t, w, "comes", false)
 		var seen lines
-		c := hark.New(w.managerIn(webTeam), notingValues(&seen))
-		start(t, c)
-		settle(time.Second)
+		c := hark.New(managerIn(w, webTeam), notingValues(&seen))
+		rig.Start(t, c)
+		rig.Settle(time.Second)
 		seen.want(t, "stays")
-		watches, lists := w.requests(isOpenWatch), w.requests(isListOfAll)
+		watches, lists := countMapRequests(w, isOpenWatch), countMapRequests(w, isListOfAll)
 		for range 2 {
-			w.label(t, "comes", true)
-			settle(time.Second)
+			labelTenant(t, w, "comes", true)
+			rig.Settle(time.Second)
 			seen.want(t, "comes")
-			w.setValue(t, "comes", "1")
-			settle(time.Second)
+			setValue(t, w, "comes", "1")
+			rig.Settle(time.Second)
 			seen.want(t, "comes1")
 
-			w.label(t, "comes", false)
-			settle(time.Second)
-			w.setValue(t, "comes", "")
-			settle(time.Minute)
+			labelTenant(t, w, "comes", false)
+			rig.Settle(time.Second)
+			setValue(t, w, "comes", "")
+			rig.Settle(time.Minute)
 			seen.want(t, "")
 			_, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "comes", Name: "a"})
 			_, listErr := hark.List[corev1.ConfigMap](t.Context(), c.Cache(), hark.InNamespace("comes"))
@@ -178,17 +171,17 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 					t.Errorf("outside of the scope: %v; want only ErrOutsideSelection", err)
 				}
 			}
-			if objectsOf(c) != 1 || w.requests(isOpenWatch) != watches || w.requests(isListOfAll) != lists {
+			if objectsOf(c) != 1 || countMapRequests(w, isOpenWatch) != watches || countMapRequests(w, isListOfAll) != lists {
 				t.Errorf("%d objects, %d watches, %d lists of all; want 1, %d and %d",
-					objectsOf(c), w.requests(isOpenWatch), w.requests(isListOfAll), watches, lists)
+					objectsOf(c), countMapRequests(w, isOpenWatch), countMapRequests(w, isListOfAll), watches, lists)
 			}
 		}
 	})
 }
 
 func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
-	inEachPlacement(t, func(t *testing.T, w world) {
-		w.tenant(t, "goes", true)
+	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
+		createTenant(t, w, "goes", true)
 		var seen lines
 		o := notingValues(&seen)
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
@@ -197,11 +190,11 @@ func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
 			seen.add(fmt.Sprint(err, " ", len(list[corev1.ConfigMap](t, c, hark.InNamespace(k.Namespace)))))
 			return hark.Result{}, hark.Permanent(errors.New("no"))
 		}
-		c := hark.New(w.managerIn(webTeam), o)
-		start(t, c)
-		settle(time.Second)
-		w.label(t, "goes", false)
-		settle(time.Hour)
+		c := hark.New(managerIn(w, webTeam), o)
+		rig.Start(t, c)
+		rig.Settle(time.Second)
+		labelTenant(t, w, "goes", false)
+		rig.Settle(time.Hour)
 		seen.want(t, "<nil> 1")
 		if objectsOf(c) != 0 || len(c.Parked()) != 0 {
 			t.Errorf("%d objects and %d parked keys are left", objectsOf(c), len(c.Parked()))
@@ -210,8 +203,8 @@ func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
 }
 
 func TestScope_losesNoChangeOfANamespaceThatLeavesAndReturnsDuringAReconcile(t *testing.T) {
-	inEachPlacement(t, func(t *testing.T, w world) {
-		w.tenant(t, "flaps", true)
+	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
+		createTenant(t, w, "flaps", true)
 		var seen lines
 		o := notingValues(&seen)
 		note := o.Reconcile
@@ -219,23 +212,23 @@ func TestScope_losesNoChangeOfANamespaceThatLeavesAndReturnsDuringAReconcile(t *
 			time.Sleep(time.Minute)
 			return note(ctx, c, k, m)
 		}
-		start(t, hark.New(w.managerIn(webTeam), o))
-		settle(time.Second)
-		w.label(t, "flaps", false)
-		settle(time.Second)
-		w.setValue(t, "flaps", "1")
-		settle(time.Second)
-		w.label(t, "flaps", true)
-		settle(time.Hour)
+		rig.Start(t, hark.New(managerIn(w, webTeam), o))
+		rig.Settle(time.Second)
+		labelTenant(t, w, "flaps", false)
+		rig.Settle(time.Second)
+		setValue(t, w, "flaps", "1")
+		rig.Settle(time.Second)
+		labelTenant(t, w, "flaps", true)
+		rig.Settle(time.Hour)
 		seen.want(t, "flaps, flaps1")
 	})
 }
 
 func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.tenant(t, "allowed", true)
-		w.tenant(t, "late", true)
+		w := rig.New(t)
+		createTenant(t, w, "allowed", true)
+		createTenant(t, w, "late", true)
 		forbid := func() func() {
 			return w.Inject(harktest.Fault{Resource: "secrets", Namespace: "late", Code: http.StatusForbidden})
 		}
@@ -250,14 +243,14 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 			}
 			return note(ctx, c, k, m)
 		}
-		c := hark.New(w.electedManager(t, webTeam), o)
-		start(t, c)
+		c := hark.New(electedManager(t, w, webTeam), o)
+		rig.Start(t, c)
 		for round, want := range []string{"allowed", ""} {
-			settle(time.Minute)
+			rig.Settle(time.Minute)
 			seen.want(t, want)
-			w.setValue(t, "late", fmt.Sprint(round))
-			w.setValue(t, "allowed", fmt.Sprint(round))
-			settle(time.Minute)
+			setValue(t, w, "late", fmt.Sprint(round))
+			setValue(t, w, "allowed", fmt.Sprint(round))
+			rig.Settle(time.Minute)
 			seen.want(t, fmt.Sprint("allowed", round))
 			if reason := c.Status().Informers[1].Reflector.Reason; reason == nil || !strings.Contains(reason.Message, `"late"`) {
 				t.Errorf("the status has the reason %v; want the namespace", reason)
@@ -266,7 +259,7 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 				t.Errorf("Get: %v; want ErrNotSynced", err)
 			}
 			grant()
-			settle(13 * time.Second)
+			rig.Settle(13 * time.Second)
 			seen.want(t, fmt.Sprint("late", round))
 
 			grant = forbid() // the Role goes first
@@ -277,28 +270,28 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 
 func TestScope_aThousandNamespacesShareAWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var reconciles atomic.Int32
 		set := informer.NewNamespaceSet()
-		start(t, hark.New(w.managerIn(set.Namespaces()), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(managerIn(w, set.Namespaces()), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				reconciles.Add(1)
 				return hark.Result{}, nil
 			}}))
-		settle(time.Second)
+		rig.Settle(time.Second)
 		for n := range 1000 {
 			name := fmt.Sprint("ns-", n)
-			w.tenant(t, name, false)
+			createTenant(t, w, name, false)
 			synctest.Wait()
-			must(t, set.Set(append(set.Names(), name)...))
-			settle(time.Second)
+			rig.Must(t, set.Set(append(set.Names(), name)...))
+			rig.Settle(time.Second)
 		}
-		if watches, lists := w.requests(isOpenWatch), w.requests(isListOfAll); reconciles.Load() != 1000 || watches > 17 || lists > 1 {
+		if watches, lists := countMapRequests(w, isOpenWatch), countMapRequests(w, isListOfAll); reconciles.Load() != 1000 || watches > 17 || lists > 1 {
 			t.Errorf("%d reconciles, %d watches, %d lists of all; want 1000, 17 and 1", reconciles.Load(), watches, lists)
 		}
-		must(t, set.Set())
-		settle(time.Second)
-		if watches := w.requests(isOpenWatch); watches > 0 {
+		rig.Must(t, set.Set())
+		rig.Settle(time.Second)
+		if watches := countMapRequests(w, isOpenWatch); watches > 0 {
 			t.Errorf("%d watches are left", watches)
 		}
 	})
@@ -309,31 +302,31 @@ func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
 	for name, fault := range map[string]harktest.Fault{"slow": {Delay: 5 * time.Second}, "expired": {Code: http.StatusGone, Delay: 5 * time.Second}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := rig.New(t)
 				set := informer.NewNamespaceSet()
 				var seen lines
-				start(t, hark.New(w.managerIn(set.Namespaces()), notingValues(&seen)))
+				rig.Start(t, hark.New(managerIn(w, set.Namespaces()), notingValues(&seen)))
 				for _, name := range []string{"changed", "deleted", "others"} {
-					w.tenant(t, name, false)
+					createTenant(t, w, name, false)
 				}
 				for n := range 17 {
-					must(t, set.Set(append(set.Names(), fmt.Sprint("ns-", n))...))
-					settle(time.Second)
+					rig.Must(t, set.Set(append(set.Names(), fmt.Sprint("ns-", n))...))
+					rig.Settle(time.Second)
 				}
-				must(t, set.Set(append(set.Names(), "others")...))
-				settle(time.Second)
+				rig.Must(t, set.Set(append(set.Names(), "others")...))
+				rig.Settle(time.Second)
 				seen.want(t, "others")
 
 				fault.Verb, fault.Resource, fault.Times = "list", "configmaps", 2
 				w.Inject(fault)
-				must(t, set.Set(append(set.Names(), "changed", "deleted")...))
-				settle(time.Second)
-				w.setValue(t, "changed", "1")
-				w.setValue(t, "others", "1")
-				must(t, w.Delete(t.Context(), mapIn("deleted")))
-				settle(time.Second)
+				rig.Must(t, set.Set(append(set.Names(), "changed", "deleted")...))
+				rig.Settle(time.Second)
+				setValue(t, w, "changed", "1")
+				setValue(t, w, "others", "1")
+				rig.Must(t, w.Delete(t.Context(), mapIn("deleted")))
+				rig.Settle(time.Second)
 				seen.want(t, "others1")
-				settle(time.Minute)
+				rig.Settle(time.Minute)
 				seen.want(t, "changed1")
 			})
 		})
@@ -341,10 +334,10 @@ func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
 }
 
 func TestScope_runsTheReadersInOtherNamespaces(t *testing.T) {
-	inEachPlacement(t, func(t *testing.T, w world) {
-		w.tenant(t, "reader", true)
-		must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "read"}}))
-		must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "read", Name: "s"}}))
+	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
+		createTenant(t, w, "reader", true)
+		rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "read"}}))
+		rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "read", Name: "s"}}))
 		var seen lines
 		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
@@ -355,10 +348,10 @@ func TestScope_runsTheReadersInOtherNamespaces(t *testing.T) {
 			}
 			return hark.Result{}, err
 		}
-		start(t, hark.New(w.managerIn(webTeam), o))
+		rig.Start(t, hark.New(managerIn(w, webTeam), o))
 		for _, want := range []string{"0", "1", "0"} {
-			w.label(t, "read", want == "1")
-			settle(time.Minute)
+			labelTenant(t, w, "read", want == "1")
+			rig.Settle(time.Minute)
 			seen.want(t, want)
 		}
 	})
@@ -367,15 +360,15 @@ func TestScope_runsTheReadersInOtherNamespaces(t *testing.T) {
 func TestScope_worksWithAnOptionalKind(t *testing.T) {
 	for scope, namespace := range map[string]string{"Namespaced": "a", "Cluster": ""} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			w.tenant(t, "a", true)
+			w := rig.New(t)
+			createTenant(t, w, "a", true)
 			var seen lines
-			c := hark.New(w.managerIn(webTeam), readingWidgets(&seen))
-			start(t, c)
-			settle(time.Second)
+			c := hark.New(managerIn(w, webTeam), readingWidgets(&seen))
+			rig.Start(t, c)
+			rig.Settle(time.Second)
 			seen.want(t, "missing")
-			must(t, w.Create(t.Context(), widgetDefinition(scope)))
-			settle(time.Minute)
+			rig.Must(t, w.Create(t.Context(), widgetDefinition(scope)))
+			rig.Settle(time.Minute)
 			if _, err := hark.Get[widget](t.Context(), c.Cache(), hark.Key{Namespace: namespace, Name: "a"}); !apierrors.IsNotFound(err) {
 				t.Errorf("%s: %v; want not found", scope, err)
 			}
@@ -407,8 +400,8 @@ func (w warnings) Handle(_ context.Context, r slog.Record) error {
 }
 
 func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T) {
-	inEachPlacement(t, func(t *testing.T, w world) {
-		w.tenant(t, "goes", true)
+	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
+		createTenant(t, w, "goes", true)
 		var seen, logged lines
 		o := notingValues(&seen)
 		o.Finalizer.Name = "example.com/dns"
@@ -416,30 +409,30 @@ func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T
 			seen.add("clean-up")
 			return hark.Result{}, nil
 		}
-		manager := w.managerWith(hark.ManagerOptions{Namespaces: webTeam, Logger: slog.New(warnings{slog.DiscardHandler, &logged})})
-		stop := start(t, hark.New(manager, o))
-		settle(time.Second)
+		manager := w.ManagerWith(hark.ManagerOptions{Namespaces: webTeam, Logger: slog.New(warnings{slog.DiscardHandler, &logged})})
+		stop := rig.Start(t, hark.New(manager, o))
+		rig.Settle(time.Second)
 		seen.want(t, "goes")
-		w.label(t, "goes", false)
-		settle(time.Second)
-		must(t, w.Delete(t.Context(), mapIn("goes")))
-		settle(time.Hour)
+		labelTenant(t, w, "goes", false)
+		rig.Settle(time.Second)
+		rig.Must(t, w.Delete(t.Context(), mapIn("goes")))
+		rig.Settle(time.Hour)
 		seen.want(t, "")
 		logged.want(t, "namespace is no longer watched namespace=goes finalizer=example.com/dns count=1 names=a")
 
-		w.label(t, "goes", true)
-		settle(time.Second)
+		labelTenant(t, w, "goes", true)
+		rig.Settle(time.Second)
 		seen.want(t, "clean-up")
 		if err := w.Get(t.Context(), mapIn("goes")); !apierrors.IsNotFound(err) {
 			t.Errorf("Get: %v; want that the object is gone", err)
 		}
-		must(t, stop())
+		rig.Must(t, stop())
 	})
 }
 
 func TestScope_refusesAnInvalidSelector(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := hark.New(newWorld(t).managerIn(informer.LabeledNamespaces("a b")), idle)
+		c := hark.New(managerIn(rig.New(t), informer.LabeledNamespaces("a b")), idle)
 		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "namespace selector") {
 			t.Errorf("Run: %v; want an error about the namespace selector", err)
 		}
@@ -447,13 +440,10 @@ func TestScope_refusesAnInvalidSelector(t *testing.T) {
 }
 
 // startShardedReplica starts a process that divides the cache.
-func startShardedReplica(t *testing.T, w world, shards int, namespaces informer.Namespaces, o hark.Options[corev1.ConfigMap]) (*hark.Controller[corev1.ConfigMap], func() error) {
-	client, err := kube.New(w.Config(), kube.Options{})
-	must(t, err)
-	t.Cleanup(client.CloseIdle)
-	w.client = client
-	c := hark.New(w.managerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: w.dividingElector(t, shards)}), o)
-	return c, start(t, c)
+func startShardedReplica(t *testing.T, w rig.Rig, shards int, namespaces informer.Namespaces, o hark.Options[corev1.ConfigMap]) (*hark.Controller[corev1.ConfigMap], func() error) {
+	w.Client = rig.Connect(t, w.Config())
+	c := hark.New(w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: dividingElector(t, w, shards)}), o)
+	return c, rig.Start(t, c)
 }
 
 func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
@@ -462,9 +452,9 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 		for _, shards := range []int{3, 32} {
 			t.Run(fmt.Sprintf("%d shards, selector %q", shards, selector), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					w := world{Server: harktest.StartWith(t, harktest.Options{InMemory: true, RequestLimit: 100_000})}
+					w := rig.NewWith(t, harktest.Options{InMemory: true, RequestLimit: 100_000})
 					for n := range tenants {
-						w.tenant(t, fmt.Sprint("ns-", n), true)
+						createTenant(t, w, fmt.Sprint("ns-", n), true)
 					}
 					o := hark.Options[corev1.ConfigMap]{
 						Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
@@ -481,11 +471,11 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 						}
 						c, stop := startShardedReplica(t, w, shards, informer.LabeledNamespaces(selector), o)
 						live, stops = append(live, c), append(stops, stop)
-						settle(10 * time.Second)
+						rig.Settle(10 * time.Second)
 						if n >= 3 {
-							must(t, stops[n-3]())
+							rig.Must(t, stops[n-3]())
 							live = live[1:]
-							settle(10 * time.Second)
+							rig.Settle(10 * time.Second)
 						}
 						total := 0
 						for _, c := range live {
@@ -495,7 +485,7 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 							t.Errorf("%d processes have %d objects; want %d", len(live), total, tenants)
 						}
 					}
-					if lists := w.requests(isListOfAll); lists > 15 {
+					if lists := countMapRequests(w, isListOfAll); lists > 15 {
 						t.Errorf("the rollout took %d lists; want at most 15", lists)
 					}
 				})
@@ -507,26 +497,26 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 // A further controller begins its first list while its process has no shard, and gets one before the list ends.
 func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.tenant(t, "a", false)
+		w := rig.New(t)
+		createTenant(t, w, "a", false)
 		w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
 		var seen lines
-		elector := w.dividingElector(t, 2)
-		start(t, hark.New(w.managerWith(hark.ManagerOptions{Replicas: elector}), notingValues(&seen)))
+		elector := dividingElector(t, w, 2)
+		rig.Start(t, hark.New(w.ManagerWith(hark.ManagerOptions{Replicas: elector}), notingValues(&seen)))
 		membership.Join(elector, func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen.want(t, "a")
 	})
 }
 
 func TestScope_aReplicaWithoutAnyRoleLeavesTheLeaseToAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.tenant(t, "a", true)
+		w := rig.New(t)
+		createTenant(t, w, "a", true)
 		var seen lines
-		for _, account := range []world{w.forbidding(t, isForConfigMaps), w} {
-			start(t, hark.New(account.electedManager(t, webTeam), notingValues(&seen)))
-			settle(time.Minute)
+		for _, account := range []rig.Rig{forbidding(w, isForConfigMaps), w} {
+			rig.Start(t, hark.New(electedManager(t, account, webTeam), notingValues(&seen)))
+			rig.Settle(time.Minute)
 		}
 		seen.want(t, "a")
 	})
@@ -536,16 +526,16 @@ func isForConfigMaps(r *http.Request) bool { return strings.HasSuffix(r.URL.Path
 
 func TestScope_aFailingNamespaceDoesNotKeepAReplicaFromWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.tenant(t, "broken", true)
-		w.tenant(t, "sound", true)
+		w := rig.New(t)
+		createTenant(t, w, "broken", true)
+		createTenant(t, w, "sound", true)
 		repair := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "broken", Code: http.StatusInternalServerError})
 		var seen lines
-		start(t, hark.New(w.electedManager(t, webTeam), notingValues(&seen)))
-		settle(time.Minute)
+		rig.Start(t, hark.New(electedManager(t, w, webTeam), notingValues(&seen)))
+		rig.Settle(time.Minute)
 		seen.want(t, "sound")
 		repair()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen.want(t, "broken")
 	})
 }
@@ -553,15 +543,15 @@ func TestScope_aFailingNamespaceDoesNotKeepAReplicaFromWork(t *testing.T) {
 // The server's cache may be behind the state that this process, or the last holder of a Lease, has handled.
 func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var seen lines
-		start(t, hark.New(w.managerIn(webTeam), notingValues(&seen)))
-		settle(time.Second)
+		rig.Start(t, hark.New(managerIn(w, webTeam), notingValues(&seen)))
+		rig.Settle(time.Second)
 		w.Inject(harktest.Fault{Resource: "configmaps", Code: http.StatusInternalServerError, Times: 2})
-		w.tenant(t, "late", true)
-		settle(time.Minute)
+		createTenant(t, w, "late", true)
+		rig.Settle(time.Minute)
 		seen.want(t, "late")
-		if n := w.requests(func(r harktest.Request) bool { return r.Query.Get("resourceVersion") == "0" }); n > 0 {
+		if n := countMapRequests(w, func(r harktest.Request) bool { return r.Query.Get("resourceVersion") == "0" }); n > 0 {
 			t.Errorf("%d requests accept any version", n)
 		}
 	})
@@ -570,18 +560,18 @@ func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
 func TestDivideCache_replicasWithoutARoleDoNotPassAShardBackAndForth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const tenants = 8 // enough for both shards
-		w := newWorld(t)
+		w := rig.New(t)
 		var controllers []*hark.Controller[corev1.ConfigMap]
-		for _, account := range []world{w, w.forbidding(t, isForConfigMaps), w.forbidding(t, isForConfigMaps)} {
-			manager := account.managerWith(hark.ManagerOptions{Namespaces: webTeam, Replicas: account.dividingElector(t, 2)})
+		for _, account := range []rig.Rig{w, forbidding(w, isForConfigMaps), forbidding(w, isForConfigMaps)} {
+			manager := account.ManagerWith(hark.ManagerOptions{Namespaces: webTeam, Replicas: dividingElector(t, account, 2)})
 			controllers = append(controllers, hark.New(manager, notingValues(new(lines))))
-			start(t, controllers[len(controllers)-1])
-			settle(10 * time.Second)
+			rig.Start(t, controllers[len(controllers)-1])
+			rig.Settle(10 * time.Second)
 		}
 		for n := range tenants {
-			w.tenant(t, fmt.Sprint("ns-", n), true)
+			createTenant(t, w, fmt.Sprint("ns-", n), true)
 		}
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if got := objectsOf(controllers[0]); got != tenants {
 			t.Errorf("the replica with the rights has %d objects; want %d", got, tenants)
 		}
@@ -590,34 +580,34 @@ func TestDivideCache_replicasWithoutARoleDoNotPassAShardBackAndForth(t *testing.
 
 func TestDivideCache_takesOneListForTheOnlyShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := world{Server: harktest.StartWith(t, harktest.Options{InMemory: true})}
-		w.tenant(t, "shop", true)
+		w := rig.NewWith(t, harktest.Options{InMemory: true})
+		createTenant(t, w, "shop", true)
 		c, stop := startShardedReplica(t, w, 1, informer.Namespaces{}, hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
-		settle(10 * time.Second)
-		if lists, objects := w.requests(isListOfAll), objectsOf(c); lists != 1 || objects != 1 {
+		rig.Settle(10 * time.Second)
+		if lists, objects := countMapRequests(w, isListOfAll), objectsOf(c); lists != 1 || objects != 1 {
 			t.Errorf("%d lists and %d objects; want one of each", lists, objects)
 		}
-		must(t, stop())
+		rig.Must(t, stop())
 	})
 }
 
 func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		w.tenant(t, "shop", true)
+		w := rig.New(t)
+		createTenant(t, w, "shop", true)
 		for n := range 20 {
 			m := mapIn("shop")
 			m.Name = fmt.Sprint("large-", n)
 			m.Data = map[string]string{"v": strings.Repeat("x", 10_000)}
-			must(t, w.Create(t.Context(), m))
+			rig.Must(t, w.Create(t.Context(), m))
 		}
 		startReplica := func(handlerTime time.Duration) (*hark.Controller[corev1.ConfigMap], func() error) {
-			elector, err := replicas.New(w.client, replicas.Options{Name: "test", Logger: quiet})
-			must(t, err)
-			manager := w.managerWith(hark.ManagerOptions{Replicas: elector})
+			elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Logger: rig.Quiet})
+			rig.Must(t, err)
+			manager := w.ManagerWith(hark.ManagerOptions{Replicas: elector})
 			c := hark.New(manager, hark.Options[corev1.ConfigMap]{
 				Filter: func(_, m *corev1.ConfigMap) bool {
 					if m.Data["v"] == "slow" {
@@ -628,55 +618,56 @@ func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					return hark.Result{}, nil
 				}})
-			stop := start(t, c)
-			settle(5 * time.Second)
+			stop := rig.Start(t, c)
+			rig.Settle(5 * time.Second)
 			return c, stop
 		}
 		_, stopHolder := startReplica(0)
 		next, stopNext := startReplica(28 * time.Second)
 		w.Inject(harktest.Fault{Resource: "configmaps", BytesPerSecond: 10_000})            // a list takes 20 s
 		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "list", Times: 1, Code: 500}) // the proof fails
-		w.setValue(t, "shop", "slow")
-		settle(time.Millisecond)
-		must(t, stopHolder())
+		setValue(t, w, "shop", "slow")
+		rig.Settle(time.Millisecond)
+		rig.Must(t, stopHolder())
 		for second := range 30 {
-			settle(time.Second)
+			rig.Settle(time.Second)
 			l := next.Status().Replicas.Leases[0]
 			if l.Reason == "NotSynced" || l.Working != (second >= 27) {
 				t.Errorf("after %d s: %+v; want a ready process that works after 28 s", second+1, l)
 			}
 		}
-		must(t, stopNext())
+		rig.Must(t, stopNext())
 	})
 }
 
 // Each namespace has its own watch of the optional kind, and they notice the change one after the other.
 func TestScope_followsAnOptionalKindInEachNamespaceAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for _, name := range []string{"quick", "slow", "forbidden"} {
-			w.tenant(t, name, true)
+			createTenant(t, w, name, true)
 		}
-		w = w.forbidding(t, func(r *http.Request) bool {
+		w = forbidding(w, func(r *http.Request) bool {
 			if strings.HasSuffix(r.URL.Path, "/slow/widgetry") {
 				time.Sleep(200 * time.Millisecond)
 			}
 			return strings.HasSuffix(r.URL.Path, "/forbidden/widgetry")
 		})
+
 		var seen lines
 		o := readingWidgets(&seen)
 		o.FieldSelector = "metadata.namespace=slow"
-		start(t, hark.New(w.managerIn(webTeam), o))
-		settle(time.Second)
+		rig.Start(t, hark.New(managerIn(w, webTeam), o))
+		rig.Settle(time.Second)
 		seen.want(t, "missing")
 
 		definition := widgetDefinition("Namespaced")
-		must(t, w.Create(t.Context(), definition))
-		settle(2 * time.Second)
+		rig.Must(t, w.Create(t.Context(), definition))
+		rig.Settle(2 * time.Second)
 		seen.wantLast(t, "not found")
-		settle(time.Hour)
-		must(t, w.Delete(t.Context(), definition))
-		settle(2 * time.Second)
+		rig.Settle(time.Hour)
+		rig.Must(t, w.Delete(t.Context(), definition))
+		rig.Settle(2 * time.Second)
 		seen.wantLast(t, "missing")
 	})
 }
@@ -694,23 +685,23 @@ func (l *lines) wantLast(t *testing.T, want string) {
 
 func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for n := range 20 {
-			w.tenant(t, fmt.Sprint("early-", n), true)
+			createTenant(t, w, fmt.Sprint("early-", n), true)
 		}
 		var seen lines
 		startShardedReplica(t, w, 4, webTeam, notingValues(&seen))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen = lines{}
 		w.ForgetRequests()
 		for n := range 3 {
 			name := fmt.Sprint("late-", n)
-			w.tenant(t, name, true)
-			settle(100 * time.Millisecond)
+			createTenant(t, w, name, true)
+			rig.Settle(100 * time.Millisecond)
 			seen.want(t, name)
 		}
-		settle(time.Minute)
-		if lists := w.requests(isListOfAll); lists > 0 {
+		rig.Settle(time.Minute)
+		if lists := countMapRequests(w, isListOfAll); lists > 0 {
 			t.Errorf("the labels took %d lists of all namespaces; want none", lists)
 		}
 	})
@@ -718,21 +709,21 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 
 // A kube-apiserver that starts forbids all requests until it has read the roles.
 func TestScope_keepsItsNamespacesAndWatchesIfTheServerForbidsAllForAMoment(t *testing.T) {
-	inEachPlacement(t, func(t *testing.T, w world) {
-		w.tenant(t, "a", true)
+	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
+		createTenant(t, w, "a", true)
 		var seen lines
-		start(t, hark.New(w.managerIn(webTeam), notingValues(&seen)))
-		settle(time.Minute)
+		rig.Start(t, hark.New(managerIn(w, webTeam), notingValues(&seen)))
+		rig.Settle(time.Minute)
 		seen.want(t, "a")
-		before := w.requests(isOpenWatch)
+		before := countMapRequests(w, isOpenWatch)
 		for range 2 {
 			lift := w.Inject(harktest.Fault{Code: http.StatusForbidden})
 			w.CloseWatches()
-			settle(3 * time.Second)
+			rig.Settle(3 * time.Second)
 			lift()
-			settle(time.Hour)
+			rig.Settle(time.Hour)
 			seen.want(t, "")
-			if after := w.requests(isOpenWatch); after != before {
+			if after := countMapRequests(w, isOpenWatch); after != before {
 				t.Errorf("%d watches are open; want %d as before", after, before)
 			}
 		}
@@ -741,13 +732,13 @@ func TestScope_keepsItsNamespacesAndWatchesIfTheServerForbidsAllForAMoment(t *te
 
 func TestScope_waitsForAMissingKindWithOneWatchOfDefinitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for _, name := range []string{"a", "b", "c"} {
-			w.tenant(t, name, true)
+			createTenant(t, w, name, true)
 		}
 		var seen lines
-		start(t, hark.New(w.managerIn(webTeam), readingWidgets(&seen)))
-		settle(time.Hour)
+		rig.Start(t, hark.New(managerIn(w, webTeam), readingWidgets(&seen)))
+		rig.Settle(time.Hour)
 		seen.want(t, "missing, missing, missing")
 		watches := 0
 		for _, r := range w.Requests() {
@@ -758,37 +749,38 @@ func TestScope_waitsForAMissingKindWithOneWatchOfDefinitions(t *testing.T) {
 		if watches != 1 {
 			t.Errorf("%d watches of definitions are open; want 1", watches)
 		}
-		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		settle(2 * time.Second)
+		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		rig.Settle(2 * time.Second)
 		seen.wantLast(t, "not found")
 	})
 }
 
 func TestScope_tellsAStartingServerFromAnOptionalKindWithRolesOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for n := range 20 {
-			w.tenant(t, fmt.Sprint("ns-", n), true)
+			createTenant(t, w, fmt.Sprint("ns-", n), true)
 		}
 		var isStarting atomic.Bool
-		w = w.forbidding(t, func(r *http.Request) bool {
+		w = forbidding(w, func(r *http.Request) bool {
 			return isStarting.Load() || r.URL.Path == "/apis/example.com/v1/widgetry"
 		})
+
 		var seen lines
 		o := readingWidgets(&seen)
 		o.FieldSelector = "metadata.namespace=ns-0"
-		start(t, hark.New(w.managerIn(webTeam), o))
-		settle(100 * time.Millisecond)
+		rig.Start(t, hark.New(managerIn(w, webTeam), o))
+		rig.Settle(100 * time.Millisecond)
 		seen.want(t, "missing")
 
 		isStarting.Store(true)
-		settle(2 * time.Second)
+		rig.Settle(2 * time.Second)
 		isStarting.Store(false)
-		settle(time.Hour)
+		rig.Settle(time.Hour)
 		seen.want(t, "")
 
-		must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		settle(2 * time.Second)
+		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		rig.Settle(2 * time.Second)
 		seen.wantLast(t, "not found")
 	})
 }

@@ -14,59 +14,54 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // startNodeAgent starts a controller of the pods of one node. It notes its calls and warnings.
-func startNodeAgent(t *testing.T, w world, node string, seen *lines) {
+func startNodeAgent(t *testing.T, w rig.Rig, node string, seen *lines) {
 	note := func(what string) hark.Reconcile[corev1.Pod] {
 		return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Pod) (hark.Result, error) {
 			seen.add(node + " " + what + " " + k.Name)
 			return hark.Result{}, nil
 		}
 	}
-	c := hark.New(w.loggingManager(slog.New(warnings{slog.DiscardHandler, seen})), hark.Options[corev1.Pod]{
+	c := hark.New(loggingManager(w, slog.New(warnings{slog.DiscardHandler, seen})), hark.Options[corev1.Pod]{
 		FieldSelector: "spec.nodeName=" + node,
 		Reconcile:     note("reconciles"),
 		Finalizer:     hark.Finalizer[corev1.Pod]{Name: ours, Cleanup: note("cleans"), SelectedOnly: true},
 	})
-	start(t, c)
-	settle(time.Second)
+	rig.Start(t, c)
+	rig.Settle(time.Second)
 }
 
-func (w world) createPodOn(t *testing.T, node, name string) *corev1.Pod {
+func createPodOn(t *testing.T, w rig.Rig, node, name string) *corev1.Pod {
 	pod := podNamed(name)
 	pod.Spec.NodeName = node
-	must(t, w.Create(t.Context(), pod))
-	settle(time.Second)
+	rig.Must(t, w.Create(t.Context(), pod))
+	rig.Settle(time.Second)
 	return pod
 }
 
 func TestSelectedOnly_receivesNothingOfOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var received atomic.Int64
-		config := w.Config()
-		config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		w = w.Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 			response, err := next.RoundTrip(r)
 			if err == nil {
 				flaky.OnRead(response, func(size int) { received.Add(int64(size)) })
 			}
 			return response, err
-		}))
-		var err error
-		w.client, err = kube.New(config, kube.Options{})
-		must(t, err)
-		t.Cleanup(w.client.CloseIdle)
+		})
 		var seen lines
 		startNodeAgent(t, w, "here", &seen)
-		w.createPodOn(t, "here", "a")
+		createPodOn(t, w, "here", "a")
 		seen.want(t, "here reconciles a")
 
 		received.Store(0)
-		must(t, w.Delete(t.Context(), w.createPodOn(t, "there", "b")))
-		settle(time.Second)
-		if watches := w.countRequests(isWatch); watches != 1 || received.Load() != 0 {
+		rig.Must(t, w.Delete(t.Context(), createPodOn(t, w, "there", "b")))
+		rig.Settle(time.Second)
+		if watches := countRequests(w, isWatch); watches != 1 || received.Load() != 0 {
 			t.Errorf("%d watches have received %d bytes; want one watch, and no byte", watches, received.Load())
 		}
 	})
@@ -74,16 +69,16 @@ func TestSelectedOnly_receivesNothingOfOtherNodes(t *testing.T) {
 
 func TestSelectedOnly_letsTheAgentsOfAllNodesUseOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var seen lines
 		startNodeAgent(t, w, "here", &seen)
 		startNodeAgent(t, w, "there", &seen)
-		a, b, c := w.createPodOn(t, "here", "a"), w.createPodOn(t, "there", "b"), w.createPodOn(t, "down", "c")
-		must(t, w.Change(t.Context(), c, func() { c.Finalizers = []string{ours} }))
+		a, b, c := createPodOn(t, w, "here", "a"), createPodOn(t, w, "there", "b"), createPodOn(t, w, "down", "c")
+		rig.Must(t, w.Change(t.Context(), c, func() { c.Finalizers = []string{ours} }))
 		seen.want(t, "here reconciles a, there reconciles b")
 		for pod, want := range map[*corev1.Pod]int{a: 0, b: 0, c: 1} {
-			must(t, w.Delete(t.Context(), pod))
-			settle(time.Second)
+			rig.Must(t, w.Delete(t.Context(), pod))
+			rig.Settle(time.Second)
 			left := podNamed(pod.Name)
 			_ = w.Get(t.Context(), left) // a pod that is gone has no finalizer
 			wantEqual(t, len(left.Finalizers), want)
@@ -113,11 +108,11 @@ func TestSelectedOnly_warnsOfAnObjectThatLeavesAndDoesNotCleanItUp(t *testing.T)
 
 func TestSelectedOnly_cleansUpAnObjectThatHasVanished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var seen lines
 		startNodeAgent(t, w, "here", &seen)
-		must(t, w.Drop(w.createPodOn(t, "here", "a")))
-		settle(time.Minute)
+		rig.Must(t, w.Drop(createPodOn(t, w, "here", "a")))
+		rig.Settle(time.Minute)
 		seen.want(t, "here cleans a, here reconciles a")
 	})
 }

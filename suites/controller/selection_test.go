@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
 
@@ -21,21 +22,21 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 	for _, elects := range []bool{false, true} {
 		t.Run(fmt.Sprintf("with a Lease %t", elects), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := rig.New(t)
 				var elector *replicas.Elector
 				if elects {
 					var err error
-					elector, err = replicas.New(w.client, replicas.Options{Name: "x", Logger: quiet})
-					must(t, err)
+					elector, err = replicas.New(w.Client, replicas.Options{Name: "x", Logger: rig.Quiet})
+					rig.Must(t, err)
 				}
 				for _, namespace := range []string{"shop", "web"} {
-					must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
-					m := configMap("m")
+					rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+					m := rig.ConfigMap("m")
 					m.Namespace = namespace
-					must(t, w.Create(t.Context(), m))
+					rig.Must(t, w.Create(t.Context(), m))
 				}
 				var seen lines
-				manager := w.managerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("shop"), Replicas: elector})
+				manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("shop"), Replicas: elector})
 				c := hark.New(manager, hark.Options[corev1.ConfigMap]{
 					Watches: []hark.Watch{watches(func(_ *hark.Cache, n *corev1.Namespace) []hark.Key {
 						return []hark.Key{{Namespace: n.Name, Name: "m"}}
@@ -44,12 +45,12 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 						seen.add(fmt.Sprintf("%s %t", k, m != nil))
 						return hark.Result{}, nil
 					}})
-				start(t, c)
-				settle(time.Minute)
+				rig.Start(t, c)
+				rig.Settle(time.Minute)
 				seen.want(t, "shop/m true")
 				c.Enqueue(hark.Key{Namespace: "web", Name: "m"}, 0)
 				c.Enqueue(hark.Key{Namespace: "shop", Name: "m"}, 0)
-				settle(time.Second)
+				rig.Settle(time.Second)
 				seen.want(t, "shop/m true")
 			})
 		})
@@ -59,33 +60,33 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 // The owner exists, but the selector leaves it out. Reconcile would take it for deleted.
 func TestOwns_runsOnlySelectedOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var secrets []*corev1.Secret
 		for _, team := range []string{"red", "blue"} {
-			m := configMap(team)
+			m := rig.ConfigMap(team)
 			m.Labels = map[string]string{"team": team}
-			must(t, w.Create(t.Context(), m))
+			rig.Must(t, w.Create(t.Context(), m))
 			s := secret("default", team, "new")
 			s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(m, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
-			must(t, w.Create(t.Context(), s))
+			rig.Must(t, w.Create(t.Context(), s))
 			secrets = append(secrets, s)
 		}
 		var seen lines
-		start(t, hark.New(w.manager("default"), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
 			LabelSelector: "team=red", Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				return hark.Result{}, nil
 			}}))
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.want(t, "red true")
 		for _, s := range secrets {
-			must(t, w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"new": nil} }))
+			rig.Must(t, w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"new": nil} }))
 		}
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.want(t, "red true")
-		must(t, w.Delete(t.Context(), configMap("red")))
-		settle(time.Second)
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("red")))
+		rig.Settle(time.Second)
 		seen.want(t, "red false")
 	})
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // counting returns a Reconcile that counts its calls.
@@ -25,17 +26,17 @@ func counting(calls *atomic.Int32) hark.Reconcile[corev1.ConfigMap] {
 	}
 }
 
-func (w world) managerSharing(f *informer.Factory) *hark.Manager {
-	return w.managerWith(hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
+func managerSharing(w rig.Rig, f *informer.Factory) *hark.Manager {
+	return w.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
 }
 
 // startFactory runs a factory with an informer of ConfigMaps. stop waits for the end of Run.
-func startFactory(t *testing.T, w world) (f *informer.Factory, maps *informer.Informer[corev1.ConfigMap], stop func() error) {
-	f = informer.NewFactory(w.client, informer.Options{Logger: quiet})
+func startFactory(t *testing.T, w rig.Rig) (f *informer.Factory, maps *informer.Informer[corev1.ConfigMap], stop func() error) {
+	f = informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 	maps, err := informer.For[corev1.ConfigMap](t.Context(), f)
-	must(t, err)
-	stop = startFunc(t, f.Run)
-	settle(time.Second)
+	rig.Must(t, err)
+	stop = rig.Start(t, f)
+	rig.Settle(time.Second)
 	return f, maps, stop
 }
 
@@ -47,20 +48,20 @@ func readyz(m *hark.Manager) int {
 
 func TestFactory_outlivesItsFirstController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		w := rig.New(t)
+		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		var calls atomic.Int32
-		firstManager := w.managerSharing(f)
+		firstManager := managerSharing(w, f)
 		first := hark.New(firstManager, hark.Options[corev1.ConfigMap]{Reconcile: nothing})
-		secondManager := w.managerSharing(f)
+		secondManager := managerSharing(w, f)
 		second := hark.New(secondManager, hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)})
-		stopFirst := start(t, first)
-		settle(time.Second)
-		start(t, second)
-		settle(time.Second)
-		must(t, stopFirst())
-		must(t, w.Create(t.Context(), configMap("a")))
-		settle(time.Second)
+		stopFirst := rig.Start(t, first)
+		rig.Settle(time.Second)
+		rig.Start(t, second)
+		rig.Settle(time.Second)
+		rig.Must(t, stopFirst())
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(time.Second)
 
 		if _, err := hark.Get[corev1.ConfigMap](t.Context(), second.Cache(), keyA); err != nil || calls.Load() != 1 || readyz(secondManager) != http.StatusOK {
 			t.Errorf("the second controller: Get = %v, %d reconciles, /readyz %d", err, calls.Load(), readyz(secondManager))
@@ -73,16 +74,16 @@ func TestFactory_outlivesItsFirstController(t *testing.T) {
 
 func TestFactory_endsBeforeItsController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		f, maps, stopFactory := startFactory(t, w)
 		var calls, events atomic.Int32
 		_, err := maps.AddHandler(informer.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { events.Add(1) }})
-		must(t, err)
-		start(t, hark.New(w.managerSharing(f), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)}))
-		settle(time.Second)
-		must(t, stopFactory())
-		must(t, w.Create(t.Context(), configMap("a")))
-		settle(time.Second)
+		rig.Must(t, err)
+		rig.Start(t, hark.New(managerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)}))
+		rig.Settle(time.Second)
+		rig.Must(t, stopFactory())
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(time.Second)
 		if _, err := maps.Get(t.Context(), keyA); !errors.Is(err, informer.ErrStopped) || calls.Load() != 1 || events.Load() != 0 {
 			t.Errorf("Get = %v, %d reconciles, %d events; want ErrStopped, 1 and 0", err, calls.Load(), events.Load())
 		}
@@ -91,8 +92,8 @@ func TestFactory_endsBeforeItsController(t *testing.T) {
 
 func TestRun_leavesNothingInAFactory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a", "v", "1")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "v", "1")))
 		f, maps, _ := startFactory(t, w)
 		var calls atomic.Int32
 		options := hark.Options[corev1.ConfigMap]{
@@ -101,13 +102,13 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 			Indexes:   []hark.Index{hark.IndexField("v", func(*corev1.ConfigMap) []string { calls.Add(1); return nil })},
 		}
 		for range 5 {
-			stop := start(t, hark.New(w.managerSharing(f), options))
-			settle(time.Second)
-			must(t, stop())
+			stop := rig.Start(t, hark.New(managerSharing(w, f), options))
+			rig.Settle(time.Second)
+			rig.Must(t, stop())
 		}
 		calls.Store(0)
-		must(t, w.Update(t.Context(), configMap("a", "v", "2")))
-		settle(time.Second)
+		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "v", "2")))
+		rig.Settle(time.Second)
 		if handlers := maps.Status().Handlers; len(handlers) > 0 || calls.Load() > 0 {
 			t.Errorf("%d handlers are left, and an update calls %d filters and indexes", len(handlers), calls.Load())
 		}
@@ -116,11 +117,11 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 
 func TestRun_endsAllControllersIfOneCannotWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		options := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}, Reconcile: nothing}
-		start(t, hark.New(w.manager(), options))
-		settle(time.Second)
-		manager := w.manager()
+		rig.Start(t, hark.New(w.Manager(), options))
+		rig.Settle(time.Second)
+		manager := w.Manager()
 		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "healthy", Reconcile: nothing})
 		hark.New(manager, options)
 
@@ -134,8 +135,8 @@ func TestRun_endsAllControllersIfOneCannotWork(t *testing.T) {
 
 func TestRun_rejectsAFactoryOfAnotherClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := informer.NewFactory(newWorld(t).client, informer.Options{})
-		manager := hark.NewManager(newWorld(t).client, hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
+		f := informer.NewFactory(rig.New(t).Client, informer.Options{})
+		manager := hark.NewManager(rig.New(t).Client, hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
 		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "another client") {
 			t.Errorf("Run = %v", err)

@@ -19,12 +19,11 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // breakWatches ends all watches, and refuses those that match a fault and their lists until mend is called.
-func (w world) breakWatches(f harktest.Fault) (mend func()) {
+func breakWatches(w rig.Rig, f harktest.Fault) (mend func()) {
 	f.Verb = "watch"
 	liftWatches := w.Inject(f)
 	f.Verb = "list"
@@ -52,7 +51,7 @@ func readingSecret(seen *lines) hark.Options[corev1.ConfigMap] {
 func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 	inSet := func() informer.Namespaces {
 		set := informer.NewNamespaceSet()
-		must(t, set.Set("default"))
+		rig.Must(t, set.Set("default"))
 		return set.Namespaces()
 	}
 	for name, namespaces := range map[string]func() informer.Namespaces{
@@ -63,18 +62,18 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 		for _, code := range []int{401, 429, 500, 403} {
 			t.Run(fmt.Sprint(name, ", ", code), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					w := newWorld(t)
+					w := rig.New(t)
 					var s starts
 					var seen lines
-					manager := w.managerWith(hark.ManagerOptions{Namespaces: namespaces(), Logger: s.logger()})
+					manager := w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces(), Logger: s.logger()})
 					c := hark.New(manager, readingSecret(&seen))
-					start(t, c)
-					settle(time.Minute)
-					mend := w.breakWatches(harktest.Fault{Resource: "secrets", Code: code})
-					settle(45 * time.Second)
-					must(t, w.Create(t.Context(), secret("default", "a", "")))
-					must(t, w.Create(t.Context(), configMap("a")))
-					settle(time.Minute)
+					rig.Start(t, c)
+					rig.Settle(time.Minute)
+					mend := breakWatches(w, harktest.Fault{Resource: "secrets", Code: code})
+					rig.Settle(45 * time.Second)
+					rig.Must(t, w.Create(t.Context(), secret("default", "a", "")))
+					rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+					rig.Settle(time.Minute)
 					seen.want(t, "")
 					if _, err := hark.List[corev1.Secret](t.Context(), c.Cache(), hark.InNamespace("default")); !errors.Is(err, hark.ErrNotSynced) {
 						t.Errorf("List returned %v; want ErrNotSynced", err)
@@ -84,7 +83,7 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 						t.Errorf("the status says %q, and /readyz %d", status.Waiting, readyz(manager))
 					}
 					mend()
-					settle(40 * time.Second) // the longest pause of a watch
+					rig.Settle(40 * time.Second) // the longest pause of a watch
 					seen.dropRepeats()
 					seen.want(t, "default/a found true")
 					if len(s.logged("ERROR")) > 0 || c.Status().Counts.Failures > 0 || readyz(manager) != http.StatusOK {
@@ -98,18 +97,18 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 
 func TestStaleCache_ofOneNamespaceStopsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var s starts
 		var seen lines
-		manager := w.loggingManager(s.logger(), "default", "kube-system")
+		manager := loggingManager(w, s.logger(), "default", "kube-system")
 		c := hark.New(manager, readingSecret(&seen))
-		start(t, c)
-		settle(time.Minute)
-		w.breakWatches(harktest.Fault{Resource: "secrets", Namespace: "kube-system", Code: 403})
-		settle(time.Minute)
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
+		breakWatches(w, harktest.Fault{Resource: "secrets", Namespace: "kube-system", Code: 403})
+		rig.Settle(time.Minute)
 		createMany(t, w, "default", "m", 1)
 		createMany(t, w, "kube-system", "m", 1)
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.want(t, "default/m0 found false")
 		if readyz(manager) != http.StatusOK || len(s.logged("cache is stale")) != 1 {
 			t.Errorf("/readyz says %d, and the log %q; want 200, and one line", readyz(manager), s.logged(""))
@@ -119,19 +118,19 @@ func TestStaleCache_ofOneNamespaceStopsNoOther(t *testing.T) {
 
 func TestStaleCache_ofTheOwnKindKeepsItsKeysFromRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var calls atomic.Int32
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)})
-		start(t, c)
-		settle(time.Minute)
-		mend := w.breakWatches(harktest.Fault{Code: 503})
-		settle(time.Minute)
-		must(t, c.Enqueue(keyA, 0))
-		settle(time.Minute)
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)})
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
+		mend := breakWatches(w, harktest.Fault{Code: 503})
+		rig.Settle(time.Minute)
+		rig.Must(t, c.Enqueue(keyA, 0))
+		rig.Settle(time.Minute)
 		during := calls.Load()
 		mend()
-		settle(45 * time.Second)
+		rig.Settle(45 * time.Second)
 		if during != 1 || calls.Load() != 2 {
 			t.Errorf("%d reconciles during the failure, and %d after it; want 1 and 2", during, calls.Load())
 		}
@@ -140,40 +139,33 @@ func TestStaleCache_ofTheOwnKindKeepsItsKeysFromRunning(t *testing.T) {
 
 func TestStaleCache_isNotOneThatFollowsByLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		w.Inject(harktest.Fault{Verb: "watch", Code: 403})
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
-		start(t, c)
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		rig.Start(t, c)
 		for i := range 600 {
-			settle(time.Second)
+			rig.Settle(time.Second)
 			list[corev1.ConfigMap](t, c.Cache())
 			if i > 300 {
-				must(t, w.Put(configMap("a", "n", fmt.Sprint(i))))
+				rig.Must(t, w.Put(rig.ConfigMap("a", "n", fmt.Sprint(i))))
 			}
 		}
 	})
 }
 
-// newWorldWithoutEtcd returns a world that can list only from the server's cache, which may be old.
-func newWorldWithoutEtcd(t *testing.T) world {
-	w := newWorld(t)
-	config := w.Config()
-	config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+// newRigWithoutEtcd returns a rig that can list only from the server's cache, which may be old.
+func newRigWithoutEtcd(t *testing.T) rig.Rig {
+	return rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 		if strings.HasSuffix(r.URL.Path, "/configmaps") && r.URL.Query().Get("resourceVersion") == "" {
 			return &http.Response{StatusCode: http.StatusGatewayTimeout, Body: http.NoBody, Request: r}, nil
 		}
 		return next.RoundTrip(r)
-	}))
-	var err error
-	w.client, err = kube.New(config, kube.Options{})
-	must(t, err)
-	t.Cleanup(w.client.CloseIdle)
-	return w
+	})
 }
 
 func TestController_neverStartsFromAListThatMayBeOld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := hark.New(newWorldWithoutEtcd(t).manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		c := hark.New(newRigWithoutEtcd(t).Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		if err := c.Run(ctx); err == nil || chans.IsClosed(c.Synced()) {
@@ -184,26 +176,26 @@ func TestController_neverStartsFromAListThatMayBeOld(t *testing.T) {
 
 func TestRestore_hidesNoObjectThatTheProcessHadDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		m := configMap("a", "v", "backup")
-		must(t, w.Create(t.Context(), m))
+		w := rig.New(t)
+		m := rig.ConfigMap("a", "v", "backup")
+		rig.Must(t, w.Create(t.Context(), m))
 		var last atomic.Value
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				last.Store(describe(k, m))
 				return hark.Result{}, nil
 			}}))
-		settle(time.Minute)
-		must(t, w.clientset().CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
+		rig.Must(t, w.Clientset().CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
+		rig.Settle(time.Minute)
 
-		mend := w.breakWatches(harktest.Fault{Code: 503})
-		settle(time.Second)
-		must(t, w.Put(m)) // with its old UID
-		must(t, w.Create(t.Context(), secret("default", "later", "")))
+		mend := breakWatches(w, harktest.Fault{Code: 503})
+		rig.Settle(time.Second)
+		rig.Must(t, w.Put(m)) // with its old UID
+		rig.Must(t, w.Create(t.Context(), secret("default", "later", "")))
 		w.Compact()
 		mend()
-		settle(30 * time.Second)
+		rig.Settle(30 * time.Second)
 		if last.Load() != "a present backup" {
 			t.Errorf("the last reconcile got %q; want the restored object", last.Load())
 		}
@@ -213,23 +205,23 @@ func TestRestore_hidesNoObjectThatTheProcessHadDeleted(t *testing.T) {
 // The watch of Secrets hangs at a version that the restored server does not have yet.
 func TestRestore_thatOneInformerFindsMakesTheOthersList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for i := range 50 {
-			must(t, w.Put(configMap("a", "n", fmt.Sprint(i))))
+			rig.Must(t, w.Put(rig.ConfigMap("a", "n", fmt.Sprint(i))))
 		}
 		phantom := secret("default", "phantom", "")
-		must(t, w.Create(t.Context(), phantom))
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]()}})
-		start(t, c)
-		settle(time.Minute)
+		rig.Must(t, w.Create(t.Context(), phantom))
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]()}})
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true, Times: 1})
 		w.CloseWatches()
-		settle(time.Second)
-		must(t, w.Drop(phantom))
+		rig.Settle(time.Second)
+		rig.Must(t, w.Drop(phantom))
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true, Times: 1})
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "configmaps", Code: 410, Times: 1})
 		w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 1})
-		settle(30 * time.Second)
+		rig.Settle(30 * time.Second)
 		if secrets := list[corev1.Secret](t, c.Cache()); len(secrets) > 0 {
 			t.Errorf("the cache still has %s", secrets[0].Name)
 		}
@@ -239,23 +231,23 @@ func TestRestore_thatOneInformerFindsMakesTheOthersList(t *testing.T) {
 // The versions of the restored server pass the old ones soon after the informer has connected again.
 func TestRestore_isFoundWhenTheServerReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		for i := range 50 {
-			must(t, w.Put(configMap("phantom", "n", fmt.Sprint(i))))
+			rig.Must(t, w.Put(rig.ConfigMap("phantom", "n", fmt.Sprint(i))))
 		}
-		c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
-		start(t, c)
-		settle(time.Minute)
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		up := w.GoDown()
-		settle(5 * time.Second)
-		must(t, w.Drop(configMap("phantom")))
+		rig.Settle(5 * time.Second)
+		rig.Must(t, w.Drop(rig.ConfigMap("phantom")))
 		w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 1})
-		must(t, up())
-		settle(10 * time.Second)
+		rig.Must(t, up())
+		rig.Settle(10 * time.Second)
 		for i := range 100 {
-			must(t, w.Put(secret("default", "other", fmt.Sprint(i))))
+			rig.Must(t, w.Put(secret("default", "other", fmt.Sprint(i))))
 		}
-		settle(10 * time.Minute)
+		rig.Settle(10 * time.Minute)
 		if maps := list[corev1.ConfigMap](t, c.Cache()); len(maps) > 0 {
 			t.Errorf("the cache still has %s", maps[0].Name)
 		}
@@ -264,16 +256,16 @@ func TestRestore_isFoundWhenTheServerReturns(t *testing.T) {
 
 func TestAllowStale_goesOnWithAnOldCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorldWithoutEtcd(t)
+		w := newRigWithoutEtcd(t)
 		var seen lines
-		manager := w.managerWith(hark.ManagerOptions{Cache: hark.CacheOptions{AllowStale: true}})
+		manager := w.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{AllowStale: true}})
 		c := hark.New(manager, readingSecret(&seen))
-		start(t, c)
-		settle(time.Minute)
-		w.breakWatches(harktest.Fault{Resource: "secrets", Code: 403})
-		settle(time.Minute)
-		must(t, w.Create(t.Context(), configMap("a")))
-		settle(time.Second)
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
+		breakWatches(w, harktest.Fault{Resource: "secrets", Code: 403})
+		rig.Settle(time.Minute)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(time.Second)
 		seen.want(t, "default/a found false")
 		if readyz(manager) != http.StatusOK || !c.Status().Informers[1].Reflector.Stale {
 			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", readyz(manager), c.Status().Informers[1].Reflector)

@@ -15,12 +15,13 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 )
 
 // reading is a controller of ConfigMaps whose reconciles call a function.
 type reading struct {
-	world
+	rig.Rig
 	*hark.Controller[corev1.ConfigMap]
 	t       *testing.T
 	runs    lines // the names of the keys
@@ -37,12 +38,12 @@ func (r *reading) Attach(c observe.Controller) observe.Hooks {
 type readFunc func(context.Context, *hark.Cache, *corev1.ConfigMap) error
 
 // startReading creates the ConfigMap "a", and waits for its reconcile. Without Watches it reads Secrets.
-func startReading(t *testing.T, w world, o hark.Options[corev1.ConfigMap], read readFunc) *reading {
+func startReading(t *testing.T, w rig.Rig, o hark.Options[corev1.ConfigMap], read readFunc) *reading {
 	return startReadingWith(t, w, hark.ManagerOptions{}, o, read)
 }
 
-func startReadingWith(t *testing.T, w world, shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap], read readFunc) *reading {
-	r := &reading{world: w, t: t}
+func startReadingWith(t *testing.T, w rig.Rig, shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap], read readFunc) *reading {
+	r := &reading{Rig: w, t: t}
 	if o.Watches == nil {
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 	}
@@ -51,9 +52,9 @@ func startReadingWith(t *testing.T, w world, shared hark.ManagerOptions, o hark.
 		r.runs.add(k.Name)
 		return hark.Result{}, read(ctx, c, m)
 	}
-	must(t, w.Create(t.Context(), configMap("a")))
-	r.Controller = hark.New(w.managerWith(shared), o)
-	r.stop = start(t, r.Controller)
+	rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+	r.Controller = hark.New(w.ManagerWith(shared), o)
+	r.stop = rig.Start(t, r.Controller)
 	r.after(nil, "a")
 	return r
 }
@@ -61,8 +62,8 @@ func startReadingWith(t *testing.T, w world, shared hark.ManagerOptions, o hark.
 // after checks the error of a write, and the reconciles that follow it.
 func (r *reading) after(err error, runs ...string) {
 	r.t.Helper()
-	must(r.t, err)
-	settle(2 * time.Second)
+	rig.Must(r.t, err)
+	rig.Settle(2 * time.Second)
 	r.runs.want(r.t, strings.Join(runs, ", "))
 }
 
@@ -89,7 +90,7 @@ func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 			return ctx
 		}}
 		shared := hark.ManagerOptions{Observers: []observe.Observer{started}}
-		r := startReadingWith(t, newWorld(t), shared, hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+		r := startReadingWith(t, rig.New(t), shared, hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 			_, _ = getSecret(ctx, c, "x")
 			return nil
 		})
@@ -99,7 +100,7 @@ func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 		r.after(r.Update(t.Context(), secret("default", "x", "blue")), "a")
 		r.after(r.Delete(t.Context(), secret("default", "x", "")), "a")
 		causes.want(t, "a false, x true, x true, x true")
-		r.after(r.Delete(t.Context(), configMap("a")), "a")
+		r.after(r.Delete(t.Context(), rig.ConfigMap("a")), "a")
 		r.wantReads("")
 		r.after(r.Create(t.Context(), secret("default", "x", "red")))
 	})
@@ -108,10 +109,10 @@ func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 	parse := func(text string) hark.ListOption {
 		selector, err := labels.Parse(text)
-		must(t, err)
+		rig.Must(t, err)
 		return hark.MatchingLabelsSelector(selector)
 	}
-	owner := configMap("owner")
+	owner := rig.ConfigMap("owner")
 	owner.UID = "red"
 	for name, options := range map[string][]hark.ListOption{
 		"label":          {parse("team=red")},
@@ -126,7 +127,7 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				index := hark.IndexField("team", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
 				o := hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}
-				r := startReading(t, newWorld(t), o, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+				r := startReading(t, rig.New(t), o, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 					_, err := hark.List[corev1.Secret](ctx, c, options...)
 					return err
 				})
@@ -151,7 +152,7 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 
 func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		r := startReading(t, w, hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) (err error) {
 			if m.Data["read"] == "" {
 				return nil
@@ -162,7 +163,7 @@ func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
 			}
 			return err
 		})
-		r.after(r.Update(t.Context(), configMap("a", "read", "x")), "a", "a")
+		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "x")), "a", "a")
 	})
 }
 
@@ -170,7 +171,7 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caches := make(chan *hark.Cache, 10)
 		o := hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}}
-		r := startReading(t, newWorld(t), o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
+		r := startReading(t, rig.New(t), o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 			caches <- c
 			if m == nil {
 				_, err := getSecret(ctx, c, "gone")
@@ -184,19 +185,19 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 			}
 			return nil
 		})
-		r.after(r.Update(t.Context(), configMap("a", "read", "x y x")), "a")
+		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "x y x")), "a")
 		r.wantReads("Secret default/x; Secret default/y")
-		r.after(r.Update(t.Context(), configMap("a", "read", "y z", "fail", "yes")), "a")
+		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "y z", "fail", "yes")), "a")
 		r.wantReads("Secret default/x; Secret default/y; Secret default/z")
 		r.after(r.Create(t.Context(), secret("default", "x", "red")), "a") // it wakes the parked key
-		r.after(r.Update(t.Context(), configMap("a", "read", "z")), "a")
+		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "z")), "a")
 		r.after(r.Delete(t.Context(), secret("default", "x", "red")))
 		for len(caches) > 0 {
 			_, _ = getSecret(t.Context(), <-caches, "late")
 		}
 		_, _ = getSecret(t.Context(), r.Cache(), "outside")
 		r.wantReads("Secret default/z")
-		r.after(r.Delete(t.Context(), configMap("a")), "a") // and is parked without an object
+		r.after(r.Delete(t.Context(), rig.ConfigMap("a")), "a") // and is parked without an object
 		r.wantReads("")
 	})
 }
@@ -208,8 +209,8 @@ func TestReads_wakeAParkedCleanupAndGoWithTheObject(t *testing.T) {
 			_, err := getSecret(ctx, c, "x")
 			return hark.Result{}, err
 		}
-		r := startReading(t, newWorld(t), o, func(context.Context, *hark.Cache, *corev1.ConfigMap) error { return nil })
-		r.after(r.Delete(t.Context(), configMap("a")))
+		r := startReading(t, rig.New(t), o, func(context.Context, *hark.Cache, *corev1.ConfigMap) error { return nil })
+		r.after(r.Delete(t.Context(), rig.ConfigMap("a")))
 		r.wantReads("Secret default/x")
 		r.after(r.Create(t.Context(), secret("default", "x", "red")))
 		r.wantReads("")
@@ -226,17 +227,17 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 		shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"),
 			Observers: []observe.Observer{hooks{Changed: func(c observe.Cause) { changes.add(c.Key.Name) }}}}
 		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch}, Filter: func(_, _ *corev1.ConfigMap) bool { return false }}
-		r := startReadingWith(t, newWorld(t), shared, o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
+		r := startReadingWith(t, rig.New(t), shared, o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 			if m.Name == "a" {
 				_, _ = hark.Get[corev1.ConfigMap](ctx, c, hark.Key{Namespace: "default", Name: "b"})
 			}
 			return nil
 		})
-		must(t, r.Create(t.Context(), configMap("b")))
-		settle(time.Second)
+		rig.Must(t, r.Create(t.Context(), rig.ConfigMap("b")))
+		rig.Settle(time.Second)
 		r.runs.want(t, "a, b")
-		r.after(r.Update(t.Context(), configMap("b", "y", "1")))
-		r.after(r.Update(t.Context(), configMap("b", "x", "1")), "a")
+		r.after(r.Update(t.Context(), rig.ConfigMap("b", "y", "1")))
+		r.after(r.Update(t.Context(), rig.ConfigMap("b", "x", "1")), "a")
 		changes.want(t, "b, b, b")
 	})
 }
@@ -245,7 +246,7 @@ func TestReads_hideTheValuesInAnIndexOfSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		index := hark.IndexField("token", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
 		o := hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}
-		r := startReading(t, newWorld(t), o, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+		r := startReading(t, rig.New(t), o, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 			_, err := hark.List[corev1.Secret](ctx, c, hark.InNamespace("default"), hark.MatchingLabels(map[string]string{"a": "b"}), hark.MatchingField("token", "swordfish"))
 			return err
 		})
@@ -255,12 +256,12 @@ func TestReads_hideTheValuesInAnIndexOfSecrets(t *testing.T) {
 
 func TestReads_goWithTheTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := startReading(t, newWorld(t), hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+		r := startReading(t, rig.New(t), hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 			_, _ = getSecret(ctx, c, "x")
 			return nil
 		})
 		r.wantReads("Secret default/x")
-		must(t, r.stop())
+		rig.Must(t, r.stop())
 		r.wantReads("")
 	})
 }

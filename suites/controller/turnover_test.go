@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -29,17 +30,17 @@ import (
 
 // sharedOptions returns options with a Factory and an Elector.
 func sharedOptions(t *testing.T, client *kube.Client) hark.ManagerOptions {
-	elector, err := replicas.New(client, replicas.Options{Name: "x", Logger: quiet})
-	must(t, err)
-	f := informer.NewFactory(client, informer.Options{Logger: quiet})
-	return hark.ManagerOptions{Replicas: elector, Logger: quiet, Cache: hark.CacheOptions{Factory: f}}
+	elector, err := replicas.New(client, replicas.Options{Name: "x", Logger: rig.Quiet})
+	rig.Must(t, err)
+	f := informer.NewFactory(client, informer.Options{Logger: rig.Quiet})
+	return hark.ManagerOptions{Replicas: elector, Logger: rig.Quiet, Cache: hark.CacheOptions{Factory: f}}
 }
 
 // usage is what a process holds at rest.
 type usage struct{ goroutines, watches, heap int }
 
 func measureUsage(watches *atomic.Int32) usage {
-	settle(time.Minute)
+	rig.Settle(time.Minute)
 	runtime.GC()
 	runtime.GC() // the first one only ages the pools
 	var m runtime.MemStats
@@ -53,7 +54,7 @@ func measureUsage(watches *atomic.Int32) usage {
 func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true, RequestLimit: 1, History: 10})
-		must(t, server.Create(t.Context(), configMap("a")))
+		rig.Must(t, server.Create(t.Context(), rig.ConfigMap("a")))
 		var watches, calls atomic.Int32
 		config := server.Config()
 		config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
@@ -63,12 +64,10 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 			}
 			return next.RoundTrip(r)
 		}))
-		client, err := kube.New(config, kube.Options{})
-		must(t, err)
-		t.Cleanup(client.CloseIdle)
+		client := rig.Connect(t, config)
 		board, registry := dash.New(dash.Options{}), prometheus.NewRegistry()
 		collector, err := metrics.New(registry, metrics.Options{})
-		must(t, err)
+		rig.Must(t, err)
 		shared := sharedOptions(t, client)
 		shared.Observers = []observe.Observer{board, collector}
 		manager := hark.NewManager(client, shared)
@@ -80,7 +79,7 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 				name := fmt.Sprint("guest", round)
 				o := hark.Options[corev1.ConfigMap]{Name: name, Reconcile: counting(&calls), Watches: []hark.Watch{hark.Owns[corev1.Secret]().InNamespaces(name)}}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-				must(t, hark.New(manager, o).Run(ctx))
+				rig.Must(t, hark.New(manager, o).Run(ctx))
 				if hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: nothing, LabelSelector: "!!"}).Run(ctx) == nil {
 					t.Fatal("Run accepts an invalid selector")
 				}
@@ -100,15 +99,15 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 			}
 		}
 
-		stop := start(t, hark.New(manager, idle))
+		stop := rig.Start(t, hark.New(manager, idle))
 		check(run(20), run(480))
-		must(t, stop())
+		rig.Must(t, stop())
 		check(run(20), run(480))
 		if n := watches.Load(); n != 0 {
 			t.Errorf("%d watches are open", n)
 		}
 		families, err := registry.Gather()
-		must(t, err)
+		rig.Must(t, err)
 		page := httptest.NewRecorder()
 		board.ServeHTTP(page, httptest.NewRequest(http.MethodGet, "http://localhost/api/state", nil))
 		if page.Code != http.StatusOK || strings.Contains(fmt.Sprint(families)+page.Body.String(), "guest") {
@@ -119,28 +118,28 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 
 func TestRun_addsAControllerWithoutRightsAndTheOthersWorkOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var first, second atomic.Int32
-		manager := hark.NewManager(w.client, sharedOptions(t, w.client))
+		manager := hark.NewManager(w.Client, sharedOptions(t, w.Client))
 		o := hark.Options[corev1.ConfigMap]{Reconcile: counting(&first)}
 		hark.New(manager, o) // it never runs
-		start(t, hark.New(manager, o))
-		settle(time.Second)
+		rig.Start(t, hark.New(manager, o))
+		rig.Settle(time.Second)
 		standby := startReplica(t, w, 1, "", idle)
 
 		allow := w.Inject(harktest.Fault{Resource: "pods", Code: 403})
 		o.Reconcile = counting(&second)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Pod]()}
-		start(t, hark.New(manager, o))
-		settle(time.Minute)
-		must(t, w.Create(t.Context(), configMap("b")))
-		settle(time.Second)
+		rig.Start(t, hark.New(manager, o))
+		rig.Settle(time.Minute)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b")))
+		rig.Settle(time.Second)
 		if first.Load() != 2 || second.Load() != 0 {
 			t.Errorf("%d and %d reconciles; want 2 and 0", first.Load(), second.Load())
 		}
 		allow()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if first.Load() != 2 || second.Load() != 2 {
 			t.Errorf("%d and %d reconciles; want 2 each", first.Load(), second.Load())
 		}
@@ -151,22 +150,22 @@ func TestRun_addsAControllerWithoutRightsAndTheOthersWorkOn(t *testing.T) {
 // Another controller of the process has taken the Lease, so this one never sees it free.
 func TestTerm_goesToAControllerThatCanOnlyList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var calls atomic.Int32
-		shared := sharedOptions(t, w.client)
-		manager := hark.NewManager(w.client, shared)
+		shared := sharedOptions(t, w.Client)
+		manager := hark.NewManager(w.Client, shared)
 		o := idle
-		start(t, hark.New(manager, o))
+		rig.Start(t, hark.New(manager, o))
 		w.Inject(harktest.Fault{Resource: "pods", Verb: "watch", Code: 403})
 		_, err := informer.For[corev1.Pod](t.Context(), shared.Cache.Factory)
-		must(t, err)
-		startFunc(t, shared.Cache.Factory.Run)
-		settle(time.Minute) // so the watch fails already when the controller starts
+		rig.Must(t, err)
+		rig.Start(t, shared.Cache.Factory)
+		rig.Settle(time.Minute) // so the watch fails already when the controller starts
 		o.Reconcile = counting(&calls)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Pod]()}
-		start(t, hark.New(manager, o))
-		settle(10 * time.Second)
+		rig.Start(t, hark.New(manager, o))
+		rig.Settle(10 * time.Second)
 		if calls.Load() != 1 {
 			t.Errorf("%d reconciles; want 1", calls.Load())
 		}
@@ -176,17 +175,17 @@ func TestTerm_goesToAControllerThatCanOnlyList(t *testing.T) {
 func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 	for _, returns := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t)
-			must(t, w.Create(t.Context(), configMap("stuck")))
-			shared := sharedOptions(t, w.client)
-			manager := hark.NewManager(w.client, shared)
+			w := rig.New(t)
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
+			shared := sharedOptions(t, w.Client)
+			manager := hark.NewManager(w.Client, shared)
 			o := idle
-			stopLast := start(t, hark.New(manager, o))
+			stopLast := rig.Start(t, hark.New(manager, o))
 			release := make(chan struct{})
 			var s starts
 			o.Reconcile = s.hangUntil(release)
-			stopStuck := start(t, hark.New(manager, o))
-			settle(time.Second)
+			stopStuck := rig.Start(t, hark.New(manager, o))
+			rig.Settle(time.Second)
 			if err := stopStuck(); !errors.Is(err, hark.ErrUnfinished) {
 				t.Errorf("Run returned %v", err)
 			}
@@ -195,7 +194,7 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 			} else {
 				defer close(release)
 			}
-			settle(time.Minute)
+			rig.Settle(time.Minute)
 			err := stopLast()
 			released := shared.Replicas.Status().Leases[0].Holder == ""
 			if released != returns || (err == nil) != returns {
@@ -207,21 +206,21 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 
 func TestRun_letsOneControllerAtATimeUseAFinalizerOnAnObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var s starts
 		release := make(chan struct{})
 		in := func(namespaces ...string) *hark.Controller[corev1.ConfigMap] {
-			return hark.New(w.manager(namespaces...), hark.Options[corev1.ConfigMap]{
+			return hark.New(w.Manager(namespaces...), hark.Options[corev1.ConfigMap]{
 				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}, Reconcile: s.hangUntil(release)})
 		}
 		synced := func(c *hark.Controller[corev1.ConfigMap]) bool {
-			settle(time.Second)
+			rig.Settle(time.Second)
 			return c.Status().Synced
 		}
 		first, elsewhere := in("default"), in("other")
-		stopFirst := start(t, first)
-		start(t, elsewhere)
+		stopFirst := rig.Start(t, first)
+		rig.Start(t, elsewhere)
 		if !synced(first) || !synced(elsewhere) {
 			t.Error("controllers in different namespaces do not both run")
 		}
@@ -232,12 +231,12 @@ func TestRun_letsOneControllerAtATimeUseAFinalizerOnAnObject(t *testing.T) {
 			}
 			cancel()
 		}
-		must(t, w.Create(t.Context(), configMap("stuck")))
-		settle(time.Second)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
+		rig.Settle(time.Second)
 		go func() { _ = stopFirst() }()
-		settle(time.Second)
+		rig.Settle(time.Second)
 		successor := in("default")
-		start(t, successor)
+		rig.Start(t, successor)
 		if synced(successor) {
 			t.Error("the successor runs while the first controller still reconciles")
 		}

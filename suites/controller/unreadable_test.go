@@ -17,8 +17,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
 
@@ -52,14 +51,10 @@ func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
 	for name, elected := range map[string]bool{"alone": false, "with replicas": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				must(t, w.Create(t.Context(), configMap("a")))
-				must(t, w.Create(t.Context(), configMap("nameless")))
-				config := w.Config()
-				config.Wrap(flaky.Intercept(eraseName))
-				client, err := kube.New(config, kube.Options{})
-				must(t, err)
-				t.Cleanup(client.CloseIdle)
+				w := rig.New(t)
+				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("nameless")))
+				w = w.Through(eraseName)
 
 				var reconciles atomic.Int32
 				options := hark.Options[unstructured.Unstructured]{
@@ -74,13 +69,14 @@ func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
 						return hark.Result{}, nil
 					},
 				}
-				shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Logger: quiet}
+				shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Logger: rig.Quiet}
 				if elected {
-					shared.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: quiet})
-					must(t, err)
+					elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+					rig.Must(t, err)
+					shared.Replicas = elector
 				}
-				start(t, hark.New(hark.NewManager(client, shared), options))
-				settle(2 * time.Second)
+				rig.Start(t, hark.New(hark.NewManager(w.Client, shared), options))
+				rig.Settle(2 * time.Second)
 				if reconciles.Load() == 0 {
 					t.Error("the readable object was not reconciled")
 				}

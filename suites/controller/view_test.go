@@ -24,6 +24,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -50,12 +51,12 @@ func podNamed(name string) *corev1.Pod {
 }
 
 // changePod changes a pod, with its status, and waits for the reconciles.
-func (w world) changePod(t *testing.T, name string, change func(*corev1.Pod)) {
+func changePod(t *testing.T, w rig.Rig, name string, change func(*corev1.Pod)) {
 	t.Helper()
 	pod := podNamed(name)
-	must(t, w.Change(t.Context(), pod, func() { change(pod) }))
-	must(t, w.ChangeStatus(t.Context(), pod, func() { change(pod) }))
-	settle(time.Second)
+	rig.Must(t, w.Change(t.Context(), pod, func() { change(pod) }))
+	rig.Must(t, w.ChangeStatus(t.Context(), pod, func() { change(pod) }))
+	rig.Settle(time.Second)
 }
 
 func setIP(ip string) func(*corev1.Pod) { return func(p *corev1.Pod) { p.Status.PodIP = ip } }
@@ -71,10 +72,10 @@ func TestView_wakesAKeyOnlyIfItChanges(t *testing.T) {
 
 func checkPrimaryView[K any](t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), podNamed("a")))
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), podNamed("a")))
 		var seen lines
-		c := hark.New(w.manager(), hark.Options[placed[K]]{GVK: podGVK,
+		c := hark.New(w.Manager(), hark.Options[placed[K]]{GVK: podGVK,
 			Indexes: []hark.Index{hark.IndexField("ip", func(p *placed[K]) []string { return []string{p.Status.PodIP} })},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, p *placed[K]) (hark.Result, error) {
 				if p == nil {
@@ -88,21 +89,21 @@ func checkPrimaryView[K any](t *testing.T) {
 				}
 				return hark.Result{}, nil
 			}})
-		start(t, c)
-		settle(time.Second)
+		rig.Start(t, c)
+		rig.Settle(time.Second)
 		seen.want(t, "a")
-		w.changePod(t, "a", setApp("web"))
+		changePod(t, w, "a", setApp("web"))
 		seen.want(t, "")
 		if found := list[placed[K]](t, c.Cache(), hark.MatchingLabels(map[string]string{"app": "web"})); len(found) != 1 {
 			t.Errorf("the label finds %d pods; want one", len(found))
 		}
-		w.changePod(t, "a", setIP("10.0.0.1"))
+		changePod(t, w, "a", setIP("10.0.0.1"))
 		seen.want(t, "a10.0.0.1")
 		if status := c.Status().Informers[0]; status.Bytes > 500 || !strings.Contains(status.Name, "view") {
 			t.Errorf("%s keeps %d bytes; want only the view", status.Name, status.Bytes)
 		}
-		must(t, w.Drop(podNamed("a")))
-		settle(time.Second)
+		rig.Must(t, w.Drop(podNamed("a")))
+		rig.Settle(time.Second)
 		seen.want(t, "gone")
 	})
 }
@@ -111,10 +112,10 @@ func TestView_wakesTheReadersOfAListThatAnObjectEntersOrLeaves(t *testing.T) {
 	for name, watch := range map[string]hark.Watch{"kept": hark.Reads[address](), "on demand": hark.Reads[address]().OnDemand()} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				must(t, errors.Join(w.Create(t.Context(), podNamed("p")), w.Create(t.Context(), configMap("web"))))
+				w := rig.New(t)
+				rig.Must(t, errors.Join(w.Create(t.Context(), podNamed("p")), w.Create(t.Context(), rig.ConfigMap("web"))))
 				var seen lines
-				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch},
+				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch},
 					Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 						line := k.Name
 						for _, p := range list[address](t, c, hark.MatchingLabels(map[string]string{"app": k.Name})) {
@@ -123,17 +124,17 @@ func TestView_wakesTheReadersOfAListThatAnObjectEntersOrLeaves(t *testing.T) {
 						seen.add(line)
 						return hark.Result{}, nil
 					}}))
-				settle(time.Second)
+				rig.Settle(time.Second)
 				seen.want(t, "web")
-				w.changePod(t, "p", setApp("web"))
+				changePod(t, w, "p", setApp("web"))
 				seen.want(t, "web+p")
 				if name == "kept" { // on demand, the watch cannot compare views
-					w.changePod(t, "p", func(p *corev1.Pod) { p.Labels["other"] = "x" })
+					changePod(t, w, "p", func(p *corev1.Pod) { p.Labels["other"] = "x" })
 					seen.want(t, "")
 				}
-				w.changePod(t, "p", setIP("10.0.0.1"))
+				changePod(t, w, "p", setIP("10.0.0.1"))
 				seen.want(t, "web+p10.0.0.1")
-				w.changePod(t, "p", setApp("db"))
+				changePod(t, w, "p", setApp("db"))
 				seen.want(t, "web")
 			})
 		})
@@ -142,64 +143,64 @@ func TestView_wakesTheReadersOfAListThatAnObjectEntersOrLeaves(t *testing.T) {
 
 func TestView_wakesBothOwnersOfAnObjectThatIsAdopted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		a, b := configMap("a"), configMap("b")
-		must(t, errors.Join(w.Create(t.Context(), a), w.Create(t.Context(), b), w.Create(t.Context(), podNamed("p"))))
+		w := rig.New(t)
+		a, b := rig.ConfigMap("a"), rig.ConfigMap("b")
+		rig.Must(t, errors.Join(w.Create(t.Context(), a), w.Create(t.Context(), b), w.Create(t.Context(), podNamed("p"))))
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Workers: 1, Watches: []hark.Watch{hark.Owns[address]()},
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Workers: 1, Watches: []hark.Watch{hark.Owns[address]()},
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(fmt.Sprint(k.Name, len(list[address](t, c, hark.ControlledBy(m)))))
 				return hark.Result{}, nil
 			}}))
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen = lines{}
 		giveTo := func(owner *corev1.ConfigMap) func(*corev1.Pod) {
 			return func(p *corev1.Pod) {
 				p.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, configMapGVK)}
 			}
 		}
-		w.changePod(t, "p", giveTo(a))
+		changePod(t, w, "p", giveTo(a))
 		seen.want(t, "a1")
-		w.changePod(t, "p", setApp("web"))
+		changePod(t, w, "p", setApp("web"))
 		seen.want(t, "")
-		w.changePod(t, "p", giveTo(b))
+		changePod(t, w, "p", giveTo(b))
 		seen.want(t, "a0, b1")
 	})
 }
 
 func TestView_showsOwnWritesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		w := rig.New(t)
+		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		pods, err := informer.For[address](t.Context(), f)
-		must(t, err)
+		rig.Must(t, err)
 		var seen lines
 		_, err = pods.AddHandler(informer.Handler[address]{OnUpdate: func(old, new *address) { seen.add(old.Status.PodIP + ">" + new.Status.PodIP) }})
-		must(t, err)
+		rig.Must(t, err)
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
-		startFunc(t, f.Run)
-		must(t, f.WaitSync(t.Context()))
+		rig.Start(t, f)
+		rig.Must(t, f.WaitSync(t.Context()))
 
-		api := w.clientset().CoreV1().Pods("default")
+		api := w.Clientset().CoreV1().Pods("default")
 		_, err = api.Create(t.Context(), podNamed("a"), metav1.CreateOptions{})
-		must(t, err)
+		rig.Must(t, err)
 		for _, patch := range []string{`{"status":{"podIP":"10.0.0.1"}}`, `{"status":{"message":"unseen"}}`} {
 			_, err = api.Patch(t.Context(), "a", types.MergePatchType, []byte(patch), metav1.PatchOptions{}, "status")
-			must(t, err)
+			rig.Must(t, err)
 		}
 		first, err := pods.GetReadOnly(t.Context(), defaultA)
-		must(t, err)
+		rig.Must(t, err)
 		if second, _ := pods.GetReadOnly(t.Context(), defaultA); first.Status.PodIP != "10.0.0.1" || first != second {
 			t.Errorf("GetReadOnly returns %+v, and then %+v; want the written address, shared", first, second)
 		}
-		settle(5 * time.Minute)
+		rig.Settle(5 * time.Minute)
 		seen.want(t, ">10.0.0.1")
 	})
 }
 
 func TestView_getsItsFinalizerAndItsCleanUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		var seen lines
 		note := func(what string) hark.Reconcile[address] {
 			return func(_ context.Context, _ *hark.Cache, _ hark.Key, p *address) (hark.Result, error) {
@@ -207,19 +208,19 @@ func TestView_getsItsFinalizerAndItsCleanUp(t *testing.T) {
 				return hark.Result{}, nil
 			}
 		}
-		start(t, hark.New(w.manager(), hark.Options[address]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[address]{
 			LabelSelector: "app=web", Finalizer: hark.Finalizer[address]{Name: "example.com/dns", Cleanup: note("cleanup")}, Reconcile: note("reconcile"),
 		}))
 		for _, name := range []string{"stays", "leaves"} {
-			must(t, w.Create(t.Context(), podNamed(name)))
-			w.changePod(t, name, setApp("web"))
+			rig.Must(t, w.Create(t.Context(), podNamed(name)))
+			changePod(t, w, name, setApp("web"))
 			seen.dropRepeats()
 			seen.want(t, "reconcile:"+name)
 		}
-		w.changePod(t, "leaves", setApp("db"))
+		changePod(t, w, "leaves", setApp("db"))
 		for _, name := range []string{"stays", "leaves"} {
-			must(t, w.Delete(t.Context(), podNamed(name)))
-			settle(time.Second)
+			rig.Must(t, w.Delete(t.Context(), podNamed(name)))
+			rig.Settle(time.Second)
 			seen.want(t, "cleanup:"+name)
 		}
 	})
@@ -239,10 +240,10 @@ type misspelled[K any] struct {
 
 func checkWrongView[K any](t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		watch := hark.Reads[misspelled[K]]().OfKind(podGVK)
-		controllerErr := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watch}}).Run(t.Context())
-		_, informerErr := informer.Select[misspelled[K]](t.Context(), informer.NewFactory(w.client, informer.Options{}), podGVK, kube.SourceOptions{})
+		controllerErr := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watch}}).Run(t.Context())
+		_, informerErr := informer.Select[misspelled[K]](t.Context(), informer.NewFactory(w.Client, informer.Options{}), podGVK, kube.SourceOptions{})
 		for _, err := range []error{controllerErr, informerErr} {
 			if err == nil || !strings.Contains(err.Error(), `there is no field status.podIp: give it the tag `+"`json:\"podIP\"`") {
 				t.Errorf("got %v; want the name of the field", err)
@@ -253,7 +254,7 @@ func checkWrongView[K any](t *testing.T) {
 
 func TestView_failsAtTheStartIfItsInformerCannotFillIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := informer.NewFactory(newWorld(t).client, informer.Options{})
+		f := informer.NewFactory(rig.New(t).Client, informer.Options{})
 		_, otherKind := informer.Select[address](t.Context(), f, configMapGVK, kube.SourceOptions{})
 		_, metadata := informer.Select[address](t.Context(), f, podGVK, kube.SourceOptions{MetadataOnly: true})
 		for want, err := range map[string]error{"Kind=ConfigMap": otherKind, "MetadataOnly": metadata} {
@@ -267,23 +268,23 @@ func TestView_failsAtTheStartIfItsInformerCannotFillIt(t *testing.T) {
 // The first change may be the work of a reconcile, which must then be repeated.
 func TestView_wakesAKeyIfAListMayHideAChangeAndItsUndoing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, errors.Join(w.Create(t.Context(), podNamed("changed")), w.Create(t.Context(), podNamed("untouched"))))
+		w := rig.New(t)
+		rig.Must(t, errors.Join(w.Create(t.Context(), podNamed("changed")), w.Create(t.Context(), podNamed("untouched"))))
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[address]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[address]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *address) (hark.Result, error) {
 				seen.add(k.Name)
 				return hark.Result{}, nil
 			}}))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen.want(t, "changed, untouched")
 		lift := w.Inject(harktest.Fault{Resource: "pods", Refuse: true})
 		w.CloseWatches()
-		w.changePod(t, "changed", setIP("10.0.0.1"))
-		w.changePod(t, "changed", setIP(""))
+		changePod(t, w, "changed", setIP("10.0.0.1"))
+		changePod(t, w, "changed", setIP(""))
 		w.Compact()
 		lift()
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		seen.want(t, "changed")
 	})
 }
@@ -306,7 +307,7 @@ func TestView_failsAtTheStartUnlessItEmbedsOneViewOfAKind(t *testing.T) {
 func failsAtTheStart[T any](want string) func(*testing.T) {
 	return func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			f := informer.NewFactory(newWorld(t).client, informer.Options{})
+			f := informer.NewFactory(rig.New(t).Client, informer.Options{})
 			if _, err := informer.Select[T](t.Context(), f, podGVK, kube.SourceOptions{}); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("Select: %v; want %q", err, want)
 			}
@@ -316,15 +317,15 @@ func failsAtTheStart[T any](want string) func(*testing.T) {
 
 func TestView_doesNotCutTheObjectsOfAnotherTypeWithItsOptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), podNamed("a")))
-		f := informer.NewFactory(w.client, informer.Options{Logger: quiet})
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), podNamed("a")))
+		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		pods, err := informer.Select[corev1.Pod](t.Context(), f, podGVK, listwatch.OptionsFor(kube.SourceOptions{}, reflect.TypeFor[address]()))
-		must(t, err)
-		startFunc(t, f.Run)
-		must(t, f.WaitSync(t.Context()))
+		rig.Must(t, err)
+		rig.Start(t, f)
+		rig.Must(t, f.WaitSync(t.Context()))
 		pod, err := pods.Get(t.Context(), defaultA)
-		must(t, err)
+		rig.Must(t, err)
 		if len(pod.Spec.Containers) != 1 {
 			t.Errorf("the pod has %d containers; want one", len(pod.Spec.Containers))
 		}
@@ -372,29 +373,29 @@ func TestView_wakesNoOwnerOfAnObjectOutsideOfTheFieldSelector(t *testing.T) {
 
 func checkOwnsBesideReads[K any](t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		owner := configMap("a")
-		must(t, w.Create(t.Context(), owner))
+		w := rig.New(t)
+		owner := rig.ConfigMap("a")
+		rig.Must(t, w.Create(t.Context(), owner))
 		for _, node := range []string{"here", "there"} {
 			pod := podNamed(node)
 			pod.Spec.NodeName = node
 			pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, configMapGVK)}
-			must(t, w.Create(t.Context(), pod))
+			rig.Must(t, w.Create(t.Context(), pod))
 		}
 		owns := hark.Owns[scheduled[K]]().OfKind(podGVK).WithFieldSelector("spec.nodeName=here")
 		reads := hark.Reads[scheduled[K]]().OfKind(podGVK)
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{owns, reads},
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{owns, reads},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(k.Name)
 				return hark.Result{}, nil
 			}}))
-		settle(time.Second)
+		rig.Settle(time.Second)
 		seen.dropRepeats()
 		seen.want(t, "a")
-		w.changePod(t, "there", setIP("10.0.0.1"))
+		changePod(t, w, "there", setIP("10.0.0.1"))
 		seen.want(t, "")
-		w.changePod(t, "here", setIP("10.0.0.2"))
+		changePod(t, w, "here", setIP("10.0.0.2"))
 		seen.dropRepeats()
 		seen.want(t, "a")
 	})
@@ -418,9 +419,9 @@ func (c *counted) UnmarshalJSON(raw []byte) error {
 func TestReconcile_getsTheObjectThatIndexFilterAndMappingHaveDecoded(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection may free a result that nobody holds
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		gvk := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Counted"}
-		must(t, w.Register(harktest.Kind{GroupVersionKind: gvk}))
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: gvk}))
 		put := func(size int) {
 			object := &unstructured.Unstructured{Object: map[string]any{"size": int64(size)}}
 			object.SetGroupVersionKind(gvk)
@@ -428,12 +429,12 @@ func TestReconcile_getsTheObjectThatIndexFilterAndMappingHaveDecoded(t *testing.
 			object.SetName("a")
 			object.SetUID("a")
 			decodesBySize[size].Store(0)
-			must(t, w.Put(object))
-			settle(time.Minute)
+			rig.Must(t, w.Put(object))
+			rig.Settle(time.Minute)
 		}
 		others := watches(func(*hark.Cache, *counted) []hark.Key { return nil }).OfKind(gvk)
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[counted]{GVK: gvk, Queue: hark.QueueOptions{Debounce: time.Second},
+		rig.Start(t, hark.New(w.Manager(), hark.Options[counted]{GVK: gvk, Queue: hark.QueueOptions{Debounce: time.Second},
 			Watches: []hark.Watch{others},
 			Indexes: []hark.Index{hark.IndexField("size", func(c *counted) []string { return []string{fmt.Sprint(c.Size)} })},
 			Filter: func(old, new *counted) bool {

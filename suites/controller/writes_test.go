@@ -22,8 +22,8 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/testing/writetest"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -36,11 +36,9 @@ func TestOwnWrites_areReadAtOnce(t *testing.T) {
 	}
 }
 
-// newSlowWorld returns a world whose events, or else whose responses to writes, are a second late.
-func newSlowWorld(t *testing.T, lateEvents bool) world {
-	w := newWorld(t)
-	config := w.Config()
-	config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+// newSlowRig returns a rig whose events, or else whose responses to writes, are a second late.
+func newSlowRig(t *testing.T, lateEvents bool) rig.Rig {
+	return rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 		response, err := next.RoundTrip(r)
 		switch {
 		case err != nil:
@@ -50,12 +48,7 @@ func newSlowWorld(t *testing.T, lateEvents bool) world {
 			time.Sleep(time.Second)
 		}
 		return response, err
-	}))
-	var err error
-	w.client, err = kube.New(config, kube.Options{})
-	must(t, err)
-	t.Cleanup(w.client.CloseIdle)
-	return w
+	})
 }
 
 // ownWrite is a write of a reconcile. n is new for each reconcile.
@@ -103,17 +96,17 @@ func TestOwnChanges_endNoBackoffAndWakeNoParkedKey(t *testing.T) {
 	for name, write := range writes {
 		for _, lateEvents := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { testOwnChanges(t, newSlowWorld(t, lateEvents), write) })
+				synctest.Test(t, func(t *testing.T) { testOwnChanges(t, newSlowRig(t, lateEvents), write) })
 			})
 		}
 	}
 }
 
-func testOwnChanges(t *testing.T, w world, write ownWrite) {
-	must(t, w.Create(t.Context(), configMap("a", "n", "0")))
-	api := w.clientset().CoreV1()
+func testOwnChanges(t *testing.T, w rig.Rig, write ownWrite) {
+	rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "n", "0")))
+	api := w.Clientset().CoreV1()
 	var s starts
-	c := hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+	c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 		Queue: hark.QueueOptions{MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}}, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			s.add(k)
@@ -122,14 +115,14 @@ func testOwnChanges(t *testing.T, w world, write ownWrite) {
 			}
 			return hark.Result{}, errors.New("no")
 		}})
-	start(t, c)
-	settle(time.Hour)
+	rig.Start(t, c)
+	rig.Settle(time.Hour)
 	if _, times := s.take(); len(times) != 2 || times[1].Sub(times[0]) < time.Minute || len(c.Parked()) != 1 {
 		t.Fatalf("reconciles at %v; want two, a minute apart, and then a parked key", times)
 	}
 
-	must(t, write(t.Context(), api, list[corev1.ConfigMap](t, c.Cache())[0], "outside of a reconcile"))
-	settle(10 * time.Second)
+	rig.Must(t, write(t.Context(), api, list[corev1.ConfigMap](t, c.Cache())[0], "outside of a reconcile"))
+	rig.Settle(10 * time.Second)
 	if names, _ := s.take(); len(names) == 0 {
 		t.Error("the same write of the same client has not woken the key")
 	}
@@ -140,22 +133,22 @@ func TestOwnChanges_hideNoChangeOfAnotherWriter(t *testing.T) {
 	for name, write := range patches {
 		for _, lateEvents := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
-				w := newSlowWorld(t, lateEvents)
-				api := w.clientset().CoreV1()
-				m := configMap("a", "n", "0")
-				must(t, w.Create(t.Context(), m))
-				must(t, write(t.Context(), api, m, "constant"))
+				w := newSlowRig(t, lateEvents)
+				api := w.Clientset().CoreV1()
+				m := rig.ConfigMap("a", "n", "0")
+				rig.Must(t, w.Create(t.Context(), m))
+				rig.Must(t, write(t.Context(), api, m, "constant"))
 				var seen lines
-				start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap) (hark.Result, error) {
 						seen.add("v=" + got.Data["v"])
 						if got.Data["v"] == "" {
-							must(t, w.Change(ctx, m, func() { m.Data["v"] = "repaired" }))
+							rig.Must(t, w.Change(ctx, m, func() { m.Data["v"] = "repaired" }))
 						}
-						must(t, write(ctx, api, got, "constant"))
+						rig.Must(t, write(ctx, api, got, "constant"))
 						return hark.Result{}, hark.Permanent(errors.New("no"))
 					}}))
-				settle(time.Minute)
+				rig.Settle(time.Minute)
 				seen.want(t, "v=, v=repaired")
 				if t.Failed() {
 					t.Fatalf("%s, late events %t", name, lateEvents)
@@ -168,31 +161,31 @@ func TestOwnChanges_hideNoChangeOfAnotherWriter(t *testing.T) {
 // The event of another writer comes while the reconcile waits for a response about the same object.
 func TestOwnChanges_hideNoChangeThatOvertakesAResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newSlowWorld(t, false)
-		m := configMap("a", "n", "0")
-		must(t, w.Create(t.Context(), m))
-		api := w.clientset().CoreV1()
+		w := newSlowRig(t, false)
+		m := rig.ConfigMap("a", "n", "0")
+		rig.Must(t, w.Create(t.Context(), m))
+		api := w.Clientset().CoreV1()
 		var seen lines
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap) (hark.Result, error) {
 				seen.add("v=" + got.Data["v"])
-				must(t, patches["merge patch"](ctx, api, got, "constant"))
+				rig.Must(t, patches["merge patch"](ctx, api, got, "constant"))
 				return hark.Result{}, hark.Permanent(errors.New("no"))
 			}}))
-		settle(500 * time.Millisecond)
-		must(t, w.Change(t.Context(), m, func() { m.Data["v"] = "repaired" }))
-		settle(time.Minute)
+		rig.Settle(500 * time.Millisecond)
+		rig.Must(t, w.Change(t.Context(), m, func() { m.Data["v"] = "repaired" }))
+		rig.Settle(time.Minute)
 		seen.want(t, "v=, v=repaired")
 	})
 }
 
 func TestOwnChanges_areThoseOfOneControllerAndKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a", "n", "0")))
-		api := w.clientset().CoreV1()
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "n", "0")))
+		api := w.Clientset().CoreV1()
 		var seen lines
-		manager := w.manager()
+		manager := w.Manager()
 		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "waiting",
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				seen.add(m.Data["n"])
@@ -203,24 +196,24 @@ func TestOwnChanges_areThoseOfOneControllerAndKey(t *testing.T) {
 				time.Sleep(time.Second)
 				return hark.Result{}, hark.Permanent(errors.Join(errors.New("done"), applyA(ctx, api, m, "approved")))
 			}})
-		startFunc(t, manager.Run)
-		settle(time.Minute)
+		rig.Start(t, manager)
+		rig.Settle(time.Minute)
 		seen.want(t, "0, approved")
 	})
 }
 
 func TestOwnChanges_doNotKeepACleanupWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		must(t, w.Create(t.Context(), configMap("a")))
-		api := w.clientset().CoreV1()
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		api := w.Clientset().CoreV1()
 		var s starts
-		start(t, hark.New(w.manager(), hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: s.taking(0, nil)},
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: s.taking(0, nil)},
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				must(t, api.ConfigMaps(k.Namespace).Delete(ctx, k.Name, metav1.DeleteOptions{}))
+				rig.Must(t, api.ConfigMaps(k.Namespace).Delete(ctx, k.Name, metav1.DeleteOptions{}))
 				return hark.Result{}, hark.Permanent(errors.New("invalid, and so deleted"))
 			}}))
-		settle(time.Minute)
+		rig.Settle(time.Minute)
 		if names, _ := s.take(); len(names) != 1 {
 			t.Errorf("%d clean-ups; want 1", len(names))
 		}
@@ -232,18 +225,18 @@ func errorOf[T any](_ T, err error) error { return err }
 // The server selects by source.component.
 func TestOwnWrites_areReadUnderASelectorThatNamesAnObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := rig.New(t)
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
-		c := hark.New(w.manager(), hark.Options[corev1.Event]{FieldSelector: "source=kubelet",
+		c := hark.New(w.Manager(), hark.Options[corev1.Event]{FieldSelector: "source=kubelet",
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Event) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})
-		start(t, c)
-		settle(time.Minute)
+		rig.Start(t, c)
+		rig.Settle(time.Minute)
 		event := &corev1.Event{
 			ObjectMeta: metav1.ObjectMeta{Name: "a"}, InvolvedObject: corev1.ObjectReference{Namespace: "default"}, Source: corev1.EventSource{Component: "kubelet"},
 		}
-		must(t, errorOf(w.clientset().CoreV1().Events("default").Create(t.Context(), event, metav1.CreateOptions{})))
-		must(t, errorOf(hark.Get[corev1.Event](t.Context(), c.Cache(), keyA)))
+		rig.Must(t, errorOf(w.Clientset().CoreV1().Events("default").Create(t.Context(), event, metav1.CreateOptions{})))
+		rig.Must(t, errorOf(hark.Get[corev1.Event](t.Context(), c.Cache(), keyA)))
 	})
 }

@@ -28,6 +28,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
@@ -102,9 +103,9 @@ func (k adapted) start(w *world) cache {
 	case handler:
 		u.addHandler()
 		idle := func(context.Context, ctrl.Request) (ctrl.Result, error) { return ctrl.Result{}, nil }
-		w.must(b.For(k.newObject()).Complete(reconcile.Func(idle))) // only a controller shows the status of an informer
+		rig.Must(w.t, b.For(k.newObject()).Complete(reconcile.Func(idle))) // only a controller shows the status of an informer
 	case reconciler:
-		w.must(b.For(k.newObject()).Complete(reconcile.Func(u.recordObject)))
+		rig.Must(w.t, b.For(k.newObject()).Complete(reconcile.Func(u.recordObject)))
 		read = u.addReadingController()
 	case reader:
 		if w.form.onDemand {
@@ -112,7 +113,7 @@ func (k adapted) start(w *world) cache {
 		} else {
 			b.Reads(k.newObject())
 		}
-		w.must(b.For(&corev1.ConfigMap{}).Complete(reconcile.Func(u.reconcileConfigMap)))
+		rig.Must(w.t, b.For(&corev1.ConfigMap{}).Complete(reconcile.Func(u.reconcileConfigMap)))
 		read = u.addReadingController()
 	}
 	w.run(u.manager.Start)
@@ -148,7 +149,7 @@ func (u *adapterUser) createManager() {
 	}
 	var err error
 	u.manager, err = harkctrl.NewManager(u.config, o, u)
-	u.must(err)
+	rig.Must(u.t, err)
 	u.writeConfig = rest.CopyConfig(u.manager.GetConfig())
 	if _, isUnstructured := u.object.(runtime.Unstructured); isUnstructured {
 		// The manager's client writes these objects in JSON too. After a write in protobuf they wait for the watch: see docs/reads.md.
@@ -156,7 +157,7 @@ func (u *adapterUser) createManager() {
 	}
 	if !u.form.onDemand {
 		index := func(o client.Object) []string { return []string{valueOf(o)} }
-		u.must(u.manager.GetFieldIndexer().IndexField(u.t.Context(), u.newObject(), "value", index))
+		rig.Must(u.t, u.manager.GetFieldIndexer().IndexField(u.t.Context(), u.newObject(), "value", index))
 	}
 }
 
@@ -168,7 +169,7 @@ func (u *adapterUser) hasSynced() bool {
 
 func (u *adapterUser) addHandler() {
 	i, err := u.manager.GetCache().GetInformer(u.t.Context(), u.newObject())
-	u.must(err)
+	rig.Must(u.t, err)
 	h := newHandler[metav1.PartialObjectMetadata](u.world)
 	metadata := func(o any) *metav1.PartialObjectMetadata {
 		if deleted, isTombstone := o.(toolscache.DeletedFinalStateUnknown); isTombstone {
@@ -181,7 +182,7 @@ func (u *adapterUser) addHandler() {
 		UpdateFunc: func(old, new any) { h.OnUpdate(metadata(old), metadata(new)) },
 		DeleteFunc: func(o any) { h.OnDelete(metadata(o)) },
 	})
-	u.must(err)
+	rig.Must(u.t, err)
 }
 
 // recordObject is the Reconcile of the user reconciler.
@@ -229,7 +230,7 @@ func (u *adapterUser) addReadingController() func(read func(context.Context)) {
 	done := make(chan struct{})
 	b := harkctrl.NewControllerManagedBy(u.manager).Named("reads")
 	b.WatchesRawSource(source.Channel(events, &ctrlhandler.EnqueueRequestForObject{}))
-	u.must(b.Complete(reconcile.Func(func(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
+	rig.Must(u.t, b.Complete(reconcile.Func(func(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 		select {
 		case read := <-reads:
 			read(ctx)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestChanges_reachTheUserOnceAfterTheSync(t *testing.T) {
@@ -45,7 +46,7 @@ func TestRelist_findsAMissedDeletion(t *testing.T) {
 		w.wantSeen()
 
 		lift()
-		w.settle(10 * time.Second)
+		rig.Settle(10 * time.Second)
 		if hasOutside(w.combination) {
 			w.wantSeen("shop/web gone")
 		} else {
@@ -69,11 +70,11 @@ func TestTrackedList_wakesOnlyItsReader(t *testing.T) {
 		w.wantSeen(w.inScope("/web lists []")...)
 
 		s := secret(shop, web, "")
-		w.must(w.server.Change(w.t.Context(), s, func() { s.Labels = red }))
+		rig.Must(w.t, w.server.Change(w.t.Context(), s, func() { s.Labels = red }))
 		w.wantSeen("shop/web lists [shop/web=1]")
 		w.update(shop, "2")
 		w.wantSeen("shop/web lists [shop/web=2]")
-		w.must(w.server.Change(w.t.Context(), s, func() { s.Labels = nil }))
+		rig.Must(w.t, w.server.Change(w.t.Context(), s, func() { s.Labels = nil }))
 		w.wantSeen("shop/web lists []")
 		w.update(shop, "3")
 		w.wantSeen()
@@ -84,18 +85,18 @@ func TestClusterScopedKind_isWholeInEachScope(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.resource = "nodes"
 		node := &corev1.Node{ObjectMeta: meta("", web, "1")} // in the shard of shop
-		w.must(w.server.Create(w.t.Context(), node))
+		rig.Must(w.t, w.server.Create(w.t.Context(), node))
 		w.start()
 		w.wantSeenWithRepeats("web=1") // each ConfigMap reads it
-		w.must(w.server.Change(w.t.Context(), node, func() { node.Annotations["value"] = "2" }))
+		rig.Must(w.t, w.server.Change(w.t.Context(), node, func() { node.Annotations["value"] = "2" }))
 		w.wantSeenWithRepeats("web=2")
 
-		w.must(w.server.Create(w.t.Context(), &corev1.Node{ObjectMeta: meta("", "b", "1")})) // in the shard of admin
+		rig.Must(w.t, w.server.Create(w.t.Context(), &corev1.Node{ObjectMeta: meta("", "b", "1")})) // in the shard of admin
 		w.takeSeen()
 		w.wantValue(hark.Key{Name: web}, "2")
 		w.wantValue(hark.Key{Name: "missing"}, "")
 		w.wantList(query{}, "b=1", "web=2")
-		w.must(w.server.Delete(w.t.Context(), node))
+		rig.Must(w.t, w.server.Delete(w.t.Context(), node))
 		w.wantSeenWithRepeats("web gone")
 	})
 }

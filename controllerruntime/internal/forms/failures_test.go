@@ -6,6 +6,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 const readsStale = "outside of a reconcile the adapter reads what the cache has, as controller-runtime does"
@@ -14,7 +15,7 @@ func TestForbiddenNamespace_stopsNoOtherAndEntersWhenPermitted(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.setForbidden(blog)
 		w.start()
-		w.settle(untilForbidden)
+		rig.Settle(untilForbidden)
 		w.wantSynced(true)
 		w.wantSeen("shop/web=1")
 		w.wantUnknown(blog, hark.ErrNotSynced)
@@ -24,7 +25,7 @@ func TestForbiddenNamespace_stopsNoOtherAndEntersWhenPermitted(t *testing.T) {
 		w.wantList(query{namespace: shop}, "shop/web=2")
 
 		w.setForbidden(admin) // so Roles must still be enough
-		w.settle(untilRetry)
+		rig.Settle(untilRetry)
 		w.wantSeen("blog/web=2")
 		w.wantList(query{}, "blog/web=2", "shop/web=2")
 	}, hasSeveralRoles)
@@ -34,13 +35,13 @@ func TestForbiddenOnlyWatch_isNotSyncedAndKeepsTrying(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.setForbidden(shop)
 		w.start()
-		w.settle(untilStale)
+		rig.Settle(untilStale)
 		w.wantSynced(false)
 		w.wantSeen()
 		w.wantUnknown(shop, hark.ErrNotSynced)
 
 		w.setForbidden()
-		w.settle(untilRetry)
+		rig.Settle(untilRetry)
 		w.settleScope()
 		w.wantSynced(true)
 		w.wantSeen(w.inScope("/web=1")...)
@@ -51,15 +52,15 @@ func TestRevokedNamespace_keepsItsObjectsButIsStale(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.setForbidden(admin) // so each namespace has its own watch
 		w.start()
-		w.settle(untilForbidden)
+		rig.Settle(untilForbidden)
 		w.wantSeen(w.inScope("/web=1")...)
 
 		w.setForbidden(admin, blog)
 		w.server.CloseWatches()
 		w.delete(blog)
-		w.settle(untilForbidden) // too short for another failure to make the cache stale
+		rig.Settle(untilForbidden) // too short for another failure to make the cache stale
 		w.wantStale(true)
-		w.settle(untilStale)
+		rig.Settle(untilStale)
 		w.wantSeen()
 		w.wantObjects(2)
 		w.wantStale(true)
@@ -73,7 +74,7 @@ func TestRevokedNamespace_keepsItsObjectsButIsStale(t *testing.T) {
 		w.wantValue(webIn(shop), "2")
 
 		w.setForbidden(admin)
-		w.settle(untilRetry)
+		rig.Settle(untilRetry)
 		w.wantSeenWithRepeats("blog/web gone")
 		w.wantValue(webIn(blog), "")
 		w.wantStale(false)
@@ -91,7 +92,7 @@ func (w *world) wantStale(want bool) {
 func (w *world) failWatches() (lift func()) {
 	lift = w.server.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusInternalServerError})
 	w.server.CloseWatches()
-	w.settle(untilStale)
+	rig.Settle(untilStale)
 	w.wantStale(true)
 	return lift
 }
@@ -108,7 +109,7 @@ func TestStaleCache_givesNoAnswerUntilTheWatchIsBack(t *testing.T) {
 		w.wantSeen()
 
 		lift()
-		w.settle(untilRetry)
+		rig.Settle(untilRetry)
 		w.wantSeen("shop/web=2")
 		w.wantValue(webIn(shop), "2")
 		w.wantStale(false)

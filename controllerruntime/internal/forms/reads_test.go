@@ -14,21 +14,22 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestReads_selectWithinTheScopeAndFailOutside(t *testing.T) {
 	forEach(t, func(w *world) {
 		red := map[string]string{"color": "red"}
 		owner := &corev1.ConfigMap{ObjectMeta: meta(shop, web, "")}
-		w.must(w.server.Get(w.t.Context(), owner))
+		rig.Must(w.t, w.server.Get(w.t.Context(), owner))
 		for _, namespace := range []string{shop, blog, admin} {
 			s := secret(namespace, "red", "2")
 			s.Labels = red
-			w.must(w.server.Put(s))
+			rig.Must(w.t, w.server.Put(s))
 		}
 		child := secret(shop, "child", "3")
 		child.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
-		w.must(w.server.Put(child))
+		rig.Must(w.t, w.server.Put(child))
 		w.startSynced()
 		w.server.ForgetRequests()
 
@@ -59,26 +60,26 @@ func TestOwnWrites_areReadBeforeTheWatchHasThem(t *testing.T) {
 		w.startSynced()
 		lift := w.server.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", EventDelay: time.Hour})
 		clientset, err := kubernetes.NewForConfig(w.writeConfig)
-		w.must(err)
+		rig.Must(w.t, err)
 		ctx, secrets := w.t.Context(), clientset.CoreV1().Secrets(shop)
 
 		_, err = secrets.Create(ctx, secret(shop, "new", "1"), metav1.CreateOptions{})
-		w.must(err)
+		rig.Must(w.t, err)
 		w.wantList(query{namespace: shop}, "shop/new=1", "shop/web=1")
 		_, err = secrets.Patch(ctx, "new", types.MergePatchType, []byte(`{"metadata":{"annotations":{"value":"2"}}}`), metav1.PatchOptions{})
-		w.must(err)
+		rig.Must(w.t, err)
 		w.wantValue(hark.Key{Namespace: shop, Name: "new"}, "2")
 		if !w.form.onDemand {
 			w.wantList(query{value: "2"}, "shop/new=2")
 		}
-		w.must(secrets.Delete(ctx, web, metav1.DeleteOptions{}))
+		rig.Must(w.t, secrets.Delete(ctx, web, metav1.DeleteOptions{}))
 		w.wantValue(webIn(shop), "")
 		w.wantList(query{namespace: shop}, "shop/new=2")
 
 		if hasOutside(w.combination) {
 			before, _ := w.list(query{})
 			_, err = clientset.CoreV1().Secrets(admin).Create(ctx, secret(admin, "new", "1"), metav1.CreateOptions{})
-			w.must(err)
+			rig.Must(w.t, err)
 			w.wantList(query{}, before...)
 		}
 		lift()
@@ -107,7 +108,7 @@ func TestOnDemand_fetchesNothingOutsideTheScope(t *testing.T) {
 		const each = 10 // too many for a request each
 		for _, namespace := range []string{shop, blog, admin} {
 			for n := range each {
-				w.must(w.server.Put(secret(namespace, fmt.Sprint("s", n), "1")))
+				rig.Must(w.t, w.server.Put(secret(namespace, fmt.Sprint("s", n), "1")))
 			}
 		}
 		w.startSynced()

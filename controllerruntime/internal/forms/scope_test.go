@@ -9,6 +9,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 const (
@@ -84,9 +85,9 @@ func TestFinalizer_staysWhileItsNamespaceIsAway(t *testing.T) {
 		w.replaceNamespaces(shop)
 		w.wantSeen()
 		w.delete(blog)
-		w.settle(time.Minute)
+		rig.Settle(time.Minute)
 		w.wantSeen()
-		w.must(w.server.Get(w.t.Context(), secret(blog, web, "")))
+		rig.Must(w.t, w.server.Get(w.t.Context(), secret(blog, web, "")))
 
 		w.replaceNamespaces(shop, blog)
 		w.wantSeen("blog/web cleaned up")
@@ -102,10 +103,10 @@ func TestFinalizer_isSharedByControllersOfOtherNamespaces(t *testing.T) {
 		namespaces := informer.NamedNamespaces(admin)
 		if w.scope.choice == bySet {
 			set := informer.NewNamespaceSet()
-			w.must(set.Set(admin))
+			rig.Must(w.t, set.Set(admin))
 			namespaces = set.Namespaces()
 		}
-		manager := hark.NewManager(w.client, hark.ManagerOptions{Namespaces: namespaces, Logger: quiet})
+		manager := hark.NewManager(w.client, hark.ManagerOptions{Namespaces: namespaces, Logger: rig.Quiet})
 		hark.New(manager, hark.Options[corev1.Secret]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
 				return hark.Result{}, nil
@@ -119,7 +120,7 @@ func TestFinalizer_isSharedByControllersOfOtherNamespaces(t *testing.T) {
 			},
 		})
 		w.run(manager.Run)
-		w.settle(time.Second)
+		rig.Settle(time.Second)
 		w.delete(shop)
 		w.delete(admin)
 		w.wantSeen("shop/web cleaned up", "admin/web cleaned up by the second")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -94,13 +95,13 @@ func (k typed[T]) start(w *world) cache {
 }
 
 func (k typed[T]) startInformer(w *world) cache {
-	factory := informer.NewFactory(w.client, informer.Options{Logger: quiet, Namespaces: w.namespaces})
+	factory := informer.NewFactory(w.client, informer.Options{Logger: rig.Quiet, Namespaces: w.namespaces})
 	i, err := informer.Select[T](w.t.Context(), factory, k.gvk, kube.SourceOptions{AllowStale: w.allowStale})
-	w.must(err)
+	rig.Must(w.t, err)
 	index, err := i.AddIndex("value", indexByValue[T])
-	w.must(err)
+	rig.Must(w.t, err)
 	_, err = i.AddHandler(newHandler[T](w))
-	w.must(err)
+	rig.Must(w.t, err)
 	w.run(factory.Run)
 	synced := make(chan struct{})
 	go func() {
@@ -157,7 +158,7 @@ func newHandler[T any](w *world) informer.Handler[T] {
 
 func (w *world) newManager() *hark.Manager {
 	return hark.NewManager(w.client, hark.ManagerOptions{
-		Namespaces: w.namespaces, Replicas: w.elector, Logger: quiet, Cache: hark.CacheOptions{AllowStale: w.allowStale},
+		Namespaces: w.namespaces, Replicas: w.elector, Logger: rig.Quiet, Cache: hark.CacheOptions{AllowStale: w.allowStale},
 	})
 }
 

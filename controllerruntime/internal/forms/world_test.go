@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -24,6 +22,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
@@ -39,8 +38,6 @@ const (
 	// untilForbidden is enough to tell a missing permission from a server that starts.
 	untilForbidden = 15 * time.Second
 )
-
-var quiet = slog.New(slog.DiscardHandler)
 
 // world is a server, and one user with a scope and a form.
 type world struct {
@@ -77,13 +74,10 @@ func newWorld(t *testing.T, c combination) *world {
 	w := &world{combination: c, t: t, resource: "secrets", server: harktest.StartWith(t, harktest.Options{InMemory: true})}
 	w.config = w.server.Config()
 	w.config.Wrap(flaky.Intercept(w.authorize))
-	var err error
-	w.client, err = kube.New(w.config, kube.Options{})
-	w.must(err)
-	t.Cleanup(w.client.CloseIdle)
+	w.client = rig.Connect(t, w.config)
 	w.writeConfig = w.client.Config()
 	for _, namespace := range []string{shop, blog, admin} {
-		w.must(w.server.Put(secret(namespace, web, "1"), &corev1.ConfigMap{ObjectMeta: meta(namespace, web, "")}))
+		rig.Must(w.t, w.server.Put(secret(namespace, web, "1"), &corev1.ConfigMap{ObjectMeta: meta(namespace, web, "")}))
 	}
 
 	switch c.scope.choice {
@@ -133,10 +127,10 @@ func (w *world) setForbidden(namespaces ...string) {
 
 func (w *world) newElector() *replicas.Elector {
 	elector, err := replicas.New(w.client, replicas.Options{
-		Name: "test", Namespace: "default", Shards: 3, ByNamespace: true, DivideCache: true, Logger: quiet,
+		Name: "test", Namespace: "default", Shards: 3, ByNamespace: true, DivideCache: true, Logger: rig.Quiet,
 		RetryPeriod: leasePeriod, RenewDeadline: 3 * leasePeriod, LeaseDuration: 4 * leasePeriod,
 	})
-	w.must(err)
+	rig.Must(w.t, err)
 	return elector
 }
 
@@ -146,14 +140,14 @@ func (w *world) createLeases() {
 	membership.Join(elector, func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*leasePeriod)
 	defer cancel()
-	w.must(elector.Run(ctx))
+	rig.Must(w.t, elector.Run(ctx))
 }
 
 // setNamespaces changes a scope, and waits until the user can have noticed it.
 func (w *world) setNamespaces(namespaces ...string) {
 	if w.set != nil {
-		w.must(w.set.Set(namespaces...))
-		w.settle(time.Second)
+		rig.Must(w.t, w.set.Set(namespaces...))
+		rig.Settle(time.Second)
 		return
 	}
 	for _, name := range []string{shop, blog, admin} {
@@ -163,7 +157,7 @@ func (w *world) setNamespaces(namespaces ...string) {
 			continue
 		}
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		w.must(w.server.Change(w.t.Context(), namespace, func() { namespace.Labels = map[string]string{"watched": fmt.Sprint(isWatched)} }))
+		rig.Must(w.t, w.server.Change(w.t.Context(), namespace, func() { namespace.Labels = map[string]string{"watched": fmt.Sprint(isWatched)} }))
 	}
 	w.settleScope()
 }
@@ -172,7 +166,7 @@ func (w *world) setNamespaces(namespaces ...string) {
 func (w *world) assignShard(shard int, toUser bool) {
 	const other = "other"
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: []string{"test", "test-1", "test-2"}[shard]}}
-	w.must(w.server.Change(w.t.Context(), lease, func() {
+	rig.Must(w.t, w.server.Change(w.t.Context(), lease, func() {
 		now := new(metav1.NowMicro())
 		switch {
 		case !toUser:
@@ -185,15 +179,9 @@ func (w *world) assignShard(shard int, toUser bool) {
 
 func (w *world) settleScope() {
 	if w.elector != nil {
-		w.settle(leasePeriod)
+		rig.Settle(leasePeriod)
 	}
-	w.settle(time.Second)
-}
-
-// settle lets time pass, and then waits until all goroutines are blocked.
-func (w *world) settle(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	rig.Settle(time.Second)
 }
 
 // run calls a Run method in the background. It must last until the test ends.
@@ -225,13 +213,6 @@ func (w *world) startSynced() {
 	w.takeSeen()
 }
 
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
 func webIn(namespace string) hark.Key { return hark.Key{Namespace: namespace, Name: web} }
 
 func meta(namespace, name, value string) metav1.ObjectMeta {
@@ -244,16 +225,16 @@ func secret(namespace, name, value string) *corev1.Secret {
 
 // create, update and delete write the Secret web of a namespace, as another process does.
 func (w *world) create(namespace, value string) {
-	w.must(w.server.Create(w.t.Context(), secret(namespace, web, value)))
+	rig.Must(w.t, w.server.Create(w.t.Context(), secret(namespace, web, value)))
 }
 
 func (w *world) update(namespace, value string) {
 	s := secret(namespace, web, "")
-	w.must(w.server.Change(w.t.Context(), s, func() { s.Annotations["value"] = value }))
+	rig.Must(w.t, w.server.Change(w.t.Context(), s, func() { s.Annotations["value"] = value }))
 }
 
 func (w *world) delete(namespace string) {
-	w.must(w.server.Delete(w.t.Context(), secret(namespace, web, "")))
+	rig.Must(w.t, w.server.Delete(w.t.Context(), secret(namespace, web, "")))
 }
 
 // inScope returns a line for each namespace with objects that the scope has at the start.
@@ -280,7 +261,7 @@ func (w *world) recordState(key hark.Key, state string) {
 
 // takeSeen returns what the user has got within the next second and since the last call, sorted.
 func (w *world) takeSeen() []string {
-	w.settle(time.Second)
+	rig.Settle(time.Second)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	seen := w.seen

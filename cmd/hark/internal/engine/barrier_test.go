@@ -21,6 +21,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -30,8 +31,7 @@ import (
 func newRelating(t *testing.T, s settings) (f selecting, follow func()) {
 	f = selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true}), world: begin(t, s, nil)}
 	return f, func() {
-		client, err := kube.New(f.server.Config(), kube.Options{})
-		f.do(err)
+		client := rig.Connect(f.t, f.server.Config())
 		for _, r := range s.Relations {
 			source := listwatch.New(client, kind("", "Secret", "secrets"), kube.SourceOptions{LabelSelector: "on", AllowStale: s.AllowStale})
 			i := informer.New(source, informer.Options{AllowStale: s.AllowStale})
@@ -302,8 +302,7 @@ func TestBarrier_doesNotLeaveARunWithAnOptionalTypeThatIsBack(t *testing.T) {
 		}}
 		f.do(f.server.Create(t.Context(), definition.DeepCopy()))
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
-		client, err := kube.New(f.server.Config(), kube.Options{})
-		f.do(err)
+		client := rig.Connect(f.t, f.server.Config())
 		source := listwatch.New(client, widgets, kube.SourceOptions{JSON: true, Optional: true})
 		i := informer.New(source, informer.Options{Optional: true})
 		f.do(f.engine.AddOptional(All, "widgets", source, i))

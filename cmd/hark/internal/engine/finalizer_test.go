@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -54,8 +55,7 @@ func beginSelecting(t *testing.T, s settings, work func(context.Context, *hook.R
 }
 
 func (f selecting) addSource() {
-	client, err := kube.New(f.server.Config(), kube.Options{})
-	f.do(err)
+	client := rig.Connect(f.t, f.server.Config())
 	source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "on"})
 	i := informer.New(source, informer.Options{})
 	f.do(f.engine.AddPrimary(source, i))
@@ -65,9 +65,7 @@ func (f selecting) addSource() {
 
 func (f selecting) do(err error) {
 	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	rig.Must(f.t, err)
 }
 
 func (f selecting) change(name string, change func(*corev1.ConfigMap)) {
@@ -170,9 +168,7 @@ func TestState_replacesAFormerFinalizerOfAParkedObject(t *testing.T) {
 		object := selectedMap("a")
 		object.Finalizers = []string{"example.com/former"}
 		f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
-		if err := f.server.Create(t.Context(), object); err != nil {
-			t.Fatal(err)
-		}
+		rig.Must(t, f.server.Create(t.Context(), object))
 		saved := SavedKey{Resource: "configmaps", Namespace: "default", Name: "a", ResourceVersion: object.ResourceVersion, Tries: 1, Parked: time.Now()}
 		f.world = begin(t, settings{Finalizer: "example.com/f", FormerFinalizers: []string{"example.com/former"}, State: &State{Keys: []SavedKey{saved}}}, nil)
 		f.addSource()

@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -40,8 +41,7 @@ func beginScoping(t *testing.T, s settings, work func(context.Context, *hook.Req
 	f.server = harktest.StartWith(t, harktest.Options{InMemory: true})
 	f.world = begin(t, s, work)
 	f.scope.Set(tenants)
-	client, err := kube.New(f.server.Config(), kube.Options{})
-	f.do(err)
+	client := rig.Connect(f.t, f.server.Config())
 	secrets := listwatch.New(client, kind("", "Secret", "secrets"), kube.SourceOptions{})
 	related := informer.New(secrets, informer.Options{Scope: informer.Scope{Namespaces: f.scope}})
 	f.do(f.engine.AddRelated(Namespace, secrets, related))
