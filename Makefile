@@ -13,19 +13,22 @@ MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 # Compiler, linker and tests collect their garbage less often, which saves CPU. The limit keeps each of them small.
 LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
+# These packages instantiate the generics of client-go's whole clientset. That is much quicker without inlining.
+GENERIC  := k8s.io/client-go/informers k8s.io/client-go/listers ./suites ./examples ./lessons
+TEST      = $(LESS_GC) $(GO) test -vet=off $(GENERIC:%=-gcflags='%/...=-l -dwarf=false')
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-.PHONY: help test test-rest lint race build parity simulate soak fuzz mutants conformance cache-suite example-envtest checkers \
+.PHONY: help test test-all lint race build parity simulate soak fuzz mutants conformance cache-suite example-envtest checkers \
 	compat browser oldest recipes cross vuln bench bench-replicas images snapshot
 
 help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 17
 
-test: ## the tests of the library and the tool
-	$(LESS_GC) $(GO) test -vet=off $(PACKAGES)
+test: ## the tests of the library and the tool, with a few seeds of each long run
+	$(TEST) -short $(PACKAGES)
 
-test-rest: ## the tests of the other modules that need no real server or browser
-	$(LESS_GC) $(GO) test -vet=off ./controllerruntime/... ./e2e/bench/... ./e2e/cast
+test-all: ## all tests that need no real server or browser, at their full length
+	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./e2e/bench/... ./e2e/cast
 	$(LESS_GC) $(GO) test -vet=off -short ./e2e/cluster/...
 
 # golangci-lint caches findings with their paths, so checkouts cannot share a cache.
@@ -38,7 +41,7 @@ lint: ## gofmt, go mod tidy, and the linters of code, workflows and release
 	"$$(.ci/tool goreleaser)" check
 
 race: ## the tests of the library, the tool and controllerruntime, with the race detector
-	$(GO) test -vet=off -race -timeout 30m -skip TestCheck_findsTheBugsAndPassesTheirFixes $(PACKAGES) ./controllerruntime/...
+	$(GO) test -vet=off -race -short -timeout 30m $(PACKAGES) ./controllerruntime/...
 
 build: ## bin/hark and bin/kubectl-hark
 	$(GO) build $(BUILD) -o bin/ ./cmd/hark
@@ -87,8 +90,8 @@ browser: ## the dashboard and the alert rules; needs Chromium, npm and promtool
 	cd e2e/browser && $(GO) test -count=1 -timeout 20m ./...
 
 oldest: ## the tests with the oldest supported dependencies
-	GOWORK=off $(LESS_GC) $(GO) test -vet=off ./...
-	cd controllerruntime && GOWORK=off $(LESS_GC) $(GO) test -vet=off ./...
+	GOWORK=off $(LESS_GC) $(GO) test -vet=off -short ./...
+	cd controllerruntime && GOWORK=off $(LESS_GC) $(GO) test -vet=off -short ./...
 
 recipes: ## follow the READMEs, docs/adopt.md and the tutorial outside the clone
 	$(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes

@@ -30,6 +30,9 @@ var (
 )
 
 func TestRun_survivesFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the operator once for each fault")
+	}
 	zone := filepath.Join(t.TempDir(), "zone")
 	web := metav1.ObjectMeta{Namespace: "shop", Name: "web"}
 	site := &Site{ObjectMeta: web, Spec: SiteSpec{Image: "nginx", Secret: "web"}}

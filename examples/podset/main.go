@@ -19,7 +19,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/kube"
@@ -38,7 +38,7 @@ func main() {
 }
 
 func run(ctx context.Context, client *kube.Client) error {
-	r := reconciler{api: kubernetes.NewForConfigOrDie(client.Config())}
+	r := reconciler{api: corev1client.NewForConfigOrDie(client.Config())}
 	manager := hark.NewManager(client, hark.ManagerOptions{})
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
 		LabelSelector: "podset",
@@ -48,7 +48,7 @@ func run(ctx context.Context, client *kube.Client) error {
 	return manager.Run(ctx)
 }
 
-type reconciler struct{ api kubernetes.Interface }
+type reconciler struct{ api corev1client.PodsGetter }
 
 func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, owner *corev1.ConfigMap) (hark.Result, error) {
 	if owner == nil || owner.DeletionTimestamp != nil { // Kubernetes deletes the pods
@@ -65,7 +65,7 @@ func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, ow
 	}
 	pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil })
 
-	api := r.api.CoreV1().Pods(k.Namespace)
+	api := r.api.Pods(k.Namespace)
 	for range want - len(pods) {
 		if _, err := api.Create(ctx, newPod(owner), metav1.CreateOptions{}); err != nil {
 			return hark.Result{}, err

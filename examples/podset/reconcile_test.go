@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/kubernetes/typed/core/v1/fake"
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/gocampus/hark"
@@ -45,7 +45,7 @@ func TestReconcile_createsOrDeletesTheDifference(t *testing.T) {
 			cache, err := hark.NewCache(test.pods)
 			must(t, err)
 			var writes []string
-			api := fake.NewClientset()
+			api := &fake.FakeCoreV1{Fake: new(clienttesting.Fake)}
 			api.PrependReactor("*", "pods", func(action clienttesting.Action) (bool, runtime.Object, error) {
 				write := action.GetVerb()
 				if deletion, ok := action.(clienttesting.DeleteAction); ok {

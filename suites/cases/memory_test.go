@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -37,7 +38,7 @@ func TestCase21_OneObjectKeepsNoListAlive(t *testing.T) {
 	}
 	listAndRemove(t, everyWay[0], 10, deletions) // warm up: allocates what stays in pools and caches
 	for what, remove := range removals {
-		for _, way := range everyWay {
+		for _, way := range everyWay[:randtest.Scaled(len(everyWay))] {
 			t.Run(what+", "+way.String(), func(t *testing.T) {
 				before := heap()
 				i, held := listAndRemove(t, way, manyObjects, remove)

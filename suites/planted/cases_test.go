@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // A bug is one of Sieve's, with a controller that has its cause.
@@ -173,7 +174,7 @@ var bugs = []bug{
 }
 
 func TestCheck_findsTheBugsAndPassesTheirFixes(t *testing.T) {
-	for _, b := range bugs {
+	for _, b := range bugs[:randtest.Scaled(len(bugs))] {
 		t.Run(b.name+"/buggy", func(t *testing.T) {
 			scenario := b.scenario(false)
 			if b.symptom == "" {

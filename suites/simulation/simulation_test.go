@@ -59,7 +59,7 @@ func TestController_keepsItsGuarantees(t *testing.T) {
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for seed := next.Add(1); seed <= *seeds; seed = next.Add(1) {
+			for seed := next.Add(1); seed <= randtest.Scaled(*seeds); seed = next.Add(1) {
 				runSeed(t, seed)
 			}
 		})

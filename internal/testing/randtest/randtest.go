@@ -47,13 +47,21 @@ func New(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewPCG(Seed(t), 0))
 }
 
-// Run runs a subtest for each of count random seeds, or only for the one in HARK_SEED.
+// Scaled returns the length of a long run, such as its number of seeds: a tenth with -short, but at least 1.
+func Scaled[N int | uint64](full N) N {
+	if testing.Short() {
+		return max(full/10, 1)
+	}
+	return full
+}
+
+// Run runs a subtest for each of Scaled(count) random seeds, or only for the one in HARK_SEED.
 func Run(t *testing.T, count int, test func(t *testing.T, seed uint64)) {
 	t.Helper()
 	if _, ok := Requested(t); ok {
 		count = 1
 	}
-	for n := range count {
+	for n := range Scaled(count) {
 		t.Run(strconv.Itoa(n), func(t *testing.T) { test(t, Seed(t)) })
 	}
 }

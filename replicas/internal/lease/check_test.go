@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // This file is a model checker. It visits the states that two machines and an API server
@@ -433,7 +435,7 @@ var (
 func TestMachine_neverLetsTwoWork(t *testing.T) {
 	for _, layouts := range append(differentLayouts, sameLayout) {
 		t.Run(fmt.Sprintf("layouts %q", layouts), func(t *testing.T) {
-			visited, broken := check(noMutation, layouts, *states)
+			visited, broken := check(noMutation, layouts, randtest.Scaled(*states))
 			t.Logf("%d states", visited)
 			if broken != nil {
 				t.Fatalf("two work after:\n%s", strings.Join(broken, "\n"))
@@ -445,7 +447,7 @@ func TestMachine_neverLetsTwoWork(t *testing.T) {
 // Random walks reach states that are too deep for the search. Each has one edit at most.
 func TestMachine_neverLetsTwoWorkInLongHistories(t *testing.T) {
 	all := append(differentLayouts, sameLayout)
-	for seed := range *states / 40 {
+	for seed := range randtest.Scaled(*states / 40) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 0))
 		w, editAt := newWorld(all[seed%len(all)]), rng.IntN(200)
 		var history []string
@@ -470,6 +472,9 @@ func TestMachine_neverLetsTwoWorkInLongHistories(t *testing.T) {
 }
 
 func TestMachine_needsEachRule(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the model checker once for each rule")
+	}
 	for _, rule := range []struct {
 		without mutation
 		layouts [processes]string

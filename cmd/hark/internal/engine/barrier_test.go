@@ -21,6 +21,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
@@ -73,7 +74,7 @@ type writer struct {
 // Runs create, change, unselect and delete objects, under watches that are late by different times. They also fail
 // and requeue. Each run must get all that the earlier runs of its key have written.
 func TestEngine_agreesWithAModelOfItsWrites(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range randtest.Scaled[uint64](12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { modelOfWrites(t, seed) })
 		})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -19,7 +20,7 @@ import (
 // of a key must not overlap. A run must get all changes since the last successful one. In the end
 // each key is parked, or its last state was run with success.
 func TestEngine_agreesWithAModel(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range randtest.Scaled[uint64](100) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { model(t, rand.New(rand.NewPCG(seed, 1))) })
 		})

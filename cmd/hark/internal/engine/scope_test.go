@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -65,7 +66,7 @@ func (f scoping) forbid(resource, namespace string) (lift func()) {
 // Namespaces enter, leave and are forbidden while their objects change, and the program is slow and fails. No run may
 // take an existing object for gone. In the end each object has had a good run with its state and the related one.
 func TestEngine_agreesWithAModelOfItsScope(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range randtest.Scaled[uint64](20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { modelOfScope(t, seed) })
 		})

@@ -149,6 +149,9 @@ func TestPythonExample_explainsOtherFlags(t *testing.T) {
 }
 
 func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compiles the example")
+	}
 	binary := filepath.Join(t.TempDir(), "expire.exe")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, example(t, "expire")).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
