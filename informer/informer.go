@@ -180,7 +180,7 @@ func (i *Informer[T]) list(ctx context.Context, namespace string, selector label
 	}
 	switch {
 	case namespace == "" || !source.Kind().Namespaced:
-		return i.listAll(ctx, i.shared.Candidates("", "", selector), selector, decode)
+		return i.listAll(ctx, i.shared.Candidates("", "", nil, selector), selector, decode)
 	case !source.CoversNamespace(namespace):
 		return nil, fmt.Errorf("list %s in namespace %q: %w", source.Kind(), namespace, ErrOutsideSelection)
 	}
@@ -195,14 +195,7 @@ func (i *Informer[T]) list(ctx context.Context, namespace string, selector label
 		return nil, err
 	}
 	defer end()
-	inNamespace := func(yield func(*watch.Object) bool) {
-		for raw := range i.shared.Candidates(namespace, "", selector) {
-			if raw.Key().Namespace == namespace && !yield(raw) {
-				return
-			}
-		}
-	}
-	return i.decodeMatching(inNamespace, selector, decode)
+	return i.decodeMatching(i.shared.Candidates(namespace, "", nil, selector), selector, decode)
 }
 
 // listAll is like decodeMatching for candidates of all namespaces.

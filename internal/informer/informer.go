@@ -183,6 +183,20 @@ func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews boo
 func (i *Informer) AddIndex(name string, values IndexFunc) error {
 	i.writing.Lock()
 	defer i.writing.Unlock()
+	return i.addIndex(name, values)
+}
+
+// TryAddIndex is AddIndex for a reader, which must not wait for the index functions of others. It reports false while
+// a change is being stored.
+func (i *Informer) TryAddIndex(name string, values IndexFunc) (isAdded bool) {
+	if !i.writing.TryLock() {
+		return false
+	}
+	defer i.writing.Unlock()
+	return i.addIndex(name, values) == nil
+}
+
+func (i *Informer) addIndex(name string, values IndexFunc) error {
 	if i.indexes[name] != nil {
 		return fmt.Errorf("there is an index %q already", name)
 	}

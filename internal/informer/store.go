@@ -19,10 +19,29 @@ type Store struct {
 // stands for all.
 func (s *Store) Near(namespace string) Store { return Store{s.informer, namespace} }
 
-// Count returns about as many as Indexed yields, without a look at the objects. The index "" stands for All.
-func (s *Store) Count(index string, values ...string) (count int) {
-	s.informer.parts.eachWatcherNear(s.near, func(w *watcher) { count += w.store.Count(index, values...) })
+// Term selects the objects that an index has under any of some values.
+type Term = store.Term
+
+// Count returns the number of objects that Select looks at.
+func (s *Store) Count(terms []Term) (count int) {
+	s.informer.parts.eachWatcherNear(s.near, func(w *watcher) { count += w.store.Count(terms) })
 	return count
+}
+
+// Select is store.Store.Select. The limit is for each watch.
+func (s *Store) Select(terms []Term, limit int) []*watch.Object {
+	found := s.informer.parts.collect(s.near, func(w *watcher) []*wire.Object { return w.store.Select(terms, limit) })
+	objects := make([]*watch.Object, len(found))
+	for at, object := range found {
+		objects[at] = (*watch.Object)(object)
+	}
+	return objects
+}
+
+// IndexValues returns the values under which an index has objects, once for each watch.
+func (s *Store) IndexValues(index string) (values []string) {
+	s.informer.parts.eachWatcherNear(s.near, func(w *watcher) { values = append(values, w.store.IndexValues(index)...) })
+	return values
 }
 
 // IndexFunc appends to dst the values under which an index keeps the object, and returns the
@@ -107,7 +126,7 @@ func (s *Store) All() iter.Seq[*watch.Object] {
 // under some values, in no particular order. It yields an object once for each of its values, and nothing if there is no
 // such index.
 func (s *Store) Indexed(index string, values ...string) iter.Seq[*watch.Object] {
-	return s.iterate(func(w *watcher) []*wire.Object { return w.store.IndexedSnapshot(index, values...) })
+	return s.iterate(func(w *watcher) []*wire.Object { return w.store.Select([]Term{{Index: index, Values: values}}, 0) })
 }
 
 // Unindexed is like Indexed, for the objects for which the function of the index has failed.

@@ -47,31 +47,31 @@ func (k *Kind) CoversNamespace(namespace string) bool {
 
 // find returns the objects that match, each once, and the first error of an index.
 func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
-	matches := func(terms *reads.Query, object *watch.Object) bool {
-		ok, err := terms.Matches(object)
-		failure = cmp.Or(failure, err)
-		return ok
-	}
+	mayRepeat := len(k.Informers) > 1 || len(q.Fields) > 1
 	places := map[watch.Key]int{} // in found
-	rest := *q                    // without the field that the candidates have
-	rest.Fields = q.Fields[min(1, len(q.Fields)):]
+	add := func(object *watch.Object) {
+		switch at, known := places[object.Key()]; {
+		case !known:
+			if mayRepeat {
+				places[object.Key()] = len(found)
+			}
+			found = append(found, object)
+		case isNewer(object, found[at]):
+			found[at] = object
+		}
+	}
 	for _, i := range k.Informers {
 		for object := range q.Candidates(i) {
-			switch at, known := places[object.Key()]; {
-			case !matches(&rest, object):
-			case !known:
-				if len(k.Informers) > 1 {
-					places[object.Key()] = len(found)
-				}
-				found = append(found, object)
-			case isNewer(object, found[at]):
-				found[at] = object
+			if q.MatchesMetadata(object) {
+				add(object)
 			}
 		}
-		if len(q.Fields) > 0 {
-			for object := range i.Store().Unindexed(q.Fields[0].Index.ID) {
-				if matches(q, object) { // it sets the error if the function fails again
-					found = append(found, object)
+		for _, f := range q.Fields {
+			for object := range i.Store().Unindexed(f.Index.ID) {
+				matches, err := q.Matches(object) // the function may fail again
+				failure = cmp.Or(failure, err)
+				if matches {
+					add(object)
 				}
 			}
 		}

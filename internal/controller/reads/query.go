@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
@@ -67,12 +68,13 @@ func (q *Query) Matches(o *watch.Object) (bool, error) {
 	return true, nil
 }
 
-// Candidates returns the objects that the best index of an informer finds. They have the value of the first field.
+// Candidates returns the objects that the indexes of an informer find. They have the values of all fields.
 func (q *Query) Candidates(i *factory.Informer) iter.Seq[*watch.Object] {
-	if len(q.Fields) > 0 {
-		return i.Store().Indexed(q.Fields[0].Index.ID, q.Fields[0].Value)
+	var terms []informer.Term
+	for _, f := range q.Fields {
+		terms = append(terms, informer.Term{Index: f.Index.ID, Values: []string{f.Value}})
 	}
-	return i.Candidates(q.Namespace, q.Owner, q.Selectors...)
+	return i.Candidates(q.Namespace, q.Owner, terms, q.Selectors...)
 }
 
 // clone returns a copy that shares no memory with the caller of List.

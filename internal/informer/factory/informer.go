@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/informer/selectors"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -42,7 +43,7 @@ type Informer struct {
 	users int                // calls of Acquire without a Release
 	stop  context.CancelFunc // nil before Start
 
-	selectorIndexes selectorIndexes
+	selectorIndexes selectors.Indexes
 
 	indexing   sync.Mutex
 	indexUsers map[string]int // by the name of the index; see UseIndex

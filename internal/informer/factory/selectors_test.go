@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/selectors"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 )
@@ -31,7 +32,7 @@ var testNamespaces = []string{"default", "kube-system", "kube-public"}
 // drawMap returns a ConfigMap whose label lN has N+2 values, or is missing.
 func drawMap(random *rand.Rand, n int) *corev1.ConfigMap {
 	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: testNamespaces[n%3], Name: fmt.Sprint("m", n), Labels: map[string]string{}}}
-	for label := range maxSelectorIndexes + 4 {
+	for label := range selectors.MaxLabels + 4 {
 		if value := random.IntN(label + 3); value > 0 {
 			m.Labels[fmt.Sprint("l", label)] = fmt.Sprint(value)
 		}
@@ -71,12 +72,12 @@ func TestCandidates_haveEachMatchOnce(t *testing.T) {
 			synctest.Wait()
 			term := func() string {
 				forms := []string{"l%d=1", "l%d==2", "l%d in (1,2,1)", "l%d!=1", "l%d", "!l%d", "l%d notin (2)"}
-				return fmt.Sprintf(forms[random.IntN(len(forms))], random.IntN(maxSelectorIndexes+4))
+				return fmt.Sprintf(forms[random.IntN(len(forms))], random.IntN(selectors.MaxLabels+4))
 			}
 			selector := must(labels.Parse(term() + "," + term()))
 			namespace := []string{"", "default"}[random.IntN(2)]
 			owner := []string{"", "", "owner1"}[random.IntN(3)]
-			candidates := slices.Collect(i.Candidates(namespace, owner, selector))
+			candidates := slices.Collect(i.Candidates(namespace, owner, nil, selector))
 			times := map[string]int{}
 			for _, o := range candidates {
 				times[o.Key().String()]++
@@ -90,7 +91,7 @@ func TestCandidates_haveEachMatchOnce(t *testing.T) {
 				}
 			}
 		}
-		if indexes := len(i.selectorIndexes.names()); indexes != maxSelectorIndexes+1 {
+		if indexes := i.selectorIndexes.Len(); indexes != selectors.MaxLabels+1 {
 			t.Errorf("%d indexes; want the bound and that of the owner", indexes)
 		}
 	})
@@ -107,8 +108,8 @@ func TestCandidates_comeFromTheSmallestIndex(t *testing.T) {
 			{"", "", "l0=1,l11=1", 120, 3},
 			{"default", "", "l11=none", 0, 3},
 		} {
-			found := len(slices.Collect(i.Candidates(c.namespace, c.owner, must(labels.Parse(c.selector)))))
-			if indexes := len(i.selectorIndexes.names()); found > c.most || indexes != c.indexes {
+			found := len(slices.Collect(i.Candidates(c.namespace, c.owner, nil, must(labels.Parse(c.selector)))))
+			if indexes := i.selectorIndexes.Len(); found > c.most || indexes != c.indexes {
 				t.Errorf("%+v: %d candidates and %d indexes", c, found, indexes)
 			}
 		}

@@ -85,26 +85,11 @@ type index struct {
 	sets   map[string]*indexBucket
 }
 
-// members returns the records under a value, or nil.
-func (x *index) members(value string) map[*record]struct{} {
-	if bucket := x.sets[value]; bucket != nil {
-		return bucket.members
-	}
-	return nil
-}
-
-func (x *index) count(values []string) (records int) {
-	for _, value := range values {
-		records += len(x.members(value))
-	}
-	return records
-}
-
 // indexBucket has the records under one value of an index.
 type indexBucket struct {
 	index   *index
 	value   string // a copy: a part of an object's bytes would keep these in memory
-	members map[*record]struct{}
+	members recordSet
 	alone   bucketList // shared by the records for which this is the first bucket
 }
 
@@ -157,11 +142,11 @@ func (r *record) addTo(x *index, value string) {
 	under, ok := x.sets[value]
 	if !ok {
 		value = strings.Clone(value)
-		under = &indexBucket{index: x, value: value, members: map[*record]struct{}{}}
+		under = &indexBucket{index: x, value: value}
 		x.sets[value] = under
 		under.alone.bucket = under
 	}
-	under.members[r] = struct{}{}
+	under.members.add(r)
 	if r.buckets == nil {
 		r.buckets = &under.alone
 	} else {
@@ -170,8 +155,8 @@ func (r *record) addTo(x *index, value string) {
 }
 
 func (s *indexBucket) remove(r *record) {
-	delete(s.members, r)
-	if len(s.members) == 0 {
+	s.members.remove(r)
+	if s.members.len() == 0 {
 		delete(s.index.sets, s.value)
 	}
 }
@@ -180,8 +165,10 @@ func (s *indexBucket) remove(r *record) {
 func (x *index) shrink() {
 	sets := make(map[string]*indexBucket, len(x.sets))
 	for value, under := range x.sets {
-		smaller := make(map[*record]struct{}, len(under.members))
-		maps.Copy(smaller, under.members)
+		var smaller recordSet
+		for r := range under.members.all {
+			smaller.add(r)
+		}
 		under.members = smaller
 		sets[value] = under
 	}
@@ -214,4 +201,46 @@ func (r *record) setIndexValues(indexes []*index, values [][]string) {
 			r.addTo(x, value)
 		}
 	}
+}
+
+// recordSet is a set of records. Most values of an index have few objects, and a map would take more memory than
+// these do. At most one field is set.
+type recordSet struct {
+	few  []*record // up to maxFew
+	many map[*record]struct{}
+}
+
+const maxFew = 64
+
+func (s recordSet) len() int { return len(s.few) + len(s.many) }
+
+func (s recordSet) has(r *record) bool {
+	_, isInMany := s.many[r]
+	return isInMany || slices.Contains(s.few, r)
+}
+
+func (s recordSet) all(yield func(*record) bool) {
+	slices.Values(s.few)(yield)
+	maps.Keys(s.many)(yield)
+}
+
+// add adds a record that the set lacks.
+func (s *recordSet) add(r *record) {
+	switch {
+	case s.many != nil:
+		s.many[r] = struct{}{}
+	case len(s.few) < maxFew:
+		s.few = append(s.few, r)
+	default:
+		s.many = map[*record]struct{}{r: {}}
+		for _, member := range s.few {
+			s.many[member] = struct{}{}
+		}
+		s.few = nil
+	}
+}
+
+func (s *recordSet) remove(r *record) {
+	delete(s.many, r)
+	s.few = slices.DeleteFunc(s.few, func(member *record) bool { return member == r })
 }

@@ -69,66 +69,7 @@ func (s *Store) All() iter.Seq[*wire.Object] {
 }
 
 // Snapshot returns the objects of All.
-func (s *Store) Snapshot() []*wire.Object {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	objects := make([]*wire.Object, 0, len(s.records)+len(s.overlay.entries))
-	for _, r := range s.records {
-		if !s.isOverlaid(r) {
-			objects = append(objects, r.object)
-		}
-	}
-	for e := range s.visibleAssumptions {
-		objects = append(objects, e.object)
-	}
-	return objects
-}
-
-// Indexed iterates over a snapshot of the objects that an index has under a value, in no
-// particular order. It yields nothing if there is no such index.
-func (s *Store) Indexed(name, value string) iter.Seq[*wire.Object] {
-	return func(yield func(*wire.Object) bool) {
-		slices.Values(s.IndexedSnapshot(name, value))(yield)
-	}
-}
-
-// IndexedSnapshot returns the objects of Indexed for each of some values, all of one moment.
-func (s *Store) IndexedSnapshot(name string, values ...string) []*wire.Object {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	i := s.indexPosition(name)
-	if i < 0 {
-		return nil
-	}
-	objects := make([]*wire.Object, 0, s.indexes[i].count(values))
-	for _, value := range values {
-		for r := range s.indexes[i].members(value) {
-			if !s.isOverlaid(r) {
-				objects = append(objects, r.object)
-			}
-		}
-		for e := range s.visibleAssumptions {
-			if slices.Contains(e.indexed[i], value) {
-				objects = append(objects, e.object)
-			}
-		}
-	}
-	return objects
-}
-
-// Count returns the number of stored objects that an index has under some values, without assumed ones. The name ""
-// stands for all objects.
-func (s *Store) Count(name string, values ...string) int {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if name == "" {
-		return len(s.records)
-	}
-	if i := s.indexPosition(name); i >= 0 {
-		return s.indexes[i].count(values)
-	}
-	return 0
-}
+func (s *Store) Snapshot() []*wire.Object { return s.Select(nil, 0) }
 
 // indexPosition returns the number of an index, or -1.
 func (s *Store) indexPosition(name string) int {

@@ -128,7 +128,7 @@ func TestPut_storesAnObjectWhoseIndexFunctionFails(t *testing.T) {
 
 func names(s *Store, index, value string) []string {
 	var got []string
-	for o := range s.Indexed(index, value) {
+	for _, o := range s.Select([]Term{{index, []string{value}}}, 0) {
 		got = append(got, watchtest.Text(o))
 	}
 	slices.Sort(got)

@@ -199,9 +199,8 @@ func (w *Writer) IndexedStored(name string, values ...string) (objects []*wire.O
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	x := s.indexes[s.indexPosition(name)]
 	for _, value := range values {
-		for r := range x.members(value) {
+		for r := range s.members(name, value).all {
 			objects = append(objects, r.object)
 		}
 	}

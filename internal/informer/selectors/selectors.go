@@ -1,0 +1,137 @@
+// Package selectors indexes a label, and the controlling owner, when a read first selects by it. See
+// docs/decisions/0028-selectors-use-indexes.md.
+package selectors
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/selection"
+
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/watch"
+)
+
+const (
+	// MaxLabels bounds the labels with an index. An index takes about 50 bytes for each object.
+	MaxLabels = 8
+	// fewCandidates are checked one by one. They are not worth a further index.
+	fewCandidates = 64
+)
+
+// The names of these indexes. No user can guess them by chance.
+const (
+	ownerIndex       = "hark owner"
+	labelIndexPrefix = "hark label "
+)
+
+// Indexes has the indexes that reads have added to one informer. They stay until that ends. The zero value is
+// ready to use.
+type Indexes struct {
+	adding sync.Mutex
+	// complete has the names of those that have all objects. It is replaced, never modified, and may be nil.
+	complete atomic.Pointer[map[string]bool]
+}
+
+func (s *Indexes) names() map[string]bool {
+	if names := s.complete.Load(); names != nil {
+		return *names
+	}
+	return nil
+}
+
+// term is a condition that an index can answer: an object has one of the values.
+type term struct {
+	informer.Term
+	label string // "" for the owner
+}
+
+// termsOf returns the conditions of a read that an index can answer. Other operators need a look at each object.
+func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
+	if ownerUID != "" {
+		terms = append(terms, term{Term: informer.Term{Index: ownerIndex, Values: []string{ownerUID}}})
+	}
+	for _, selector := range selectors {
+		requirements, _ := selector.Requirements()
+		for _, r := range requirements {
+			switch r.Operator() {
+			case selection.Equals, selection.DoubleEquals, selection.In:
+				values := r.ValuesUnsorted()
+				slices.Sort(values)
+				terms = append(terms, term{informer.Term{Index: labelIndexPrefix + r.Key(), Values: slices.Compact(values)}, r.Key()})
+			}
+		}
+	}
+	return terms
+}
+
+func (t term) indexFunc() informer.IndexFunc {
+	if t.Index == ownerIndex {
+		return func(dst []string, o *watch.Object) ([]string, error) {
+			if uid := o.OwnerUID(); uid != "" {
+				dst = append(dst, uid)
+			}
+			return dst, nil
+		}
+	}
+	return func(dst []string, o *watch.Object) ([]string, error) {
+		if value, exists := o.Label(t.label); exists {
+			dst = append(dst, value)
+		}
+		return dst, nil
+	}
+}
+
+// Narrow appends terms to those of a read, until few objects match. All objects with a controlling owner and the labels
+// of some selectors still do, so the caller must check these. "" stands for any owner, and for any namespace. Narrow may
+// first index the store.
+func (s *Indexes) Narrow(i *informer.Informer, namespace string, terms []informer.Term, ownerUID string, selectors ...labels.Selector) []informer.Term {
+	store := i.Store().Near(namespace)
+	further := termsOf(ownerUID, selectors)
+	for _, mayAdd := range []bool{false, true} { // an existing index may make a further one unnecessary
+		var unused []term
+		for _, t := range further {
+			switch {
+			case store.Count(terms) <= fewCandidates:
+				return terms
+			case s.hasIndexFor(i, t, mayAdd):
+				terms = append(terms, t.Term)
+			default:
+				unused = append(unused, t)
+			}
+		}
+		further = unused
+	}
+	return terms
+}
+
+// Len returns the number of indexes.
+func (s *Indexes) Len() int { return len(s.names()) }
+
+// hasIndexFor reports whether the store has the index of a term. With mayAdd it adds a missing one, within the bound.
+func (s *Indexes) hasIndexFor(i *informer.Informer, t term, mayAdd bool) bool {
+	if exists := s.names()[t.Index]; exists || !mayAdd {
+		return exists
+	}
+	s.adding.Lock()
+	defer s.adding.Unlock()
+	names := s.names()
+	if names[t.Index] {
+		return true
+	}
+	indexedLabels := len(names)
+	if names[ownerIndex] {
+		indexedLabels--
+	}
+	isFull := t.Index != ownerIndex && indexedLabels >= MaxLabels
+	if isFull || !i.TryAddIndex(t.Index, t.indexFunc()) {
+		return false
+	}
+	more := map[string]bool{t.Index: true}
+	maps.Copy(more, names)
+	s.complete.Store(&more)
+	return true
+}

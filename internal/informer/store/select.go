@@ -1,0 +1,136 @@
+package store
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+)
+
+// Term selects the objects that an index has under any of some values.
+type Term struct {
+	Index  string
+	Values []string
+}
+
+// Select returns the objects that match all terms, of one moment and in no particular order. It looks only at the
+// objects of the rarest term, and stops at a limit unless that is 0. An object that has several values of a term may
+// come once for each. A term of an unknown index matches nothing.
+func (s *Store) Select(terms []Term, limit int) []*wire.Object {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if slices.ContainsFunc(terms, func(t Term) bool { return s.indexPosition(t.Index) < 0 }) {
+		return nil
+	}
+	rarest, count := s.rarestTerm(terms)
+	limit = cmp.Or(limit, math.MaxInt)
+	objects := make([]*wire.Object, 0, min(count, limit))
+	add := func(object *wire.Object) (wantsMore bool) {
+		objects = append(objects, object)
+		return len(objects) < limit
+	}
+	for e := range s.visibleAssumptions {
+		if s.assumptionMatches(e, terms) && !add(e.object) {
+			return objects
+		}
+	}
+	s.eachRecord(rarest, func(r *record) (wantsMore bool) {
+		matches := len(terms) < 2 || s.recordMatches(r, terms)
+		if !matches || s.isOverlaid(r) {
+			return true
+		}
+		return add(r.object)
+	})
+	return objects
+}
+
+// Count returns the number of stored objects that Select looks at.
+func (s *Store) Count(terms []Term) int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	_, count := s.rarestTerm(terms)
+	return count
+}
+
+// IndexValues returns the values under which an index has objects, sorted.
+func (s *Store) IndexValues(name string) (values []string) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	position := s.indexPosition(name)
+	if position < 0 {
+		return nil
+	}
+	for value, bucket := range s.indexes[position].sets {
+		for r := range bucket.members.all {
+			if !s.isOverlaid(r) {
+				values = append(values, value)
+				break
+			}
+		}
+	}
+	for e := range s.visibleAssumptions {
+		values = append(values, e.indexed[position]...)
+	}
+	slices.Sort(values)
+	return slices.DeleteFunc(slices.Compact(values), func(value string) bool { return value == Unindexed })
+}
+
+// rarestTerm returns the term with the fewest records, and their number. Without terms it returns nil, and counts all.
+func (s *Store) rarestTerm(terms []Term) (rarest *Term, fewest int) {
+	fewest = len(s.records)
+	for at, t := range terms {
+		count := 0
+		for _, value := range t.Values {
+			count += s.members(t.Index, value).len()
+		}
+		if rarest == nil || count < fewest {
+			rarest = &terms[at]
+			fewest = count
+		}
+	}
+	return rarest, fewest
+}
+
+// members returns the records that an index has under a value.
+func (s *Store) members(index, value string) recordSet {
+	if position := s.indexPosition(index); position >= 0 {
+		if bucket := s.indexes[position].sets[value]; bucket != nil {
+			return bucket.members
+		}
+	}
+	return recordSet{}
+}
+
+// eachRecord iterates over the records of a term, or over all if that is nil.
+func (s *Store) eachRecord(t *Term, yield func(*record) bool) {
+	if t == nil {
+		maps.Values(s.records)(yield)
+		return
+	}
+	for _, value := range t.Values {
+		for r := range s.members(t.Index, value).all {
+			if !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Store) recordMatches(r *record, terms []Term) bool {
+	return matchesAll(terms, func(index, value string) bool { return s.members(index, value).has(r) })
+}
+
+func (s *Store) assumptionMatches(e *assumption, terms []Term) bool {
+	return matchesAll(terms, func(index, value string) bool { return slices.Contains(e.indexed[s.indexPosition(index)], value) })
+}
+
+func matchesAll(terms []Term, has func(index, value string) bool) bool {
+	for _, t := range terms {
+		if !slices.ContainsFunc(t.Values, func(value string) bool { return has(t.Index, value) }) {
+			return false
+		}
+	}
+	return true
+}
