@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/informer/flat"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -18,9 +19,15 @@ func (k Kind) JSON(object *watch.Object) ([]byte, error) {
 	obj := (*wire.Object)(object)
 	var document []byte
 	var err error
-	if obj.Encoding() == wire.JSON {
+	switch obj.Encoding() {
+	case wire.JSON:
 		document, err = withTypeMetaFirst(obj.AppendBytes(nil), k.GVK)
-	} else {
+	case wire.Flat:
+		document, err = json.Marshal(flat.Value(obj))
+		if err == nil {
+			document, err = withTypeMetaFirst(document, k.GVK)
+		}
+	default:
 		document, err = protobufToJSON(obj, k.GVK)
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/gocampus/hark/internal/informer/flat"
 	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 )
@@ -16,6 +17,13 @@ type protobufDecoder interface{ Unmarshal([]byte) error }
 
 // decodeTyped decodes into a zero value. It does not check the kind.
 func decodeTyped(obj *wire.Object, into any) error {
+	if obj.Encoding() == wire.Flat { // an observer looks into the cache of package clientgo
+		raw, err := json.Marshal(flat.Value(obj))
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(raw, into)
+	}
 	if obj.Encoding() == wire.JSON {
 		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
 	}

@@ -15,7 +15,6 @@ package flat
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -50,10 +49,26 @@ const (
 	valueField    = 2
 )
 
-// Encode returns the flat form of an object. It has the object's key, UID, version and labels. The result
-// is nil if the Codec refuses the object, or if that has no name. Equal objects give equal bytes.
-// Encode panics if the object is nil or of another type.
+// HeaderOf returns the metadata that can be read from a flat form without decoding it.
+func HeaderOf(object metav1.Object) metav1.ObjectMeta {
+	header := metav1.ObjectMeta{
+		Namespace: object.GetNamespace(), Name: object.GetName(), UID: object.GetUID(),
+		ResourceVersion: object.GetResourceVersion(), Labels: object.GetLabels(), DeletionTimestamp: object.GetDeletionTimestamp(),
+	}
+	if owner := metav1.GetControllerOfNoCopy(object); owner != nil {
+		header.OwnerReferences = []metav1.OwnerReference{*owner}
+	}
+	return header
+}
+
+// Encode returns the flat form of an object, or nil if the Codec refuses it. Equal objects give equal bytes. Encode
+// panics if the object is nil or of another type.
 func (c *Codec) Encode(object metav1.Object) *wire.Object {
+	return c.EncodeWith(HeaderOf(object), object)
+}
+
+// EncodeWith is like Encode, with another header than the object's own.
+func (c *Codec) EncodeWith(header metav1.ObjectMeta, object metav1.Object) *wire.Object {
 	buffer := buffers.Get().(*[]byte)
 	defer release(buffer)
 	w := writer{data: (*buffer)[:0]}
@@ -61,21 +76,37 @@ func (c *Codec) Encode(object metav1.Object) *wire.Object {
 		return nil
 	}
 	*buffer = w.data
-	metadata, err := (&metav1.ObjectMeta{
-		Namespace: object.GetNamespace(), Name: object.GetName(), UID: object.GetUID(),
-		ResourceVersion: object.GetResourceVersion(), Labels: object.GetLabels(),
-	}).Marshal()
-	if err != nil {
-		return nil
-	}
-	raw := slices.Grow([]byte(nil), len(metadata)+len(w.data)+16)
+	return wire.NewFlat(message(&header, w.data), c)
+}
+
+func message(header *metav1.ObjectMeta, value []byte) []byte {
+	metadata, _ := header.Marshal() // none of its fields can fail
+	raw := make([]byte, 0, len(metadata)+len(value)+16)
 	raw = protowire.AppendBytes(protowire.AppendTag(raw, metadataField, protowire.BytesType), metadata)
-	raw = protowire.AppendBytes(protowire.AppendTag(raw, valueField, protowire.BytesType), w.data)
-	encoded, err := wire.NewObject(wire.Protobuf, raw)
-	if err != nil {
+	return protowire.AppendBytes(protowire.AppendTag(raw, valueField, protowire.BytesType), value)
+}
+
+// Wrap returns an object that holds a value itself, instead of its flat form.
+func Wrap(header metav1.ObjectMeta, value any) *wire.Object {
+	wrapped := wire.NewFlat(message(&header, nil), value)
+	wrapped.MarkCompact() // as the base of others, it would keep the value in memory
+	return wrapped
+}
+
+// Unwrap returns the value of a result of Wrap, and nil for one of Encode.
+func Unwrap(object *wire.Object) any {
+	if _, isEncoded := object.View().(*Codec); isEncoded {
 		return nil
 	}
-	return encoded
+	return object.View()
+}
+
+// Value decodes a result of Encode, or unwraps one of Wrap.
+func Value(object *wire.Object) any {
+	if c, isEncoded := object.View().(*Codec); isEncoded {
+		return c.Decode(object)
+	}
+	return object.View()
 }
 
 // Decode returns a new object for a result of this Codec's Encode, which may have been compacted.

@@ -25,6 +25,7 @@ const (
 	formBytes                 // the same for bytes
 	formMap                   // 0 for nil, or 1 + the length and the entries in the order of their keys
 	formStringMap             // the same for map[string]string
+	formJSONMap               // the same for map[string]any
 	formAny                   // 0 for nil, or 1 + the index of the type in jsonTypes and the value
 	formTime                  // seconds, nanoseconds and the zone
 )
@@ -67,7 +68,7 @@ func (known planner) planFor(t reflect.Type, opaque bool) *plan {
 	p := &plan{form: formOf(t, opaque), goType: t, size: t.Size()}
 	known[planKey{t, opaque}] = p
 	switch p.form {
-	case formArray, formPointer, formSlice, formMap:
+	case formArray, formPointer, formSlice, formMap, formJSONMap:
 		p.elem = known.planFor(t.Elem(), opaque || choosesAddresses(t, t))
 	case formStruct:
 		p.fields = known.appendFields(nil, t, 0, opaque)
@@ -99,6 +100,8 @@ func formOf(t reflect.Type, opaque bool) form {
 		return formSlice
 	case kind == reflect.Map && t.ConvertibleTo(reflect.TypeFor[map[string]string]()):
 		return formStringMap
+	case kind == reflect.Map && t.ConvertibleTo(reflect.TypeFor[map[string]any]()):
+		return formJSONMap
 	case kind == reflect.Map && t.Key().Kind() == reflect.String:
 		return formMap
 	case kind == reflect.Interface && t.NumMethod() == 0:

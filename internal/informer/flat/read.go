@@ -98,6 +98,8 @@ func (r *reader) read(p *plan, at unsafe.Pointer) {
 		r.readMap(p, at)
 	case formStringMap:
 		*(*map[string]string)(at) = r.readStringMap()
+	case formJSONMap:
+		*(*map[string]any)(at) = r.readJSONMap(p)
 	case formAny:
 		*(*any)(at) = r.readAny(p)
 	case formTime:
@@ -158,12 +160,31 @@ func (r *reader) readStringMap() map[string]string {
 	return entries
 }
 
+func (r *reader) readJSONMap(p *plan) map[string]any {
+	length, isNil := r.readLength()
+	if isNil {
+		return nil
+	}
+	entries := make(map[string]any, length)
+	for range length {
+		key := r.readString()
+		entries[key] = r.readAny(p.elem)
+	}
+	return entries
+}
+
 func (r *reader) readAny(p *plan) any {
 	n := r.readNumber()
 	if n == 0 {
 		return nil
 	}
 	dynamic := p.dynamic[n-1]
+	switch dynamic.form { // most of an unstructured object needs no reflection
+	case formString:
+		return r.readString()
+	case formJSONMap:
+		return r.readJSONMap(dynamic)
+	}
 	value := reflect.New(dynamic.goType)
 	r.read(dynamic, value.UnsafePointer())
 	return value.Elem().Interface()

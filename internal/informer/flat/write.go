@@ -81,6 +81,8 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 		ok = w.writeMap(p, reflect.NewAt(p.goType, at).Elem())
 	case formStringMap:
 		w.writeStringMap(*(*map[string]string)(at))
+	case formJSONMap:
+		ok = w.writeJSONMap(p, *(*map[string]any)(at))
 	case formAny:
 		ok = w.writeAny(p, *(*any)(at))
 	case formTime:
@@ -94,7 +96,7 @@ func isZero(p *plan, at unsafe.Pointer) bool {
 	switch p.form {
 	case formString:
 		return *(*string)(at) == ""
-	case formPointer, formSlice, formBytes, formMap, formStringMap:
+	case formPointer, formSlice, formBytes, formMap, formStringMap, formJSONMap:
 		return *(*unsafe.Pointer)(at) == nil
 	}
 	return !slices.ContainsFunc(p.memory(at), func(b byte) bool { return b != 0 })
@@ -147,6 +149,19 @@ func (w *writer) writeStringMap(entries map[string]string) {
 		w.writeString(key)
 		w.writeString(entries[key])
 	}
+}
+
+func (w *writer) writeJSONMap(p *plan, entries map[string]any) bool {
+	w.writeLength(len(entries), entries == nil)
+	keys := slices.AppendSeq(make([]string, 0, 16), maps.Keys(entries))
+	slices.Sort(keys)
+	for _, key := range keys {
+		w.writeString(key)
+		if !w.writeAny(p.elem, entries[key]) {
+			return false
+		}
+	}
+	return true
 }
 
 func (w *writer) writeAny(p *plan, value any) bool {

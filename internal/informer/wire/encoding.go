@@ -13,6 +13,8 @@ const (
 	JSON Encoding = iota + 1
 	// Protobuf is one protobuf message without the "k8s\0" envelope.
 	Protobuf
+	// Flat is a Go value as package flat writes it. Its metadata is like that of Protobuf.
+	Flat
 )
 
 // The media types of the API. A watch in protobuf adds ";stream=watch".
@@ -21,13 +23,15 @@ const (
 	ContentTypeProtobuf = "application/vnd.kubernetes.protobuf"
 )
 
-// String returns "json" or "protobuf".
+// String returns "json", "protobuf" or "flat".
 func (e Encoding) String() string {
 	switch e {
 	case JSON:
 		return "json"
 	case Protobuf:
 		return "protobuf"
+	case Flat:
+		return "flat"
 	}
 	return fmt.Sprintf("encoding(%d)", uint8(e))
 }

@@ -21,7 +21,7 @@ type Object struct {
 	blocks *[]*[blockSize]byte // nil for most objects
 	data   string
 
-	view any // see SetView
+	view any // see SetView and NewFlat
 
 	// A Compactor sets these.
 	labels   *Labels
@@ -60,6 +60,25 @@ func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) 
 	if m.key.Name == "" {
 		return Object{}, &Error{What: "object has no metadata.name", Object: true}
 	}
+	return assemble(encoding, raw, m, identity), nil
+}
+
+// NewFlat returns an Object in the encoding Flat, which needs no name. Its View is what package flat needs to read it.
+// NewFlat panics if the metadata is malformed.
+func NewFlat(raw []byte, view any) *Object {
+	var m scannedMeta
+	if err := scanMetadata(Flat, raw, &m); err != nil {
+		panic(err)
+	}
+	o := assemble(Flat, raw, &m, new([]byte))
+	o.view = view
+	return &o
+}
+
+// MarkCompact makes a Compactor return the object as it is. Call MarkCompact before the object is shared.
+func (o *Object) MarkCompact() { o.labels = o.Labels() }
+
+func assemble(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) Object {
 	nameAt, uidAt := len(m.key.Namespace), len(m.key.Namespace)+len(m.key.Name)
 	if size := uidAt + len(m.uid); cap(*identity) < size {
 		*identity = make([]byte, size)
@@ -72,7 +91,7 @@ func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) 
 	if end := positionAfterEdits(m.edits, m.end); m.metadataFields == 1 && end <= math.MaxUint16 {
 		o.head = uint16(end)
 	}
-	return o, nil
+	return o
 }
 
 // Clone returns a copy of a borrowed Object, and o itself otherwise.
