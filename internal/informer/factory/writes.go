@@ -2,7 +2,6 @@ package factory
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -81,16 +80,14 @@ func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
 }
 
 func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandled bool) {
-	// Some servers answer the removal of the last finalizer with the state before it.
-	mayBeRemoved := w.Object.Deleting() && w.IsNoOp && w.Method != http.MethodDelete
-	if mayBeRemoved {
+	if w.MayBeRemoved() {
 		return false
 	}
-	selected, certain := s.selects(w, w.Object)
+	selected, certain := s.Source.SelectsResponse(w, w.Object)
 	switch {
 	case certain && !selected:
 		s.AssumeAbsence(w.Key, w.Version)
-	case !certain || !s.canStore(w, w.Object):
+	case !certain || !s.Source.CanStore(w, w.Object):
 		return s.awaitVersion(w, before, certain)
 	case s.id.options.DropManagedFields:
 		s.Assume(s.Source.ApplyView((*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())))
@@ -98,28 +95,6 @@ func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandle
 		s.Assume(s.Source.ApplyView(w.Object))
 	}
 	return true
-}
-
-// selects is listwatch.Source.Selects for an object in the response to a write.
-func (s subscriber) selects(w *writes.Write, object *watch.Object) (selected, certain bool) {
-	if s.canStore(w, object) {
-		return s.Source.Selects(object)
-	}
-	return s.Source.SelectsByMetadata(object)
-}
-
-// canStore reports whether an object in the response to a write has all that the informer's readers decode.
-func (s subscriber) canStore(w *writes.Write, object *watch.Object) bool {
-	kind := s.Source.Kind()
-	options := s.id.options
-	readsProtobuf := kind.Protobuf && !options.JSON && !options.AnyVersion
-	if (*wire.Object)(object).Encoding() == wire.Protobuf && !readsProtobuf {
-		return false
-	}
-	if w.MetadataOnly && !options.MetadataOnly {
-		return false
-	}
-	return w.Resource.Version == kind.GVR.Version
 }
 
 // selectionTimeout is how long the watch has for the new state of an object that was selected before the write. If
@@ -149,7 +124,7 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 	removesAtOnce := !w.IsOfNamespaces()
 	for _, item := range w.Items {
 		version := (*wire.Object)(item).Version().Number()
-		selected, certain := s.selects(w, item)
+		selected, certain := s.Source.SelectsResponse(w, item)
 		changesGracePeriod := item.Deleting() && w.SetsGracePeriod
 		_, unreadable := s.Informer.Informer.Get(item.Key())
 		mayEnterLater := unreadable != nil && s.covers(item.Key()) // the lack of the item would prove nothing

@@ -6,7 +6,9 @@ import (
 	"io"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -18,11 +20,64 @@ import (
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/writes"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-// parsedSelectors has the parsed selectors of a Source.
+// Selection knows which objects the options of a list select, and what it keeps of them. It sends nothing.
+type Selection struct {
+	kind       *atomic.Pointer[kube.Kind] // it changes with AnyVersion and Optional
+	options    kube.SourceOptions
+	namespaces []string   // of Source.Within, sorted; nil means no limit
+	view       *view.Plan // nil unless only the fields of a view are kept
+	selection  parsedSelectors
+}
+
+// NewSelection returns the Selection of a kind.
+func NewSelection(kind kube.Kind, o kube.SourceOptions) *Selection {
+	o.MetadataOnly = o.MetadataOnly || view.IsIdentityOnly(o)
+	s := &Selection{kind: new(atomic.Pointer[kube.Kind]), options: o, selection: parseSelection(o)}
+	s.kind.Store(&kind)
+	if t := view.Of(o); t != nil && !view.IsIdentityOnly(o) {
+		s.view, _ = view.New(t) // kube.SourceOptions.Validate returns the error, and so does each read
+	}
+	return s
+}
+
+// Kind returns the kind that is read.
+func (s *Selection) Kind() kube.Kind { return *s.kind.Load() }
+
+// Namespaced implements informer.DivisibleSource.
+func (s *Selection) Namespaced() bool { return s.kind.Load().Namespaced }
+
+// namespace returns the namespace that is read, or "" for all.
+func (s *Selection) namespace() string {
+	if !s.kind.Load().Namespaced {
+		return ""
+	}
+	return s.options.Namespace
+}
+
+// String returns the selection in words: `pods in namespace "default"`.
+func (s *Selection) String() string {
+	if !s.Namespaced() {
+		return s.Kind().String()
+	}
+	return s.Kind().String() + " in " + s.describeNamespaces()
+}
+
+func (s *Selection) describeNamespaces() string {
+	switch {
+	case s.options.Namespace != "":
+		return "namespace " + strconv.Quote(s.options.Namespace)
+	case s.namespaces == nil:
+		return "all namespaces"
+	}
+	return "namespaces " + strings.Join(s.namespaces, ", ")
+}
+
+// parsedSelectors has the parsed selectors of a Selection.
 type parsedSelectors struct {
 	labels labels.Selector // nil without one
 	// byKey are the terms of the field selector about name and namespace, byContent the others.
@@ -58,13 +113,13 @@ func matchesRequirement(term fields.Requirement, value string) bool {
 }
 
 // Options returns the options of the Source.
-func (s *Source) Options() kube.SourceOptions { return s.options }
+func (s *Selection) Options() kube.SourceOptions { return s.options }
 
 // Client returns the client that has made the Source.
 func (s *Source) Client() *kube.Client { return s.client }
 
 // Name is like String, with version and selectors: `pods in namespace "default" (v1, app=web)`.
-func (s *Source) Name() string {
+func (s *Selection) Name() string {
 	details := s.Kind().GVR.GroupVersion().String()
 	for _, selector := range []string{s.options.LabelSelector, s.options.FieldSelector} {
 		if selector != "" {
@@ -91,7 +146,7 @@ func DescribeContent(o kube.SourceOptions) string {
 }
 
 // NameUnder is like Name for an informer with a watch.InformerStatus.Scope, which may be "".
-func (s *Source) NameUnder(scope string) string {
+func (s *Selection) NameUnder(scope string) string {
 	if scope == "" {
 		return s.Name()
 	}
@@ -107,7 +162,7 @@ func (s *Source) NameIn(namespace string) string {
 }
 
 // Covers reports whether the Source can select an object with this key.
-func (s *Source) Covers(k watch.Key) bool {
+func (s *Selection) Covers(k watch.Key) bool {
 	for _, term := range s.selection.byKey {
 		if term.Field == nameField && !matchesRequirement(term, k.Name) {
 			return false
@@ -117,7 +172,7 @@ func (s *Source) Covers(k watch.Key) bool {
 }
 
 // CoversNamespace reports whether the Source can select objects of a namespace.
-func (s *Source) CoversNamespace(namespace string) bool {
+func (s *Selection) CoversNamespace(namespace string) bool {
 	for _, term := range s.selection.byKey {
 		if term.Field == namespaceField && !matchesRequirement(term, namespace) {
 			return false
@@ -143,13 +198,13 @@ func NamespaceOptions(selector string) kube.SourceOptions {
 }
 
 // SelectsByContent reports whether the selectors may leave out an object whose key the Source covers.
-func (s *Source) SelectsByContent() bool {
+func (s *Selection) SelectsByContent() bool {
 	return s.selection.labels != nil || len(s.selection.byContent) > 0
 }
 
 // SelectsByMetadata is like Selects, but looks only at the key and the labels. So the object may be in another version
 // of the API.
-func (s *Source) SelectsByMetadata(object *watch.Object) (selected, certain bool) {
+func (s *Selection) SelectsByMetadata(object *watch.Object) (selected, certain bool) {
 	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches((*wire.Object)(object).Labels()) {
 		return false, true
 	}
@@ -158,7 +213,7 @@ func (s *Source) SelectsByMetadata(object *watch.Object) (selected, certain bool
 
 // Selects reports whether the Source selects an object. certain is false if the object lacks a field
 // of the field selector: only the server knows its value then.
-func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
+func (s *Selection) Selects(object *watch.Object) (selected, certain bool) {
 	selected, certain = s.SelectsByMetadata(object)
 	if certain {
 		return selected, true
@@ -183,9 +238,30 @@ func (s *Source) Selects(object *watch.Object) (selected, certain bool) {
 	return true, certain
 }
 
+// SelectsResponse is Selects for an object in the response to a write.
+func (s *Selection) SelectsResponse(w *writes.Write, object *watch.Object) (selected, certain bool) {
+	if s.CanStore(w, object) {
+		return s.Selects(object)
+	}
+	return s.SelectsByMetadata(object)
+}
+
+// CanStore reports whether an object in the response to a write has all that the readers decode.
+func (s *Selection) CanStore(w *writes.Write, object *watch.Object) bool {
+	kind := s.Kind()
+	readsProtobuf := kind.Protobuf && !s.options.JSON && !s.options.AnyVersion
+	if (*wire.Object)(object).Encoding() == wire.Protobuf && !readsProtobuf {
+		return false
+	}
+	if w.MetadataOnly && !s.options.MetadataOnly {
+		return false
+	}
+	return w.Resource.Version == kind.GVR.Version
+}
+
 // termsFor returns the terms about the content that an object can answer. In protobuf, a field that was cut off
 // would read as zero.
-func (s *Source) termsFor(object *wire.Object) fields.Requirements {
+func (s *Selection) termsFor(object *wire.Object) fields.Requirements {
 	lacksFields := s.options.MetadataOnly || object.IsMasked()
 	if !lacksFields || object.Encoding() != wire.Protobuf {
 		return s.selection.byContent

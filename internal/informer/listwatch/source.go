@@ -15,7 +15,6 @@ import (
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/informer/protocol"
-	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -23,17 +22,13 @@ import (
 
 // Source lists and watches the objects of one kind. It implements protocol.Source.
 type Source struct {
+	*Selection
 	client         *kube.Client
-	connection     connection.Connection      // of client; see NewUnlimited
-	kind           *atomic.Pointer[kube.Kind] // it changes with AnyVersion and Optional
-	confirmed      atomic.Bool                // with Optional: the server has named kind, and has not refused a request since
-	options        kube.SourceOptions
-	namespaces     []string // of Within, sorted; nil means no limit
+	connection     connection.Connection // of client; see NewUnlimited
+	confirmed      atomic.Bool           // with Optional: the server has named kind, and has not refused a request since
 	reading        wire.Options
-	view           *view.Plan // nil unless only the fields of a view are kept
-	secrets        bool       // the objects are Secrets
-	configMaps     bool       // the objects are ConfigMaps
-	selection      parsedSelectors
+	secrets        bool                     // the objects are Secrets
+	configMaps     bool                     // the objects are ConfigMaps
 	jsonOnly       atomic.Bool              // the server refused protobuf or metadata only
 	readable       atomic.Bool              // an object was read, so the encoding works
 	fallback       atomic.Pointer[fallback] // the last one, or nil
@@ -44,24 +39,17 @@ var _ protocol.Source = (*Source)(nil)
 
 // New returns the Source of a kind. It sends nothing.
 func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
-	o.MetadataOnly = o.MetadataOnly || view.IsIdentityOnly(o)
 	s := &Source{
+		Selection:  NewSelection(kind, o),
 		client:     c,
-		kind:       new(atomic.Pointer[kube.Kind]),
 		connection: *connection.Of(c),
-		options:    o,
-		selection:  parseSelection(o),
 		secrets:    kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
 		configMaps: kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
 		reading:    wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
 	}
-	if kind.Protobuf && !o.MetadataOnly {
+	if kind.Protobuf && !s.options.MetadataOnly {
 		s.reading.Kind = kind.GVK.Kind
 	}
-	if t := view.Of(o); t != nil && !view.IsIdentityOnly(o) {
-		s.view, _ = view.New(t) // kube.SourceOptions.Validate returns the error, and so does each read
-	}
-	s.kind.Store(&kind)
 	s.jsonOnly.Store(o.AnyVersion && (strings.Contains(kind.GVR.Version, "alpha") || strings.Contains(kind.GVR.Version, "beta")))
 	return s
 }
@@ -79,12 +67,6 @@ func (s *Source) Within(namespaces []string) *Source {
 	s.namespaces = slices.Sorted(slices.Values(namespaces))
 	return s
 }
-
-// Kind returns the kind that is read.
-func (s *Source) Kind() kube.Kind { return *s.kind.Load() }
-
-// Namespaced implements informer.DivisibleSource.
-func (s *Source) Namespaced() bool { return s.kind.Load().Namespaced }
 
 // InNamespace implements informer.DivisibleSource.
 func (s *Source) InNamespace(namespace string) protocol.Source { return s.inNamespace(namespace) }
@@ -109,14 +91,6 @@ func (s *Source) withOptions(o kube.SourceOptions) *Source {
 	return narrowed
 }
 
-// namespace returns the namespace that is read, or "" for all.
-func (s *Source) namespace() string {
-	if !s.kind.Load().Namespaced {
-		return ""
-	}
-	return s.options.Namespace
-}
-
 // resourcePath is the path of a kind's collection.
 func resourcePath(kind kube.Kind, namespace string) string {
 	segments := []string{"", "apis", kind.GVR.Group, kind.GVR.Version}
@@ -127,24 +101,6 @@ func resourcePath(kind kube.Kind, namespace string) string {
 		segments = append(segments, "namespaces", namespace)
 	}
 	return strings.Join(append(segments, kind.GVR.Resource), "/")
-}
-
-// String returns the selection in words: `pods in namespace "default"`.
-func (s *Source) String() string {
-	if !s.Namespaced() {
-		return s.Kind().String()
-	}
-	return s.Kind().String() + " in " + s.describeNamespaces()
-}
-
-func (s *Source) describeNamespaces() string {
-	switch {
-	case s.options.Namespace != "":
-		return "namespace " + strconv.Quote(s.options.Namespace)
-	case s.namespaces == nil:
-		return "all namespaces"
-	}
-	return "namespaces " + strings.Join(s.namespaces, ", ")
 }
 
 // List opens a list, or one page of it. It returns a *watch.Error if the request fails, or the

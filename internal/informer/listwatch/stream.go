@@ -111,9 +111,6 @@ func (s *Source) ApplyView(object *watch.Object) *watch.Object {
 	return (*watch.Object)(s.view.Apply((*wire.Object)(object)))
 }
 
-// LacksFields reports whether the objects of the Source are less than whole.
-func (s *Source) LacksFields() bool { return s.options.MetadataOnly || s.view != nil }
-
 // responseBody is the body of a successful response. One goroutine reads it. Close may be called from
 // another one, also during a read.
 type responseBody struct {

@@ -1,6 +1,7 @@
 package writes
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -44,6 +45,15 @@ func (h *Hub) parseRequest(sent *http.Request) *Request {
 	default:
 		return nil
 	}
+	r := h.parseURL(sent)
+	if r == nil || slices.Contains(unchanging, r.Subresource) || sent.URL.Query().Has("dryRun") {
+		return nil
+	}
+	return r
+}
+
+// parseURL returns nil unless a request is for a resource on the hub's server.
+func (h *Hub) parseURL(sent *http.Request) *Request {
 	path, isBelowPrefix := strings.CutPrefix(sent.URL.Path, h.prefix+"/")
 	if !isBelowPrefix || sent.URL.Host != h.host {
 		return nil
@@ -72,9 +82,6 @@ func (h *Hub) parseRequest(sent *http.Request) *Request {
 	if r.Resource.GroupResource() == (schema.GroupResource{Resource: "bindings"}) { // only its body names the Pod
 		r.Resource.Resource = "pods"
 		r.Subresource = "binding"
-	}
-	if slices.Contains(unchanging, r.Subresource) || sent.URL.Query().Has("dryRun") {
-		return nil
 	}
 	return r
 }
@@ -122,4 +129,29 @@ func deleteOptions(r *Request, sent *http.Request) (options metav1.DeleteOptions
 		err = json.Unmarshal(body, into)
 	}
 	return options, err == nil
+}
+
+// Collection is what a list or watch asks for.
+type Collection struct {
+	Resource                                schema.GroupVersionResource
+	Namespace, LabelSelector, FieldSelector string
+}
+
+type findKey struct{}
+
+// FindHub returns a context for a list or watch. Each hub that the request passes on the way to its own server calls
+// found, before the request is sent. So an informer learns whose writes it can show, whichever client it has.
+func FindHub(ctx context.Context, found func(*Hub, Collection)) context.Context {
+	return context.WithValue(ctx, findKey{}, found)
+}
+
+func (h *Hub) reportIfSought(sent *http.Request) {
+	found, isSought := sent.Context().Value(findKey{}).(func(*Hub, Collection))
+	if !isSought {
+		return
+	}
+	if r := h.parseURL(sent); r != nil && r.Key.Name == "" {
+		query := sent.URL.Query()
+		found(h, Collection{r.Resource, r.Key.Namespace, query.Get("labelSelector"), query.Get("fieldSelector")})
+	}
 }

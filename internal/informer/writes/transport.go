@@ -114,6 +114,7 @@ func (t *transport) RoundTrip(sent *http.Request) (*http.Response, error) {
 func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	request := t.hub.parseRequest(sent)
 	if request == nil {
+		t.hub.reportIfSought(sent)
 		return t.next.RoundTrip(sent)
 	}
 	ctx := sent.Context()

@@ -275,3 +275,9 @@ func (w *Write) noteEarlierState(before *watch.Object) {
 		w.IsNoOp = true
 	}
 }
+
+// MayBeRemoved reports whether a Stored object may be gone all the same. Some servers answer the removal of the last
+// finalizer with the state before it.
+func (w *Write) MayBeRemoved() bool {
+	return w.Object.Deleting() && w.IsNoOp && w.Method != http.MethodDelete
+}
