@@ -38,8 +38,8 @@ func (r *Registration) run(ctx context.Context) {
 	}
 }
 
-// errGoexit is the PanicError.Value of a handler that called runtime.Goexit.
-var errGoexit = errors.New("runtime.Goexit was called")
+// ErrGoexit is the PanicError.Value of a handler that called runtime.Goexit.
+var ErrGoexit = errors.New("runtime.Goexit was called")
 
 // callHandler calls the handler once, unless it is closed or ctx has ended. It reports a panic.
 func (r *Registration) callHandler(ctx context.Context, change delta.Event) {
@@ -51,7 +51,7 @@ func (r *Registration) callHandler(ctx context.Context, change delta.Event) {
 		Type: change.Type, Key: change.Key, Old: (*watch.Object)(change.Old), New: (*watch.Object)(change.New),
 		Cause: change.Cause, FinalStateUnknown: change.FinalStateUnknown, Merged: change.Merged, Received: change.Received,
 	}
-	value := any(errGoexit)
+	value := any(ErrGoexit)
 	defer func() {
 		if v := recover(); v != nil {
 			value = v

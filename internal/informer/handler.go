@@ -24,15 +24,12 @@ type HandlerOptions struct {
 	// decoded views. One change of each key counts for neither bound, so a relist of any size fits.
 	// Below these bounds the handler gets every event. At a bound, a change is merged into the last
 	// waiting event of its key: the handler misses the state between them. It misses an object
-	// completely if its creation and its deletion are merged.
+	// completely if its creation and its deletion are merged. delta.Unbounded lifts both bounds.
 	MaxPending int
 	// OnMissedChanges is called in the handler's goroutine when readers of the Store may have seen
 	// states that the handler has missed: after a merge, when a list has replaced an object from
 	// Informer.Assume, and when an optional kind comes or goes. It may be nil, and must not panic.
 	OnMissedChanges func()
-	// GetsVanished gives the handler a Deleted event for an object from Informer.Assume that a list lacks, although it has had no
-	// event for its creation. It suits a handler that cannot answer OnMissedChanges by looking at everything again.
-	GetsVanished bool
 	// Resync is the interval at which the handler gets all objects again, as Modified events
 	// with CauseResync. It causes no requests. 0 means never.
 	Resync time.Duration
@@ -93,6 +90,9 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 	i.handlers = append(i.handlers, r)
 	objects, synced := i.store.allStored(), chans.IsClosed(i.synced)
 	r.queue = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
+	if i.state == notStarted { // they are from Overwrite
+		objects = nil
+	}
 	now := time.Now()
 	for _, object := range objects {
 		r.queue.Push(delta.Change{Key: object.Key(), New: object, Cause: watch.CauseInitial, Received: now})

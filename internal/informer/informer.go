@@ -29,6 +29,12 @@ type Options struct {
 	Optional bool
 	// AllowStale is that of kube.SourceOptions: see Informer.CheckKnown.
 	AllowStale bool
+	// TrustsWatch stores each event of the watch as it comes, as client-go does. Otherwise one that contradicts the Store
+	// causes a list. It is for sources whose versions may mean nothing, such as a fake clientset.
+	TrustsWatch bool
+	// ReplaysAssumed gives the handlers each state of Assume that the watch does not deliver. It is for users that neither
+	// call CheckKnown nor have OnMissedChanges, so no write causes a list.
+	ReplaysAssumed bool
 	// Restores is told when the server has gone back, and makes the informer list when another one reports that. It may be nil.
 	Restores *restore.Notifier
 	// Indexes of the store, by name.
@@ -161,15 +167,19 @@ func (i *Informer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	})
 }
 
-// assume changes the overlay of each watcher of a key. A full overlay is replaced by a list.
+// assume changes the overlay of each watcher of a key. A full overlay is replaced by a list, or with ReplaysAssumed
+// takes no more.
 func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
 	i.writing.RLock()
 	defer i.writing.RUnlock()
 	for _, w := range i.parts.watchersFor(k.Namespace) {
+		if i.options.ReplaysAssumed && w.sink.writer.OverlayIsFull() {
+			continue
+		}
 		if add(w.sink.writer) {
 			isNews = true
 		}
-		if w.sink.writer.OverlayIsFull() {
+		if !i.options.ReplaysAssumed && w.sink.writer.OverlayIsFull() {
 			i.doubtAll(w, reasonBehind)
 			w.sink.writer.DropOverlay()
 			i.doubtAll(w, reasonBehind) // a list that has begun in between would lack what was dropped

@@ -46,7 +46,7 @@ func (r *Registration) resyncKeys(keys []watch.Key) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, k := range keys {
-		if object := i.store.getStored(k); object != nil {
+		if object := i.store.GetStored(k); object != nil {
 			r.queue.Push(delta.Change{Key: k, Old: object, New: object, Cause: watch.CauseResync, Received: time.Now()})
 		}
 	}

@@ -62,6 +62,10 @@ func (s *storeSink) listCause() watch.Cause {
 }
 
 func (s *storeSink) apply(t watch.EventType, object *wire.Object) (follows bool) {
+	if s.informer.options.TrustsWatch && !s.stale.listing {
+		s.applyUnchecked(t, object)
+		return true
+	}
 	switch t {
 	case watch.EventAdded, watch.EventModified:
 		return s.applyAddOrUpdate(t, object)
@@ -95,7 +99,7 @@ func (s *storeSink) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	s.writer.Store(plan)
-	i.notifyHandlers(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause})
+	s.notify(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause}, plan.New.Version())
 }
 
 // applyDelete handles a DELETED event. It ignores an event for an earlier object of the same key.
@@ -110,7 +114,7 @@ func (s *storeSink) applyDelete(final *wire.Object) (follows bool) {
 	}
 	s.writer.AnnounceVersion(final.Version())
 	s.writer.Delete(current.Key())
-	i.notifyHandlers(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch})
+	s.notify(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch}, final.Version())
 	return current.UID() == final.UID()
 }
 
@@ -127,14 +131,13 @@ func (s *storeSink) commit(version wire.Version, keep bool) {
 	}
 	s.writer.AnnounceVersion(version)
 	assumed := s.writer.ShowsUndelivered() // no event may follow for these
-	created := s.writer.AssumedCreations()
 	for _, k := range s.writer.EndList(version) {
 		if !keep {
-			s.deleteUnlisted(k, cause)
+			s.deleteUnlisted(k, version, cause)
 		}
 	}
 	s.writer.Advance(version)
-	s.notifyOfVanished(created, cause)
+	s.replayWithdrawn()
 	wasUnavailable := s.unavailable.Swap(nil) != nil
 	s.synced = true
 	if assumed || wasUnavailable || s.hasReturned { // reads have changed without an event
@@ -144,23 +147,6 @@ func (s *storeSink) commit(version wire.Version, keep bool) {
 	}
 	if s.isConsistent {
 		s.listsEnded.Store(s.listsBegun.Load())
-	}
-}
-
-// notifyOfVanished serves HandlerOptions.GetsVanished. created are the results of AssumedCreations before the end of a list.
-func (s *storeSink) notifyOfVanished(created []*wire.Object, cause watch.Cause) {
-	i := s.informer
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	for _, object := range created {
-		if !s.writer.Lacks(object.Key()) || !i.isVisible(object.Key()) {
-			continue
-		}
-		for _, r := range i.handlers {
-			if r.options.GetsVanished {
-				r.queue.Push(delta.Change{Key: object.Key(), Old: object, Cause: cause, Received: time.Now()})
-			}
-		}
 	}
 }
 
@@ -176,12 +162,12 @@ func (s *storeSink) suspend(reason *watch.Error) {
 	s.synced = true
 }
 
-func (s *storeSink) deleteUnlisted(k watch.Key, cause watch.Cause) {
+func (s *storeSink) deleteUnlisted(k watch.Key, version wire.Version, cause watch.Cause) {
 	i := s.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	old := s.writer.Delete(k)
-	i.notifyHandlers(delta.Change{Key: k, Old: old, Cause: cause})
+	s.notify(delta.Change{Key: k, Old: old, Cause: cause}, version)
 }
 
 func (s *storeSink) flush() {

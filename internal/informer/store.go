@@ -61,12 +61,12 @@ func (f IndexFunc) indexWireObject(dst []string, object *wire.Object) ([]string,
 	return f(dst, (*watch.Object)(object))
 }
 
-func storeOptions(functions map[string]IndexFunc) store.Options {
-	indexes := make(map[string]store.IndexFunc, len(functions))
-	for name, values := range functions {
+func (i *Informer) storeOptions() store.Options {
+	indexes := make(map[string]store.IndexFunc, len(i.indexes))
+	for name, values := range i.indexes {
 		indexes[name] = values.indexWireObject
 	}
-	return store.Options{Indexes: indexes}
+	return store.Options{Indexes: indexes, KeepsUndelivered: i.options.ReplaysAssumed}
 }
 
 // Get returns the newest version of an object, and whether it exists.
@@ -149,7 +149,7 @@ func (s *Store) allStored() []*wire.Object {
 	return s.informer.parts.collect(s.near, func(w *watcher) []*wire.Object { return w.sink.writer.AllStored() })
 }
 
-// getStored returns one of allStored, or nil.
-func (s *Store) getStored(k watch.Key) *wire.Object {
+// GetStored returns the state of a key that handlers know, or nil.
+func (s *Store) GetStored(k watch.Key) *wire.Object {
 	return s.lookUp(k, func(w *watcher) *wire.Object { return w.sink.writer.GetStored(k) })
 }

@@ -58,7 +58,7 @@ const (
 // newWatcher returns a watcher that does not run yet. It is called in a step.
 func newWatcher(s *partSet, name string) *watcher {
 	i := s.informer
-	objects, writer := store.New(storeOptions(i.indexes))
+	objects, writer := store.New(i.storeOptions())
 	w := &watcher{set: s, name: name, store: objects, all: s.source, joins: map[string]*join{}, floors: map[string]uint64{}}
 	w.sink = &storeSink{informer: i, writer: writer}
 	o := i.options.Reflector
@@ -212,6 +212,10 @@ func (w *watcher) Advance(version wire.Version) {
 	defer w.set.informer.writing.RUnlock()
 	w.reached = max(w.reached, version.Number())
 	w.sink.writer.Advance(version)
+	if w.sink.writer.NoteProgress(time.Now()) {
+		w.handleOverdue()
+	}
+	w.sink.replayWithdrawn()
 }
 
 // Flush implements reflector.Sink.

@@ -58,7 +58,7 @@ func (p *eventList) push(c Change) {
 		p.append(c, nil)
 	case c.Cause == watch.CauseResync:
 		// The waiting event has the newest state.
-	case p.length-len(p.last) < p.bound && p.old < maxOld:
+	case p.bound == Unbounded, p.length-len(p.last) < p.bound && p.old < maxOld:
 		p.append(c, waiting)
 	default:
 		p.merge(waiting, c)

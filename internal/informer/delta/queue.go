@@ -3,6 +3,7 @@ package delta
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 )
 
@@ -19,6 +20,9 @@ type Queue struct {
 	asleep  bool // Pop waits
 	closed  bool
 }
+
+// Unbounded is the bound of a queue that merges nothing, as in client-go.
+const Unbounded = math.MaxInt
 
 // New returns an empty queue. bound is the number of events that may wait behind the first one of
 // their key. Further changes are merged.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -44,15 +45,26 @@ type assumption struct {
 	indexed [][]string // the values of object, by index
 	// shown is set if this entry, or one that it has replaced, has an object.
 	shown bool
+	// undelivered has this state and those that it has replaced, the oldest first, until the watch passes them. It is
+	// empty without Options.KeepsUndelivered.
+	undelivered []state
+	period      uint64 // Store.period at that time
 }
 
-// dropEntry removes an entry. It stays in byVersion, which must not keep its object in memory.
-func (o *overlay) dropEntry(e *assumption) {
-	if e.object != nil {
-		o.bytes -= e.object.Size()
-	}
+// dropEntry removes an entry. It stays in byVersion, which must not keep its objects in memory.
+func (s *Store) dropEntry(e *assumption) {
+	o := &s.overlay
+	s.noteWithdrawn(e.key, o.takeUndelivered(e, math.MaxUint64)...)
+	o.bytes -= sizeOf(e.object)
 	e.object = nil
 	delete(o.entries, e.key)
+}
+
+func sizeOf(object *wire.Object) int {
+	if object == nil {
+		return 0
+	}
+	return object.Size()
 }
 
 const (
@@ -86,6 +98,7 @@ type tombstone struct {
 	uid     string
 	version uint64 // of a state of the object
 	lists   uint64 // overlay.lists at that time
+	period  uint64 // Store.period at that time
 }
 
 // maxTombstones is enough for an object that leaves a selector and returns, while a watch is late.
@@ -152,11 +165,16 @@ func (s *Store) addAssumption(e *assumption, indexFailures []error) bool {
 	}
 	if replaced := o.entries[e.key]; replaced != nil {
 		e.shown = e.shown || replaced.shown
-		o.dropEntry(replaced)
+		e.undelivered = replaced.undelivered
+		replaced.undelivered = nil
+		s.dropEntry(replaced)
 	}
-	if e.object != nil {
-		o.bytes += e.object.Size()
+	o.bytes += sizeOf(e.object)
+	if s.keepsUndelivered {
+		e.undelivered = append(e.undelivered, state{e.version, e.object})
+		o.bytes += sizeOf(e.object)
 	}
+	e.period = s.period
 	e.lists = o.lists
 	o.entries[e.key] = e
 	at, _ := slices.BinarySearchFunc(o.byVersion, e.version+1, func(e *assumption, version uint64) int { return cmp.Compare(e.version, version) })
@@ -183,6 +201,7 @@ func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 		o.tombstones = map[watch.Key]*tombstone{}
 	}
 	t.lists = o.lists
+	t.period = s.period
 	o.tombstones[t.key] = t
 	o.byAge = append(o.byAge, t)
 	s.pruneTombstones()
@@ -226,27 +245,6 @@ func (w *Writer) ShowsUndelivered() bool {
 	return s.overlay.wasDropped
 }
 
-// AssumedCreations returns the objects that readers see, and whose keys have no record.
-func (w *Writer) AssumedCreations() (objects []*wire.Object) {
-	s := w.store
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for e := range s.visibleAssumptions {
-		if s.records[e.key] == nil {
-			objects = append(objects, e.object)
-		}
-	}
-	return objects
-}
-
-// Lacks reports whether a key has neither a record nor an assumed object.
-func (w *Writer) Lacks(k watch.Key) bool {
-	s := w.store
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.newestObject(k) == nil
-}
-
 // IsRemoved reports whether an object of the running list is known to be removed. Either the list is old, or the
 // server was restored from a backup. A removal during a consistent list does not count.
 func (w *Writer) IsRemoved(object *wire.Object) bool {
@@ -274,14 +272,14 @@ func (w *Writer) pruneOverlayAfterList(version uint64) {
 	}
 	for _, e := range o.entries {
 		if e.lists < o.lists && e.version > version {
-			o.dropEntry(e)
+			s.dropEntry(e)
 		}
 	}
 	for k, t := range o.tombstones {
 		r := s.records[k]
 		isListed := r != nil && r.round == w.round
 		if t.lists < o.lists && (isListed || t.version > version) {
-			delete(o.tombstones, k)
+			s.withdrawTombstone(t)
 		}
 	}
 }
@@ -290,13 +288,16 @@ func (w *Writer) pruneOverlayAfterList(version uint64) {
 func (s *Store) pruneOverlay(version uint64) {
 	o := &s.overlay
 	if version < o.reached || version == 0 { // the server was restored from a backup, or has no usable versions
+		for _, e := range o.entries {
+			s.dropEntry(e)
+		}
 		*o = overlay{lists: o.lists}
 	}
 	o.listed = true
 	o.reached = version
 	for len(o.byVersion) > 0 && o.byVersion[0].version <= version {
 		if e := o.byVersion[0]; o.entries[e.key] == e {
-			o.dropEntry(e)
+			s.dropEntry(e)
 		}
 		o.byVersion[0] = nil
 		o.byVersion = o.byVersion[1:]

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
@@ -21,10 +22,14 @@ type record struct {
 type Options struct {
 	// Indexes by name.
 	Indexes map[string]IndexFunc
+	// KeepsUndelivered keeps the results of Writer.TakeSkipped and TakeWithdrawn. The writer must then call both.
+	KeepsUndelivered bool
 }
 
 // Store has the reading methods. It is safe for concurrent use.
 type Store struct {
+	keepsUndelivered bool
+
 	mu      sync.RWMutex
 	version wire.Version // records has every change up to it
 	records map[watch.Key]*record
@@ -34,11 +39,16 @@ type Store struct {
 	indexes []*index
 	failed  uint64 // failed calls of index functions
 	lastErr error
+
+	withdrawn []Withdrawn
+	// period counts the periods in which the watch has made progress: see Writer.NoteProgress.
+	period      uint64
+	periodBegan time.Time // only the writer uses it
 }
 
 // New returns an empty store and its Writer.
 func New(o Options) (*Store, *Writer) {
-	s := &Store{records: map[watch.Key]*record{}}
+	s := &Store{keepsUndelivered: o.KeepsUndelivered, records: map[watch.Key]*record{}}
 	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
 		s.indexes = append(s.indexes, &index{name: name, values: o.Indexes[name], sets: map[string]*indexBucket{}})
 	}

@@ -69,7 +69,17 @@ func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
 			return p
 		}
 	}
-	p.New = w.compactor.Compact(object, p.Old)
+	return w.complete(p)
+}
+
+// PrepareOverwrite is like Prepare, but stores the object whatever its version.
+func (w *Writer) PrepareOverwrite(object *wire.Object) Plan {
+	k := object.Key()
+	return w.complete(Plan{Old: w.store.recordedObject(k), New: object, record: w.store.records[k]})
+}
+
+func (w *Writer) complete(p Plan) Plan {
+	p.New = w.compactor.Compact(p.New, p.Old)
 	w.computeIndexes(p.New)
 	return p
 }
