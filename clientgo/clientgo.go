@@ -1,0 +1,144 @@
+// Package clientgo puts Hark's informer and queue into a program that is written for client-go. Handlers, listers,
+// indexers, transforms and tests with a fake clientset stay as they are. The listers then show the program's own writes
+// at once, and objects that nobody reads take a fraction of the memory.
+//
+// Make the clientset from [WrapConfig], and call [Use] once for each kind. The guide is
+// https://github.com/gocampus/hark/blob/main/docs/client-go.md.
+package clientgo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	apiwatch "k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/gocampus/hark/internal/informer/dropin"
+)
+
+// WrapConfig returns a copy of a configuration. The informers of [Use] show the writes of all clients that are made from
+// this copy, if their own client is too. So call it once, after any call of config.Wrap. It changes no request.
+func WrapConfig(config *rest.Config) *rest.Config {
+	wrapped, _ := dropin.WrapConfig(config)
+	return wrapped
+}
+
+// Factory is the SharedInformerFactory of client-go, or a generated one. The compiler infers its parameters.
+type Factory[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInformer] interface {
+	InformerFor(runtime.Object, New) cache.SharedIndexInformer
+}
+
+// Client is the generated client of one kind, such as clientset.CoreV1().Pods(namespace), or its fake.
+type Client[List runtime.Object] interface {
+	List(context.Context, metav1.ListOptions) (List, error)
+	Watch(context.Context, metav1.ListOptions) (apiwatch.Interface, error)
+}
+
+// Use makes a factory use Hark's informer for the kind of a client. Call it before anything asks the factory for that
+// kind. The informer gets the factory's resync period and transform.
+//
+// A factory does not pass on its namespace and its selectors. So the client must be for the namespace of WithNamespace,
+// and tweak must be the function of WithTweakListOptions, or nil if the factory has none.
+//
+// Use returns an error if the factory has an informer for the kind already, if the client names another namespace than
+// the factory, or if tweak is missing.
+func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInformer, List runtime.Object](
+	factory Factory[Clientset, New], client Client[List], tweak func(*metav1.ListOptions),
+) error {
+	example, err := itemOf(reflect.TypeFor[List]())
+	if err != nil {
+		return err
+	}
+	if err := checkSelection(factory, namespaceOf(client), tweak != nil); err != nil {
+		return fmt.Errorf("clientgo: %T: %w", example, err)
+	}
+	isUsed := false
+	factory.InformerFor(example, func(clientset Clientset, resync time.Duration) cache.SharedIndexInformer {
+		isUsed = true
+		return dropin.New(listerWatcherOf(clientset, client, tweak), example, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+	})
+	if !isUsed {
+		return fmt.Errorf("clientgo: the factory has an informer for %T already: call Use once, before its Informer or Lister", example)
+	}
+	return nil
+}
+
+// NewSharedIndexInformer is like the function of client-go, for a program without a factory. It is also for the
+// option NewInformer of a cache of harkctrl, whose ListerWatcher it recognizes. Any other one may filter or change
+// objects, so its informer saves memory, but shows a write only when the watch brings it.
+func NewSharedIndexInformer(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers) cache.SharedIndexInformer {
+	return dropin.New(lw, example, resync, indexers)
+}
+
+// itemOf returns an empty item for a pointer to a list.
+func itemOf(list reflect.Type) (runtime.Object, error) {
+	if list.Kind() == reflect.Pointer && list.Elem().Kind() == reflect.Struct {
+		if items, exists := list.Elem().FieldByName("Items"); exists && items.Type.Kind() == reflect.Slice {
+			item := items.Type.Elem()
+			if item.Kind() == reflect.Pointer {
+				item = item.Elem()
+			}
+			if example, ok := reflect.TypeAssert[runtime.Object](reflect.New(item)); ok {
+				return example, nil
+			}
+		}
+	}
+	return nil, fmt.Errorf("clientgo: %s has no Items that are objects: use NewSharedIndexInformer", list)
+}
+
+// namespaceOf returns the namespace of a generated client. It is "" for all, for none, and for another client.
+func namespaceOf(client any) string {
+	switch c := client.(type) {
+	case interface{ GetNamespace() string }:
+		return c.GetNamespace()
+	case interface{ Namespace() string }: // a fake
+		return c.Namespace()
+	}
+	return ""
+}
+
+// checkSelection compares with the private fields of a generated factory. It accepts a factory without them.
+func checkSelection(factory any, namespace string, hasTweak bool) error {
+	fields := reflect.Indirect(reflect.ValueOf(factory))
+	if fields.Kind() != reflect.Struct {
+		return nil
+	}
+	if tweak := fields.FieldByName("tweakListOptions"); tweak.Kind() == reflect.Func && !hasTweak {
+		if !tweak.IsNil() {
+			return errors.New("the factory has WithTweakListOptions: pass the same function to Use")
+		}
+	}
+	if own := fields.FieldByName("namespace"); own.Kind() == reflect.String && namespace != "" {
+		if own.String() != namespace {
+			return fmt.Errorf("the client is for the namespace %q, and the factory for %q: give both the same", namespace, own.String())
+		}
+	}
+	return nil
+}
+
+func listerWatcherOf[List runtime.Object](clientset any, client Client[List], tweak func(*metav1.ListOptions)) cache.ListerWatcher {
+	tweaked := func(o metav1.ListOptions) metav1.ListOptions {
+		if tweak != nil {
+			tweak(&o)
+		}
+		return o
+	}
+	lw := &cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			return client.List(ctx, tweaked(o))
+		},
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error) {
+			return client.Watch(ctx, tweaked(o))
+		},
+	}
+	if _, isGenerated := client.(interface{ GetClient() rest.Interface }); isGenerated {
+		return dropin.Direct{ListerWatcherWithContext: lw}
+	}
+	return cache.ToListWatcherWithWatchListSemantics(lw, clientset)
+}

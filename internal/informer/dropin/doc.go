@@ -1,0 +1,13 @@
+// Package dropin puts Hark's informer behind the interfaces of client-go. Packages clientgo and harkctrl offer it. Here
+// client-go's contract holds, and not the rules of Hark's own API: see docs/decisions/0020-the-drop-in-informer.md.
+//
+// The path of a change:
+//
+//	source.go     the user's ListerWatcher sends the requests of Hark's reflector
+//	response.go   reads the response, or takes the objects that the ListerWatcher has decoded
+//	encoder.go    calls the transform, and writes its result as compact bytes
+//	(informer)    stores these, and queues an event for each handler
+//	handler.go    calls the user's handler with the decoded object
+//
+// indexer.go and read.go serve the reads, and writes.go shows them the writes of the process.
+package dropin
