@@ -1,0 +1,112 @@
+package harkctrl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+
+	"github.com/gocampus/hark/internal/informer/dropin"
+)
+
+// The stock cache knows which informer serves a read, starts it, and waits for its first list. It has no method that
+// returns that informer for one namespace. So informerFor asks it for an object whose name no server allows, and the
+// informer's store answers with an error that carries the informer.
+
+const routeName = "%route"
+
+type routeError struct{ informer *dropin.Informer }
+
+func (routeError) Error() string { return "harkctrl: " + routeName + " is no name of an object" }
+
+// informerFor returns the synced informer of a kind in a namespace, or nil if the cache lacks the namespace or the
+// informer is not Hark's. The errors are those of the stock cache's Get.
+func (c *harkCache) informerFor(ctx context.Context, example client.Object, namespace string) (*dropin.Informer, error) {
+	err := c.Cache.Get(ctx, client.ObjectKey{Namespace: namespace, Name: routeName}, example)
+	if route, isFound := errors.AsType[routeError](err); isFound {
+		return route.informer, nil
+	}
+	gvk, _ := apiutil.GVKForObject(example, c.options.Scheme) // err is the same
+	isForeign := apierrors.IsNotFound(err) && !meta.IsNoMatchError(err)
+	if isForeign || c.lacksNamespace(gvk, namespace) {
+		return nil, nil
+	}
+	return nil, err
+}
+
+// GetIndexer implements toolscache.SharedIndexInformer.
+func (i *cachedInformer) GetIndexer() toolscache.Indexer {
+	return routingIndexer{i.Informer.GetIndexer(), i.Informer}
+}
+
+type routingIndexer struct {
+	toolscache.Indexer
+	informer *dropin.Informer
+}
+
+func (x routingIndexer) GetByKey(key string) (item any, exists bool, err error) {
+	if strings.HasSuffix(key, routeName) {
+		return nil, false, routeError{x.informer}
+	}
+	return x.Indexer.GetByKey(key)
+}
+
+// informersFor is like informerFor for a list, for which "" means all namespaces. It returns none if one is not Hark's.
+func (c *harkCache) informersFor(ctx context.Context, gvk schema.GroupVersionKind, example client.Object, namespace string) (all []*dropin.Informer, err error) {
+	namespaces := []string{namespace}
+	if named := c.namespacesOf(gvk); namespace == "" && len(named) > 0 {
+		namespaces = slices.Collect(maps.Keys(named))
+	}
+	for _, namespace := range namespaces {
+		i, err := c.informerFor(ctx, example, namespace)
+		if i == nil {
+			return nil, err
+		}
+		if len(all) > 0 && i == all[0] { // the kind has no namespaces
+			break
+		}
+		all = append(all, i)
+	}
+	return all, nil
+}
+
+// namespacesOf returns the namespaces that the options name for a kind.
+func (c *harkCache) namespacesOf(gvk schema.GroupVersionKind) map[string]cache.Config {
+	if own := c.byObject[gvk].Namespaces; own != nil {
+		return own
+	}
+	return c.options.DefaultNamespaces
+}
+
+func (c *harkCache) lacksNamespace(gvk schema.GroupVersionKind, namespace string) bool {
+	named := c.namespacesOf(gvk)
+	_, isNamed := named[namespace]
+	_, hasOthers := named[cache.AllNamespaces]
+	return len(named) > 0 && !isNamed && !hasOthers
+}
+
+// sharesObjects reports whether the options have UnsafeDisableDeepCopy for the objects of a kind in a namespace.
+func (c *harkCache) sharesObjects(gvk schema.GroupVersionKind, namespace string) bool {
+	var ofKind, ofAllKinds cache.Config
+	if named := c.namespacesOf(gvk); namespace != "" && len(named) > 0 {
+		if _, isNamed := named[namespace]; !isNamed {
+			namespace = cache.AllNamespaces
+		}
+		ofKind = named[namespace]
+		ofAllKinds = c.options.DefaultNamespaces[namespace]
+	}
+	first := cmp.Or(ofKind.UnsafeDisableDeepCopy, c.byObject[gvk].UnsafeDisableDeepCopy,
+		ofAllKinds.UnsafeDisableDeepCopy, c.options.DefaultUnsafeDisableDeepCopy)
+	return ptr.Deref(first, false)
+}
