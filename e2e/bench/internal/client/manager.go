@@ -20,7 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/gocampus/hark/controllerruntime/harkcache"
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 )
 
@@ -57,12 +57,12 @@ func (j *Job) newManager(config *rest.Config) ctrl.Manager {
 	var o ctrl.Options
 	o.Metrics.BindAddress = "0"
 	o.Controller.RecoverPanic = new(false)
-	if j.has("+hark") {
-		o.NewCache = harkcache.New
-	}
 	if j.has("+tuned") {
 		o.Cache.DefaultTransform = cache.TransformStripManagedFields()
 		o.Cache.DefaultUnsafeDisableDeepCopy = new(true)
+	}
+	if j.has("+hark") {
+		return input.Must(harkctrl.NewManager(config, o))
 	}
 	return input.Must(ctrl.NewManager(config, o))
 }
