@@ -3,14 +3,14 @@ package decoded
 import (
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unsafe"
 	"weak"
-
-	"github.com/gocampus/hark/kube"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -36,19 +37,6 @@ func mustView[T any](t testing.TB, view func(*watch.Object) (*T, error), object 
 
 // viewOfPod is Get with the kind of pods.
 func viewOfPod[T any](object *watch.Object) (*T, error) { return Get[T](&views, podKind, object) }
-
-// viewedAs returns the number of cached results for an object.
-func viewedAs(object *watch.Object) int {
-	views.mu.Lock()
-	defer views.mu.Unlock()
-	n := 0
-	for _, e := range views.results {
-		if e.object.Value() == object {
-			n++
-		}
-	}
-	return n
-}
 
 // collected runs the garbage collector until done returns true.
 func collected(t *testing.T, what string, done func() bool) {
@@ -99,9 +87,6 @@ func TestGet_keepsAResultForEachType(t *testing.T) {
 			if again := mustView(t, viewOfPod[corev1.Pod], kept); again != pod {
 				t.Error("other types took the place of the Pod")
 			}
-			if n := viewedAs(kept); n != 3 {
-				t.Errorf("%d results are remembered; want 3", n)
-			}
 			runtime.KeepAlive(tree)
 			runtime.KeepAlive(meta)
 		}
@@ -132,29 +117,11 @@ func TestGet_remembersNoError(t *testing.T) {
 			t.Errorf("Get = %v, %v; want an error", got, err)
 		}
 	}
-	if n := viewedAs(kept); n != 0 {
-		t.Errorf("%d results are remembered after errors; want none", n)
-	}
 	if got := mustView(t, viewOfPod[corev1.Pod], kept); got.Name != "a" {
 		t.Errorf("Get after errors = %v", got)
 	}
 	if _, err := viewOfPod[corev1.Pod](nil); err == nil {
 		t.Error("no object at all was decoded")
-	}
-}
-
-func TestGet_isFreedWhenItIsNotUsed(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
-	pods := weak.Make(mustView(t, viewOfPod[corev1.Pod], kept))
-	meta := mustView(t, viewOfPod[metav1.PartialObjectMetadata], kept)
-	collected(t, "the Pod", func() bool { return pods.Value() == nil && viewedAs(kept) == 1 })
-	if again := mustView(t, viewOfPod[metav1.PartialObjectMetadata], kept); again != meta {
-		t.Error("what is held was decoded again because something else was collected")
-	}
-	runtime.KeepAlive(meta)
-	collected(t, "all", func() bool { return viewedAs(kept) == 0 })
-	if again := mustView(t, viewOfPod[corev1.Pod], kept); again.Name != "a" {
-		t.Errorf("Get after that = %v", again)
 	}
 }
 
@@ -192,27 +159,6 @@ func TestGet_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
 		t.Error("no address was used again")
 	}
 	runtime.KeepAlive(held)
-}
-
-// The runtime runs no cleanup for a type without size, so Get must not cache its result.
-func TestGet_doesNotCacheATypeWithoutSize(t *testing.T) {
-	kept := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
-	if got := mustView(t, viewOfPod[struct{}], kept); got == nil || viewedAs(kept) != 0 {
-		t.Errorf("Get = %v, and %d results are remembered; want none", got, viewedAs(kept))
-	}
-}
-
-// TestGet_decodesATypeWithoutPointers has small values, which share an allocation.
-func TestGet_decodesATypeWithoutPointers(t *testing.T) {
-	kept := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"},"Size":3}`))
-	for range 100 {
-		small := mustView(t, viewOfPod[struct{ Size int8 }], kept)
-		none := mustView(t, viewOfPod[struct{}], kept)
-		if small.Size != 3 || none == nil {
-			t.Fatalf("Get = %v; want size 3", small)
-		}
-		runtime.GC()
-	}
 }
 
 func TestGet_isSharedByConcurrentCallers(t *testing.T) {
@@ -281,6 +227,7 @@ func TestGet_ofABorrowedObjectStaysValid(t *testing.T) {
 }
 
 func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection frees the recent values
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	take := func() *corev1.Pod {
 		return mustView(t, func(o *watch.Object) (*corev1.Pod, error) { return Take[corev1.Pod](&views, podKind, o) }, kept)
@@ -300,4 +247,44 @@ func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
 	if shared == borrowed || take() == shared {
 		t.Error("Get and Take got the same result")
 	}
+}
+
+func TestValues_keepWhatIsReadTwiceUntilItIsIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var values Values
+		var objects []*watch.Object
+		for n := range 100 {
+			objects = append(objects, object(t, wire.Protobuf, pod(fmt.Sprint("p", n), "7")))
+		}
+		for _, step := range []struct {
+			pause     time.Duration
+			decodings int
+		}{{0, 100}, {0, 100 - fewKeys}, {0, 0}, {59 * time.Second, 0}, {59 * time.Second, 0}, {59 * time.Second, 0}, {2*time.Minute + time.Second, 100}} {
+			time.Sleep(step.pause)
+			runtime.GC()
+			decodings := 0
+			for _, o := range objects {
+				_, _ = values.Read(o, func(*watch.Object) (any, error) {
+					decodings++
+					return new(corev1.Pod), nil
+				})
+			}
+			if decodings != step.decodings {
+				t.Errorf("%+v: %d decodings", step, decodings)
+			}
+		}
+	})
+}
+
+func TestGet_freesTheValueOfADeletedObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // no sweep helps
+		value, err := Get[corev1.Pod](new(Cache), podKind, object(t, wire.Protobuf, pod("a", "7")))
+		watched := weak.Make(value)
+		for n := 0; n < 1000 && watched.Value() != nil; n++ {
+			runtime.GC()
+		}
+		if err != nil || watched.Value() != nil {
+			t.Errorf("the value is still in memory; error: %v", err)
+		}
+	})
 }

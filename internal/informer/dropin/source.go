@@ -101,8 +101,12 @@ const (
 )
 
 func (s *source) reflectorOptions() reflector.Options {
-	o := reflector.Options{NoStreaming: !s.canStream, PageSize: -1} // client-go gets its first list in one response too
-	if !s.isDirect {                                                // a fake has no bookmarks, and its watch may not be opened twice
+	o := reflector.Options{
+		NoStreaming:       !s.canStream,
+		PageSize:          -1, // client-go gets its first list in one response too
+		MaxMissingBackoff: 30 * time.Second,
+	}
+	if !s.isDirect { // a fake has no bookmarks, and its watch may not be opened twice
 		o.IdleTimeout = never
 		o.WatchTimeout = never
 	}

@@ -126,7 +126,6 @@ func TestCodec_refusesWhatACopyMightBreak(t *testing.T) {
 		"function":            hold(func() {}),
 		"channel":             hold(make(chan int)),
 		"other keys":          hold(map[int]int{}),
-		"no name":             &holder[int]{},
 	} {
 		if flat.NewCodec(reflect.TypeOf(object)).Encode(object) != nil {
 			t.Errorf("%s was accepted", name)

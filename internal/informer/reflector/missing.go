@@ -2,7 +2,6 @@ package reflector
 
 import (
 	"context"
-	"time"
 
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/watch"
@@ -22,7 +21,6 @@ type Awaiter interface {
 func (l *loop) waitForKind(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.parking)
 	defer cancel()
-	pauseEnd := time.Now().Add(l.pausing)
 	if l.falseAlarms > 0 {
 		_ = sleep.For(ctx, l.m.tuning.backoff(l.falseAlarms))
 	}
@@ -32,7 +30,7 @@ func (l *loop) waitForKind(ctx context.Context) {
 		return
 	}
 	l.falseAlarms = 0
-	_ = sleep.For(ctx, time.Until(pauseEnd)) // nothing would report the kind, so the ordinary backoff applies
+	<-ctx.Done()
 }
 
 // isWaitingForKind reports whether the reflector waits for a missing kind.

@@ -47,7 +47,7 @@ type assumption struct {
 	shown bool
 	// undelivered has this state and those that it has replaced, the oldest first, until the watch passes them. It is
 	// empty without Options.KeepsUndelivered.
-	undelivered []state
+	undelivered []assumedState
 	period      uint64 // Store.period at that time
 }
 
@@ -171,7 +171,7 @@ func (s *Store) addAssumption(e *assumption, indexFailures []error) bool {
 	}
 	o.bytes += sizeOf(e.object)
 	if s.keepsUndelivered {
-		e.undelivered = append(e.undelivered, state{e.version, e.object})
+		e.undelivered = append(e.undelivered, assumedState{e.version, e.object})
 		o.bytes += sizeOf(e.object)
 	}
 	e.period = s.period

@@ -11,8 +11,8 @@ import (
 // This file is about assumptions that the watch does not deliver. A relist may skip them. Or they are wrong, for example
 // because a proxy has sent the write to another cluster.
 
-// state is an assumed state of a key. Its object is nil for an absence.
-type state struct {
+// assumedState is an assumed state of a key. Its object is nil for an absence.
+type assumedState struct {
 	version uint64
 	object  *wire.Object
 }
