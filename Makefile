@@ -28,7 +28,7 @@ test: ## the tests of the library and the tool, with a few seeds of each long ru
 	$(TEST) -short $(PACKAGES)
 
 test-all: ## all tests that need no real server or browser, at their full length
-	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./e2e/bench/... ./e2e/cast
+	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./e2e/bench/... ./e2e/cast ./e2e/forms
 	$(LESS_GC) $(GO) test -vet=off -short ./e2e/cluster/...
 
 # golangci-lint caches findings with their paths, so checkouts cannot share a cache.

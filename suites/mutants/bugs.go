@@ -150,7 +150,7 @@ var beyondSimulation = map[string]string{
 	"dropped-doubt-forgotten":    informer,
 	"floor-ignored":              informer,
 	"restore-not-reported":       "suites/controller",
-	"revoked-namespace-trusted":  "controllerruntime/internal/forms",
+	"revoked-namespace-trusted":  "e2e/forms",
 	"routine-work-starves":       "workqueue",
 	"tombstone-outlives-restore": "suites/controller",
 	"valid-ignores-clock":        "replicas",

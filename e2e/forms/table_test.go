@@ -88,15 +88,6 @@ var forms = []form{
 	{name: "view", secrets: typed[view[corev1.Secret]]{}, nodes: typed[view[corev1.Node]]{}},
 	{name: "metadata", secrets: metadataOf("Secret"), nodes: metadataOf("Node")},
 	{name: "on demand", secrets: typed[corev1.Secret]{}, nodes: typed[corev1.Node]{}, onDemand: true},
-	{name: "adapter typed", secrets: adaptedSecrets, nodes: adaptedNodes},
-	{name: "adapter unstructured", secrets: adaptedSecrets.unstructured(), nodes: adaptedNodes.unstructured()},
-	{name: "adapter metadata", secrets: adaptedSecrets.metadata(), nodes: adaptedNodes.metadata()},
-	{name: "adapter on demand", secrets: adaptedSecrets, nodes: adaptedNodes, onDemand: true},
-}
-
-func (f form) isAdapter() bool {
-	_, isAdapted := f.secrets.(adapted)
-	return isAdapted
 }
 
 type view[K any] struct {
@@ -124,9 +115,6 @@ type condition func(combination) bool
 
 // exists leaves out what the API does not offer.
 func exists(c combination) bool {
-	if c.form.isAdapter() && canChange(c) { // it has no selectors of namespaces, no sets and no shards
-		return false
-	}
 	if c.form.onDemand {
 		return c.user == reader
 	}
@@ -162,14 +150,7 @@ func forEach(t *testing.T, test func(*world), conditions ...condition) {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s/%s/%s", user, scope.name, form.name), func(t *testing.T) {
-					var inBubble *testing.T
-					synctest.Test(t, func(t *testing.T) {
-						inBubble = t
-						test(newWorld(t, c))
-					})
-					if inBubble.Skipped() { // synctest.Test would report it as passed
-						t.SkipNow()
-					}
+					synctest.Test(t, func(t *testing.T) { test(newWorld(t, c)) })
 				})
 			}
 		}

@@ -69,10 +69,8 @@ func describe[T any](o *T) string {
 	if o == nil {
 		return ""
 	}
-	return describeObject(o)
+	return keyOf(o).String() + "=" + valueOf(o)
 }
-
-func describeObject(o any) string { return keyOf(o).String() + "=" + valueOf(o) }
 
 func describeAll[T any](objects []*T) (all []string) {
 	for _, o := range objects {

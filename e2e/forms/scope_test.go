@@ -12,10 +12,7 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-const (
-	finalizer        = "example.com/test"
-	noFinalizerLayer = "the adapter has no finalizer layer: Reconcile handles its finalizers itself"
-)
+const finalizer = "example.com/test"
 
 // That they send no request for the whole cluster is checked in all tests: see authorizer.
 func TestNamedNamespaces_haveOneWatchEach(t *testing.T) {
@@ -67,7 +64,6 @@ func TestNamespace_entersAndLeavesWithoutADeletion(t *testing.T) {
 
 func TestFinalizer_cleansUpOnlyWithinTheScope(t *testing.T) {
 	forEach(t, func(w *world) {
-		w.skipOnAdapter(noFinalizerLayer)
 		w.finalizer = finalizer
 		w.startSynced()
 		for _, namespace := range []string{shop, blog, admin} {
@@ -97,7 +93,6 @@ func TestFinalizer_staysWhileItsNamespaceIsAway(t *testing.T) {
 
 func TestFinalizer_isSharedByControllersOfOtherNamespaces(t *testing.T) {
 	forEach(t, func(w *world) {
-		w.skipOnAdapter(noFinalizerLayer)
 		w.finalizer = finalizer
 		w.startSynced()
 		namespaces := informer.NamedNamespaces(admin)

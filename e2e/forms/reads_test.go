@@ -39,7 +39,7 @@ func TestReads_selectWithinTheScopeAndFailOutside(t *testing.T) {
 		w.wantList(query{namespace: shop}, "shop/web=1", "shop/red=2", "shop/child=3")
 		w.wantList(query{labels: red}, w.inScope("/red=2")...)
 		w.wantList(query{namespace: shop, labels: red}, "shop/red=2")
-		if w.user != handler && !w.form.isAdapter() { // controller-runtime has no list option for the owner
+		if w.user != handler {
 			w.wantList(query{owner: owner}, "shop/child=3")
 		}
 		if hasOutside(w.combination) {
@@ -59,7 +59,7 @@ func TestOwnWrites_areReadBeforeTheWatchHasThem(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.startSynced()
 		lift := w.server.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", EventDelay: time.Hour})
-		clientset, err := kubernetes.NewForConfig(w.writeConfig)
+		clientset, err := kubernetes.NewForConfig(w.client.Config())
 		rig.Must(w.t, err)
 		ctx, secrets := w.t.Context(), clientset.CoreV1().Secrets(shop)
 

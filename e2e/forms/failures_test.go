@@ -9,8 +9,6 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-const readsStale = "outside of a reconcile the adapter reads what the cache has, as controller-runtime does"
-
 func TestForbiddenNamespace_stopsNoOtherAndEntersWhenPermitted(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.setForbidden(blog)
@@ -64,11 +62,7 @@ func TestRevokedNamespace_keepsItsObjectsButIsStale(t *testing.T) {
 		w.wantSeen()
 		w.wantObjects(2)
 		w.wantStale(true)
-		if w.form.isAdapter() && w.user == handler { // see readsStale
-			w.wantValue(webIn(blog), "1")
-		} else {
-			w.wantUnknown(blog, hark.ErrNotSynced)
-		}
+		w.wantUnknown(blog, hark.ErrNotSynced)
 		w.update(shop, "2")
 		w.wantSeen("shop/web=2")
 		w.wantValue(webIn(shop), "2")
@@ -99,9 +93,6 @@ func (w *world) failWatches() (lift func()) {
 
 func TestStaleCache_givesNoAnswerUntilTheWatchIsBack(t *testing.T) {
 	forEach(t, func(w *world) {
-		if w.user == handler {
-			w.skipOnAdapter(readsStale)
-		}
 		w.startSynced()
 		lift := w.failWatches()
 		w.update(shop, "2")
@@ -118,9 +109,6 @@ func TestStaleCache_givesNoAnswerUntilTheWatchIsBack(t *testing.T) {
 
 func TestAllowStale_answersFromTheOldCache(t *testing.T) {
 	forEach(t, func(w *world) {
-		if w.user != handler {
-			w.skipOnAdapter("the adapter has no AllowStale for reconciles; it is the rule for other reads, so the informer is tested")
-		}
 		w.allowStale = true
 		w.startSynced()
 		w.failWatches()

@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -44,10 +43,7 @@ type world struct {
 	combination
 	t      *testing.T
 	server *harktest.Server
-	config *rest.Config // of the user
-	client *kube.Client // made from config; the adapter makes its own
-	// writeConfig makes clients whose writes are the user's own.
-	writeConfig *rest.Config
+	client *kube.Client // of the user
 
 	// These are the options of the scope.
 	namespaces informer.Namespaces
@@ -72,10 +68,9 @@ type world struct {
 
 func newWorld(t *testing.T, c combination) *world {
 	w := &world{combination: c, t: t, resource: "secrets", server: harktest.StartWith(t, harktest.Options{InMemory: true})}
-	w.config = w.server.Config()
-	w.config.Wrap(flaky.Intercept(w.authorize))
-	w.client = rig.Connect(t, w.config)
-	w.writeConfig = w.client.Config()
+	config := w.server.Config()
+	config.Wrap(flaky.Intercept(w.authorize))
+	w.client = rig.Connect(t, config)
 	for _, namespace := range []string{shop, blog, admin} {
 		rig.Must(w.t, w.server.Put(secret(namespace, web, "1"), &corev1.ConfigMap{ObjectMeta: meta(namespace, web, "")}))
 	}
