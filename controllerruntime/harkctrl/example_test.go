@@ -22,7 +22,7 @@ var reconciler reconcile.Reconciler
 func Example() {
 	r := reconciler
 	setupWithManager := func(mgr ctrl.Manager) error {
-		return harkctrl.NewControllerManagedBy(mgr).
+		return ctrl.NewControllerManagedBy(mgr).
 			For(&appsv1.Deployment{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 			Owns(&corev1.Service{}).
 			Complete(r)
@@ -39,15 +39,6 @@ func Example() {
 	if err := mgr.Start(ctrl.SetupSignalHandler()); err != nil {
 		log.Fatal(err)
 	}
-}
-
-// A Deployment is reconciled again when a Secret changes that its last reconcile has read.
-func ExampleBuilder_Reads() {
-	r := reconciler
-	setupWithManager := func(mgr ctrl.Manager) error {
-		return harkctrl.NewControllerManagedBy(mgr).For(&appsv1.Deployment{}).Reads(&corev1.Secret{}).Complete(r)
-	}
-	_ = setupWithManager
 }
 
 func ExampleNewManager_dashboard() {

@@ -185,21 +185,3 @@ func TestCache_failsAsTheStockCacheDoes(t *testing.T) {
 		}
 	})
 }
-
-func TestCache_listsInOrderAndWithALimit(t *testing.T) {
-	inWorld(t, func(w *world) {
-		for _, name := range []string{"d", "b", "a", "e", "c"} {
-			w.createSecret(name)
-		}
-		mgr := w.newManager(ctrl.Options{})
-		w.start(mgr)
-		var list corev1.SecretList
-		w.check(mgr.GetClient().List(w.Context(), &list, client.Limit(3)))
-		for _, s := range list.Items {
-			w.seen.add("%s", s.Name)
-		}
-		if got := w.seen.take(); !slices.Equal(got, []string{"a", "b", "c"}) {
-			t.Errorf("got %q", got)
-		}
-	})
-}

@@ -26,7 +26,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
@@ -83,7 +82,7 @@ type world struct {
 	*testing.T
 	server *harktest.Server
 	began  time.Time
-	// isStock makes newManager and build use controller-runtime alone.
+	// isStock makes newManager use controller-runtime alone.
 	isStock bool
 	log     journal
 	seen    journal // by the test's reconcilers and handlers
@@ -231,57 +230,26 @@ func (w *world) requests(verb, resource string) (n int) {
 	return n
 }
 
-// setup describes a controller for both builders.
+// setup describes a controller of ConfigMaps.
 type setup struct {
-	without    bool // For(&corev1.ConfigMap{})
 	forOptions []builder.ForOption
 	// ownsOptions are for Secrets, which are owned unless it is nil.
 	ownsOptions []builder.OwnsOption
 	secrets     handler.EventHandler // for Watches; may be nil
-	source      source.Source        // may be nil
 	filter      predicate.Predicate  // may be nil
 	options     controller.Options
 }
 
-// anyBuilder is builder.Builder or harkctrl.Builder.
-type anyBuilder[B any] interface {
-	For(client.Object, ...builder.ForOption) B
-	Owns(client.Object, ...builder.OwnsOption) B
-	Watches(client.Object, handler.EventHandler, ...builder.WatchesOption) B
-	WatchesMetadata(client.Object, handler.EventHandler, ...builder.WatchesOption) B
-	WatchesRawSource(source.Source) B
-	WithEventFilter(predicate.Predicate) B
-	WithOptions(controller.Options) B
-	WithLogConstructor(func(*reconcile.Request) logr.Logger) B
-	Named(string) B
-	Build(reconcile.Reconciler) (controller.Controller, error)
-	Complete(reconcile.Reconciler) error
-}
-
 func (w *world) build(mgr ctrl.Manager, s setup, r reconcile.Func) controller.Controller {
-	if w.isStock {
-		return must(apply(ctrl.NewControllerManagedBy(mgr), s).Build(r))
-	}
-	return must(apply(harkctrl.NewControllerManagedBy(mgr), s).Build(r))
-}
-
-func apply[B anyBuilder[B]](b B, s setup) B {
-	if s.ownsOptions != nil { // before For, which the stock builder allows
+	b := ctrl.NewControllerManagedBy(mgr).For(&corev1.ConfigMap{}, s.forOptions...)
+	if s.ownsOptions != nil {
 		b.Owns(&corev1.Secret{}, s.ownsOptions...)
-	}
-	if s.without {
-		b.Named("other")
-	} else {
-		b.For(&corev1.ConfigMap{}, s.forOptions...)
 	}
 	if s.secrets != nil {
 		b.Watches(&corev1.Secret{}, s.secrets)
 	}
-	if s.source != nil {
-		b.WatchesRawSource(s.source)
-	}
 	if s.filter != nil {
 		b.WithEventFilter(s.filter)
 	}
-	return b.WithOptions(s.options)
+	return must(b.WithOptions(s.options).Build(r))
 }

@@ -2,8 +2,8 @@
 // Run it with make parity.
 //
 // Each reconciler is written once, after a pattern of real operators. It runs in virtual time against harktest,
-// on four sides: stock controller-runtime, which is the peer; the same with harkcache and harkqueue; the same setup
-// on the adapter harkctrl; and hark.Controller with its default options. Each runs with and without client-go's
+// on four sides: stock controller-runtime, which is the peer; the same setup on the adapter harkctrl; that
+// with Hark's queue; and hark.Controller with its default options. Each runs with and without client-go's
 // default rate limit, and then undisturbed, with a late watch, and with single requests refused by 429.
 //
 // A row of the result compares one of Hark's sides with the peer, for one reconciler under one condition.

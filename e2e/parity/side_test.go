@@ -13,13 +13,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/controllerruntime/harkcache"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/controllerruntime/harkqueue"
 	"github.com/gocampus/hark/kube"
@@ -34,7 +32,11 @@ type side struct {
 
 var (
 	peer      = side{"controller-runtime", buildStock}
-	harkSides = []side{{"cache+queue", buildWithCacheAndQueue}, {"adapter", buildAdapter}, {"Controller", buildController}}
+	harkSides = []side{
+		{"adapter", adapterWith(controller.Options{})},
+		{"adapter+queue", adapterWith(controller.Options{NewQueue: harkqueue.New})},
+		{"Controller", buildController},
+	}
 )
 
 // workers is the default of hark.Controller. The managers get as many.
@@ -45,28 +47,20 @@ func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, 
 	if err != nil {
 		return nil, err
 	}
-	return manager.Start, setUp(ctrl.NewControllerManagedBy(manager), controller.Options{}, manager.GetClient(), s)
+	return manager.Start, setUp(manager, controller.Options{}, manager.GetClient(), s)
 }
 
-func buildWithCacheAndQueue(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-	options := managerOptions()
-	options.NewCache = harkcache.New
-	manager, err := ctrl.NewManager(config, options)
-	if err != nil {
-		return nil, err
+// adapterWith has the setup of the peer. All warnings of its manager count as Hark's, also controller-runtime's own.
+func adapterWith(o controller.Options) func(*rest.Config, *scenario) (func(context.Context) error, error) {
+	return func(config *rest.Config, s *scenario) (func(context.Context) error, error) {
+		options := managerOptions()
+		options.Logger = logr.FromSlogHandler(harkLogger().Handler())
+		manager, err := harkctrl.NewManager(config, options)
+		if err != nil {
+			return nil, err
+		}
+		return manager.Start, setUp(manager, o, markingClient{manager.GetClient()}, s)
 	}
-	return manager.Start, setUp(ctrl.NewControllerManagedBy(manager), controller.Options{NewQueue: harkqueue.New}, manager.GetClient(), s)
-}
-
-// buildAdapter has the setup of the peer. All warnings of its manager count as Hark's, also controller-runtime's own.
-func buildAdapter(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-	options := managerOptions()
-	options.Logger = logr.FromSlogHandler(harkLogger().Handler())
-	manager, err := harkctrl.NewManager(config, options)
-	if err != nil {
-		return nil, err
-	}
-	return manager.Start, setUp(harkctrl.NewControllerManagedBy(manager), controller.Options{}, markingClient{manager.GetClient()}, s)
 }
 
 func managerOptions() ctrl.Options {
@@ -77,20 +71,11 @@ func managerOptions() ctrl.Options {
 	}
 }
 
-// anyBuilder is the builder of controller-runtime or of harkctrl.
-type anyBuilder[B any] interface {
-	For(client.Object, ...builder.ForOption) B
-	Owns(client.Object, ...builder.OwnsOption) B
-	Watches(client.Object, handler.EventHandler, ...builder.WatchesOption) B
-	WithOptions(controller.Options) B
-	Complete(reconcile.Reconciler) error
-}
-
 // setUp is the SetupWithManager of a scenario.
-func setUp[B anyBuilder[B]](b B, options controller.Options, c client.Client, s *scenario) error {
+func setUp(manager ctrl.Manager, options controller.Options, c client.Client, s *scenario) error {
 	options.MaxConcurrentReconciles = workers
 	options.SkipNameValidation = new(true)
-	b.WithOptions(options)
+	b := ctrl.NewControllerManagedBy(manager).WithOptions(options)
 	if s.ignoresStatus {
 		b.For(&Task{}, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
 	} else {

@@ -80,7 +80,7 @@ func TestOperator(t *testing.T) {
 				`controller_runtime_reconcile_total{controller="pool",result="success"}`,
 				`leader_election_master_status{name="pool-operator"} 1`,
 				`workqueue_adds_total{controller="pool",name="pool"}`,
-				`hark_controller_synced{controller="pool"} 1`,
+				`hark_informer_objects{informer="pools`,
 				"\npool_pods_created_total 6\n", // three for each token, and none too many
 			)
 		})

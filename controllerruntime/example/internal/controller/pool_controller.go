@@ -1,4 +1,4 @@
-// Package controller keeps the pods of each Pool. Only setup.go knows Hark.
+// Package controller keeps the pods of each Pool. It does not import Hark.
 package controller
 
 import (

@@ -1,0 +1,84 @@
+package harkctrl_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+// readSecret returns a Reconciler that reads its object and the Secret of its name, and notes whether that exists.
+func (w *world) readSecret(c client.Client) reconcile.Func {
+	return func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+		if err := c.Get(ctx, r.NamespacedName, &corev1.ConfigMap{}); err != nil {
+			return ctrl.Result{}, client.IgnoreNotFound(err)
+		}
+		var secret corev1.Secret
+		if err := c.Get(ctx, r.NamespacedName, &secret); client.IgnoreNotFound(err) != nil {
+			return ctrl.Result{}, err
+		}
+		w.seen.add("%s:%s", r.Name, secret.Data["password"])
+		return ctrl.Result{}, nil
+	}
+}
+
+func TestReads_showOwnWritesUnderALateWatch(t *testing.T) {
+	for _, writer := range []string{"manager's client", "manager's configuration"} {
+		t.Run(writer, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: 3 * time.Second})
+				w.createConfigMap("a")
+				mgr := w.newManager(ctrl.Options{})
+				secrets := kubernetes.NewForConfigOrDie(mgr.GetConfig()).CoreV1().Secrets("default")
+				w.build(mgr, setup{}, func(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
+					var list corev1.SecretList
+					err := mgr.GetClient().List(ctx, &list)
+					for i := len(list.Items); i < 5 && err == nil; i++ {
+						secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "s-"}}
+						if writer == "manager's client" {
+							err = mgr.GetClient().Create(ctx, secret)
+						} else {
+							_, err = secrets.Create(ctx, secret, metav1.CreateOptions{})
+						}
+					}
+					return ctrl.Result{RequeueAfter: time.Second}, err
+				})
+				w.start(mgr)
+				w.pass(20 * time.Second)
+				if created := w.requests("create", "secrets"); created != 5 {
+					t.Errorf("%d Secrets instead of 5", created)
+				}
+			})
+		})
+	}
+}
+
+func TestManager_showsAStaleKindThatOnlyReconcileNames(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.createConfigMap("a")
+		mgr := w.newManager(ctrl.Options{})
+		w.build(mgr, setup{}, w.readSecret(mgr.GetClient()))
+		w.start(mgr)
+		w.server.Inject(harktest.Fault{Resource: "secrets", Code: 500})
+		w.server.CloseWatches()
+		w.pass(3 * time.Minute)
+		for _, family := range must(ctrlmetrics.Registry.Gather()) {
+			for _, series := range family.GetMetric() {
+				if family.GetName() == "hark_informer_stale" && strings.Contains(series.String(), "secrets") && series.GetGauge().GetValue() == 1 {
+					return
+				}
+			}
+		}
+		w.Error("hark_informer_stale does not show the Secrets")
+	})
+}
