@@ -76,3 +76,30 @@ func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
 	sinkOf(i).Advance(wire.ParseVersion("9"))
 	expect(t, "store", content(i.Store()), []string{"p@4"})
 }
+
+func TestAssume_endsIfAWorkingWatchNeverConfirmsIt(t *testing.T) {
+	for _, replays := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			i := New(watchtest.New(), Options{ReplaysAssumed: replays})
+			w := sinkOf(i)
+			w.Begin(true)
+			w.Put(watchtest.Object("o@5"))
+			w.Commit(wire.ParseVersion("5"), false)
+			i.Assume((*watch.Object)(watchtest.Object("foreign@900")))
+			isBelieved := func() bool { return i.Store().Len() == 2 && i.CheckKnown(Read{}) == nil }
+
+			time.Sleep(24 * time.Hour)
+			w.Advance(wire.ParseVersion("6"))
+			if !isBelieved() {
+				t.Errorf("replays %v: an outage has ended the assumption", replays)
+			}
+			for range 10 {
+				time.Sleep(time.Minute)
+				w.Advance(wire.ParseVersion("6"))
+			}
+			if isBelieved() {
+				t.Errorf("replays %v: the assumption has outlasted ten bookmarks", replays)
+			}
+		})
+	}
+}
