@@ -48,9 +48,8 @@ func (r *untypedController) endReconcile(ended *controller.Reconcile) {
 
 // connectReads lets the changes in all informers of a kind reconcile their readers. own has the informer of each Watch.
 func (r *untypedController) connectReads(k *cachedKind, own []*factory.Informer) *reads.Kind {
-	tracked := r.tracker.AddKind(reads.KindOptions{
-		Kind: &k.kind, Informers: k.informers, MetadataOnly: listwatch.OptionsFor(kube.SourceOptions{}, k.goType).MetadataOnly,
-	})
+	metadataOnly := listwatch.OptionsFor(kube.SourceOptions{}, k.goType).MetadataOnly
+	tracked := r.tracker.AddKind(reads.OptionsFor(&k.kind, k.informers, metadataOnly))
 	for _, shared := range k.informers {
 		var all, selecting []Watch
 		for i, w := range k.watches {

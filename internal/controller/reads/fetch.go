@@ -8,7 +8,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/protocol"
 	"github.com/gocampus/hark/internal/informer/view"
@@ -18,7 +17,7 @@ import (
 
 // plan is one list request, for the content of some objects of an informer.
 type plan struct {
-	informer      *factory.Informer
+	informer      *Informer
 	target        watch.Key // see listwatch.Narrow
 	labelSelector string
 	wanted        []*watch.Object // as the informer has them
@@ -33,7 +32,7 @@ const (
 )
 
 // planFetches returns the requests for some objects of an informer. q is the query that has found them, or nil for one.
-func planFetches(i *factory.Informer, wanted []*watch.Object, q *Query) (plans []plan) {
+func planFetches(i *Informer, wanted []*watch.Object, q *Query) (plans []plan) {
 	if len(wanted) <= fewObjects || q.Namespace != "" || i.Scope().IsAll() {
 		return planFetchesIn(i, wanted, q)
 	}
@@ -51,7 +50,7 @@ func planFetches(i *factory.Informer, wanted []*watch.Object, q *Query) (plans [
 }
 
 // planFetchesIn is like planFetches, but may list all namespaces of the query at once.
-func planFetchesIn(i *factory.Informer, wanted []*watch.Object, q *Query) (plans []plan) {
+func planFetchesIn(i *Informer, wanted []*watch.Object, q *Query) (plans []plan) {
 	if len(wanted) > fewObjects && countListed(i, q) <= maxListedPerWanted*len(wanted) {
 		var selectors []string
 		for _, selector := range q.Selectors {
@@ -68,7 +67,7 @@ func planFetchesIn(i *factory.Informer, wanted []*watch.Object, q *Query) (plans
 }
 
 // countListed returns the number of objects that the server would send for a query.
-func countListed(i *factory.Informer, q *Query) (count int) {
+func countListed(i *Informer, q *Query) (count int) {
 	candidates := i.Store().All()
 	if q.Namespace != "" {
 		candidates = i.Store().Indexed(informer.NamespaceIndex, q.Namespace)
@@ -85,7 +84,7 @@ func countListed(i *factory.Informer, q *Query) (count int) {
 // requestID is equal for plans that can share a request. It has the versions, because a request that is on its
 // way may bring a state that is older than one that the informer has got since.
 type requestID struct {
-	informer *factory.Informer
+	informer *Informer
 	wanted   hash
 }
 
@@ -180,7 +179,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 	for _, identity := range p.wanted {
 		objects[identity.Key()] = nil
 	}
-	watched := p.informer.Source
+	watched := p.informer.Content
 	o := listwatch.Narrow(watched.Options(), p.target, p.labelSelector)
 	view.SetIdentityOnly(&o, false)
 	o.MetadataOnly = k.options.MetadataOnly
@@ -197,6 +196,9 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 		return nil, err
 	}
 
+	if !view.IsIdentityOnly(watched.Options()) { // that store takes no identities
+		return objects, nil
+	}
 	for _, asked := range p.wanted {
 		object := objects[asked.Key()]
 		switch {

@@ -11,16 +11,38 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
 // KindOptions describe a Kind.
 type KindOptions struct {
-	Kind      *kube.Kind
-	Informers []*factory.Informer
+	Kind   *kube.Kind
+	Stores Stores
+	// Informers are those of Complete.
+	Informers []*Informer
 	// MetadataOnly says that Complete needs to fetch no more than that.
 	MetadataOnly bool
+}
+
+// Stores tell observers whether a read would find nothing now. The answer is false if that is not known.
+type Stores interface {
+	Lacks(watch.Key) bool
+	ListsNothing(*Query) bool
+}
+
+// OptionsFor returns the options for the informers of a factory.
+func OptionsFor(kind *kube.Kind, informers []*factory.Informer, metadataOnly bool) KindOptions {
+	o := KindOptions{Kind: kind, Stores: factoryStores(informers), MetadataOnly: metadataOnly}
+	for _, i := range informers {
+		added := &Informer{Informer: i.Informer}
+		if view.IsIdentityOnly(i.Source.Options()) {
+			added.Content = i.Source
+		}
+		o.Informers = append(o.Informers, added)
+	}
+	return o
 }
 
 // Kind records the reads of one kind. A nil *Kind records nothing.
@@ -205,9 +227,12 @@ func (k *Kind) listsWith(p *properties) []*read {
 	return slices.DeleteFunc(candidates, func(r *read) bool { return !p.match(r.list.Query) })
 }
 
-// lacks reports whether no store has an object, and one knows that it is absent.
-func (k *Kind) lacks(name watch.Key) (isAbsent bool) {
-	for _, i := range k.options.Informers {
+// factoryStores implements Stores.
+type factoryStores []*factory.Informer
+
+// Lacks reports whether no store has an object, and one knows that it is absent.
+func (s factoryStores) Lacks(name watch.Key) (isAbsent bool) {
+	for _, i := range s {
 		_, err := i.Get(name)
 		if err == nil {
 			return false
@@ -217,9 +242,9 @@ func (k *Kind) lacks(name watch.Key) (isAbsent bool) {
 	return isAbsent
 }
 
-// listsNothing reports whether the stores know that no object matches a query.
-func (k *Kind) listsNothing(q *Query) bool {
-	for _, i := range k.options.Informers {
+// ListsNothing reports whether the stores know that no object matches a query.
+func (s factoryStores) ListsNothing(q *Query) bool {
+	for _, i := range s {
 		if i.CheckKnown(informer.Read{Key: watch.Key{Namespace: q.Namespace}, Matches: q.MatchesMetadata}) != nil {
 			return false
 		}

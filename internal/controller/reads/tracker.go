@@ -20,6 +20,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/observe"
@@ -30,7 +31,7 @@ import (
 // Tracker has the reads of one controller. It is safe for concurrent use.
 type Tracker struct {
 	covers func(controller.Key) bool
-	kinds  int // the number of calls of AddKind
+	kinds  atomic.Int64 // the number of calls of AddKind
 
 	// mu also guards the readers, dependencies and reads, and the changing fields of each Kind.
 	mu       sync.Mutex
@@ -97,13 +98,12 @@ func New(covers func(controller.Key) bool) *Tracker {
 	return &Tracker{covers: covers, reads: map[hash]*read{}}
 }
 
-// AddKind adds a kind whose reads are recorded. Call it before the first reconcile, from one goroutine.
+// AddKind adds a kind whose reads are recorded.
 func (t *Tracker) AddKind(o KindOptions) *Kind {
-	t.kinds++
 	return &Kind{
 		tracker:    t,
 		options:    o,
-		id:         hash(0).with(strconv.Itoa(t.kinds)),
+		id:         hash(0).with(strconv.FormatInt(t.kinds.Add(1), 10)),
 		listIndex:  map[hash][]*indexEntry{},
 		indexUsers: map[*Index]int{},
 		kept:       map[watch.Key]*kept{},
@@ -187,16 +187,31 @@ func (r *reader) addDependency(on *read) *dependency {
 // End ends the records of a reconcile, also if Begin was not called for it. Those of a success replace the
 // earlier ones. A failure may have come before some reads, so the earlier ones stay.
 func (t *Tracker) End(ended *controller.Reconcile) {
+	t.EndRun(ended.Key, ended.Err == nil)
+	t.ForgetIf(ended.Key, func() bool { return isLast(ended) })
+}
+
+// ForgetIf removes the records of a key if isGone reports true. No reconcile begins meanwhile. isGone may read stores.
+func (t *Tracker) ForgetIf(k controller.Key, isGone func() bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := t.readers.At(ended.Key)
+	if r := t.readers.At(k); r != nil && isGone() {
+		t.removeReader(r)
+	}
+}
+
+// EndRun is End for a caller that also calls ForgetIf.
+func (t *Tracker) EndRun(k controller.Key, hasSucceeded bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.readers.At(k)
 	if r == nil {
 		return
 	}
 	if r.seen != nil {
-		t.endRun(r, ended.Err == nil)
+		t.closeRun(r, hasSucceeded)
 	}
-	if len(r.dependencies) == 0 || isLast(ended) {
+	if len(r.dependencies) == 0 {
 		t.removeReader(r)
 	}
 }
@@ -214,8 +229,8 @@ func isLast(r *controller.Reconcile) bool {
 	return r.Err == nil && r.Result.RequeueAfter <= 0
 }
 
-// endRun closes the Run of a key. With replace it removes the dependencies that the run has not renewed.
-func (t *Tracker) endRun(r *reader, replace bool) {
+// closeRun closes the Run of a key. With replace it removes the dependencies that the run has not renewed.
+func (t *Tracker) closeRun(r *reader, replace bool) {
 	r.dependencies = slices.DeleteFunc(r.dependencies, func(d entry) bool {
 		outdated := replace && !r.seen[d.id].renewed
 		delete(r.seen, d.id) // clear would take as long as the largest run that has used the map
@@ -292,14 +307,6 @@ func (t *Tracker) keyOf(name watch.Key) controller.Key {
 	return controller.Key{Resource: t.resource, Key: name}
 }
 
-// HasReads reports whether a key depends on a read.
-func (t *Tracker) HasReads(k controller.Key) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r := t.readers.At(k)
-	return r != nil && len(r.dependencies) > 0
-}
-
 // Of returns what a key reads, sorted. A nil *Tracker has no reads.
 func (t *Tracker) Of(k watch.Key) []observe.Read {
 	if t == nil {
@@ -359,11 +366,11 @@ func (r *read) describe() observe.Read {
 		shown.List = true
 		shown.Key.Namespace = r.list.Namespace
 		shown.Selector = r.list.terms(shown.Kind)
-		shown.IsEmpty = r.kind.listsNothing(r.list.Query)
+		shown.IsEmpty = r.kind.options.Stores.ListsNothing(r.list.Query)
 		return shown
 	}
 	namespace, name, _ := strings.Cut(r.name, "/")
 	shown.Key = watch.Key{Namespace: namespace, Name: name}
-	shown.IsEmpty = r.kind.lacks(shown.Key)
+	shown.IsEmpty = r.kind.options.Stores.Lacks(shown.Key)
 	return shown
 }
