@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -39,24 +40,7 @@ import (
 // Reads show the writes of the process if the configuration, or else Options.HTTPClient, comes from a manager of
 // [NewManager] or from clientgo.WrapConfig. If the options have a NewInformer, let that function return the result of
 // clientgo.NewSharedIndexInformer. Any other informer works as before, and is logged.
-func NewCache(config *rest.Config, options cache.Options) (cache.Cache, error) {
-	return newCache(config, options, nil)
-}
-
-// harkCache is controller-runtime's cache with Hark's informers. The stock cache interprets the options, and starts and
-// stops the informers. Only its reader is replaced, because that would decode each object that it looks at.
-type harkCache struct {
-	cache.Cache
-	options   cache.Options // the user's, with Scheme and Mapper
-	byObject  map[schema.GroupVersionKind]cache.ByObject
-	observers []observe.Observer
-	isStarted atomic.Bool
-
-	mu        sync.Mutex
-	informers []*dropin.Informer // until their Run returns
-}
-
-func newCache(config *rest.Config, o cache.Options, observers []observe.Observer) (cache.Cache, error) {
+func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 	if err := setDefaults(config, &o); err != nil {
 		return nil, err
 	}
@@ -64,7 +48,11 @@ func newCache(config *rest.Config, o cache.Options, observers []observe.Observer
 	if err != nil {
 		return nil, fmt.Errorf("harkctrl: %w", err)
 	}
-	c := &harkCache{options: o, byObject: map[schema.GroupVersionKind]cache.ByObject{}, observers: append(slices.Clip(observers), collector)}
+	c := &harkCache{options: o, byObject: map[schema.GroupVersionKind]cache.ByObject{}, metrics: collector}
+	c.client, err = newClient(config, o.HTTPClient)
+	if err != nil {
+		return nil, fmt.Errorf("harkctrl: %w", err)
+	}
 	c.options.DefaultNamespaces = maps.Clone(o.DefaultNamespaces)
 	for object, config := range o.ByObject {
 		gvk, _ := apiutil.GVKForObject(object, o.Scheme) // cache.New returns the error
@@ -78,6 +66,20 @@ func newCache(config *rest.Config, o cache.Options, observers []observe.Observer
 		return nil, err
 	}
 	return c, nil
+}
+
+// harkCache is controller-runtime's cache with Hark's informers. The stock cache interprets the options, and starts and
+// stops the informers. Only its reader is replaced, because that would decode each object that it looks at.
+type harkCache struct {
+	cache.Cache
+	options   cache.Options // the user's, with Scheme and Mapper
+	byObject  map[schema.GroupVersionKind]cache.ByObject
+	metrics   observe.Observer
+	client    *kube.Client // for reads on demand
+	isStarted atomic.Bool
+
+	mu        sync.Mutex
+	informers []*dropin.Informer // until their Run returns
 }
 
 // setDefaults sets the defaults of cache.New that this package needs too.
@@ -95,6 +97,18 @@ func setDefaults(config *rest.Config, o *cache.Options) (err error) {
 		o.Mapper, err = apiutil.NewDynamicRESTMapper(config, o.HTTPClient)
 	}
 	return err
+}
+
+// newClient returns a client with the connections and credentials of an HTTP client.
+func newClient(config *rest.Config, client *http.Client) (*kube.Client, error) {
+	server, _, err := rest.DefaultServerUrlFor(config)
+	if err != nil {
+		return nil, err
+	}
+	return kube.New(&rest.Config{
+		Host: server.String(), Transport: client.Transport, Timeout: client.Timeout, UserAgent: config.UserAgent,
+		QPS: config.QPS, Burst: config.Burst, RateLimiter: config.RateLimiter,
+	}, kube.Options{})
 }
 
 // newInformer is the option NewInformer of the stock cache.
@@ -163,7 +177,11 @@ func (c *harkCache) Start(ctx context.Context) error {
 	defer running.Wait()
 	observing, stop := context.WithCancel(ctx)
 	defer stop()
-	for _, observer := range c.observers {
+	observers := []observe.Observer{c.metrics}
+	if settings := settingsOf(ctx); settings != nil {
+		observers = append(observers, settings.observers...)
+	}
+	for _, observer := range observers {
 		if hooks := observer.Attach(observedCache{c}); hooks.Run != nil {
 			running.Go(func() { hooks.Run(observing) })
 		}

@@ -1,10 +1,10 @@
 package harkctrl
 
 import (
+	"context"
 	"net/http"
 
 	"k8s.io/client-go/rest"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/gocampus/hark/internal/informer/dropin"
@@ -28,9 +28,34 @@ func NewManager(config *rest.Config, options manager.Options, observers ...obser
 		options.Client.HTTPClient = withTransport(options.Client.HTTPClient, hub.Wrap)
 	}
 	if options.NewCache == nil {
-		options.NewCache = func(config *rest.Config, o cache.Options) (cache.Cache, error) { return newCache(config, o, observers) }
+		options.NewCache = NewCache
 	}
+	shared := &managerSettings{observers: observers, options: options}
+	options.BaseContext = shared.baseContext
 	return manager.New(config, options)
+}
+
+// managerSettings are the arguments of NewManager. Caches and wrappers find them in the context of their start, so the
+// user may wrap the manager and its cache.
+type managerSettings struct {
+	observers []observe.Observer
+	options   manager.Options
+}
+
+type settingsKey struct{}
+
+func (s *managerSettings) baseContext() context.Context {
+	base := context.Background()
+	if s.options.BaseContext != nil {
+		base = s.options.BaseContext()
+	}
+	return context.WithValue(base, settingsKey{}, s)
+}
+
+// settingsOf returns nil unless a context is from a manager of NewManager.
+func settingsOf(ctx context.Context) *managerSettings {
+	s, _ := ctx.Value(settingsKey{}).(*managerSettings)
+	return s
 }
 
 // withTransport returns a copy of a client with a wrapped transport.

@@ -27,10 +27,15 @@ import (
 
 // Get implements client.Reader.
 func (c *harkCache) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+	run := runOf(ctx)
+	if metadata := run.metadataFor(c, into); metadata != nil {
+		return c.getOnDemand(ctx, run, key, metadata, into)
+	}
 	i, err := c.informerFor(ctx, into, key.Namespace)
 	if err != nil {
 		return err
 	}
+	run.recordGet(c, i, key)
 	if i == nil || !c.get(i, key, into, new(client.GetOptions).ApplyOptions(options)) {
 		return c.Cache.Get(ctx, key, into, options...)
 	}
@@ -72,14 +77,25 @@ func (c *harkCache) List(ctx context.Context, into client.ObjectList, options ..
 	if example == nil || !isSupported {
 		return c.Cache.List(ctx, into, options...)
 	}
+	run := runOf(ctx)
+	if metadata := run.metadataFor(c, example); metadata != nil && o.FieldSelector == nil { // an index needs all objects anyway
+		return c.listOnDemand(ctx, run, metadata, example, into, o)
+	}
 	informers, err := c.informersFor(ctx, gvk, example, o.Namespace)
 	if err != nil {
 		return err
+	}
+	for _, i := range informers {
+		run.recordList(c, i, o)
 	}
 	items, isDone := c.list(informers, gvk, terms, o)
 	if !isDone {
 		return c.Cache.List(ctx, into, options...)
 	}
+	return setItems(into, items)
+}
+
+func setItems(into client.ObjectList, items []runtime.Object) error {
 	if err := meta.SetList(into, items); err != nil {
 		return err
 	}
@@ -151,7 +167,11 @@ func termsOf(o *client.ListOptions) (terms []informer.Term, isSupported bool) {
 		if r.Operator != selection.Equals && r.Operator != selection.DoubleEquals {
 			return nil, false
 		}
-		terms = append(terms, informer.Term{Index: fieldIndexPrefix + r.Field, Values: []string{cmp.Or(o.Namespace, allNamespaces) + "/" + r.Value}})
+		terms = append(terms, fieldTerm(o.Namespace, r.Field, r.Value))
 	}
 	return terms, len(terms) > 0
+}
+
+func fieldTerm(namespace, field, value string) informer.Term {
+	return informer.Term{Index: fieldIndexPrefix + field, Values: []string{cmp.Or(namespace, allNamespaces) + "/" + value}}
 }

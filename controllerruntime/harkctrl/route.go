@@ -110,3 +110,24 @@ func (c *harkCache) sharesObjects(gvk schema.GroupVersionKind, namespace string)
 		ofAllKinds.UnsafeDisableDeepCopy, c.options.DefaultUnsafeDisableDeepCopy)
 	return ptr.Deref(first, false)
 }
+
+// partsOf returns Hark's informers behind a result of GetInformer, which may have one for each namespace. That passes
+// indexers on to each of them, and they answer routeName by calling its function with themselves.
+func partsOf(all cache.Informer) (parts []*dropin.Informer) {
+	_ = all.AddIndexers(toolscache.Indexers{routeName: func(part any) ([]string, error) { // only a foreign informer fails
+		if i, isHarks := part.(*dropin.Informer); isHarks {
+			parts = append(parts, i)
+		}
+		return nil, nil
+	}})
+	return parts
+}
+
+// AddIndexers implements toolscache.SharedIndexInformer.
+func (i *cachedInformer) AddIndexers(indexers toolscache.Indexers) error {
+	if report := indexers[routeName]; report != nil {
+		_, err := report(i.Informer)
+		return err
+	}
+	return i.Informer.AddIndexers(indexers)
+}

@@ -1,0 +1,115 @@
+package harkctrl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+
+	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// A read on demand asks the informer of the kind's metadata which objects exist, and the tracker for their content.
+
+// metadataFor returns an example of a kind's metadata if the run reads that kind on demand, or else nil.
+func (r *run) metadataFor(c *harkCache, example client.Object) *metav1.PartialObjectMetadata {
+	if _, isMetadata := example.(*metav1.PartialObjectMetadata); r == nil || isMetadata {
+		return nil
+	}
+	gvk, _ := apiutil.GVKForObject(example, c.options.Scheme) // the ordinary read returns the error
+	if !r.wrapper.isOnDemand[gvk.GroupKind()] {
+		return nil
+	}
+	return metadataOf(gvk)
+}
+
+func metadataOf(gvk schema.GroupVersionKind) *metav1.PartialObjectMetadata {
+	metadata := new(metav1.PartialObjectMetadata)
+	metadata.SetGroupVersionKind(gvk)
+	return metadata
+}
+
+// contentOptions ask for the objects of an informer in JSON, which suits each Go type.
+func contentOptions(i *dropin.Informer) kube.SourceOptions {
+	o := i.Selection().Options()
+	o.JSON = true
+	return o
+}
+
+func (c *harkCache) getOnDemand(ctx context.Context, r *run, key client.ObjectKey, metadata, into client.Object) error {
+	i, err := c.informerFor(ctx, metadata, key.Namespace)
+	if err != nil {
+		return err
+	}
+	if i == nil {
+		return c.Cache.Get(ctx, key, into)
+	}
+	record := r.recordGet(c, i, key)
+	kind := i.Kind()
+	notFound := apierrors.NewNotFound(schema.GroupResource{Group: kind.GVK.Group, Resource: kind.GVK.Kind}, key.Name)
+	name := nameIn(i, key)
+	if i.Get(name) == nil {
+		return notFound
+	}
+	whole, err := r.track(c, i).reads.Complete(ctx, record, []watch.Key{name}, nil)
+	switch {
+	case err != nil:
+		return fmt.Errorf("harkctrl: get %s %s: %w", kind, name, err)
+	case len(whole) == 0:
+		return notFound
+	}
+	return kind.Decode(whole[0], into)
+}
+
+func (c *harkCache) listOnDemand(ctx context.Context, r *run, metadata, example client.Object, into client.ObjectList, o *client.ListOptions) error {
+	informers, err := c.informersFor(ctx, metadata.GetObjectKind().GroupVersionKind(), metadata, o.Namespace)
+	if err != nil {
+		return err
+	}
+	if len(informers) == 0 {
+		return c.Cache.List(ctx, into, o)
+	}
+	var items []runtime.Object
+	for _, i := range informers {
+		whole, err := r.track(c, i).fetch(ctx, r.recordList(c, i, o), o)
+		if err != nil {
+			return fmt.Errorf("harkctrl: list %s: %w", i.Kind(), err)
+		}
+		for _, object := range whole {
+			item := example.DeepCopyObject()
+			if err := i.Kind().Decode(object, item); err != nil {
+				return err
+			}
+			items = append(items, item)
+			if len(items) == int(o.Limit) {
+				return setItems(into, items)
+			}
+		}
+	}
+	return setItems(into, items)
+}
+
+// fetch returns the content of the objects of a list.
+func (t *trackedInformer) fetch(ctx context.Context, record reads.Record, o *client.ListOptions) ([]*watch.Object, error) {
+	terms, _ := termsOf(o)
+	found, err := t.informer.Select(terms, o.LabelSelector, max(int(o.Limit), 0))
+	if err != nil {
+		return nil, err
+	}
+	names := make([]watch.Key, len(found))
+	for at, object := range found {
+		names[at] = object.Key()
+	}
+	q := t.queryOf(o)
+	whole, err := t.reads.Complete(ctx, record, names, q)
+	return slices.DeleteFunc(whole, func(object *watch.Object) bool { return !q.MatchesMetadata(object) }), err
+}

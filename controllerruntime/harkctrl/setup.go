@@ -1,0 +1,97 @@
+package harkctrl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/gocampus/hark/internal/sleep"
+)
+
+// A Wrapper that is set up wrongly would miss changes in silence. This file makes that an error.
+
+var (
+	errNoSource     = errors.New("the controller lacks its Source: add WatchesRawSource(wrapper.Source()), or Watch(wrapper.Source())")
+	errNoReconciler = errors.New("the controller lacks its Reconciler: pass wrapper.Reconciler() to Complete, or to controller.New")
+	errForeignCache = errors.New("the cache is not Hark's: make the manager with harkctrl.NewManager, also in tests")
+)
+
+func (w *Wrapper) setupError(err error) error {
+	return fmt.Errorf("harkctrl: the wrapper for %s: %w", w.kind.Kind, err)
+}
+
+// wrapperRunnable runs with the manager, also on a standby.
+type wrapperRunnable struct{ wrapper *Wrapper }
+
+// NeedLeaderElection implements manager.LeaderElectionRunnable.
+func (wrapperRunnable) NeedLeaderElection() bool { return false }
+
+// Start implements manager.Runnable.
+func (r wrapperRunnable) Start(ctx context.Context) error {
+	if err := r.wrapper.checkSetup(ctx); err != nil {
+		return r.wrapper.setupError(err)
+	}
+	return nil
+}
+
+// setupGrace is the time for the rest of a setup, since a manager that is running starts a Runnable at once.
+const setupGrace = 10 * time.Second
+
+func (w *Wrapper) checkSetup(ctx context.Context) error {
+	settings := settingsOf(ctx)
+	if settings == nil {
+		return errForeignCache
+	}
+	for _, example := range slices.Concat(w.options.Reads, w.options.OnDemand) {
+		if err := w.checkTracked(ctx, example, &settings.options); err != nil {
+			return fmt.Errorf("the reads of %T cannot be tracked: %w", example, err)
+		}
+	}
+	switch {
+	case sleep.For(ctx, setupGrace) != nil:
+		return nil
+	case !w.gaveSource.Load():
+		return errNoSource
+	case !w.gaveReconciler.Load():
+		return errNoReconciler
+	}
+	return nil
+}
+
+// checkTracked checks the manager's options for a tracked kind. It starts its informer if a read would not.
+func (w *Wrapper) checkTracked(ctx context.Context, example client.Object, o *manager.Options) error {
+	gvk, _ := apiutil.GVKForObject(example, w.manager.GetScheme()) // Wrap has found it
+	hasSameKind := func(other client.Object) bool {
+		otherKind, _ := apiutil.GVKForObject(other, w.manager.GetScheme())
+		return otherKind == gvk
+	}
+	cached := ptr.Deref(o.Client.Cache, client.CacheOptions{})
+	if _, isUnstructured := example.(runtime.Unstructured); isUnstructured && !cached.Unstructured {
+		return errors.New("they go to the server: set Client.Cache.Unstructured in the manager's options")
+	}
+	if slices.ContainsFunc(cached.DisableFor, hasSameKind) {
+		return errors.New("they go to the server: remove the kind from Client.Cache.DisableFor")
+	}
+	if w.isOnDemand[gvk.GroupKind()] {
+		for other, config := range o.Cache.ByObject {
+			if hasSameKind(other) && config.Transform != nil {
+				return errors.New("its Transform would get only metadata: remove that, or move the kind from OnDemand to Reads")
+			}
+		}
+		example = metadataOf(gvk)
+	}
+	if !o.Cache.ReaderFailOnMissingInformer {
+		return nil
+	}
+	_, err := w.manager.GetCache().GetInformer(ctx, example, cache.BlockUntilSynced(false))
+	return err
+}

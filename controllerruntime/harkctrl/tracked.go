@@ -1,0 +1,156 @@
+package harkctrl
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/watch"
+)
+
+// run is one call of a wrapped Reconciler. The cache finds it in the context of a read. A nil *run records nothing.
+type run struct {
+	wrapper *Wrapper
+	key     watch.Key
+	reads   reads.Run
+}
+
+type runKey struct{}
+
+func runOf(ctx context.Context) *run {
+	r, _ := ctx.Value(runKey{}).(*run)
+	return r
+}
+
+// recordGet and recordList must come before the read, so that no change is lost. The informer may be nil.
+func (r *run) recordGet(c *harkCache, i *dropin.Informer, key client.ObjectKey) reads.Record {
+	tracked := r.track(c, i)
+	if tracked == nil {
+		return reads.Record{}
+	}
+	name := nameIn(i, key)
+	if isOwnObject := name == r.key && slices.Contains(r.wrapper.primaryInformers(), i); isOwnObject {
+		return reads.Record{} // the predicates of For decide about its changes
+	}
+	return tracked.reads.RecordGet(r.reads, name)
+}
+
+func (r *run) recordList(c *harkCache, i *dropin.Informer, o *client.ListOptions) reads.Record {
+	tracked := r.track(c, i)
+	if tracked == nil {
+		return reads.Record{}
+	}
+	return tracked.reads.RecordList(r.reads, tracked.queryOf(o))
+}
+
+// nameIn drops the namespace for a kind that has none, as the stock cache does.
+func nameIn(i *dropin.Informer, key client.ObjectKey) watch.Key {
+	if !i.Selection().Namespaced() {
+		key.Namespace = ""
+	}
+	return watch.Key(key)
+}
+
+// track returns nil unless the reads of an informer's kind are tracked.
+func (r *run) track(c *harkCache, i *dropin.Informer) *trackedInformer {
+	if r == nil || i == nil {
+		return nil
+	}
+	w := r.wrapper
+	if _, isTracked := w.isOnDemand[i.Kind().GVK.GroupKind()]; !isTracked {
+		return nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.followed[i] == nil {
+		w.forgetStoppedInformers()
+		w.followed[i] = w.follow(c, i)
+	}
+	return w.followed[i]
+}
+
+// forgetStoppedInformers frees those that the cache has removed. The caller holds mu.
+func (w *Wrapper) forgetStoppedInformers() {
+	for i, tracked := range w.followed {
+		if i.IsStopped() {
+			tracked.removeHandler()
+			delete(w.followed, i)
+		}
+	}
+}
+
+// trackedInformer is an informer whose changes reconcile their readers. It implements reads.Stores.
+type trackedInformer struct {
+	informer      *dropin.Informer
+	reads         *reads.Kind
+	indexes       sync.Map // the *reads.Index of each field
+	removeHandler func()
+}
+
+func (w *Wrapper) follow(c *harkCache, i *dropin.Informer) *trackedInformer {
+	t := &trackedInformer{informer: i}
+	content := listwatch.New(c.client, i.Kind(), contentOptions(i))
+	t.reads = w.tracker.AddKind(reads.KindOptions{Kind: new(i.Kind()), Stores: t, Informers: []*reads.Informer{{Informer: i.Core(), Content: content}}})
+	queue := w.started.Load().queue
+	t.removeHandler = w.handle(i, func(e informer.Event) {
+		if e.Cause == watch.CauseInitial { // it is no change
+			return
+		}
+		t.reads.DropOutdated(e.Key)
+		readers, _ := t.reads.Readers(e) // the informer has logged the failure of an index
+		for _, reader := range readers {
+			queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(reader.Key)})
+		}
+	})
+	return t
+}
+
+func (t *trackedInformer) queryOf(o *client.ListOptions) *reads.Query {
+	q := &reads.Query{Namespace: o.Namespace}
+	if o.LabelSelector != nil {
+		q.Selectors = []labels.Selector{o.LabelSelector}
+	}
+	if o.FieldSelector != nil {
+		for _, r := range o.FieldSelector.Requirements() {
+			q.Fields = append(q.Fields, reads.Field{Index: t.indexOf(r.Field), Value: r.Value})
+		}
+	}
+	return q
+}
+
+// indexOf returns the index of a field, whose values have no namespace.
+func (t *trackedInformer) indexOf(field string) *reads.Index {
+	index, _ := t.indexes.LoadOrStore(field, &reads.Index{Name: field, Values: func(object *watch.Object) (values []string, err error) {
+		prefixed, err := t.informer.IndexValues(fieldIndexPrefix+field, object)
+		for _, value := range prefixed {
+			if plain, isForAll := strings.CutPrefix(value, allNamespaces+"/"); isForAll {
+				values = append(values, plain)
+			}
+		}
+		return values, err
+	}})
+	return index.(*reads.Index)
+}
+
+// Lacks implements reads.Stores.
+func (t *trackedInformer) Lacks(name watch.Key) bool { return t.informer.Get(name) == nil }
+
+// ListsNothing implements reads.Stores.
+func (t *trackedInformer) ListsNothing(q *reads.Query) bool {
+	terms, _ := termsOf(&client.ListOptions{Namespace: q.Namespace})
+	for _, f := range q.Fields {
+		terms = append(terms, fieldTerm(q.Namespace, f.Index.Name, f.Value))
+	}
+	found, err := t.informer.Select(terms, nil, 0)
+	return err == nil && !slices.ContainsFunc(found, q.MatchesMetadata)
+}

@@ -1,0 +1,201 @@
+package harkctrl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	clientqueue "k8s.io/client-go/util/workqueue"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/delta"
+	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/watch"
+)
+
+// WrapOptions say what a [Wrapper] does.
+type WrapOptions struct {
+	// For is the kind that the controller reconciles, in the form in which it watches it. It is required.
+	For client.Object
+	// Reads are kinds whose reads are tracked, such as &corev1.Secret{}. An object is reconciled again when something
+	// that its reconcile has got from the cache changes or is deleted, when a missing one is created, and when one enters
+	// or leaves a list. So the kind needs no watch, index or mapping function. A read counts only if it has the context
+	// of Reconcile.
+	Reads []client.Object
+	// OnDemand is like Reads, but the cache watches only the metadata of these kinds. A read fetches an object when it is
+	// new or has changed, so it may return the error of that request. The content is kept while a reconciled object
+	// depends on it, and passes no transform. Any other read, watch or index of whole objects caches all of them, as before.
+	OnDemand []client.Object
+}
+
+// Wrapper adds tracked reads to a Reconciler. It calls the Reconciler in the controller's own worker, and returns its
+// result unchanged. It only adds requests to the controller's queue. Give one controller both its [Wrapper.Source] and its
+// [Wrapper.Reconciler].
+type Wrapper struct {
+	reconciler reconcile.Reconciler
+	manager    manager.Manager
+	options    WrapOptions
+	kind       schema.GroupVersionKind // of For
+	// isOnDemand has an entry for each kind whose reads are tracked.
+	isOnDemand map[schema.GroupKind]bool
+	tracker    *reads.Tracker
+
+	gaveSource, gaveReconciler atomic.Bool
+	// started is set once, when the controller starts its sources.
+	started atomic.Pointer[startedSource]
+	// primary has the informers of For. It is set once, and stays nil while the server lacks the kind.
+	primary atomic.Pointer[[]*dropin.Informer]
+
+	mu       sync.Mutex
+	followed map[*dropin.Informer]*trackedInformer
+}
+
+type requestQueue = clientqueue.TypedRateLimitingInterface[reconcile.Request]
+
+type startedSource struct {
+	queue requestQueue
+	// onStop has a function called when the controller stops, as context.AfterFunc does.
+	onStop func(func()) (cancel func() bool)
+}
+
+// Wrap returns a Wrapper for a Reconciler. It returns an error if For is missing, or the manager's scheme lacks a kind.
+// The manager's Start returns one if the manager is not from [NewManager], if a half of the Wrapper is not used, or if the
+// manager's client would read a tracked kind from the server.
+func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper, error) {
+	if r == nil || o.For == nil {
+		return nil, errors.New("harkctrl: Wrap needs a Reconciler, and WrapOptions.For")
+	}
+	kind, err := apiutil.GVKForObject(o.For, mgr.GetScheme())
+	if err != nil {
+		return nil, fmt.Errorf("harkctrl: WrapOptions.For: %w", err)
+	}
+	w := &Wrapper{
+		reconciler: r, manager: mgr, options: o, kind: kind, isOnDemand: map[schema.GroupKind]bool{},
+		tracker: reads.New(nil), followed: map[*dropin.Informer]*trackedInformer{},
+	}
+	for at, example := range slices.Concat(o.Reads, o.OnDemand) {
+		gvk, err := apiutil.GVKForObject(example, mgr.GetScheme())
+		if err != nil {
+			return nil, fmt.Errorf("harkctrl: the reads of %T cannot be tracked: %w", example, err)
+		}
+		w.isOnDemand[gvk.GroupKind()] = at >= len(o.Reads)
+	}
+	if err := mgr.Add(wrapperRunnable{w}); err != nil {
+		return nil, fmt.Errorf("harkctrl: %w", err)
+	}
+	return w, nil
+}
+
+// Source returns the argument for the builder's WatchesRawSource, or for the controller's Watch.
+func (w *Wrapper) Source() source.Source {
+	w.gaveSource.Store(true)
+	return wrapperSource{w}
+}
+
+// Reconciler returns the argument for the builder's Complete, or for the controller's options.
+func (w *Wrapper) Reconciler() reconcile.Reconciler {
+	w.gaveReconciler.Store(true)
+	return reconcile.Func(w.reconcile)
+}
+
+type wrapperSource struct{ wrapper *Wrapper }
+
+// String names the source in the controller's log.
+func (wrapperSource) String() string { return "reads that Hark tracks" }
+
+// Start implements source.Source.
+func (s wrapperSource) Start(ctx context.Context, queue requestQueue) error {
+	w := s.wrapper
+	if !w.gaveReconciler.Load() {
+		return w.setupError(errNoReconciler)
+	}
+	onStop := func(f func()) func() bool { return context.AfterFunc(ctx, f) }
+	if !w.started.CompareAndSwap(nil, &startedSource{queue, onStop}) {
+		return w.setupError(errors.New("its Source is used twice: call Wrap once for each controller"))
+	}
+	if err := w.findPrimary(ctx); errors.Is(err, errForeignCache) { // the controller's own watch retries after other errors
+		return w.setupError(err)
+	}
+	return nil
+}
+
+func (w *Wrapper) reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	if w.started.Load() == nil {
+		return reconcile.Result{}, w.setupError(errNoSource)
+	}
+	_ = w.findPrimary(ctx) // the Reconciler gets the same error if it reads its object
+	key := controller.Key{Key: watch.Key(request.NamespacedName)}
+	r := &run{wrapper: w, key: key.Key, reads: w.tracker.Begin(key)}
+	hasSucceeded := false
+	defer func() {
+		w.tracker.EndRun(key, hasSucceeded)
+		w.forgetIfGone(key.Key)
+	}()
+	result, err := w.reconciler.Reconcile(context.WithValue(ctx, runKey{}, r), request)
+	hasSucceeded = err == nil
+	return result, err
+}
+
+// findPrimary sets primary, and lets the state of each key end with its object. A predicate may hide that deletion
+// from the controller.
+func (w *Wrapper) findPrimary(ctx context.Context) error {
+	if w.primary.Load() != nil {
+		return nil
+	}
+	all, err := w.manager.GetCache().GetInformer(ctx, w.options.For, cache.BlockUntilSynced(false))
+	if err != nil {
+		return err
+	}
+	informers := partsOf(all)
+	if len(informers) == 0 {
+		return errForeignCache
+	}
+	if !w.primary.CompareAndSwap(nil, &informers) {
+		return nil
+	}
+	for _, i := range informers {
+		w.handle(i, func(e informer.Event) {
+			if e.Type == watch.EventDeleted {
+				w.forgetIfGone(e.Key)
+			}
+		})
+	}
+	return nil
+}
+
+// handle adds a handler to an informer until the controller stops, or remove is called.
+func (w *Wrapper) handle(i *dropin.Informer, handler func(informer.Event)) (remove func()) {
+	added, err := i.Core().Handle(handler, informer.HandlerOptions{MaxPending: delta.Unbounded})
+	if err != nil { // the informer has stopped, and has no further events
+		return func() {}
+	}
+	cancel := w.started.Load().onStop(added.Close)
+	return func() {
+		cancel()
+		added.Close()
+	}
+}
+
+func (w *Wrapper) primaryInformers() []*dropin.Informer { return ptr.Deref(w.primary.Load(), nil) }
+
+func (w *Wrapper) forgetIfGone(name watch.Key) {
+	mayHave := func(i *dropin.Informer) bool {
+		isSynced := i.HasSynced()
+		_, exists := i.Core().Store().Get(name)
+		return exists || !isSynced
+	}
+	w.tracker.ForgetIf(controller.Key{Key: name}, func() bool { return !slices.ContainsFunc(w.primaryInformers(), mayHave) })
+}
