@@ -1,6 +1,8 @@
 package informer
 
 import (
+	"cmp"
+
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/informer/placement"
 	"github.com/gocampus/hark/internal/informer/wire"
@@ -31,6 +33,7 @@ func (s *storeSink) applyUnchecked(t watch.EventType, object *wire.Object) {
 		return
 	}
 	change = s.replaySkipped(change, object.Version())
+	change.Old = cmp.Or(change.Old, change.Final)   // client-go also reports the deletion of an unknown object
 	if s.writer.Version().Older(object.Version()) { // a handler may ask for the Version
 		s.writer.Advance(object.Version())
 	}
