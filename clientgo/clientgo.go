@@ -18,6 +18,8 @@ import (
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/watchlist"
+	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/internal/informer/dropin"
 )
@@ -47,7 +49,9 @@ type Client[List runtime.Object] interface {
 // and tweak must be the function of WithTweakListOptions, or nil if the factory has none.
 //
 // Use returns an error if the factory has an informer for the kind already, if the client names another namespace than
-// the factory, or if tweak is missing.
+// the factory, or if tweak lacks the factory's selectors. A client for all namespaces looks like one for a cluster-scoped
+// kind, so that mistake shows later: an object outside the factory's namespace is logged, and fails the first list. These
+// checks need the generated factory itself, and not a wrapper.
 func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInformer, List runtime.Object](
 	factory Factory[Clientset, New], client Client[List], tweak func(*metav1.ListOptions),
 ) error {
@@ -55,13 +59,16 @@ func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInf
 	if err != nil {
 		return err
 	}
-	if err := checkSelection(factory, namespaceOf(client), tweak != nil); err != nil {
+	wanted := selectionOf(factory)
+	if err := wanted.check(namespaceOf(client), tweak); err != nil {
 		return fmt.Errorf("clientgo: %T: %w", example, err)
 	}
 	isUsed := false
 	factory.InformerFor(example, func(clientset Clientset, resync time.Duration) cache.SharedIndexInformer {
 		isUsed = true
-		return dropin.New(listerWatcherOf(clientset, client, tweak), example, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+		informer := dropin.New(listerWatcherOf(clientset, client, tweak), example, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+		informer.RequireNamespace(wanted.namespace)
+		return informer
 	})
 	if !isUsed {
 		return fmt.Errorf("clientgo: the factory has an informer for %T already: call Use once, before its Informer or Lister", example)
@@ -103,23 +110,49 @@ func namespaceOf(client any) string {
 	return ""
 }
 
-// checkSelection compares with the private fields of a generated factory. It accepts a factory without them.
-func checkSelection(factory any, namespace string, hasTweak bool) error {
+// selection has the options of a factory that it does not pass on.
+type selection struct {
+	isKnown   bool
+	namespace string
+	tweak     func(*metav1.ListOptions)
+}
+
+// selectionOf reads the private fields of a generated factory. They serve only to find mistakes, because another
+// factory may lack them.
+func selectionOf(factory any) (s selection) {
 	fields := reflect.Indirect(reflect.ValueOf(factory))
-	if fields.Kind() != reflect.Struct {
+	if fields.Kind() != reflect.Struct || !fields.CanAddr() {
+		return s
+	}
+	if field := fields.FieldByName("namespace"); field.Kind() == reflect.String {
+		s.isKnown = true
+		s.namespace = field.String()
+	}
+	if field := fields.FieldByName("tweakListOptions"); field.IsValid() && field.CanConvert(reflect.TypeOf(s.tweak)) {
+		s.tweak = *(*func(*metav1.ListOptions))(field.Addr().UnsafePointer())
+	}
+	return s
+}
+
+// check returns an error if the arguments of Use select other objects.
+func (s selection) check(namespace string, tweak func(*metav1.ListOptions)) error {
+	isComparable := s.isKnown && namespace != ""
+	if isComparable && namespace != s.namespace {
+		return fmt.Errorf("the client is for the namespace %q, and the factory for %q: give both the same", namespace, s.namespace)
+	}
+	if s.tweak == nil {
 		return nil
 	}
-	if tweak := fields.FieldByName("tweakListOptions"); tweak.Kind() == reflect.Func && !hasTweak {
-		if !tweak.IsNil() {
-			return errors.New("the factory has WithTweakListOptions: pass the same function to Use")
-		}
-	}
-	if own := fields.FieldByName("namespace"); own.Kind() == reflect.String && namespace != "" {
-		if own.String() != namespace {
-			return fmt.Errorf("the client is for the namespace %q, and the factory for %q: give both the same", namespace, own.String())
-		}
+	if tweak == nil || selectorsOf(tweak) != selectorsOf(s.tweak) {
+		return errors.New("the factory has WithTweakListOptions: pass the same function to Use")
 	}
 	return nil
+}
+
+func selectorsOf(tweak func(*metav1.ListOptions)) [2]string {
+	var o metav1.ListOptions
+	tweak(&o)
+	return [2]string{o.LabelSelector, o.FieldSelector}
 }
 
 func listerWatcherOf[List runtime.Object](clientset any, client Client[List], tweak func(*metav1.ListOptions)) cache.ListerWatcher {
@@ -139,6 +172,10 @@ func listerWatcherOf[List runtime.Object](clientset any, client Client[List], tw
 	}
 	if _, isGenerated := client.(interface{ GetClient() rest.Interface }); isGenerated {
 		return dropin.Direct{ListerWatcherWithContext: lw}
+	}
+	if !watchlist.DoesClientNotSupportWatchListSemantics(clientset) { // which is the mark of a fake
+		klog.Background().Info("Listers show the writes of this process only when the watch brings them; to see them at once, "+
+			"pass clientgo.Use a client of client-gen 0.31 or later, without a wrapper", "client", fmt.Sprintf("%T", client))
 	}
 	return cache.ToListWatcherWithWatchListSemantics(lw, clientset)
 }

@@ -52,6 +52,10 @@ func (i *Informer) transformAndEncode(value any) (*watch.Object, error) {
 	if err != nil {
 		return nil, err
 	}
+	isRestricted := i.namespace != "" && sent.GetNamespace() != ""
+	if isRestricted && sent.GetNamespace() != i.namespace {
+		return nil, fmt.Errorf("the factory is for the namespace %q: pass clientgo.Use a client for that namespace", i.namespace)
+	}
 	uid := sent.GetUID()
 	version := sent.GetResourceVersion()
 	sample := i.encoder.beginSample(value)

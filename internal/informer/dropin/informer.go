@@ -29,6 +29,7 @@ type Informer struct {
 	source    *source
 	example   runtime.Object
 	resync    time.Duration
+	namespace string // of RequireNamespace
 	encoder   encoder
 	callbacks callbacks
 	ownWrites ownWrites
@@ -71,6 +72,9 @@ func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, i
 	_ = i.AddIndexers(indexers) // no name is taken yet
 	return i
 }
+
+// RequireNamespace treats an object of another namespace like one that cannot be decoded. "" allows all. Call it before Run.
+func (i *Informer) RequireNamespace(namespace string) { i.namespace = namespace }
 
 // Run implements cache.SharedInformer.
 func (i *Informer) Run(stop <-chan struct{}) { i.RunWithContext(wait.ContextForChannel(stop)) }
