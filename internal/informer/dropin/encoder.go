@@ -34,7 +34,10 @@ func newEncoder(example runtime.Object, kind schema.GroupKind) encoder {
 	return e
 }
 
-var errPanicked = errors.New("the transform has panicked")
+var (
+	errPanicked  = errors.New("the transform has panicked")
+	errTransform = errors.New("transform")
+)
 
 // accept returns what the store keeps of a value that has arrived: the result of the transform, with the UID and the
 // version of the server.
@@ -62,7 +65,7 @@ func (i *Informer) transformAndEncode(value any) (*watch.Object, error) {
 	if i.transform != nil {
 		value, err = i.transform(value)
 		if err != nil {
-			return nil, fmt.Errorf("transform: %w", err)
+			return nil, fmt.Errorf("%w: %w", errTransform, err)
 		}
 	}
 	result, err := meta.Accessor(value)

@@ -33,6 +33,7 @@ type arrival struct {
 	version string
 	value   any
 	err     error // why there is no value
+	isEvent bool  // of a watch, which may be a streaming list
 }
 
 // items are those of a list. next returns io.EOF after the last one.

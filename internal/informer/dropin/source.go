@@ -185,6 +185,7 @@ func (s *source) accept(a arrival) (*watch.Object, error) {
 	switch {
 	case err == nil:
 		return object, nil
+	case a.isEvent && errors.Is(err, errTransform): // client-go's streaming list goes on
 	case !i.HasSynced():
 		return nil, fmt.Errorf("%s: %w", a.key, err)
 	}
@@ -237,6 +238,7 @@ type watchStream struct {
 
 func (w *watchStream) Next() (protocol.Event, error) {
 	event, a, err := w.next()
+	a.isEvent = true
 	switch {
 	case err == io.EOF:
 		return event, err
