@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"reflect"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -82,7 +83,7 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 	s.informer.ownWrites.logIfUnseen()
 	select {
 	case body := <-lent:
-		return &encodedEvents{s, w, body, wire.NewWatchReader(body, body.encoding, readerOptions)}, nil
+		return &encodedEvents{s, w, body, wire.NewWatchReader(body, body.encoding, s.watchReaderOptions())}, nil
 	default:
 		return &decodedEvents{s, w, ctx.Done()}, nil
 	}
@@ -98,6 +99,15 @@ func (s *source) askForBody(ctx context.Context) (context.Context, <-chan *lentB
 
 // readerOptions free idle buffers, which would be larger than the objects of a small kind.
 var readerOptions = wire.Options{KeepManagedFields: true, MaxObject: math.MaxInt32, FreeIdleBuffer: true}
+
+// watchReaderOptions refuse the events of another kind. Only a built-in type is sure to have the name of its kind.
+func (s *source) watchReaderOptions() wire.Options {
+	o := readerOptions
+	if t := reflect.TypeOf(s.informer.example).Elem(); strings.HasPrefix(t.PkgPath(), "k8s.io/api/") {
+		o.Kind = t.Name()
+	}
+	return o
+}
 
 // decode decodes an object as client-go does. Only unstructured objects and metadata have their kind.
 func (s *source) decode(object *wire.Object) arrival {

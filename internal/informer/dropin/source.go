@@ -24,6 +24,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/protocol"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/internal/informer/writes"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -242,6 +243,9 @@ func (w *watchStream) Next() (protocol.Event, error) {
 	switch {
 	case err == io.EOF:
 		return event, err
+	case isBadEvent(err) && !w.isListing:
+		w.source.informer.logger().Error(err, "An event cannot be read, so the informer will list again")
+		return event, connection.Request{Verb: "watch", What: w.source.informer.Name()}.ReadError(err)
 	case err != nil:
 	case event.Type == protocol.EventError:
 		return event, nil
@@ -260,4 +264,10 @@ func (w *watchStream) Next() (protocol.Event, error) {
 		return protocol.Event{Type: protocol.EventBookmark, ResourceVersion: a.version}, nil
 	}
 	return event, nil
+}
+
+// isBadEvent reports whether a watch can be read on after an error.
+func isBadEvent(err error) bool {
+	unreadable, ok := errors.AsType[*wire.Error](err)
+	return ok && unreadable.Object
 }
