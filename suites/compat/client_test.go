@@ -28,6 +28,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/informer/dropin"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
@@ -200,6 +201,20 @@ func (c *client) awaitSync(ctx context.Context, synced <-chan struct{}) {
 }
 
 func runClientGo(ctx context.Context, c *client) error {
+	return runInformer(ctx, c, func(source *cache.ListWatch) cache.SharedInformer {
+		return cache.NewSharedInformer(source, c.world.kind.example, 0)
+	})
+}
+
+// runDropIn runs the same program with the informer that clientgo.Use and harkctrl make.
+func runDropIn(ctx context.Context, c *client) error {
+	c.config, _ = dropin.WrapConfig(c.config)
+	return runInformer(ctx, c, func(source *cache.ListWatch) cache.SharedInformer {
+		return dropin.New(dropin.Direct{ListerWatcherWithContext: source}, c.world.kind.example, 0, nil)
+	})
+}
+
+func runInformer(ctx context.Context, c *client, newInformer func(*cache.ListWatch) cache.SharedInformer) error {
 	w := c.world
 	clients := kubernetes.NewForConfigOrDie(c.config)
 	resource := resourceOf(w.kind.gvk)
@@ -218,7 +233,7 @@ func runClientGo(ctx context.Context, c *client) error {
 			WatchFuncWithContext: only.Watch,
 		}
 	}
-	informer := cache.NewSharedInformer(source, w.kind.example, 0)
+	informer := newInformer(source)
 	handler, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc:    c.put,
 		UpdateFunc: func(_, object any) { c.put(object) },

@@ -43,6 +43,7 @@ type situation struct {
 	report string // the public report that it follows
 	kind   *kind  // nil means ConfigMaps
 
+	dropIn   bool // Hark's side is client-go's program with Hark's informer, and not a Controller
 	healthy  bool // Hark must log no warning
 	lease    bool // each client holds a Lease of its own
 	hopeless bool // client-go fails, or works only by luck
@@ -123,8 +124,12 @@ func (w *world) compare(admin *rest.Config) {
 	}
 	w.changes = []time.Time{time.Now()}
 	defer w.stop()
+	run := w.kind.runHark
+	if w.dropIn {
+		run = runDropIn
+	}
 	for i := 0; i < 1 || w.random && i < 20; i++ {
-		w.hark = append(w.hark, w.start("hark-"+strconv.Itoa(i), w.kind.runHark))
+		w.hark = append(w.hark, w.start("hark-"+strconv.Itoa(i), run))
 		w.oracle = append(w.oracle, w.start("client-go-"+strconv.Itoa(i), runClientGo))
 	}
 	w.await(func(s state) bool { return len(s.seen) > 0 && s.led == w.lease })

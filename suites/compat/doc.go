@@ -22,6 +22,9 @@
 // next change within 30 s and the margin, and may send two more requests for each second of the outage. The
 // situations in virtual time compare how fast both sides recover.
 //
+// Without -short, the situations in virtual time also run with the drop-in informer in place of the Controller. Its log is
+// not checked.
+//
 // "go test" runs the situations in virtual time. "make compat" adds those with real servers and
 // proxies: see run.sh.
 package compat

@@ -21,7 +21,15 @@ import (
 )
 
 func TestVirtual(t *testing.T) {
-	for _, s := range slices.Concat(reflectorRows, pagerRows, aggregatedRows, transportRows, discoveryRows, electorRows) {
+	rows := slices.Concat(reflectorRows, pagerRows, aggregatedRows, transportRows, discoveryRows)
+	if !testing.Short() {
+		for _, s := range slices.Clone(rows) {
+			s.name = "drop-in: " + s.name
+			s.dropIn = true
+			rows = append(rows, s)
+		}
+	}
+	for _, s := range slices.Concat(rows, electorRows) {
 		t.Run(s.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				row(t, s, func(w *world) {
