@@ -1,0 +1,60 @@
+package clientgo
+
+import (
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+	clientqueue "k8s.io/client-go/util/workqueue"
+
+	"github.com/gocampus/hark/workqueue"
+)
+
+// NewQueue is like NewTypedRateLimitingQueue of client-go, but namespaces share the workers' time equally, measured from
+// Get to Done. So a backlog in one namespace does not hold up the others. Each namespace is first in, first out.
+//
+// Only the order is Hark's. Delays, retries and shutdown are client-go's own code, and so are the metrics workqueue_…,
+// which a queue has unless its name is "".
+//
+// An item has a namespace if it is a string "namespace/name", a cache.ObjectName or a types.NamespacedName. All other
+// items count as one namespace.
+func NewQueue[T comparable](name string, limiter clientqueue.TypedRateLimiter[T]) clientqueue.TypedRateLimitingInterface[T] {
+	order := fairOrder[T]{workqueue.New(workqueue.Options[T]{Lane: laneOf[T]})}
+	plain := clientqueue.NewTypedWithConfig(clientqueue.TypedQueueConfig[T]{Name: name, Queue: order})
+	delaying := clientqueue.NewTypedDelayingQueueWithConfig(clientqueue.TypedDelayingQueueConfig[T]{Name: name, Queue: fairQueue[T]{plain, order}})
+	return clientqueue.NewTypedRateLimitingQueueWithConfig(limiter, clientqueue.TypedRateLimitingQueueConfig[T]{DelayingQueue: delaying})
+}
+
+func laneOf[T comparable](item T) string {
+	switch item := any(item).(type) {
+	case string:
+		namespace, _, _ := cache.SplitMetaNamespaceKey(item) // "" for a key of another form
+		return namespace
+	case cache.ObjectName:
+		return item.Namespace
+	case types.NamespacedName:
+		return item.Namespace
+	}
+	return ""
+}
+
+// fairOrder holds the ready items of client-go's queue. It has no delays, so it needs no shutdown.
+type fairOrder[T comparable] struct{ *workqueue.Queue[T] }
+
+func (o fairOrder[T]) Touch(T)     {}
+func (o fairOrder[T]) Push(item T) { o.Add(item) }
+
+// Pop does not block, because client-go calls it only if there is an item.
+func (o fairOrder[T]) Pop() T {
+	item, _ := o.Get()
+	return item
+}
+
+// fairQueue passes Done on to the order, which client-go's queue does not.
+type fairQueue[T comparable] struct {
+	clientqueue.TypedInterface[T]
+	order fairOrder[T]
+}
+
+func (q fairQueue[T]) Done(item T) {
+	q.order.Done(item) // first, because the next call may push the item again
+	q.TypedInterface.Done(item)
+}
