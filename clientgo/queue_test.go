@@ -1,0 +1,148 @@
+package clientgo_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/internal/testing/rig"
+)
+
+type queue = workqueue.TypedRateLimitingInterface[string]
+
+func newStockQueue(name string, limiter workqueue.TypedRateLimiter[string]) queue {
+	return workqueue.NewTypedRateLimitingQueueWithConfig(limiter, workqueue.TypedRateLimitingQueueConfig[string]{Name: name})
+}
+
+// runReady processes the items that are ready after a time.
+func runReady(q queue, after time.Duration) (items []string) {
+	rig.Settle(after)
+	for q.Len() > 0 {
+		item, _ := q.Get()
+		q.Done(item)
+		items = append(items, item)
+	}
+	return items
+}
+
+func TestNewQueue_keepsTheContractOfClientGo(t *testing.T) {
+	for name, test := range map[string]func(*testing.T, queue){
+		"an item is queued once, and not while it runs": func(t *testing.T, q queue) {
+			q.Add("a")
+			q.Get()
+			for _, item := range []string{"a", "c", "b", "c"} {
+				q.Add(item)
+			}
+			expect(t, "[c b]", runReady(q, 0))
+			q.Done("a")
+			expect(t, "[a]", runReady(q, 0))
+		},
+		"AddAfter survives an earlier run": func(t *testing.T, q queue) {
+			q.AddAfter("a", time.Minute)
+			q.Add("a")
+			expect(t, "[a] [] [a]", runReady(q, 0), runReady(q, 59*time.Second), runReady(q, time.Second))
+		},
+		"the limiter counts each call, and decides the pause": func(t *testing.T, q queue) {
+			q.AddRateLimited("a")
+			q.AddRateLimited("a")
+			expect(t, "2 [a]", q.NumRequeues("a"), runReady(q, time.Second))
+			q.AddRateLimited("a")
+			q.Forget("a")
+			expect(t, "0 [] [a]", q.NumRequeues("a"), runReady(q, 3*time.Second), runReady(q, time.Second))
+		},
+		"ShutDownWithDrain waits only for running items": func(t *testing.T, q queue) {
+			q.Add("a")
+			q.Add("b")
+			q.Get()
+			began := time.Now()
+			time.AfterFunc(time.Second, func() { q.Done("a") })
+			q.ShutDownWithDrain()
+			q.Add("c")
+			expect(t, "1s true [b]", time.Since(began), q.ShuttingDown(), runReady(q, 0))
+			_, shutdown := q.Get()
+			expect(t, "true", shutdown)
+		},
+		"a named queue has metrics": func(t *testing.T, q queue) {
+			metrics.take()
+			q.AddRateLimited("a")
+			runReady(q, 3*time.Second)
+			expect(t, "[pods retries+ pods adds+ pods depth+ pods depth- pods latency=2 pods work=0]", metrics.take())
+		},
+	} {
+		for side, newQueue := range map[string]func(string, workqueue.TypedRateLimiter[string]) queue{"client-go": newStockQueue, "Hark": clientgo.NewQueue[string]} {
+			runInBubble(t, name+"/"+side, func(t *testing.T) {
+				q := newQueue("pods", workqueue.NewTypedItemExponentialFailureRateLimiter[string](time.Second, time.Hour))
+				defer q.ShutDown()
+				test(t, q)
+			})
+		}
+	}
+}
+
+func TestNewQueue_sharesWorkerTimeBetweenNamespaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		expect(t, "1m40.5s", timeBehindBacklog(newStockQueue, cache.ObjectName.String))
+		expect(t, "1.5s", timeBehindBacklog(clientgo.NewQueue[string], cache.ObjectName.String))
+		expect(t, "1.5s", timeBehindBacklog(clientgo.NewQueue[types.NamespacedName], cache.ObjectName.AsNamespacedName))
+		expect(t, "1.5s", timeBehindBacklog(clientgo.NewQueue[any], func(name cache.ObjectName) any { return name }))
+	})
+}
+
+// timeBehindBacklog returns when 50 items of 10 ms are done, if another namespace has queued 100 items of 1 s first.
+func timeBehindBacklog[T comparable](
+	newQueue func(string, workqueue.TypedRateLimiter[T]) workqueue.TypedRateLimitingInterface[T], itemOf func(cache.ObjectName) T,
+) time.Duration {
+	q := newQueue("", workqueue.DefaultTypedControllerRateLimiter[T]())
+	defer q.ShutDown()
+	for i := range 100 {
+		q.Add(itemOf(cache.NewObjectName("slow", fmt.Sprint(i))))
+	}
+	quick := map[T]bool{}
+	for i := range 50 {
+		item := itemOf(cache.NewObjectName("quick", fmt.Sprint(i)))
+		quick[item] = true
+		q.Add(item)
+	}
+	began := time.Now()
+	for len(quick) > 0 {
+		item, _ := q.Get()
+		if quick[item] {
+			time.Sleep(10 * time.Millisecond)
+		} else {
+			time.Sleep(time.Second)
+		}
+		delete(quick, item)
+		q.Done(item)
+	}
+	return time.Since(began)
+}
+
+// metrics has the changes of each metric of the provider, except for those that a timer sets.
+var metrics record
+
+type metric string
+
+func (m metric) Inc()              { metrics.add("%s+", m) }
+func (m metric) Dec()              { metrics.add("%s-", m) }
+func (m metric) Observe(v float64) { metrics.add("%s=%v", m, v) }
+func (m metric) Set(float64)       {}
+
+type provider struct{}
+
+func (provider) NewDepthMetric(q string) workqueue.GaugeMetric            { return metric(q + " depth") }
+func (provider) NewAddsMetric(q string) workqueue.CounterMetric           { return metric(q + " adds") }
+func (provider) NewRetriesMetric(q string) workqueue.CounterMetric        { return metric(q + " retries") }
+func (provider) NewLatencyMetric(q string) workqueue.HistogramMetric      { return metric(q + " latency") }
+func (provider) NewWorkDurationMetric(q string) workqueue.HistogramMetric { return metric(q + " work") }
+func (provider) NewUnfinishedWorkSecondsMetric(q string) workqueue.SettableGaugeMetric {
+	return metric(q)
+}
+func (provider) NewLongestRunningProcessorSecondsMetric(q string) workqueue.SettableGaugeMetric {
+	return metric(q)
+}
