@@ -25,7 +25,17 @@ func watchWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, 
 	if err != nil {
 		return err
 	}
-	if _, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{
+	if _, err := pods.AddEventHandler(printingHandler(print)); err != nil {
+		return err
+	}
+	pods.RunWithContext(ctx)
+	return nil
+}
+
+// printingHandler returns the handlers of the chapter.
+// printingHandler 返回教程里的三个回调。
+func printingHandler(print func(line string)) cache.ResourceEventHandlerFuncs {
+	return cache.ResourceEventHandlerFuncs{
 		AddFunc:    func(obj any) { print(formatEvent("Added", obj.(*corev1.Pod))) },
 		UpdateFunc: func(old, obj any) { print(formatUpdate(old.(*corev1.Pod), obj.(*corev1.Pod))) },
 		DeleteFunc: func(obj any) {
@@ -34,9 +44,5 @@ func watchWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, 
 			}
 			print(formatEvent("Deleted", obj.(*corev1.Pod)))
 		},
-	}); err != nil {
-		return err
 	}
-	pods.RunWithContext(ctx)
-	return nil
 }
