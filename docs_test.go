@@ -34,7 +34,7 @@ type (
 
 var _ = []any{
 	connect, withFinalizer, withFinalizerIfNeeded, withFinalizerOnANode, withGivenCache, withSecret, withPods, withSecretOnDemand,
-	inNamespaces, withOptionalKind, withShards, withNodes,
+	inNamespaces, withOptionalKind, withShards,
 }
 
 func connect() (kubernetes.Interface, error) {
@@ -142,18 +142,4 @@ func withShards(ctx context.Context, client *kube.Client, reconcile hark.Reconci
 	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector})
 	hark.New(manager, hark.Options[appsv1.Deployment]{Reconcile: reconcile})
 	return manager.Run(ctx)
-}
-
-func withNodes() hark.Options[Site] {
-	byNode := hark.IndexField("node", func(pod *corev1.Pod) []string { return []string{pod.Spec.NodeName} })
-	nodes := hark.Watches(func(ctx context.Context, c *hark.Cache, node *corev1.Node) (keys []hark.Key, err error) {
-		pods, err := hark.List[corev1.Pod](ctx, c, hark.MatchingField("node", node.Name))
-		for _, pod := range pods {
-			if owner := metav1.GetControllerOf(pod); owner != nil && owner.Kind == "Site" {
-				keys = append(keys, hark.Key{Namespace: pod.Namespace, Name: owner.Name})
-			}
-		}
-		return keys, err
-	})
-	return hark.Options[Site]{Watches: []hark.Watch{hark.Owns[corev1.Pod](), nodes}, Indexes: []hark.Index{byNode}}
 }

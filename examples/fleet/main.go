@@ -1,5 +1,5 @@
 // Command fleet is a controller as one would write it for client-go: it keeps a number of pods for each Fleet, reacts to
-// their nodes, obeys an optional kind, and logs by klog. It needs no expectations. See docs/client-go.md.
+// their nodes, obeys an optional kind, and logs by klog. It needs no expectations.
 //
 //	kubectl apply -f examples/fleet/crd.yaml
 //	go run ./examples/fleet
