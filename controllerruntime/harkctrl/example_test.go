@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -50,6 +51,31 @@ func ExampleNewManager_dashboard() {
 	}
 	err = mgr.Add(&manager.Server{Name: "dashboard", Server: &http.Server{Addr: "127.0.0.1:8088", Handler: board}})
 	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func ExampleWrap() {
+	r := reconciler
+	setupWithManager := func(mgr ctrl.Manager) error {
+		wrapper, err := harkctrl.Wrap(mgr, r, harkctrl.WrapOptions{
+			For:   &appsv1.Deployment{},
+			Reads: []client.Object{&corev1.Secret{}},
+		})
+		if err != nil {
+			return err
+		}
+		return ctrl.NewControllerManagedBy(mgr).
+			For(&appsv1.Deployment{}).
+			WatchesRawSource(wrapper.Source()).
+			Complete(wrapper.Reconciler())
+	}
+
+	mgr, err := harkctrl.NewManager(ctrl.GetConfigOrDie(), ctrl.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := setupWithManager(mgr); err != nil {
 		log.Fatal(err)
 	}
 }
