@@ -2,7 +2,7 @@
 // Run it with make parity.
 //
 // Each reconciler is written once, after a pattern of real operators. It runs in virtual time against harktest,
-// on four sides: stock controller-runtime, which is the peer; the same setup on the adapter harkctrl; that
+// on four sides: stock controller-runtime, which is the peer; the same setup on harkctrl, with its wrapper; that
 // with Hark's queue; and hark.Controller with its default options. Each runs with and without client-go's
 // default rate limit, and then undisturbed, with a late watch, and with single requests refused by 429.
 //

@@ -1,12 +1,14 @@
 package parity
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"text/tabwriter"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/go-logr/logr"
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 var (
@@ -23,7 +26,7 @@ var (
 
 var scenarios = []*scenario{
 	&schedule, &renewal, &polling,
-	&rollout, &statusSteps, &requeueSteps, &oneKey,
+	&rollout, &stepsWithErrors, &statusSteps, &requeueSteps, &oneKey,
 	&drain, &drainBesideTenant, &autoscaler, &pruning,
 	&errorInStatus, &errorInStatusUnfiltered, &sharedSecret,
 	&missingChildren, &appliedChildren, &surplusChildren, &finalizer,
@@ -58,6 +61,33 @@ func TestParity(t *testing.T) {
 	}
 }
 
+// The adapter's writes bypass its cache here, because a reconciler that sees them does other things.
+func TestWrapper_reconcilesAtExactlyTheTimesOfThePeer(t *testing.T) {
+	for _, s := range scenarios {
+		t.Run(s.name, func(t *testing.T) {
+			for _, c := range []condition{{}, {lateWatch: true}} {
+				want := reconcileTimes(t, s, peer, c)
+				if got := reconcileTimes(t, s, side{"wrapper", buildWithUnseenWrites}, c); !slices.Equal(got, want) {
+					t.Errorf("%+v: reconciles at\n%v, want\n%v", c, got, want)
+				}
+			}
+		})
+	}
+}
+
+func reconcileTimes(t *testing.T, s *scenario, on side, c condition) (times []string) {
+	var mu sync.Mutex
+	timed := *s
+	timed.reconcile = func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
+		mu.Lock()
+		times = append(times, time.Now().Format("15:04:05.999999999"))
+		mu.Unlock()
+		return s.reconcile(ctx, c, task)
+	}
+	run(t, &timed, on, c)
+	return times
+}
+
 // compareUnder adds the rows of a scenario for one rate limit: undisturbed, with a late watch, and with 429s.
 func compareUnder(t *testing.T, s *scenario, name string, base condition) {
 	undisturbed := compareSides(t, s, base)
@@ -67,7 +97,7 @@ func compareUnder(t *testing.T, s *scenario, name string, base condition) {
 	late.lateWatch = true
 	addRows(s, name+", late watch", compareSides(t, s, late))
 
-	worst := make([]comparison, len(harkSides))
+	worst := make([]comparison, len(s.sides()))
 	for _, r := range refusals(undisturbed) {
 		refusing := base
 		refusing.refusal = r
@@ -80,7 +110,7 @@ func compareUnder(t *testing.T, s *scenario, name string, base condition) {
 	addRows(s, name+", 429", worst)
 }
 
-// compareSides returns a comparison for each of harkSides.
+// compareSides returns a comparison for each side of a scenario.
 func compareSides(t *testing.T, s *scenario, c condition) []comparison {
 	runOn := func(on side) outcome {
 		o := run(t, s, on, c)
@@ -97,7 +127,7 @@ func compareSides(t *testing.T, s *scenario, c condition) []comparison {
 		t.Fatal("the scenario is wrong: it records no time")
 	}
 	var comparisons []comparison
-	for _, on := range harkSides {
+	for _, on := range s.sides() {
 		comparisons = append(comparisons, comparison{hark: runOn(on), peer: peerOutcome, refusal: c.refusal})
 	}
 	return comparisons
@@ -125,7 +155,7 @@ func refusals(undisturbed []comparison) []refusal {
 
 func addRows(s *scenario, condition string, comparisons []comparison) {
 	for i, c := range comparisons {
-		rows = append(rows, row{scenario: s.name, side: harkSides[i].name, condition: condition, comparison: c})
+		rows = append(rows, row{scenario: s.name, side: s.sides()[i].name, condition: condition, comparison: c})
 	}
 }
 

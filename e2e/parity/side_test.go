@@ -39,6 +39,13 @@ var (
 	}
 )
 
+func (s *scenario) sides() []side {
+	if s.isOnlyForAdapter {
+		return harkSides[:len(harkSides)-1]
+	}
+	return harkSides
+}
+
 // workers is the default of hark.Controller. The managers get as many.
 const workers = 2
 
@@ -47,10 +54,10 @@ func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, 
 	if err != nil {
 		return nil, err
 	}
-	return manager.Start, setUp(manager, controller.Options{}, manager.GetClient(), s)
+	return manager.Start, newBuilder(manager, controller.Options{}, manager.GetClient(), s).Complete(reconcilerOf(manager.GetClient(), s))
 }
 
-// adapterWith has the setup of the peer. All warnings of its manager count as Hark's, also controller-runtime's own.
+// adapterWith has the setup of the peer, and the wrapper. All warnings of its manager count as Hark's, also controller-runtime's own.
 func adapterWith(o controller.Options) func(*rest.Config, *scenario) (func(context.Context) error, error) {
 	return func(config *rest.Config, s *scenario) (func(context.Context) error, error) {
 		options := managerOptions()
@@ -59,8 +66,29 @@ func adapterWith(o controller.Options) func(*rest.Config, *scenario) (func(conte
 		if err != nil {
 			return nil, err
 		}
-		return manager.Start, setUp(manager, o, markingClient{manager.GetClient()}, s)
+		return manager.Start, setUpWrapped(manager, o, markingClient{manager.GetClient()}, s)
 	}
+}
+
+// buildWithUnseenWrites is like the adapter, but its client is not made from the manager's configuration.
+func buildWithUnseenWrites(config *rest.Config, s *scenario) (func(context.Context) error, error) {
+	manager, err := harkctrl.NewManager(config, managerOptions())
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.New(config, client.Options{Scheme: scheme, Mapper: newMapper(), Cache: &client.CacheOptions{Reader: manager.GetCache()}})
+	if err != nil {
+		return nil, err
+	}
+	return manager.Start, setUpWrapped(manager, controller.Options{}, c, s)
+}
+
+func setUpWrapped(manager ctrl.Manager, options controller.Options, c client.Client, s *scenario) error {
+	wrapper, err := harkctrl.Wrap(manager, reconcilerOf(c, s), harkctrl.WrapOptions{For: &Task{}})
+	if err != nil {
+		return err
+	}
+	return newBuilder(manager, options, c, s).WatchesRawSource(wrapper.Source()).Complete(wrapper.Reconciler())
 }
 
 func managerOptions() ctrl.Options {
@@ -71,8 +99,8 @@ func managerOptions() ctrl.Options {
 	}
 }
 
-// setUp is the SetupWithManager of a scenario.
-func setUp(manager ctrl.Manager, options controller.Options, c client.Client, s *scenario) error {
+// newBuilder returns a builder with the watches of a scenario.
+func newBuilder(manager ctrl.Manager, options controller.Options, c client.Client, s *scenario) *builder.Builder {
 	options.MaxConcurrentReconciles = workers
 	options.SkipNameValidation = new(true)
 	b := ctrl.NewControllerManagedBy(manager).WithOptions(options)
@@ -88,14 +116,18 @@ func setUp(manager ctrl.Manager, options controller.Options, c client.Client, s 
 			b.Watches(w.object, w.newHandler(c))
 		}
 	}
-	return b.Complete(reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+	return b
+}
+
+func reconcilerOf(c client.Client, s *scenario) reconcile.Func {
+	return func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
 		var task Task
 		if err := c.Get(ctx, r.NamespacedName, &task); err != nil {
 			return ctrl.Result{}, client.IgnoreNotFound(err)
 		}
 		after, err := s.reconcile(ctx, c, &task)
 		return ctrl.Result{RequeueAfter: after}, markOwnFailure(err)
-	}))
+	}
 }
 
 func buildController(config *rest.Config, s *scenario) (func(context.Context) error, error) {

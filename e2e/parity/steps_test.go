@@ -2,6 +2,7 @@ package parity
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -43,6 +44,32 @@ var rollout = scenario{
 			time.Sleep(50 * time.Millisecond)
 			w.check(client.IgnoreNotFound(w.server.ChangeStatus(w.t.Context(), pod, func() { pod.Status.Phase = corev1.PodRunning })))
 		}
+		w.awaitStatus(task)
+		w.record("time", begin)
+	},
+}
+
+// stepsWithErrors creates one child in each reconcile, and then fails because it is not ready. The event of that child
+// must end the backoff.
+var stepsWithErrors = scenario{
+	name:             "steps-with-errors",
+	watches:          []watch{owns[corev1.Pod]()},
+	isOnlyForAdapter: true, // hark.Controller keeps the backoff after each write of its own
+	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
+		var pods corev1.PodList
+		if err := listChildren(ctx, c, task, &pods); err != nil {
+			return 0, err
+		}
+		if n := len(pods.Items); n < task.Spec.Count {
+			return 0, errors.Join(errors.New("not ready yet"), c.Create(ctx, newPod(childOf(task, n))))
+		}
+		return 0, setStatus(ctx, c, task, task.Spec)
+	},
+	play: func(w *world) {
+		w.start()
+		begin := time.Now()
+		task := newTask("database", TaskState{Count: 20})
+		w.create(task)
 		w.awaitStatus(task)
 		w.record("time", begin)
 	},

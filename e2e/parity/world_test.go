@@ -24,6 +24,8 @@ type scenario struct {
 	watches   []watch
 	// ignoresStatus drops the updates of a Task that keep its generation, on all sides.
 	ignoresStatus bool
+	// isOnlyForAdapter leaves out the side of hark.Controller.
+	isOnlyForAdapter bool
 	// play acts as the users and the other controllers. It starts the controller, waits for the end
 	// state, and records the times that matter.
 	play func(w *world)
