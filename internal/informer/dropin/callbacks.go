@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// callbacks runs the transform and the index functions one at a time, as client-go does.
+// callbacks runs the transform and the index functions one at a time. client-go never calls one of them concurrently.
 type callbacks struct {
 	// turn has a value during a call. A mutex would stop the clock of testing/synctest while a callback sleeps.
 	turn chan struct{}

@@ -26,6 +26,11 @@ type encoder struct {
 	hasLogged bool // that a value stays decoded
 }
 
+var (
+	secrets    = schema.GroupKind{Kind: "Secret"}
+	configMaps = schema.GroupKind{Kind: "ConfigMap"}
+)
+
 func newEncoder(example runtime.Object, kind schema.GroupKind) encoder {
 	e := encoder{pointer: reflect.TypeOf(example), kind: kind}
 	if _, hasMetadata := example.(metav1.Object); hasMetadata && e.pointer.Kind() == reflect.Pointer {
@@ -99,9 +104,9 @@ func (i *Informer) encode(header metav1.ObjectMeta, value any) *watch.Object {
 		return (*watch.Object)(stored)
 	}
 	switch e.kind {
-	case schema.GroupKind{Kind: "Secret"}:
+	case secrets:
 		encoded.MarkSecret()
-	case schema.GroupKind{Kind: "ConfigMap"}:
+	case configMaps:
 		encoded.MarkText()
 	}
 	object := (*watch.Object)(e.compactor.Compact(encoded, stored))

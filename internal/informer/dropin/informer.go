@@ -37,6 +37,7 @@ type Informer struct {
 	values       *decoded.Values
 	labelIndexes selectors.Indexes
 	mutations    cache.MutationDetector
+	isStale      atomic.Bool // as the log has it
 	// selection lacks the namespace and the selectors until a request has shown them. It is never nil.
 	selection atomic.Pointer[listwatch.Selection]
 
@@ -61,11 +62,15 @@ func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, i
 	i.source = newSource(i, lw)
 	i.selection.Store(i.source.selectionOf(writes.Collection{}))
 	i.encoder = newEncoder(example, i.Kind().GVK.GroupKind())
+	if i.encoder.kind == secrets { // they hardly shrink, so more indexes would make the cache larger than client-go's
+		i.labelIndexes.Limit = 1
+	}
 	i.callbacks.turn = make(chan struct{}, 1)
 	i.ownWrites.informer = i
 	i.ownWrites.added = make(chan struct{}, 1)
 	options := i.source.reflectorOptions()
 	options.OnStale = i.logStale
+	options.OnStatus = func(watch.Status) { i.logStale() }
 	i.core = informer.New(i.source, informer.Options{
 		Reflector: options, AllowStale: true, TrustsWatch: true, ReplaysAssumed: true, OnPanic: crash,
 	})
@@ -188,8 +193,12 @@ func (i *Informer) logger() klog.Logger {
 	return log.WithValues("informer", i.Name())
 }
 
+// logStale logs when the cache has become stale, or is no longer.
 func (i *Informer) logStale() {
-	status := i.core.Status().Reflector
+	status := i.Status().Reflector
+	if wasStale := i.isStale.Swap(status.Stale); wasStale == status.Stale {
+		return
+	}
 	if !status.Stale {
 		i.logger().Info("The watch works again, so the cache is no longer stale")
 		return

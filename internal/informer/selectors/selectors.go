@@ -3,6 +3,7 @@
 package selectors
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	// MaxLabels bounds the labels with an index. An index takes about 50 bytes for each object.
+	// MaxLabels bounds the labels with an index. An index takes 30 to 150 bytes for each object, the most if all values differ.
 	MaxLabels = 8
 	// fewCandidates are checked one by one. They are not worth a further index.
 	fewCandidates = 64
@@ -31,6 +32,9 @@ const (
 // Indexes has the indexes that reads have added to one informer. They stay until that ends. The zero value is
 // ready to use.
 type Indexes struct {
+	// Limit takes the place of MaxLabels, unless it is 0. Set it before the first read.
+	Limit int
+
 	adding sync.Mutex
 	// complete has the names of those that have all objects. It is replaced, never modified, and may be nil.
 	complete atomic.Pointer[map[string]bool]
@@ -126,7 +130,7 @@ func (s *Indexes) hasIndexFor(i *informer.Informer, t term, mayAdd bool) bool {
 	if names[ownerIndex] {
 		indexedLabels--
 	}
-	isFull := t.Index != ownerIndex && indexedLabels >= MaxLabels
+	isFull := t.Index != ownerIndex && indexedLabels >= cmp.Or(s.Limit, MaxLabels)
 	if isFull || !i.TryAddIndex(t.Index, t.indexFunc()) {
 		return false
 	}
