@@ -39,11 +39,11 @@ func run(args []string) error {
 	switch {
 	case len(args) == 2 && args[0] == "serve":
 		signal.Ignore(os.Interrupt) // the measuring process ends it
-		var sets []input.Set
-		if err := json.Unmarshal([]byte(args[1]), &sets); err != nil {
+		var set input.Set
+		if err := json.Unmarshal([]byte(args[1]), &set); err != nil {
 			return err
 		}
-		return apiserver.Main(os.Stdin, os.Stdout, sets)
+		return apiserver.Main(os.Stdin, os.Stdout, set)
 	case len(args) == 2 && args[0] == "readme":
 		return readme.Write(args[1])
 	case len(args) == 2 && args[0] == "side":

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-logr/logr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -58,8 +59,8 @@ func measure(t *testing.T, groups []rows.Group, want int) []report.Line {
 }
 
 func TestAll_measuresEveryRow(t *testing.T) {
-	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Pods: 300}), func(g rows.Group) bool { return g.Name == "order" })
-	measure(t, groups, 34)
+	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Pods: 1000, Idle: time.Millisecond}), func(g rows.Group) bool { return g.Name == "order" })
+	measure(t, groups, 37)
 }
 
 // These rows are in virtual time, so a test can judge them.
@@ -105,7 +106,7 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"-rows: error parsing":     {"-rows", "("},
-		"none of pods, secrets":    {"-rows", "nosuch"},
+		"none of dropin-pods, ":    {"-rows", "nosuch"},
 		"kubectl get pods":         {"-objects", plain},
 		"is repeated":              {"-objects", writeFile(t, `{"kind":"List","items":[`+node+","+node+"]}")},
 		`unknown argument "quick"`: {"quick"},
@@ -124,7 +125,7 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 
 func TestParse_makesTheDirectoryForProfiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
-	o, err := parse([]string{"-quick", "-rows", "pods", "-profiles", dir})
+	o, err := parse([]string{"-quick", "-rows", "^pods", "-profiles", dir})
 	if err != nil || len(o.groups) != 1 {
 		t.Fatalf("parse = %+v, %v", o, err)
 	}

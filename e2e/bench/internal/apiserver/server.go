@@ -28,16 +28,14 @@ import (
 )
 
 // Main prints a kubeconfig as a JSON value, and serves objects until in ends.
-func Main(in io.Reader, out io.Writer, sets []input.Set) error {
-	routes := http.NewServeMux()
-	routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { discover(w, r, sets) })
-	for _, set := range sets {
-		s, err := newServer(set)
-		if err != nil {
-			return err
-		}
-		routes.HandleFunc(pathOf(set.Kind), s.serve)
+func Main(in io.Reader, out io.Writer, set input.Set) error {
+	s, err := newServer(set)
+	if err != nil {
+		return err
 	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { discover(w, r, set.Kind) })
+	routes.HandleFunc(pathOf(set.Kind), s.serve)
 	h := httptest.NewUnstartedServer(routes)
 	h.EnableHTTP2 = true
 	h.StartTLS()
@@ -52,7 +50,7 @@ func Main(in io.Reader, out io.Writer, sets []input.Set) error {
 	if err := json.NewEncoder(out).Encode(kubeconfig); err != nil {
 		return err
 	}
-	_, err := io.Copy(io.Discard, in)
+	_, err = io.Copy(io.Discard, in)
 	return err
 }
 
@@ -87,20 +85,17 @@ func pathOf(kind kube.Kind) string {
 }
 
 // discover answers the requests with which clients find their kinds. One document serves for all of them.
-func discover(w http.ResponseWriter, r *http.Request, sets []input.Set) {
+func discover(w http.ResponseWriter, r *http.Request, k kube.Kind) {
 	var groups []metav1.APIGroup
 	var resources []metav1.APIResource
 	document := map[string]any{"versions": []string{"v1"}}
-	for _, set := range sets {
-		k := set.Kind
-		version := metav1.GroupVersionForDiscovery{GroupVersion: k.GVK.GroupVersion().String(), Version: k.GVK.Version}
-		if k.GVK.Group != "" {
-			groups = append(groups, metav1.APIGroup{Name: k.GVK.Group, Versions: []metav1.GroupVersionForDiscovery{version}})
-		}
-		if r.URL.Path == path.Dir(pathOf(k)) {
-			document["groupVersion"] = version.GroupVersion
-			resources = append(resources, metav1.APIResource{Name: k.GVR.Resource, Kind: k.GVK.Kind, Namespaced: true, Verbs: []string{"list", "watch"}})
-		}
+	version := metav1.GroupVersionForDiscovery{GroupVersion: k.GVK.GroupVersion().String(), Version: k.GVK.Version}
+	if k.GVK.Group != "" {
+		groups = append(groups, metav1.APIGroup{Name: k.GVK.Group, Versions: []metav1.GroupVersionForDiscovery{version}})
+	}
+	if r.URL.Path == path.Dir(pathOf(k)) {
+		document["groupVersion"] = version.GroupVersion
+		resources = append(resources, metav1.APIResource{Name: k.GVR.Resource, Kind: k.GVK.Kind, Namespaced: true, Verbs: []string{"list", "watch"}})
 	}
 	document["groups"] = groups
 	document["resources"] = resources

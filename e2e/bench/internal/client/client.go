@@ -1,12 +1,12 @@
 // Package client runs one side of the comparison in its own process: an informer
 // with a handler that enqueues keys, and a worker that reads each object.
 //
-//	client-go  its informer factory and work queue; "+strip" drops managedFields, "+slim" all but a view's fields
-//	hark       those of this project; "+view" reads a small view
-//	manager    a whole operator on controller-runtime; "+hark" has Hark's cache
+//	client-go  its informer factory, lister and work queue; "+index" indexes pods by node, "+slim" keeps only a view's fields
+//	manager    an operator on controller-runtime, which indexes pods by node
+//	hark       Hark's own API; "+view" reads a small view
 //
-// "+tuned" is a peer as an expert sets it up. client-go then has "+slim" and an index of the label app. A manager
-// drops managedFields, has a field index of that label, and reads without a copy; with "+index" it has only the index.
+// In the first two, "+strip" drops managedFields, and "+hark" puts in Hark's informer by clientgo or harkctrl. With
+// "+siblings" the worker also lists the pods of the same node.
 //
 // All sides use a streaming list. Updates come by the plain watch that follows the first one.
 package client
@@ -16,12 +16,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"os"
 	"runtime"
 	"runtime/pprof"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -42,19 +40,19 @@ import (
 type Job struct {
 	Side       string
 	Kubeconfig []byte
-	Sets       []input.Set // only a manager reads more than the first
-	// Updates is the number of pods that a POST to UpdateURL changes. Last changes after all others.
+	Set        input.Set
+	// Updates is the number of pods that change when all sides have sent a POST to UpdateURL. Last changes after all others.
 	Updates   int
 	UpdateURL string
 	Last      watch.Key `json:",omitzero"`
-	// Siblings makes the side a controller of pods whose reconciles list the pods of their application.
-	Siblings bool
-	// ReadFor is the time for measuring each kind of read; 0 measures none.
+	// ReadFor is the CPU time for measuring each kind of read; 0 measures none.
 	ReadFor time.Duration
+	// FewPods has the labels for LabelCPU.
+	FewPods map[string]string
+	// IdleFor is the time between the reads and IdleHeap; 0 does not measure that.
+	IdleFor time.Duration
 	// Order plays the cases of the package order. The job then does nothing else.
 	Order bool
-	// Lists lists the pods of LoadLists by label. The job then does nothing else.
-	Lists bool
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
 	Profile string
 }
@@ -64,20 +62,30 @@ type Result map[string]float64
 
 // Names of the values in a Result.
 const (
-	SyncCPU     = "sync cpu"     // an object of the first set
-	UpdateCPU   = "update cpu"   // an update
-	PeakRSS     = "peak rss"     // of the process, until the updates have ended
-	ProcessHeap = "process heap" // live, after all updates and reads
-	Heap        = "heap"         // an object, when synced, without the heap of the empty process
-	GetCPU      = "get cpu"      // of reading a random custom resource from the cache
-	LabelCPU    = "label cpu"    // of reading the pods of one application, in all namespaces
-	ListCPU     = "list cpu"     // of reading all pods
+	SyncCPU    = "sync cpu"    // of an object
+	UpdateCPU  = "update cpu"  // of an update
+	PeakRSS    = "peak rss"    // of the process, when synced
+	Heap       = "heap"        // of an object, when synced, without the heap of the empty process
+	SyncedHeap = "synced heap" // of the process, when synced
+	ReadHeap   = "read heap"   // of the process, after the reads
+	IdleHeap   = "idle heap"   // of the process, after Job.IdleFor
+	ListCPU    = "list cpu"    // of listing all pods
+	LimitCPU   = "limit cpu"   // the same with a limit of one
+	LabelCPU   = "label cpu"   // of listing the pods of one application, in all namespaces
+	IndexCPU   = "index cpu"   // of listing by an index
+	NoCopyCPU  = "no copy cpu" // the same without a copy
 )
+
+// read is a read of the cache. name is that of its CPU time in a Result.
+type read struct {
+	name string
+	do   func() error
+}
 
 // callRecorder records the calls of the worker.
 type callRecorder struct {
 	job     *Job
-	reads   map[string]func() error // by the name of their result
+	reads   []read
 	synced  chan struct{}
 	last    chan struct{} // one for each update of Job.Last
 	initial int           // initial objects that have not arrived; only the worker uses it
@@ -137,20 +145,14 @@ func (j *Job) do() (Result, error) {
 		return nil, err
 	}
 	config.QPS = -1
-	if j.Lists {
-		return j.measureLists(config)
-	}
 	var watches firstWatches
 	watches.addTo(config)
-	count := j.Sets[0].Count
+	count := j.Set.Count
 	f := &callRecorder{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: count}
 	side, _, _ := strings.Cut(j.Side, "+")
 	start := starts[side]
-	if j.Sets[0].Kind == input.Apps {
-		start = startAppOperator
-	}
 	result, empty := Result{}, liveHeap()
-	err = j.profiled("testing", func() error {
+	err = j.profiled("start", func() error {
 		began := processCPUTime()
 		if err := start(f, config); err != nil {
 			return err
@@ -163,24 +165,38 @@ func (j *Job) do() (Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	result[Heap] = (liveHeap() - empty) / float64(count)
+	result[PeakRSS] = procStatusBytes("VmHWM")
+	result[SyncedHeap] = liveHeap()
+	result[Heap] = (result[SyncedHeap] - empty) / float64(count)
 	if j.Updates > 0 {
 		watches.end()
 		if err := j.profiled("update", func() error { return f.measureUpdates(result) }); err != nil {
 			return nil, fmt.Errorf("updates: %w", err)
 		}
 	}
-	result[PeakRSS] = procStatusBytes("VmHWM")
-	for _, name := range slices.Sorted(maps.Keys(f.reads)) {
-		if j.ReadFor > 0 {
-			err = errors.Join(err, j.profiled(name, func() (err error) {
-				result[name], err = measureRead(f.reads[name], j.ReadFor)
-				return err
-			}))
+	if j.ReadFor == 0 || j.has("+siblings") {
+		return result, nil
+	}
+	return result, f.measureReads(result)
+}
+
+// measureReads adds the CPU time of each read to result, and the heap after them.
+func (f *callRecorder) measureReads(result Result) error {
+	for _, r := range f.reads {
+		err := f.job.profiled(r.name, func() (err error) {
+			result[r.name], err = measureRead(r.do, f.job.ReadFor)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", r.name, err)
 		}
 	}
-	result[ProcessHeap] = liveHeap()
-	return result, err
+	result[ReadHeap] = liveHeap()
+	if f.job.IdleFor > 0 {
+		time.Sleep(f.job.IdleFor)
+		result[IdleHeap] = liveHeap()
+	}
+	return nil
 }
 
 var starts = map[string]func(*callRecorder, *rest.Config) error{
@@ -189,13 +205,15 @@ var starts = map[string]func(*callRecorder, *rest.Config) error{
 
 func (j *Job) has(suffix string) bool { return strings.Contains(j.Side, suffix) }
 
-// measureRead returns the mean CPU time of a read, in seconds.
+// measureRead returns the mean CPU time of a repeated read, in seconds.
 func measureRead(read func() error, duration time.Duration) (float64, error) {
 	runtime.GC()
 	began, reads := processCPUTime(), 0.0
-	for start := time.Now(); time.Since(start) < duration; reads++ {
-		if err := read(); err != nil {
-			return 0, err
+	for reads < 2 || processCPUTime()-began < duration {
+		for start := time.Now(); time.Since(start) < time.Millisecond; reads++ { // asking for the CPU time is slow
+			if err := read(); err != nil {
+				return 0, err
+			}
 		}
 	}
 	return (processCPUTime() - began).Seconds() / reads, nil
@@ -240,7 +258,7 @@ func (j *Job) profiled(name string, do func() error) error {
 	if j.Profile == "" {
 		return do()
 	}
-	file, err := os.Create(j.Profile + "." + name + ".pprof")
+	file, err := os.Create(j.Profile + "." + j.Side + "." + name + ".pprof")
 	if err != nil {
 		return err
 	}

@@ -2,21 +2,15 @@ package client
 
 import (
 	"context"
-	"errors"
-	"sync/atomic"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/event"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -24,115 +18,92 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 )
 
-// Widget is the manager's own custom resource.
-type Widget struct {
-	metav1.TypeMeta   `json:",inline"`
-	metav1.ObjectMeta `json:"metadata"`
-	Spec              corev1.Container `json:"spec"`
-}
-
-// WidgetList is a list of them.
-type WidgetList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata"`
-	Items           []Widget `json:"items"`
-}
-
-// DeepCopyObject implements runtime.Object.
-func (w *Widget) DeepCopyObject() runtime.Object {
-	return &Widget{TypeMeta: w.TypeMeta, ObjectMeta: *w.ObjectMeta.DeepCopy(), Spec: *w.Spec.DeepCopy()}
-}
-
-// DeepCopyObject implements runtime.Object.
-func (l *WidgetList) DeepCopyObject() runtime.Object {
-	c := &WidgetList{TypeMeta: l.TypeMeta, ListMeta: *l.ListMeta.DeepCopy()}
-	for _, w := range l.Items {
-		c.Items = append(c.Items, *w.DeepCopyObject().(*Widget))
-	}
-	return c
-}
+// nodeIndex names the index of pods by their node.
+const nodeIndex = "spec.nodeName"
 
 // newManager returns a manager with the options of the job's side.
-func (j *Job) newManager(config *rest.Config) ctrl.Manager {
+func (j *Job) newManager(config *rest.Config) (ctrl.Manager, error) {
+	scheme.Scheme.AddKnownTypes(input.Apps.GVK.GroupVersion(), &App{}, &AppList{})
+	metav1.AddToGroupVersion(scheme.Scheme, input.Apps.GVK.GroupVersion())
 	var o ctrl.Options
 	o.Metrics.BindAddress = "0"
 	o.Controller.RecoverPanic = new(false)
-	if j.has("+tuned") {
+	if j.has("+strip") {
 		o.Cache.DefaultTransform = cache.TransformStripManagedFields()
-		o.Cache.DefaultUnsafeDisableDeepCopy = new(true)
+	}
+	if j.Set.Kind == input.Secrets {
+		o.Cache.DefaultTransform = stripSecret
 	}
 	if j.has("+hark") {
-		return input.Must(harkctrl.NewManager(config, o))
+		return harkctrl.NewManager(config, o)
 	}
-	return input.Must(ctrl.NewManager(config, o))
+	return ctrl.NewManager(config, o)
 }
 
-// appIndex names the index of pods by their label app.
-const appIndex = "app"
-
-// selectorOfApps returns how the job's side selects the pods of an application: by a field index, which it adds to the
-// manager, or by the label.
-func (j *Job) selectorOfApps(manager ctrl.Manager) func(app string) client.ListOption {
-	if !j.has("+index") && !j.has("+tuned") {
-		return func(app string) client.ListOption { return client.MatchingLabels{"app": app} }
+func stripSecret(object any) (any, error) {
+	if secret, ok := object.(*corev1.Secret); ok {
+		secret.ManagedFields = nil
+		secret.Data = nil
 	}
-	byApp := func(o client.Object) []string { return []string{o.GetLabels()["app"]} }
-	input.Must(manager, manager.GetFieldIndexer().IndexField(context.Background(), &corev1.Pod{}, appIndex, byApp))
-	return func(app string) client.ListOption { return client.MatchingFields{appIndex: app} }
+	return object, nil
 }
 
-// startManager starts an operator for Widgets. It owns Deployments, and watches pods, Secrets and
-// unstructured Gadgets. Pods have a field index, and a predicate that reads both versions.
+// startManager starts an operator with a predicate, whose Reconcile gets its object. Pods have a field index.
 func startManager(f *callRecorder, config *rest.Config) error {
-	if f.job.Siblings {
-		return startSiblingsManager(f, config)
-	}
-	scheme.Scheme.AddKnownTypes(input.Widgets.GVK.GroupVersion(), &Widget{}, &WidgetList{})
-	metav1.AddToGroupVersion(scheme.Scheme, input.Widgets.GVK.GroupVersion())
-	ctx, manager := context.Background(), f.job.newManager(config)
-	ofApp := f.job.selectorOfApps(manager)
+	ctx := context.Background()
+	manager := input.Must(f.job.newManager(config))
 	api := manager.GetClient()
-	listPods := func(options ...client.ListOption) error {
-		var pods corev1.PodList
-		err := api.List(ctx, &pods, options...)
-		return expectSome(pods.Items, err)
-	}
-	f.reads = map[string]func() error{
-		LabelCPU: func() error { return listPods(ofApp(input.FewPods["app"])) },
-		ListCPU:  func() error { return listPods() },
-	}
-	readinessChanged := builder.WithPredicates(predicate.Funcs{
-		CreateFunc: func(event.CreateEvent) bool {
-			f.initial--
-			return true
-		},
-		UpdateFunc: func(e event.UpdateEvent) bool {
-			f.recordWorkerCall(client.ObjectKeyFromObject(e.ObjectNew) == client.ObjectKey(f.job.Last))
-			return e.ObjectOld.(*corev1.Pod).Status.ContainerStatuses[0].Ready != e.ObjectNew.(*corev1.Pod).Status.ContainerStatuses[0].Ready
-		},
-	})
-	byApp := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []ctrl.Request {
-		return []ctrl.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: o.GetLabels()["app"]}}}
-	})
-	var reconciled atomic.Int64
-	reconciler := reconcile.AsReconciler(api, widgetReconciler(func(w *Widget) {
-		key := client.ObjectKeyFromObject(w)
-		input.Must(key, errors.Join(api.Get(ctx, key, &appsv1.Deployment{}), listPods(client.InNamespace(w.Namespace), ofApp(w.Name))))
-		if reconciled.Add(1) == int64(f.job.Sets[1].Count) {
-			close(f.synced)
+	newObject := func() client.Object { return input.Must(scheme.Scheme.New(f.job.Set.Kind.GVK)).(client.Object) }
+	if f.job.Set.Kind == input.Pods {
+		byNode := func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }
+		if err := manager.GetFieldIndexer().IndexField(ctx, &corev1.Pod{}, nodeIndex, byNode); err != nil {
+			return err
 		}
-	}))
-	err := errors.Join(
-		manager.GetFieldIndexer().IndexField(ctx, &corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }),
-		ctrl.NewControllerManagedBy(manager).For(&Widget{}).Owns(&appsv1.Deployment{}).Watches(&corev1.Pod{}, byApp, readinessChanged).
-			Watches(&corev1.Secret{}, byApp).Watches(input.New(input.Gadgets), byApp).Complete(reconciler))
+	}
+	f.reads = f.job.managerReads(api)
+	reconciler := reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+		object := newObject()
+		input.Must(r, api.Get(ctx, r.NamespacedName, object))
+		if f.job.has("+siblings") {
+			input.Must(r, listSome(api, &corev1.PodList{}, client.MatchingFields{nodeIndex: object.(*corev1.Pod).Spec.NodeName}))
+		}
+		f.recordWorkerCall(r.NamespacedName == client.ObjectKey(f.job.Last))
+		return ctrl.Result{}, nil
+	})
+	err := ctrl.NewControllerManagedBy(manager).For(newObject()).WithEventFilter(predicate.ResourceVersionChangedPredicate{}).Complete(reconciler)
 	go func() { panic(manager.Start(ctx)) }() // it ends with the process
 	return err
 }
 
-type widgetReconciler func(*Widget)
+// managerReads returns the reads for the job's set. Those without a copy come last, because Hark keeps their objects decoded.
+func (j *Job) managerReads(api client.Reader) []read {
+	pods := func(o ...client.ListOption) func() error {
+		return func() error { return listSome(api, &corev1.PodList{}, o...) }
+	}
+	apps := func(o ...client.ListOption) func() error {
+		return func() error { return listSome(api, &AppList{}, o...) }
+	}
+	inNamespace := client.InNamespace(input.FirstNamespace)
+	onNode := client.MatchingFields{nodeIndex: input.FirstNode}
+	switch {
+	case j.Set.Kind == input.Apps:
+		return []read{{IndexCPU, apps(inNamespace)}, {NoCopyCPU, apps(inNamespace, client.UnsafeDisableDeepCopy)}}
+	case j.Set.OwnNamespaces:
+		return []read{{IndexCPU, pods(inNamespace, onNode)}}
+	}
+	return []read{
+		{LimitCPU, pods(client.Limit(1))},
+		{LabelCPU, pods(client.MatchingLabels(j.FewPods))},
+		{ListCPU, pods()},
+		{NoCopyCPU, pods(onNode, client.UnsafeDisableDeepCopy)},
+		{"no copy of all", pods(client.UnsafeDisableDeepCopy)}, // for ReadHeap
+	}
+}
 
-func (r widgetReconciler) Reconcile(_ context.Context, w *Widget) (ctrl.Result, error) {
-	r(w)
-	return ctrl.Result{}, nil
+func listSome(api client.Reader, list client.ObjectList, options ...client.ListOption) error {
+	err := api.List(context.Background(), list, options...)
+	if err == nil && meta.LenList(list) == 0 {
+		return errEmptyList
+	}
+	return err
 }

@@ -19,6 +19,7 @@ import (
 	runtimecache "sigs.k8s.io/controller-runtime/pkg/cache"
 
 	controller "github.com/gocampus/hark"
+	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/informer"
 	untyped "github.com/gocampus/hark/internal/informer"
@@ -30,16 +31,16 @@ import (
 
 // startClientGoPipeline starts an informer, a queue and a worker as client-go's documentation shows.
 func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
-	objects, err := clientGoInformer(config, f.job.Sets[0].Kind)
+	objects, err := f.job.clientGoInformer(config)
 	if err == nil && f.job.has("+strip") {
 		err = objects.SetTransform(runtimecache.TransformStripManagedFields())
 	}
 	if err == nil && f.job.has("+slim") {
 		err = objects.SetTransform(slimPod)
 	}
-	if err == nil && f.job.has("+tuned") {
-		byApp := func(object any) ([]string, error) { return []string{namespacedApp(object.(*corev1.Pod))}, nil }
-		err = errors.Join(objects.SetTransform(slimPod), objects.AddIndexers(cache.Indexers{appIndex: byApp}))
+	if err == nil && f.job.has("+index") {
+		byNode := func(object any) ([]string, error) { return []string{object.(*corev1.Pod).Spec.NodeName}, nil }
+		err = objects.AddIndexers(cache.Indexers{nodeIndex: byNode})
 	}
 	if err != nil {
 		return err
@@ -56,28 +57,30 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 		return err
 	}
 	pods := corelisters.NewPodLister(objects.GetIndexer())
-	f.reads = map[string]func() error{ListCPU: func() error { return expectSome(pods.List(labels.Everything())) }}
-	read := func(k string) error {
-		object, _, err := objects.GetIndexer().GetByKey(k)
-		if err != nil || !f.job.Siblings {
+	f.reads = []read{{ListCPU, func() error { return expectSome(pods.List(labels.Everything())) }}}
+	reconcile := func(k string) error {
+		if f.job.Set.Kind != input.Pods {
+			_, _, err := objects.GetIndexer().GetByKey(k)
 			return err
 		}
-		return expectSome(objects.GetIndexer().ByIndex(appIndex, namespacedApp(object.(*corev1.Pod))))
+		name := input.Must(cache.ParseObjectName(k))
+		pod, err := pods.Pods(name.Namespace).Get(name.Name)
+		if err != nil || !f.job.has("+siblings") {
+			return err
+		}
+		return expectSome(objects.GetIndexer().ByIndex(nodeIndex, pod.Spec.NodeName))
 	}
 	go func() {
-		if f.job.Siblings { // the list must be complete
-			cache.WaitForCacheSync(context.Background().Done(), objects.HasSynced)
-		}
-		work(f, q, f.job.Last.String(), read)
+		cache.WaitForCacheSync(context.Background().Done(), objects.HasSynced)
+		work(f, q, f.job.Last.String(), reconcile)
 	}()
 	go objects.RunWithContext(context.Background())
 	return nil
 }
 
-func namespacedApp(pod *corev1.Pod) string { return pod.Namespace + "/" + pod.Labels["app"] }
-
-// clientGoInformer returns client-go's informer for a kind.
-func clientGoInformer(config *rest.Config, kind kube.Kind) (cache.SharedIndexInformer, error) {
+// clientGoInformer returns the informer that client-go's factory has for the job's kind.
+func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
+	kind := j.Set.Kind
 	if !kind.Protobuf {
 		client, err := dynamic.NewForConfig(config)
 		if err != nil {
@@ -88,11 +91,20 @@ func clientGoInformer(config *rest.Config, kind kube.Kind) (cache.SharedIndexInf
 	config = rest.CopyConfig(config)
 	config.ContentType = runtime.ContentTypeProtobuf
 	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
+	if j.has("+hark") {
+		config = clientgo.WrapConfig(config)
+	}
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, err
 	}
-	generic, err := informers.NewSharedInformerFactory(client, 0).ForResource(kind.GVR)
+	shared := informers.NewSharedInformerFactory(client, 0)
+	if j.has("+hark") {
+		if err := clientgo.Use(shared, client.CoreV1().Pods(""), nil); err != nil {
+			return nil, err
+		}
+	}
+	generic, err := shared.ForResource(kind.GVR)
 	if err != nil {
 		return nil, err
 	}
@@ -106,10 +118,10 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 		return err
 	}
 	switch {
-	case f.job.Siblings && f.job.has("+view"):
-		startSiblingsController(f, client, controller.ListReadOnly, func(pod *podView) string { return pod.Metadata.Labels.App })
-	case f.job.Siblings:
-		startSiblingsController(f, client, controller.List, func(pod *corev1.Pod) string { return pod.Labels["app"] })
+	case f.job.has("+siblings") && f.job.has("+view"):
+		startSiblingsController(f, client, controller.ListReadOnly, func(pod *podView) string { return pod.Spec.NodeName })
+	case f.job.has("+siblings"):
+		startSiblingsController(f, client, controller.List, func(pod *corev1.Pod) string { return pod.Spec.NodeName })
 	case f.job.has("+view"):
 		startViewPipeline(f, client)
 	default:
@@ -121,15 +133,12 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 // startWholePipeline starts an informer of any kind, a queue, and a worker that decodes each object.
 func startWholePipeline(f *callRecorder, client *kube.Client) {
 	ctx, shared := context.Background(), informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
-	kind := input.Must(client.KindFor(ctx, f.job.Sets[0].Kind.GVK))
+	kind := input.Must(client.KindFor(ctx, f.job.Set.Kind.GVK))
 	objects, q := factory.Of(shared).Acquire(kind, kube.SourceOptions{}, factory.Rule{}), workqueue.New(workqueue.Options[watch.Key]{})
 	input.Must(objects.Handle(func(e untyped.Event) { q.Add(e.Key) }, untyped.HandlerOptions{}))
 	if f.job.ReadFor > 0 {
 		pods := input.Must(informer.For[corev1.Pod](ctx, shared))
-		f.reads = map[string]func() error{
-			ListCPU:  func() error { return expectSome(pods.List(ctx, "", nil)) },
-			LabelCPU: func() error { return expectSome(pods.List(ctx, "", input.FewPods.AsSelector())) },
-		}
+		f.reads = []read{{ListCPU, func() error { return expectSome(pods.List(ctx, "", nil)) }}}
 	}
 	go work(f, q, f.job.Last, func(k watch.Key) error {
 		object, _ := objects.Store().Get(k)
@@ -139,9 +148,11 @@ func startWholePipeline(f *callRecorder, client *kube.Client) {
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 }
 
+var errEmptyList = errors.New("client: a list found nothing")
+
 func expectSome[T any](found []T, err error) error {
 	if err == nil && len(found) == 0 {
-		return errors.New("client: a list found nothing")
+		return errEmptyList
 	}
 	return err
 }

@@ -6,11 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/rest"
-	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
@@ -68,7 +63,7 @@ func startViewPipeline(f *callRecorder, client *kube.Client) {
 	pods := input.Must(informer.For[podView](ctx, shared))
 	q := workqueue.New(workqueue.Options[hark.Key]{})
 	input.Must(pods.AddHandler(informer.Handler[podView]{OnKey: q.Add}))
-	f.reads = map[string]func() error{ListCPU: func() error { return expectSome(pods.ListReadOnly(ctx, "", nil)) }}
+	f.reads = []read{{ListCPU, func() error { return expectSome(pods.ListReadOnly(ctx, "", nil)) }}}
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 	go func() {
 		input.Must(ctx, shared.WaitSync(ctx))
@@ -82,34 +77,17 @@ func startViewPipeline(f *callRecorder, client *kube.Client) {
 // listFunc is hark.List, or hark.ListReadOnly for a view.
 type listFunc[T any] func(context.Context, *hark.Cache, ...hark.ListOption) ([]*T, error)
 
-// startSiblingsController starts a controller of pods. Each reconcile lists the pods of the same application.
-func startSiblingsController[T any](f *callRecorder, client *kube.Client, list listFunc[T], appOf func(*T) string) {
+// startSiblingsController starts a controller of pods. Each reconcile lists the pods of the same node.
+func startSiblingsController[T any](f *callRecorder, client *kube.Client, list listFunc[T], nodeOf func(*T) string) {
 	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
 	c := hark.New(manager, hark.Options[T]{
 		Workers: 1,
+		Indexes: []hark.Index{hark.IndexField(nodeIndex, func(pod *T) []string { return []string{nodeOf(pod)} })},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
-			input.Must(k, expectSome(list(ctx, c, hark.InNamespace(k.Namespace), hark.MatchingLabels(labels.Set{"app": appOf(pod)}))))
+			input.Must(k, expectSome(list(ctx, c, hark.MatchingField(nodeIndex, nodeOf(pod)))))
 			f.recordWorkerCall(k == f.job.Last)
 			return hark.Result{}, nil
 		},
 	})
 	go func() { panic(c.Run(context.Background())) }() // it returns only if it cannot start
-}
-
-// startSiblingsManager is like startSiblingsController with controller-runtime.
-func startSiblingsManager(f *callRecorder, config *rest.Config) error {
-	manager := f.job.newManager(config)
-	ofApp := f.job.selectorOfApps(manager)
-	api := manager.GetClient()
-	err := ctrl.NewControllerManagedBy(manager).For(&corev1.Pod{}).Complete(reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-		var pod corev1.Pod
-		var siblings corev1.PodList
-		input.Must(r, api.Get(ctx, r.NamespacedName, &pod))
-		err := api.List(ctx, &siblings, client.InNamespace(r.Namespace), ofApp(pod.Labels["app"]))
-		input.Must(r, expectSome(siblings.Items, err))
-		f.recordWorkerCall(hark.Key(r.NamespacedName) == f.job.Last)
-		return ctrl.Result{}, nil
-	}))
-	go func() { panic(manager.Start(context.Background())) }() // it ends with the process
-	return err
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -24,45 +25,60 @@ import (
 )
 
 // generate yields the objects of a cluster of teams. A team runs 40 applications, each in one to
-// three namespaces. Without Alike, a quarter of them are among 150 public ones, and the others are the team's own.
+// three namespaces. A quarter of them are among 150 public ones, and the others are the team's own.
 func (s Set) generate(yield func(client.Object) bool) {
 	left := s.Count
 	for team := 0; left > 0; team++ {
 		var objects []client.Object
 		r := newRandom("team", team)
 		for i, template := range r.Perm(150)[:40] {
-			if i >= 10 && !s.Alike {
+			if i >= 10 {
 				template = 150 + 40*team + i
 			}
 			for _, stage := range []string{"prod", "staging", "dev"}[:1+r.IntN(3)] {
 				w := newWorkload(fmt.Sprintf("team-%04d-%s", team, stage), template)
-				if s.Alike {
-					w = w.madeAlike()
-				}
 				objects = append(objects, w.objects(s)...)
 			}
 		}
 		slices.SortFunc(objects, func(a, b client.Object) int {
 			return cmp.Or(cmp.Compare(a.GetNamespace(), b.GetNamespace()), cmp.Compare(a.GetName(), b.GetName()))
 		})
-		for _, o := range objects {
+		for _, o := range objects[:min(left, len(objects))] {
+			s.place(o, s.Count-left)
 			left--
-			if left < 0 || !yield(o) {
+			if !yield(o) {
 				return
 			}
 		}
 	}
 }
 
+// place applies Nodes and OwnNamespaces to the object with the number n.
+func (s Set) place(o client.Object, n int) {
+	if s.Nodes > 0 {
+		o.(*corev1.Pod).Spec.NodeName = fmt.Sprint("node-", n%s.Nodes)
+	}
+	if s.OwnNamespaces {
+		o.SetNamespace(fmt.Sprintf("team-%04d-prod", n))
+	}
+}
+
+// Each set has objects in FirstNamespace: 40, if they are Apps. A set with Nodes has pods on FirstNode.
+const (
+	FirstNamespace = "team-0000-prod"
+	FirstNode      = "node-0"
+)
+
 // FewPods selects the pods of one application of the first team.
-var FewPods = labels.Set{"app": newRandom("template", 160).podTemplate().Labels["app"]}
+func FewPods() labels.Set {
+	return labels.Set{"app": newRandom("template", 160).podTemplate().Labels["app"]}
+}
 
 // workload is one application in one namespace.
 type workload struct {
 	random
 	namespace, name string
 	replicas        int
-	ownerKind       string // of its pods; "" means a random one
 	template        corev1.PodTemplateSpec
 }
 
@@ -81,72 +97,49 @@ func newWorkload(namespace string, template int) workload {
 	return w
 }
 
-// madeAlike returns a ReplicaSet of ten pods. Only its name and labels differ from those of the others.
-func (w workload) madeAlike() workload {
-	own := w.template.Labels
-	w.template = newRandom("template", 0).podTemplate()
-	w.template.Labels = labels.Set{"app": own["app"], "pod-template-hash": w.hex(10), "team": "web"}
-	w.replicas = 10
-	w.ownerKind = "ReplicaSet"
-	return w
-}
-
 func (w workload) metadata(name, ownerKind string) metav1.ObjectMeta {
 	m := metav1.ObjectMeta{Namespace: w.namespace, Name: name, UID: w.uid(), CreationTimestamp: w.time(), Generation: 1, Labels: w.template.Labels}
 	m.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: ownerKind, Name: name, UID: w.uid(), Controller: new(true), BlockOwnerDeletion: new(true)}}
-	if ownerKind == Widgets.GVK.Kind {
-		m.OwnerReferences[0].APIVersion = Widgets.GVK.GroupVersion().String()
-	}
 	return m
 }
 
 func (w workload) objects(s Set) []client.Object {
 	var o client.Object
-	n, selector := int32(w.replicas), &metav1.LabelSelector{MatchLabels: w.template.Labels}
 	switch s.Kind {
 	case Pods:
 		return w.pods()
-	case Deployments:
-		o = &appsv1.Deployment{ObjectMeta: w.metadata(w.name, Widgets.GVK.Kind), Spec: appsv1.DeploymentSpec{Replicas: &n, Selector: selector, Template: w.template}}
 	case Secrets:
-		secret := &corev1.Secret{ObjectMeta: w.metadata(w.name, Widgets.GVK.Kind), Type: corev1.SecretTypeOpaque, Data: map[string][]byte{}}
+		secret := &corev1.Secret{ObjectMeta: w.metadata(w.name, ""), Type: corev1.SecretTypeOpaque, Data: map[string][]byte{}}
 		secret.Labels = nil
 		secret.OwnerReferences = nil
 		for range 1 + w.IntN(3) {
-			data := make([]byte, 16+w.count(2500))
-			for i := range data {
-				data[i] = byte(w.Uint32())
-			}
+			data := w.bytes(16 + w.count(2500))
 			secret.Data[w.words(2, ".")] = data
+		}
+		if s.ExtraBytes > 0 {
+			secret.Data["release"] = w.bytes(s.ExtraBytes)
 		}
 		o = secret
 	default:
 		ready := metav1.Condition{Type: "Ready", Status: "True", Reason: "Reconciled", Message: "applied revision " + w.hex(40), LastTransitionTime: w.time()}
-		spec := toMap(&w.template.Spec.Containers[0])
-		if s.Kind == Apps {
-			spec = map[string]any{"template": toMap(&w.template)}
-		}
+		spec := map[string]any{"template": toMap(&w.template)}
 		o = &unstructured.Unstructured{Object: map[string]any{
 			"metadata": toMap(new(w.metadata(w.name, "Deployment"))), "spec": spec,
 			"status": map[string]any{"observedGeneration": int64(1), "conditions": []any{toMap(&ready)}},
 		}}
 	}
 	fields := toMap(o.DeepCopyObject())
-	for _, list := range []string{"env", "ports", "volumeMounts"} { // those of a custom resource are atomic
-		if spec, _ := fields["spec"].(map[string]any); spec[list] != nil {
-			spec[list] = nil
-		}
-	}
 	o.SetManagedFields([]metav1.ManagedFieldsEntry{managedFields("manager", s.Kind.GVK.GroupVersion().String(), fields, w.time())})
 	o.GetObjectKind().SetGroupVersionKind(s.Kind.GVK)
 	return []client.Object{o}
 }
 
-// sample has the parts that admission and the kubelet give every pod.
-var sample = podgen.Pod(0, podgen.Options{})
+// samplePod has the parts that admission and the kubelet give every pod. It is made on demand, so that it does not
+// count for the heap of a side.
+var samplePod = sync.OnceValue(func() *corev1.Pod { return podgen.Pod(0, podgen.Options{}) })
 
 func (w workload) pods() (pods []client.Object) {
-	kind := cmp.Or(w.ownerKind, pick(w.random, "ReplicaSet", "ReplicaSet", "ReplicaSet", "ReplicaSet", "Job", "StatefulSet"))
+	kind := pick(w.random, "ReplicaSet", "ReplicaSet", "ReplicaSet", "ReplicaSet", "Job", "StatefulSet")
 	first := corev1.Pod{ObjectMeta: w.metadata(w.name+"-"+w.template.Labels["pod-template-hash"], kind), Spec: w.template.Spec}
 	first.GenerateName = first.Name + "-"
 	first.Annotations = w.template.Annotations
@@ -173,13 +166,13 @@ func (w workload) pods() (pods []client.Object) {
 // run adds what admission, the scheduler and the kubelet write.
 func (r random) run(p *corev1.Pod) {
 	later := func() metav1.Time { return metav1.Unix(p.CreationTimestamp.Unix()+int64(r.count(10)), 0) }
-	token, node := sample.Spec.Volumes[len(sample.Spec.Volumes)-1], r.IntN(500)
+	token, node := samplePod().Spec.Volumes[len(samplePod().Spec.Volumes)-1], r.IntN(500)
 	token.Name = "kube-api-access-" + r.hex(5)
 	p.Spec.Volumes = append(p.Spec.Volumes, token)
-	p.Spec.Tolerations = sample.Spec.Tolerations
+	p.Spec.Tolerations = samplePod().Spec.Tolerations
 	p.Spec.NodeName = fmt.Sprint("node-", node)
 	host, ip := fmt.Sprintf("10.0.%d.%d", node/250, node%250), fmt.Sprintf("10.%d.%d.%d", 32+r.IntN(96), r.IntN(256), 1+r.IntN(254))
-	p.Status = corev1.PodStatus{Phase: corev1.PodRunning, StartTime: new(later()), Conditions: slices.Clone(sample.Status.Conditions),
+	p.Status = corev1.PodStatus{Phase: corev1.PodRunning, StartTime: new(later()), Conditions: slices.Clone(samplePod().Status.Conditions),
 		HostIP: host, HostIPs: []corev1.HostIP{{IP: host}}, PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}}}
 	for i := range p.Status.Conditions {
 		p.Status.Conditions[i].LastTransitionTime = later()
@@ -195,14 +188,16 @@ func (r random) run(p *corev1.Pod) {
 		}
 		p.Status.ContainerStatuses = append(p.Status.ContainerStatuses, status)
 	}
-	kubelet := kubeletFields
+	kubelet := kubeletFields()
 	kubelet.Subresource = "status"
 	kubelet.Time = new(later())
-	kubelet.FieldsV1 = metav1.NewFieldsV1(strings.ReplaceAll(kubelet.FieldsV1.GetRawString(), sample.Status.PodIP, ip))
+	kubelet.FieldsV1 = metav1.NewFieldsV1(strings.ReplaceAll(kubelet.FieldsV1.GetRawString(), samplePod().Status.PodIP, ip))
 	p.ManagedFields = append(p.ManagedFields, kubelet)
 }
 
-var kubeletFields = managedFields("kubelet", "v1", map[string]any{"status": toMap(&sample.Status)}, metav1.Time{})
+var kubeletFields = sync.OnceValue(func() metav1.ManagedFieldsEntry {
+	return managedFields("kubelet", "v1", map[string]any{"status": toMap(&samplePod().Status)}, metav1.Time{})
+})
 
 func (r random) podTemplate() (t corev1.PodTemplateSpec) {
 	name := r.words(2, "-") + "-" + r.hex(3)
@@ -215,7 +210,7 @@ func (r random) podTemplate() (t corev1.PodTemplateSpec) {
 		t.Annotations[r.words(2, ".io/")] = r.words(1+r.count(2), ",")
 	}
 	t.Spec = corev1.PodSpec{RestartPolicy: "Always", DNSPolicy: "ClusterFirst", SchedulerName: "default-scheduler", ServiceAccountName: name, DeprecatedServiceAccount: name,
-		TerminationGracePeriodSeconds: new(int64(30)), EnableServiceLinks: new(true), SecurityContext: pick(r, &corev1.PodSecurityContext{}, sample.Spec.SecurityContext)}
+		TerminationGracePeriodSeconds: new(int64(30)), EnableServiceLinks: new(true), SecurityContext: pick(r, &corev1.PodSecurityContext{}, samplePod().Spec.SecurityContext)}
 	for range pick(r, 1, 1, 1, 1, 1, 2, 3) {
 		t.Spec.Containers = append(t.Spec.Containers, r.container())
 	}
@@ -232,7 +227,7 @@ func (r random) podTemplate() (t corev1.PodTemplateSpec) {
 func (r random) container() corev1.Container {
 	c := corev1.Container{Name: r.words(2, "-"), Image: fmt.Sprintf("registry.example.com/%s:v1.%d.%d", r.words(2, "/"), r.IntN(30), r.IntN(10)),
 		ImagePullPolicy: "IfNotPresent", TerminationMessagePath: "/dev/termination-log", TerminationMessagePolicy: "File",
-		SecurityContext: pick(r, nil, sample.Spec.Containers[0].SecurityContext)}
+		SecurityContext: pick(r, nil, samplePod().Spec.Containers[0].SecurityContext)}
 	for range r.count(6) {
 		e := corev1.EnvVar{Name: strings.ToUpper(r.words(2+r.IntN(2), "_")), Value: r.words(1+r.count(1.5), ".")}
 		if r.IntN(4) == 0 {
@@ -313,6 +308,14 @@ func (r random) text(alphabet string, n int) string {
 		text[i] = alphabet[r.IntN(len(alphabet))]
 	}
 	return string(text)
+}
+
+func (r random) bytes(n int) []byte {
+	data := make([]byte, n)
+	for i := range data {
+		data[i] = byte(r.Uint32())
+	}
+	return data
 }
 
 func (r random) hex(n int) string { return r.text("0123456789abcdef", n) }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,14 +20,11 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// The generated kinds. Widgets, Gadgets and Apps are custom resources.
+// The generated kinds. Apps are custom resources.
 var (
-	Pods        = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
-	Secrets     = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
-	Deployments = kindOf(appsv1.SchemeGroupVersion.WithKind("Deployment"))
-	Widgets     = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "Widget"))
-	Gadgets     = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "Gadget"))
-	Apps        = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "App"))
+	Pods    = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
+	Secrets = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
+	Apps    = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "App"))
 )
 
 func kindOf(gvk schema.GroupVersionKind) kube.Kind {
@@ -41,8 +37,12 @@ type Set struct {
 	Kind  kube.Kind
 	Count int
 	File  string // "" means generated objects
-	// Alike makes all generated applications from one template, with ten replicas each.
-	Alike bool
+	// Nodes is the number of nodes that the pods are dealt to in turn; 0 means 500 at random.
+	Nodes int
+	// OwnNamespaces gives each object a namespace of its own.
+	OwnNamespaces bool
+	// ExtraBytes is the size of one more value in each Secret.
+	ExtraBytes int
 }
 
 // Objects returns the objects. Each iteration gives the same ones.

@@ -29,16 +29,28 @@ type comparison struct {
 	setting text
 }
 
+var stripped = text{"no managedFields", "去掉 managedFields"}
+
 var comparisons = []comparison{
 	{
-		title: text{"Memory per cached pod", "每个 Pod 的缓存内存"},
-		row:   "heap", tunedRow: "heap-stripped",
-		peer: "client-go", setting: text{"no managedFields", "去掉 managedFields"},
+		title: text{"Heap of an operator with 4,000 pods", "缓存 4000 个 Pod 的 operator：堆内存"},
+		row:   "harkctrl-heap-default", tunedRow: "harkctrl-heap",
+		peer: "controller-runtime", setting: stripped,
 	},
 	{
-		title: text{"Memory per pod, caching only six fields (in Hark: a view)", "只缓存六个字段（Hark 用视图）时，每个 Pod 的内存"},
-		row:   "view-heap", tunedRow: "view-heap-transform",
-		peer: "client-go", setting: text{"a transform", "用 transform 裁剪"},
+		title: text{"Its peak resident memory through the start", "同一个 operator：启动期间的常驻内存峰值"},
+		row:   "harkctrl-rss-default", tunedRow: "harkctrl-rss",
+		peer: "controller-runtime", setting: stripped,
+	},
+	{
+		title: text{"The price: its CPU per pod update", "代价：处理一次 Pod 更新的 CPU"},
+		row:   "harkctrl-update-default", tunedRow: "harkctrl-update",
+		peer: "controller-runtime", setting: stripped,
+	},
+	{
+		title: text{"Memory per cached pod, with Hark's own API", "使用 Hark 自己的 API 时，每个 Pod 的缓存内存"},
+		row:   "heap", tunedRow: "heap-stripped",
+		peer: "client-go", setting: stripped,
 	},
 	{
 		title: text{"Time for fast reconciles behind a slow namespace", "另一个命名空间积压时，快速调谐的完成时间"},
@@ -49,16 +61,6 @@ var comparisons = []comparison{
 		title: text{"Reconciles a minute, if each fails and writes the status", "每次都失败并写 status 时，一分钟的调谐次数"},
 		row:   "order-loop", tunedRow: "order-loop-tuned",
 		peer: "controller-runtime", setting: text{"a predicate", "加 predicate"},
-	},
-	{
-		title: text{"CPU to list a few of 20,000 pods by label", "按标签从两万个 Pod 中 List 几个的 CPU"},
-		row:   "list-label", tunedRow: "list-label-tuned",
-		peer: "controller-runtime", setting: text{"a field index, no copy", "字段索引，不拷贝"},
-	},
-	{
-		title: text{"Hark loses: CPU to list all 20,000 pods", "Hark 的短板：List 全部两万个 Pod 的 CPU"},
-		row:   "manager-list", tunedRow: "list",
-		peer: "controller-runtime", setting: text{"client-go's lister, no copy", "client-go 的 lister，不拷贝"},
 	},
 }
 

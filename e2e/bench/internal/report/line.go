@@ -21,7 +21,7 @@ func Median(samples []float64) float64 {
 	return (sorted[middle-1] + sorted[middle]) / 2
 }
 
-// Goal is the ratio to reach; 0 means none.
+// Goal is the highest ratio that passes; 0 means none.
 type Goal float64
 
 // String returns "12", or "-" without a goal.
@@ -38,7 +38,7 @@ func (g Goal) Verdict(ratio float64) string {
 	switch {
 	case g == 0:
 		return "INFO"
-	case ratio >= float64(g):
+	case ratio <= float64(g):
 		return "PASS"
 	}
 	return "FAIL"
@@ -68,6 +68,9 @@ var scales = map[Unit][]struct {
 func Format(value float64, unit Unit) string {
 	if math.IsNaN(value) {
 		return "none"
+	}
+	if unit == Times && value < 1 {
+		return fmt.Sprintf("%#.3g", value)
 	}
 	for _, scale := range scales[unit] {
 		divisor := scale.above
@@ -105,7 +108,7 @@ type Line struct {
 	Base, Hark         float64
 	Unit               Unit
 	BaseSpread, Spread float64
-	// Ratio is Base ÷ Hark.
+	// Ratio is Hark ÷ Base.
 	Ratio float64
 	Goal  Goal
 }

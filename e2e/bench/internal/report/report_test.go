@@ -34,9 +34,9 @@ func TestLine_showsWhetherTheGoalIsReached(t *testing.T) {
 		line Line
 		want string
 	}{
-		{Line{Name: "sync-cpu", Base: 120e-6, Hark: 10e-6, Unit: Seconds, Ratio: 12, Goal: 12}, "RATIO sync-cpu 120µs 10.0µs 12.0 goal 12 PASS"},
-		{Line{Name: "sync-cpu", Base: 119e-6, Hark: 10e-6, Unit: Seconds, Ratio: 11.9, Goal: 12}, "RATIO sync-cpu 119µs 10.0µs 11.9 goal 12 FAIL"},
-		{Line{Name: "heap", Base: 20480, Hark: 5 << 10, Unit: Bytes, Ratio: 4}, "RATIO heap 20.0KiB 5.00KiB 4.00 goal - INFO"},
+		{Line{Name: "sync-cpu", Base: 10e-6, Hark: 120e-6, Unit: Seconds, Ratio: 12, Goal: 12}, "RATIO sync-cpu 10.0µs 120µs 12.0 goal 12 PASS"},
+		{Line{Name: "sync-cpu", Base: 10e-6, Hark: 121e-6, Unit: Seconds, Ratio: 12.1, Goal: 12}, "RATIO sync-cpu 10.0µs 121µs 12.1 goal 12 FAIL"},
+		{Line{Name: "heap", Base: 20480, Hark: 5 << 10, Unit: Bytes, Ratio: 0.25}, "RATIO heap 20.0KiB 5.00KiB 0.250 goal - INFO"},
 		{Line{Name: "lost", Base: math.NaN(), Hark: 1, Unit: Seconds, Ratio: math.NaN(), Goal: 1}, "RATIO lost none 1.00s none goal 1 FAIL"},
 	} {
 		if got := c.line.String(); got != c.want {
@@ -156,8 +156,8 @@ func TestMergeFile_keepsTheOtherRows(t *testing.T) {
 }
 
 func TestTable_hasARowForEachLine(t *testing.T) {
-	got := Table([]Line{{Name: "a", Work: "w", Base: 2, Hark: 1, Unit: Seconds, Ratio: 2, Goal: 3, BaseSpread: 0.2, Spread: 0.07}, {Name: "b"}})
-	if !strings.Contains(got, "| a | w | 2.00s | 1.00s | 2.00 | 3 | FAIL | 20 % | 7 % |\n") || strings.Count(got, "\n") != 4 {
+	got := Table([]Line{{Name: "a", Work: "w", Base: 2, Hark: 1, Unit: Seconds, Ratio: 0.5, Goal: 0.3, BaseSpread: 0.2, Spread: 0.07}, {Name: "b"}})
+	if !strings.Contains(got, "| a | w | 2.00s | 1.00s | 0.500 | 0.3 | FAIL | 20 % | 7 % |\n") || strings.Count(got, "\n") != 4 {
 		t.Errorf("Table = %s", got)
 	}
 }

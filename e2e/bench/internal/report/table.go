@@ -11,7 +11,7 @@ import (
 // Table returns lines as a Markdown table.
 func Table(lines []Line) string {
 	var b strings.Builder
-	b.WriteString("| row | what is measured, and *peer vs. Hark* | peer | Hark | peer ÷ Hark | goal | | spread of the peer | of Hark |\n|---|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| row | what is measured, and *peer vs. Hark* | peer | Hark | Hark ÷ peer | at most | | spread of the peer | of Hark |\n|---|---|---|---|---|---|---|---|---|\n")
 	for _, l := range lines {
 		b.WriteString(l.tableRow() + "\n")
 	}

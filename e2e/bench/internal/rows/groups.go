@@ -9,26 +9,27 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/order"
 )
 
-// The sides. Package client explains their names, and docs/perf.md what "tuned" means.
+// The sides. Package client explains their names.
 var (
-	stock          = side{"client-go", "client-go"}
-	stripped       = side{"client-go+strip", "client-go without managedFields"}
-	slimmed        = side{"client-go+slim", "client-go with a transform to six fields"}
-	tunedStock     = side{"client-go+tuned", "client-go with an index and a transform to six fields"}
-	manager        = side{"manager", "controller-runtime"}
-	indexedManager = side{"manager+index", "controller-runtime with a field index"}
-	tunedManager   = side{"manager+tuned", "tuned controller-runtime"}
-	harkManager    = side{"manager+hark", "`harkcache`"}
-	hark           = side{"hark", "Hark"}
-	view           = side{"hark+view", "a Hark view of six fields"}
+	stock        = side{"client-go", "client-go"}
+	stripped     = side{"client-go+strip", "client-go without managedFields"}
+	slimmed      = side{"client-go+slim", "client-go with a transform to six fields"}
+	listers      = side{"client-go+strip+index", "client-go"}
+	harkListers  = side{"client-go+strip+index+hark", "`clientgo`"}
+	manager      = side{"manager", "controller-runtime"}
+	harkManager  = side{"manager+hark", "`harkctrl`, both with managedFields"}
+	operator     = side{"manager+strip", "controller-runtime"}
+	harkOperator = side{"manager+strip+hark", "`harkctrl`"}
+	hark         = side{"hark", "Hark"}
+	view         = side{"hark+view", "a Hark view of six fields"}
 )
+
+func (s side) withSiblings() side { return side{s.name + "+siblings", s.title} }
 
 // Groups returns the rows for generated objects.
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
-	return []Group{
-		podsGroup(s), kindGroup(secrets), managerGroup(s), listsGroup(s), customGroup(s), orderGroup(), realGroup(s), siblingsGroup(s),
-	}
+	return []Group{dropinGroup(s), customGroup(s), namespacesGroup(s), transformGroup(s), podsGroup(s), kindGroup(secrets), orderGroup()}
 }
 
 // GroupsOf returns the rows for a user's objects.
@@ -43,17 +44,96 @@ func GroupsOf(sets []input.Set) (groups []Group) {
 	return groups
 }
 
-// readFor returns the time for measuring one kind of read.
-func (s Scale) readFor() time.Duration { return time.Duration(s.Pods) * 100 * time.Microsecond }
+// readFor returns the CPU time for measuring one kind of read.
+func (s Scale) readFor() time.Duration { return time.Duration(s.Pods) * 50 * time.Microsecond }
 
-// operatorSets returns the objects of the operator that a manager runs.
-func (s Scale) operatorSets() []input.Set {
-	return []input.Set{
-		{Kind: input.Pods, Count: s.Pods},
-		{Kind: input.Widgets, Count: s.Pods / 20},
-		{Kind: input.Deployments, Count: s.Pods * 7 / 40},
-		{Kind: input.Secrets, Count: s.Pods / 4},
-		{Kind: input.Gadgets, Count: s.Pods / 4},
+// podsPerNode is the length of a list by the index.
+const podsPerNode = 40
+
+// dropinGroup has the rows for pods on a real server. Hark's own API is here too, because the updates take long.
+func dropinGroup(s Scale) Group {
+	pods := input.Set{Kind: input.Pods, Count: s.Pods / 5, Nodes: s.Pods / 5 / podsPerNode}
+	heap := value{client.SyncedHeap, fmt.Sprintf("Heap after the start, with %d pods", pods.Count)}
+	rss := value{client.PeakRSS, fmt.Sprintf("Peak RSS through the start, with %d pods", pods.Count)}
+	readHeap := value{client.ReadHeap, "Heap while all pods are read without a copy"}
+	idleHeap := value{client.IdleHeap, fmt.Sprintf("Heap %.0f idle minutes after all pods were read without a copy", s.Idle.Minutes())}
+	listedHeap := value{client.SyncedHeap, "Heap while reconciles keep listing all pods"}
+	start := value{client.SyncCPU, "CPU per pod at the start"}
+	update := value{client.UpdateCPU, "CPU per pod update"}
+	siblings := value{client.UpdateCPU, fmt.Sprintf("CPU per pod update, if the reconcile lists %d pods", podsPerNode)}
+	noCopy := value{client.NoCopyCPU, fmt.Sprintf("CPU to list %d pods again without a copy", podsPerNode)}
+	limit := value{client.LimitCPU, "CPU to list pods with `Limit(1)`"}
+	label := value{client.LabelCPU, fmt.Sprintf("CPU to list a few of %d pods by label, in all namespaces", pods.Count)}
+	list := value{client.ListCPU, fmt.Sprintf("CPU to list all %d pods", pods.Count)}
+	return Group{
+		Name:    "dropin-pods",
+		job:     client.Job{Set: pods, Updates: pods.Count, ReadFor: s.readFor(), FewPods: input.FewPods(), IdleFor: s.Idle},
+		measure: (*Runner).measureCluster,
+		rows: []row{
+			{name: "harkctrl-heap", value: heap, peer: operator, ours: harkOperator, goal: 0.15},
+			{name: "harkctrl-heap-default", value: heap, peer: manager, ours: harkManager},
+			{name: "harkctrl-heap-per-pod", value: value{client.Heap, "Heap per pod"}, peer: operator, ours: harkOperator},
+			{name: "harkctrl-rss", value: rss, peer: operator, ours: harkOperator, goal: 0.5},
+			{name: "harkctrl-rss-default", value: rss, peer: manager, ours: harkManager},
+			{name: "harkctrl-heap-read", value: readHeap, peer: operator, ours: harkOperator, goal: 1.2},
+			{name: "harkctrl-heap-idle", value: idleHeap, peer: operator, ours: harkOperator, goal: 0.15},
+			{name: "harkctrl-start", value: start, peer: operator, ours: harkOperator, goal: 1.15},
+			{name: "harkctrl-update", value: update, peer: operator, ours: harkOperator, goal: 1.15},
+			{name: "harkctrl-update-default", value: update, peer: manager, ours: harkManager},
+			{name: "harkctrl-siblings", value: siblings, peer: operator.withSiblings(), ours: harkOperator.withSiblings(), goal: 1.35},
+			{name: "harkctrl-no-copy", value: noCopy, peer: operator, ours: harkOperator, goal: 1.5},
+			{name: "harkctrl-limit", value: limit, peer: operator, ours: harkOperator, goal: 2},
+			{name: "harkctrl-label", value: label, peer: operator, ours: harkOperator},
+			{name: "harkctrl-list", value: list, peer: operator, ours: harkOperator},
+			{name: "listers-heap", value: heap, peer: listers, ours: harkListers},
+			{name: "listers-rss", value: rss, peer: listers, ours: harkListers},
+			{name: "listers-heap-read", value: listedHeap, peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.2},
+			{name: "listers-start", value: start, peer: listers, ours: harkListers},
+			{name: "listers-update", value: update, peer: listers, ours: harkListers},
+			{name: "listers-siblings", value: siblings, peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.5},
+			{name: "controller-siblings", value: siblings, peer: operator.withSiblings(), ours: hark.withSiblings()},
+			{name: "controller-siblings-view", value: siblings, peer: listers.withSiblings(), ours: view.withSiblings()},
+		},
+	}
+}
+
+// customGroup has the rows for typed custom resources.
+func customGroup(s Scale) Group {
+	apps := input.Set{Kind: input.Apps, Count: s.Pods * 3 / 40}
+	heap := value{client.SyncedHeap, fmt.Sprintf("Heap with %d custom resources that have a pod template", apps.Count)}
+	list := value{client.IndexCPU, "CPU to list 40 custom resources"}
+	noCopy := value{client.NoCopyCPU, "CPU to list 40 custom resources again without a copy"}
+	return Group{
+		Name:    "dropin-custom",
+		job:     client.Job{Set: apps, ReadFor: s.readFor()},
+		measure: (*Runner).measureCluster,
+		rows: []row{
+			{name: "custom-heap", value: heap, peer: operator, ours: harkOperator},
+			{name: "custom-list", value: list, peer: operator, ours: harkOperator},
+			{name: "custom-no-copy", value: noCopy, peer: operator, ours: harkOperator, goal: 1.5},
+		},
+	}
+}
+
+func namespacesGroup(s Scale) Group {
+	pods := input.Set{Kind: input.Pods, Count: s.Pods / 10, Nodes: 1, OwnNamespaces: true}
+	list := value{client.IndexCPU, fmt.Sprintf("CPU to list one pod by namespace and field, if %d namespaces have that value", pods.Count)}
+	return Group{
+		Name:    "dropin-namespaces",
+		job:     client.Job{Set: pods, ReadFor: s.readFor()},
+		measure: (*Runner).measureCluster,
+		rows:    []row{{name: "harkctrl-namespaces", value: list, peer: operator, ours: harkOperator, goal: 2}},
+	}
+}
+
+func transformGroup(s Scale) Group {
+	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 50, ExtraBytes: 400 << 10}
+	heap := value{client.SyncedHeap, fmt.Sprintf("Heap with a transform that strips %d Secrets of 400 KiB", secrets.Count)}
+	return Group{
+		Name:    "dropin-transform",
+		job:     client.Job{Set: secrets},
+		measure: (*Runner).measureCluster,
+		rows:    []row{{name: "harkctrl-transform", value: heap, peer: operator, ours: harkOperator, goal: 1}},
 	}
 }
 
@@ -64,15 +144,15 @@ func podsGroup(s Scale) Group {
 	lister := side{stock.name, "client-go's lister, which copies nothing,"}
 	return Group{
 		Name:    "pods",
-		job:     client.Job{Sets: []input.Set{{Kind: input.Pods, Count: s.Pods}}, ReadFor: s.readFor() / 2},
+		job:     client.Job{Set: input.Set{Kind: input.Pods, Count: s.Pods}, ReadFor: s.readFor()},
 		measure: (*Runner).measureStaticServer,
 		rows: []row{
-			{name: "heap", value: heap, peer: stock, ours: hark, goal: 10},
+			{name: "heap", value: heap, peer: stock, ours: hark, goal: 0.1},
 			{name: "heap-stripped", value: heap, peer: stripped, ours: hark},
-			{name: "sync-cpu", value: start, peer: stock, ours: hark, goal: 1.4},
+			{name: "sync-cpu", value: start, peer: stock, ours: hark, goal: 0.714},
 			{name: "list", value: list, peer: lister, ours: hark},
-			{name: "view-heap", value: heap, peer: stock, ours: view, goal: 20},
-			{name: "view-heap-transform", value: heap, peer: slimmed, ours: view, goal: 2},
+			{name: "view-heap", value: heap, peer: stock, ours: view, goal: 0.05},
+			{name: "view-heap-transform", value: heap, peer: slimmed, ours: view, goal: 0.5},
 			{name: "view-list", value: list, peer: stock, ours: view},
 		},
 	}
@@ -84,65 +164,11 @@ func kindGroup(set input.Set) Group {
 	start := value{client.SyncCPU, "CPU per object at the start (" + name + ")"}
 	return Group{
 		Name:    name,
-		job:     client.Job{Sets: []input.Set{set}},
+		job:     client.Job{Set: set},
 		measure: (*Runner).measureStaticServer,
 		rows: []row{
 			{name: name + "-heap", value: heap, peer: stock, ours: hark, goal: 1},
 			{name: name + "-sync-cpu", value: start, peer: stock, ours: hark},
-		},
-	}
-}
-
-func managerGroup(s Scale) Group {
-	start := value{client.SyncCPU, "An operator's CPU per pod at the start"}
-	list := value{client.ListCPU, fmt.Sprintf("CPU to list all %d pods", s.Pods)}
-	label := value{client.LabelCPU, fmt.Sprintf("CPU to list a few of %d pods by label, in all namespaces", s.Pods)}
-	return Group{
-		Name:    "manager",
-		job:     client.Job{Sets: s.operatorSets(), ReadFor: s.readFor()},
-		measure: (*Runner).measureStaticServer,
-		rows: []row{
-			{name: "manager-start", value: start, peer: manager, ours: harkManager},
-			{name: "manager-start-tuned", value: start, peer: tunedManager, ours: harkManager},
-			{name: "manager-list", value: list, peer: manager, ours: harkManager},
-			{name: "manager-list-tuned", value: list, peer: tunedManager, ours: harkManager},
-			{name: "list-label", value: label, peer: manager, ours: hark, goal: 20},
-			{name: "list-label-tuned", value: label, peer: tunedManager, ours: hark},
-		},
-	}
-}
-
-// listsGroup has the rows for a list by label within a namespace. Who wins depends on how many of its pods are selected.
-func listsGroup(s Scale) Group {
-	list := func(shape client.ListShape) value {
-		return value{shape.String(), fmt.Sprintf("CPU to list by label %d of the %d pods in a namespace", shape.Selected, shape.Total)}
-	}
-	return Group{
-		Name:    "lists",
-		job:     client.Job{Lists: true, ReadFor: s.readFor()},
-		measure: (*Runner).measureLists,
-		rows: []row{
-			{name: "lists-5-of-3000", value: list(client.FewOfMany), peer: manager, ours: harkManager},
-			{name: "lists-5-of-3000-index", value: list(client.FewOfMany), peer: indexedManager, ours: harkManager},
-			{name: "lists-500-of-500", value: list(client.WholeNamespace), peer: manager, ours: harkManager},
-			{name: "lists-500-of-500-tuned", value: list(client.WholeNamespace), peer: tunedManager, ours: harkManager},
-		},
-	}
-}
-
-// customGroup has the rows for typed custom resources.
-func customGroup(s Scale) Group {
-	apps := input.Set{Kind: input.Apps, Count: s.Pods / 4}
-	heap := value{client.Heap, fmt.Sprintf("Heap per custom resource, with %d that have a pod template", apps.Count)}
-	get := value{client.GetCPU, "CPU to get one custom resource"}
-	return Group{
-		Name:    "custom",
-		job:     client.Job{Sets: []input.Set{apps}, ReadFor: s.readFor()},
-		measure: (*Runner).measureStaticServer,
-		rows: []row{
-			{name: "custom-heap", value: heap, peer: manager, ours: harkManager, goal: 7},
-			{name: "custom-get", value: get, peer: manager, ours: harkManager},
-			{name: "custom-get-tuned", value: get, peer: tunedManager, ours: harkManager},
 		},
 	}
 }
@@ -155,62 +181,23 @@ func orderGroup() Group {
 	quick := value{order.QuickKeys, "Time for 1,000 reconciles of 10 ms behind 1,000 of 10 s in another namespace"}
 	herd := value{order.HerdCalls, "Retries in the busiest second of the second minute, if 10,000 objects keep failing"}
 	loop := value{order.LoopCalls, "Reconciles in one minute, if each fails and writes a new error into the status"}
-	tunedWith := func(setting string) side { return side{tunedManager.name, "controller-runtime with " + setting} }
+	tunedWith := func(setting string) side { return side{"manager+tuned", "controller-runtime with " + setting} }
 	return Group{
 		Name:    "order",
 		job:     client.Job{Order: true},
 		measure: (*Runner).runAlternatingRounds,
 		rows: []row{
-			{name: "order-missed", value: missed, peer: manager, ours: hark, goal: 264}, // within a second
+			{name: "order-missed", value: missed, peer: manager, ours: hark, goal: 0.00379}, // within a second
 			{name: "order-missed-earlier", value: earlier, peer: manager, ours: hark},
 			{name: "order-missed-earlier-tuned", value: earlier, peer: tunedWith("a handler that puts unobserved generations first"), ours: hark},
-			{name: "order-overload", value: overload, peer: manager, ours: hark, goal: 10},
+			{name: "order-overload", value: overload, peer: manager, ours: hark, goal: 0.1},
 			{name: "order-overload-client-go", value: overload, peer: stock, ours: hark},
-			{name: "order-namespaces", value: quick, peer: manager, ours: hark, goal: 50},
+			{name: "order-namespaces", value: quick, peer: manager, ours: hark, goal: 0.02},
 			{name: "order-namespaces-tuned", value: quick, peer: tunedWith("100 workers instead of 10"), ours: hark},
-			{name: "order-herd", value: herd, peer: manager, ours: hark, goal: 2},
+			{name: "order-herd", value: herd, peer: manager, ours: hark, goal: 0.5},
 			{name: "order-herd-client-go", value: herd, peer: stock, ours: hark},
-			{name: "order-loop", value: loop, peer: manager, ours: hark, goal: 231}, // twice the 13 reconciles of its backoff
+			{name: "order-loop", value: loop, peer: manager, ours: hark, goal: 0.00433}, // twice the 13 reconciles of its backoff
 			{name: "order-loop-tuned", value: loop, peer: tunedWith("`GenerationChangedPredicate`"), ours: hark},
-		},
-	}
-}
-
-func realGroup(s Scale) Group {
-	heap := value{client.Heap, "Real API server: heap per pod"}
-	rss := value{client.PeakRSS, "Real API server: peak RSS through the start and some updates"}
-	update := value{client.UpdateCPU, "Real API server: CPU per pod update, at full load"}
-	operatorHeap := value{client.ProcessHeap, "Real API server: an operator's heap after updates and reads"}
-	operatorUpdate := value{client.UpdateCPU, "Real API server: an operator's CPU per pod update"}
-	operatorRSS := value{client.PeakRSS, "Real API server: an operator's peak RSS through the start and some updates"}
-	return Group{
-		Name:    "real",
-		job:     client.Job{Sets: s.operatorSets(), Updates: s.Pods / 10, ReadFor: s.readFor() / 20},
-		measure: (*Runner).measureCluster,
-		rows: []row{
-			{name: "real-heap", value: heap, peer: stock, ours: hark, goal: 10},
-			{name: "real-rss", value: rss, peer: stock, ours: hark},
-			{name: "real-update", value: update, peer: stock, ours: hark},
-			{name: "real-manager-heap", value: operatorHeap, peer: manager, ours: harkManager, goal: 5},
-			{name: "real-manager-heap-tuned", value: operatorHeap, peer: tunedManager, ours: harkManager},
-			{name: "real-manager-update", value: operatorUpdate, peer: manager, ours: harkManager},
-			{name: "real-manager-update-tuned", value: operatorUpdate, peer: tunedManager, ours: harkManager},
-			{name: "real-manager-rss", value: operatorRSS, peer: manager, ours: harkManager, goal: 2.5},
-			{name: "real-manager-rss-tuned", value: operatorRSS, peer: tunedManager, ours: harkManager},
-		},
-	}
-}
-
-func siblingsGroup(s Scale) Group {
-	update := value{client.UpdateCPU, "Real API server: CPU per pod update at full load, if Reconcile lists the pods of the same app"}
-	return Group{
-		Name:    "real-siblings",
-		job:     client.Job{Sets: []input.Set{{Kind: input.Pods, Count: s.Pods / 4}}, Updates: s.Pods / 10, Siblings: true},
-		measure: (*Runner).measureCluster,
-		rows: []row{
-			{name: "real-siblings-view-tuned", value: update, peer: tunedStock, ours: view},
-			{name: "real-siblings-whole", value: update, peer: manager, ours: hark},
-			{name: "real-siblings-whole-tuned", value: update, peer: tunedManager, ours: hark},
 		},
 	}
 }

@@ -49,7 +49,7 @@ func StartRealCluster(ctx context.Context, log io.Writer) (kubeconfig []byte, st
 	return kubeconfig, func() { c.Close() }, nil
 }
 
-// measureCluster creates the objects of a job in a new cluster, and updates its pods for each side.
+// measureCluster creates the objects of a job in a new cluster, and runs the rounds.
 func (r *Runner) measureCluster(ctx context.Context, sides []string, job client.Job) (samples, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute) // after a timeout the other rows are still printed
 	defer cancel()
@@ -68,37 +68,76 @@ func (r *Runner) measureCluster(ctx context.Context, sides []string, job client.
 	if err != nil {
 		return nil, err
 	}
-	var pods []runtimeclient.Object // the first set, in the end
-	for _, set := range slices.Backward(job.Sets) {
-		pods = slices.Collect(input.Must(set.Objects()))
-		if !set.Kind.Protobuf {
-			if _, err := envtest.InstallCRDs(config, envtest.CRDInstallOptions{CRDs: []*extensionsv1.CustomResourceDefinition{definitionOf(set.Kind)}}); err != nil {
-				return nil, err
-			}
-		}
-		if err := forEachParallel(ctx, len(pods), func(n int) error { return create(ctx, api, pods[n]) }); err != nil {
+	if kind := job.Set.Kind; !kind.Protobuf {
+		if _, err := envtest.InstallCRDs(config, envtest.CRDInstallOptions{CRDs: []*extensionsv1.CustomResourceDefinition{definitionOf(kind)}}); err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(r.Log, "# created %d %s\n", len(pods), set.Kind.GVR.Resource)
 	}
-	var changes atomic.Int64
-	update := func(ctx context.Context, n int) error {
-		input.Change(pods[n], int(changes.Add(1)))
-		return api.Status().Update(ctx, pods[n], kubelet)
+	objects := slices.Collect(input.Must(job.Set.Objects()))
+	if err := forEachParallel(ctx, len(objects), func(n int) error { return create(ctx, api, objects[n]) }); err != nil {
+		return nil, err
 	}
-	last := len(pods) - 1
-	updater := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
-		ctx := request.Context()
-		err := forEachParallel(ctx, job.Updates-1, func(i int) error { return update(ctx, i*7919%last) }) // a prime, so that no pod repeats
-		if err := errors.Join(err, update(ctx, last)); err != nil {
+	fmt.Fprintf(r.Log, "# created %d %s\n", len(objects), job.Set.Kind.GVR.Resource)
+	job.Kubeconfig = kubeconfig
+	job.Last = watch.Key(runtimeclient.ObjectKeyFromObject(objects[len(objects)-1]))
+	all := samples{}
+	for round := range r.Rounds {
+		began := time.Now()
+		results, err := r.runTogether(ctx, sides, job, func() error { return updatePods(ctx, api, objects, job.Updates, round) })
+		if err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(r.Log, "# round %d of %d, all sides: %.1fs\n", round+1, r.Rounds, time.Since(began).Seconds())
+		for i, side := range sides {
+			all.add(side, results[i])
+		}
+		job.IdleFor = 0 // it takes minutes, and the heap hardly varies
+	}
+	return all, nil
+}
+
+// runTogether runs a job for all sides at once, so that they get the same events on an equally busy machine. It calls
+// update when all have asked for updates.
+func (r *Runner) runTogether(ctx context.Context, sides []string, job client.Job, update func() error) ([]client.Result, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var asked atomic.Int64
+	updater := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if asked.Add(1) < int64(len(sides)) {
+			return
+		}
+		if err := update(); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}
 	}))
 	defer updater.Close()
-	job.Kubeconfig = kubeconfig
 	job.UpdateURL = updater.URL
-	job.Last = watch.Key(runtimeclient.ObjectKeyFromObject(pods[last]))
-	return r.runAlternatingRounds(ctx, sides, job)
+	results := make([]client.Result, len(sides))
+	var running sync.WaitGroup
+	for i, side := range sides {
+		running.Go(func() {
+			own := job
+			own.Side = side
+			result, err := r.runInSubprocess(ctx, own)
+			if err != nil {
+				cancel(fmt.Errorf("%s: %w", side, err))
+			}
+			results[i] = result
+		})
+	}
+	running.Wait()
+	return results, context.Cause(ctx)
+}
+
+// updatePods changes count different pods, and the last of all pods after the others.
+func updatePods(ctx context.Context, api runtimeclient.Client, pods []runtimeclient.Object, count, round int) error {
+	update := func(n int) error {
+		input.Change(pods[n], round*len(pods)+n)
+		return api.Status().Update(ctx, pods[n], kubelet)
+	}
+	last := len(pods) - 1
+	err := forEachParallel(ctx, count-1, func(i int) error { return update(i * 7919 % last) }) // a prime, so that no pod repeats
+	return errors.Join(err, update(last))
 }
 
 const kubelet = runtimeclient.FieldOwner("kubelet")

@@ -1,5 +1,5 @@
 // Package rows defines the rows of the benchmark and measures them. Each side runs
-// in its own process, in turn. A row compares medians.
+// in its own process. A row compares medians.
 package rows
 
 import (
@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/order"
@@ -15,12 +17,15 @@ import (
 )
 
 // Scale is how much is done. All other amounts follow from Pods.
-type Scale struct{ Rounds, Pods int }
+type Scale struct {
+	Rounds, Pods int
+	Idle         time.Duration // before the heap of an idle process is measured
+}
 
 // Full is the scale for published results, Quick for daily use. The goals are those for Full.
 var (
-	Full  = Scale{Rounds: 2, Pods: 20_000}
-	Quick = Scale{Rounds: 1, Pods: 4000}
+	Full  = Scale{Rounds: 2, Pods: 20_000, Idle: 3 * time.Minute}
+	Quick = Scale{Rounds: 1, Pods: 4000, Idle: time.Second}
 )
 
 // side is a program that is measured. name is its client.Job.Side, and title describes it for the reader.
@@ -61,6 +66,9 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 	var all []report.Line
 	var errs []error
 	for _, g := range groups {
+		if r.Profiles != "" {
+			g.job.Profile = filepath.Join(r.Profiles, g.Name)
+		}
 		measured, err := g.measure(r, ctx, g.sides(), g.job)
 		if ctx.Err() != nil {
 			return all, context.Cause(ctx)
@@ -79,7 +87,7 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 
 func (v value) unit() report.Unit {
 	switch v.name {
-	case client.Heap, client.ProcessHeap, client.PeakRSS:
+	case client.Heap, client.SyncedHeap, client.ReadHeap, client.IdleHeap, client.PeakRSS:
 		return report.Bytes
 	case order.HerdCalls, order.LoopCalls:
 		return report.Count
@@ -95,7 +103,7 @@ func (w row) line(s samples) report.Line {
 		Name: w.name, Work: w.title(), Unit: w.value.unit(), Goal: w.goal,
 		Base: report.Median(peer), Hark: report.Median(ours), BaseSpread: report.Spread(peer), Spread: report.Spread(ours),
 	}
-	l.Ratio = l.Base / l.Hark
+	l.Ratio = l.Hark / l.Base
 	return l
 }
 

@@ -10,13 +10,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
-	"github.com/gocampus/hark/harktest"
 )
 
 // Runner runs jobs, each in a process of its own.
@@ -25,9 +23,9 @@ type Runner struct {
 	Program string
 	// Rounds is how many times each side is measured.
 	Rounds int
-	// StartCluster starts the empty API server for a group with updates; see StartRealCluster.
+	// StartCluster starts the empty API server for a group that needs a real one; see StartRealCluster.
 	StartCluster func(ctx context.Context, log io.Writer) (kubeconfig []byte, stop func(), err error)
-	// Profiles is the directory for CPU profiles of the first round; "" makes none.
+	// Profiles is the directory for CPU profiles of the last round; "" makes none.
 	Profiles string
 	// Log receives the progress.
 	Log io.Writer
@@ -49,7 +47,7 @@ func (s samples) add(side string, result client.Result) {
 func (r *Runner) measureStaticServer(ctx context.Context, sides []string, job client.Job) (samples, error) {
 	ctx, stop := context.WithCancel(ctx) // ends the server
 	defer stop()
-	command := exec.CommandContext(ctx, r.Program, "serve", string(input.Must(json.Marshal(job.Sets))))
+	command := exec.CommandContext(ctx, r.Program, "serve", string(input.Must(json.Marshal(job.Set))))
 	command.Stderr = os.Stderr
 	if _, err := command.StdinPipe(); err != nil { // closed with this process
 		return nil, err
@@ -71,29 +69,11 @@ func (r *Runner) measureStaticServer(ctx context.Context, sides []string, job cl
 	return r.runAlternatingRounds(ctx, sides, job)
 }
 
-// measureLists runs a job for each side against the pods of client.LoadLists.
-func (r *Runner) measureLists(ctx context.Context, sides []string, job client.Job) (samples, error) {
-	server, err := harktest.New(harktest.Options{NoCompression: true})
-	if err != nil {
-		return nil, err
-	}
-	defer server.Close()
-	if err := client.LoadLists(server); err != nil {
-		return nil, err
-	}
-	job.Kubeconfig = server.Kubeconfig()
-	return r.runAlternatingRounds(ctx, sides, job)
-}
-
 // runAlternatingRounds runs a job for the sides in turn. Every other round has the reverse order.
 func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, job client.Job) (samples, error) {
 	all, order := samples{}, slices.Clone(sides)
 	for round := range r.Rounds {
 		for _, job.Side = range order {
-			job := job
-			if r.Profiles != "" && round == 0 {
-				job.Profile = filepath.Join(r.Profiles, profileName(job))
-			}
 			began := time.Now()
 			result, err := r.runInSubprocess(ctx, job)
 			if err != nil {
@@ -105,14 +85,6 @@ func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, job c
 		slices.Reverse(order)
 	}
 	return all, nil
-}
-
-// profileName returns the beginning of the names of a job's profiles.
-func profileName(job client.Job) string {
-	if len(job.Sets) == 0 {
-		return job.Side
-	}
-	return job.Sets[0].Kind.Singular + "-" + job.Side
 }
 
 // runInSubprocess runs one job in a new process. The process ends with ctx, and with this
