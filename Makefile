@@ -57,7 +57,7 @@ simulate: ## whole controllers under random faults; SEEDS=10000, or SEED=42 for 
 
 soak: ## informers under random faults; SOAK=10m
 	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)
-	$(GO) test ./controllerruntime/harkcache -count=1 -run Random -args -seeds 2000
+	$(GO) test ./controllerruntime/internal/scripted -count=1 -run Random -args -seeds 2000
 
 fuzz: ## each fuzz target; FUZZTIME=20s
 	@for package in $$($(GO) list $(PACKAGES)); do \
@@ -74,7 +74,7 @@ mutants: ## plant bugs, and show which tests catch them; BUGS="NAME ..." for som
 conformance: ## harktest beside a real API server, which is built when it is first needed
 	cd e2e/conformance && $(GO) test -count=1 -timeout 60m ./...
 
-cache-suite: ## controller-runtime's cache tests with harkcache, on a real API server
+cache-suite: ## controller-runtime's cache tests with harkctrl.NewCache, on a real API server
 	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
 
 example-envtest: ## controllerruntime/example on a real API server

@@ -23,7 +23,6 @@
 // These packages can be used without a Controller:
 //
 //	informer          shared informers of Go types, with handlers, reads and indexes
-//	informer/compact  client-go's informer with compact objects, for the module controllerruntime
 //	workqueue         the work queue, with delays, backoff and workers
 //	watch             keys, objects, errors, and the status of a list and watch
 //	kube              connects to a server, finds kinds and decodes objects

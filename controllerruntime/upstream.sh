@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the black-box cache tests of the controller-runtime dependency, with harkcache.New in place of
+# Runs the black-box cache tests of the controller-runtime dependency, with harkctrl.NewCache in place of
 # cache.New. KUBEBUILDER_ASSETS names the folder with a real kube-apiserver and etcd.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -12,36 +12,41 @@ trap 'rm -r "$work"' EXIT
 # and looks at the context only if it has not synced yet. So they can fail with any informer.
 retry='s/It\("should allow .*informer.* to be cancelled",/& FlakeAttempts(2),/'
 for file in $(grep -l '^package cache_test' "$source"/cache/*_test.go) "$source"/client/consistency_envtest_test.go; do
-	sed -E -e "$retry" -e 's/cache\.New([(,])/newHarkCache\1/; s/^package .*/package cache_test/' "$file" >"$work/${file##*/}"
+	sed -E -e "$retry" -e 's/cache\.New([(,])/newHarkCache\1/; s/testenv\.Start\(\)/withOwnWrites(&)/; s/^package .*/package cache_test/' "$file" >"$work/${file##*/}"
 done
 cat >"$work/hark_test.go" <<'GO'
 package cache_test
 
 import (
-	"fmt"
-	"regexp"
+	"sync/atomic"
 
-	"github.com/gocampus/hark/controllerruntime/harkcache"
+	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/onsi/ginkgo/v2"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 )
 
-var newHarkCache = harkcache.New
+var isReplaced atomic.Bool
 
-var _ = ginkgo.ReportAfterSuite("fallbacks", func(report ginkgo.Report) {
-	logged, reasons, total := regexp.MustCompile(`harkcache.*"reason": "(.*)"`), map[string]int{}, 0
-	for _, spec := range report.SpecReports {
-		if match := logged.FindStringSubmatch(spec.CapturedGinkgoWriterOutput); match != nil {
-			reasons[match[1]]++
-			total++
-		}
+func newHarkCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
+	isReplaced.Store(true)
+	return harkctrl.NewCache(config, o)
+}
+
+// withOwnWrites wraps the configuration of all caches and clients.
+func withOwnWrites(config *rest.Config, err error) (*rest.Config, error) {
+	if err != nil {
+		return nil, err
 	}
-	fmt.Printf("\n%d of %d specs kept a kind decoded:\n", total, report.PreRunStats.SpecsThatWillRun)
-	for reason, count := range reasons {
-		fmt.Printf("%5d  %s\n", count, reason)
-	}
-	if total == 0 {
-		ginkgo.Fail("harkcache has logged nothing: cache.New was not replaced")
+	return clientgo.WrapConfig(config), nil
+}
+
+var _ = ginkgo.ReportAfterSuite("replacement", func(ginkgo.Report) {
+	if !isReplaced.Load() {
+		ginkgo.Fail("cache.New was not replaced")
 	}
 })
 GO
+grep -q '= withOwnWrites' "$work"/cache_suite_test.go
 "$GO" test -vet=off -count=1 -v -timeout 20m "$work" -ginkgo.no-color

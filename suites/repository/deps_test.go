@@ -25,7 +25,7 @@ var layers = [][]string{
 	{"internal/informer"},
 	{"kube", "internal/informer/selectors"},
 	{"internal/informer/listwatch", "internal/informer/copies"},
-	{"internal/informer/factory", "internal/informer/decoded", "informer/compact", "replicas"},
+	{"internal/informer/factory", "internal/informer/decoded", "replicas"},
 	{"informer", "internal/informer/dropin"},
 	{"clientgo"},
 	{"observe"},

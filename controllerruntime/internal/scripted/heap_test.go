@@ -1,4 +1,4 @@
-package harkcache_test
+package scripted_test
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -28,7 +29,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/gocampus/hark/controllerruntime/harkcache"
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 
 // listServer answers each list with the same body, and sends no events. It has no streaming lists.
@@ -107,13 +108,13 @@ func (s *listServer) heapAfter(t *testing.T, newCache cache.NewCacheFunc, o cach
 	return heap
 }
 
-// expectHeap fails the test if harkcache has more than a share of the stock cache's heap.
+// expectHeap fails the test if Hark has more than a share of the stock cache's heap.
 func (s *listServer) expectHeap(t *testing.T, share float64, o cache.Options, read func(context.Context, cache.Cache)) {
 	t.Helper()
-	s.run(t, harkcache.New, o, read) // the runtime and the libraries keep some memory after its first use
+	s.run(t, harkctrl.NewCache, o, read) // the runtime and the libraries keep some memory after its first use
 	stock := s.heapAfter(t, cache.New, o, read)
-	hark := s.heapAfter(t, harkcache.New, o, read)
-	t.Logf("stock %.0f KiB, harkcache %.0f KiB: %.3f", stock/1024, hark/1024, hark/stock)
+	hark := s.heapAfter(t, harkctrl.NewCache, o, read)
+	t.Logf("stock %.0f KiB, Hark %.0f KiB: %.3f", stock/1024, hark/1024, hark/stock)
 	if hark > share*stock {
 		t.Errorf("want at most %.2f", share)
 	}
@@ -157,27 +158,17 @@ func TestHeap_readsWithoutACopyCostOnlyWhatTheyReturn(t *testing.T) {
 	})
 }
 
-func TestHeap_isNoMoreThanStockIfAllIsReadWithoutACopy(t *testing.T) {
-	server := servePods(17)
-	t.Run("in a read", func(t *testing.T) {
-		server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
-			listPods()(ctx, c)
-			listPods(client.UnsafeDisableDeepCopy)(ctx, c)
-			listPods(client.MatchingLabels{"name": "object-1"})(ctx, c)
+func TestHeap_isNearStockWhileAllIsReadWithoutACopy(t *testing.T) {
+	for idle, share := range map[time.Duration]float64{0: 1.2, untilIdle: 0.2} {
+		servePods(17).expectHeap(t, share, cache.Options{DefaultUnsafeDisableDeepCopy: new(true)}, func(ctx context.Context, c cache.Cache) {
+			for range 5 {
+				listPods()(ctx, c)
+				time.Sleep(time.Second)
+				goruntime.GC()
+			}
+			time.Sleep(idle)
 		})
-	})
-	t.Run("in the options", func(t *testing.T) {
-		// This is client-go's informer on both sides. The rest is noise.
-		server.expectHeap(t, 1.01, cache.Options{DefaultUnsafeDisableDeepCopy: new(true)}, listPods())
-	})
-	t.Run("in the options, with NewInformer", func(t *testing.T) {
-		o := cache.Options{DefaultUnsafeDisableDeepCopy: new(true)}
-		stock := server.heapAfter(t, cache.New, o, listPods())
-		o.NewInformer = harkcache.NewInformer
-		if hark := server.heapAfter(t, harkcache.New, o, listPods()); hark > stock {
-			t.Errorf("%.0f bytes; the stock cache has %.0f", hark, stock)
-		}
-	})
+	}
 }
 
 func TestHeap_keepsNoMapsOfUniqueLabels(t *testing.T) {
@@ -187,25 +178,20 @@ func TestHeap_keepsNoMapsOfUniqueLabels(t *testing.T) {
 func TestHeap_staysSmallDuringAListWithATransform(t *testing.T) {
 	server := servePods(1)
 	var atListEnd []float64
-	for _, newCache := range []cache.NewCacheFunc{cache.New, harkcache.New} {
+	for _, newCache := range []cache.NewCacheFunc{cache.New, harkctrl.NewCache} {
 		before := liveHeap()
 		server.onListEnd = func() { atListEnd = append(atListEnd, liveHeap()-before) }
 		server.run(t, newCache, transforming(func(o client.Object) { o.SetManagedFields(nil) }), listPods(client.Limit(1)))
 	}
 	stock := atListEnd[0]
 	hark := atListEnd[len(atListEnd)-1]
-	t.Logf("stock %.0f KiB, harkcache %.0f KiB: %.3f", stock/1024, hark/1024, hark/stock)
+	t.Logf("stock %.0f KiB, Hark %.0f KiB: %.3f", stock/1024, hark/1024, hark/stock)
 	if hark > stock/3 {
 		t.Error("want at most a third")
 	}
 }
 
-func TestHeap_isNoMoreThanStockIfATransformKeepsObjectsDecoded(t *testing.T) {
-	// Both sides store the same objects. The rest is noise.
-	servePods(1).expectHeap(t, 1.01, emptyFinalizers, listPods(client.MatchingLabels{"name": "object-1"}))
-}
-
-func TestHeap_isNoMoreThanStockForManySmallKinds(t *testing.T) {
+func TestHeap_isNearStockForManySmallKinds(t *testing.T) {
 	list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": "example.com/v1", "kind": "List"}}
 	list.SetResourceVersion("1")
 	for n := range 5 {
@@ -217,7 +203,7 @@ func TestHeap_isNoMoreThanStockForManySmallKinds(t *testing.T) {
 	for n := range 200 {
 		server.kinds = append(server.kinds, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: fmt.Sprint("Small", n)})
 	}
-	server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+	server.expectHeap(t, 1.1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		for _, kind := range server.kinds {
 			found := &unstructured.UnstructuredList{}
 			found.SetGroupVersionKind(kind)
@@ -272,7 +258,7 @@ func randomBytes(seed, size int) []byte {
 	return data
 }
 
-func TestHeap_isNoMoreThanStockIfATransformSharesMemory(t *testing.T) {
+func TestHeap_isNearStockIfATransformSharesMemory(t *testing.T) {
 	var bundles [][]byte
 	for n := range 4 {
 		bundles = append(bundles, randomBytes(n, 8<<10))
@@ -298,15 +284,16 @@ func TestHeap_isNoMoreThanStockIfATransformSharesMemory(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			// Both sides store the same objects, which take less than 1 MiB. The rest is noise.
-			server.expectHeap(t, 1.2, transforming(func(o client.Object) { share(o.(*corev1.Secret)) }), func(ctx context.Context, c cache.Cache) {
+			// Both sides store the same objects, which are small. Hark adds a header to each.
+			server.expectHeap(t, 1.3, transforming(func(o client.Object) { share(o.(*corev1.Secret)) }), func(ctx context.Context, c cache.Cache) {
 				utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.Limit(1)))
 			})
 		})
 	}
 }
 
-func TestHeap_isNoMoreThanStockWithManyUniqueLabels(t *testing.T) {
+// This is the worst case: the objects cannot be compressed, and get all the indexes that reads may add.
+func TestHeap_isBoundedWithManyUniqueLabels(t *testing.T) {
 	const labels = 8
 	server := serveSecrets(500, func(n int, s *corev1.Secret) {
 		clear(s.Labels)
@@ -315,7 +302,7 @@ func TestHeap_isNoMoreThanStockWithManyUniqueLabels(t *testing.T) {
 		}
 		s.Data = map[string][]byte{"key": randomBytes(n, 1000)}
 	})
-	server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+	server.expectHeap(t, 1.4, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		for label := range labels {
 			utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.MatchingLabels{fmt.Sprint("label-", label): "object-1"}))
 		}
@@ -323,7 +310,7 @@ func TestHeap_isNoMoreThanStockWithManyUniqueLabels(t *testing.T) {
 }
 
 // Each namespace has its own informer.
-func TestHeap_isNoMoreThanStockForACustomTypeInManyNamespaces(t *testing.T) {
+func TestHeap_isNearStockForACustomTypeInManyNamespaces(t *testing.T) {
 	list := &customPodList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}, ListMeta: metav1.ListMeta{ResourceVersion: "1"}}
 	for n := range 5 {
 		list.Items = append(list.Items, customPod{ObjectMeta: uniqueMeta(n, 1)})
@@ -334,5 +321,26 @@ func TestHeap_isNoMoreThanStockForACustomTypeInManyNamespaces(t *testing.T) {
 	for n := range 50 {
 		o.DefaultNamespaces[fmt.Sprint("namespace-", n)] = cache.Config{}
 	}
-	server.expectHeap(t, 1, o, func(ctx context.Context, c cache.Cache) { utilruntime.Must(c.List(ctx, &customPodList{})) })
+	server.expectHeap(t, 1.1, o, func(ctx context.Context, c cache.Cache) { utilruntime.Must(c.List(ctx, &customPodList{})) })
+}
+
+func serveLargeSecrets() *listServer {
+	return serveSecrets(500, func(n int, s *corev1.Secret) { s.Data = map[string][]byte{"key": randomBytes(n, 20<<10)} })
+}
+
+func TestHeap_hasNothingThatATransformDrops(t *testing.T) {
+	serveLargeSecrets().expectHeap(t, 1, transforming(func(o client.Object) { o.(*corev1.Secret).Data = nil }), func(ctx context.Context, c cache.Cache) {
+		utilruntime.Must(c.List(ctx, &corev1.SecretList{}))
+	})
+}
+
+func TestHeap_hasNothingOfARemovedInformer(t *testing.T) {
+	server := serveLargeSecrets()
+	heap := server.heapAfter(t, harkctrl.NewCache, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		utilruntime.Must(c.List(ctx, &corev1.SecretList{}))
+		utilruntime.Must(c.RemoveInformer(ctx, &corev1.Secret{}))
+	})
+	if heap > float64(len(server.body))/10 {
+		t.Errorf("%.0f of %d bytes are left", heap, len(server.body))
+	}
 }

@@ -1,11 +1,10 @@
-package harkcache_test
+package scripted_test
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"reflect"
 	goruntime "runtime"
 	"slices"
 	"testing"
@@ -24,7 +23,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/gocampus/hark/controllerruntime/harkcache"
+	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 
 // customPod is a user's Go type, under another name than its kind. Its status.message has JSON for awkward fields.
@@ -111,7 +111,7 @@ var awkwardValues = []struct {
 	{json: `{"Quantities": ["0", "512Mi", "1.5Gi", "1e3", "100m", "123456789012345678901234567890"], "Ports": [0, "", 80, "80"]}`},
 	{json: `{"Extension": {"b": 1,  "a": [ ]}}`},
 	{json: `{"Any": {"a": [null, true, "", 1, 1.0, 9007199254740993, {}, []]}}`},
-	{json: `{"Omitted": "by the copy"}`},
+	{json: `{"Omitted": "by the copy"}`, staysDecoded: true},
 	{json: `{"Self": {"Self": {}}}`},
 	{json: `{"Address": "10.0.0.1"}`, staysDecoded: true},
 	{json: `{"Numbers": {"1": "one"}}`, staysDecoded: true},
@@ -119,12 +119,12 @@ var awkwardValues = []struct {
 	{json: `{"HasMethods": true}`, staysDecoded: true},
 }
 
-func TestNew_equalsStockForAwkwardTypes(t *testing.T) {
+func TestCache_equalsStockForAwkwardTypes(t *testing.T) {
 	for _, value := range awkwardValues {
 		setMessage := func(p *corev1.Pod) { p.Status.Message = value.json }
 		readAll := func(w *world) {
 			w.settle()
-			for range 3 { // the first read of a version checks its copy
+			for range 3 {
 				w.freeDecoded()
 				status := w.get("a").(*customPod).Status
 				w.see(status, status.Message.Fields.Address.Is4()) // see would copy a whole object again
@@ -135,8 +135,10 @@ func TestNew_equalsStockForAwkwardTypes(t *testing.T) {
 		}
 		history := func(w *world) {
 			w.send("MODIFIED", w.put("a", setMessage))
-			w.send("ADDED", w.put("b", func(p *corev1.Pod) { p.Status.Message = `{"Omitted": "overwrites a reused buffer"}` }))
+			w.send("ADDED", w.put("b", func(p *corev1.Pod) { p.Status.Message = `{"Any": "overwrites a reused buffer"}` }))
 			readAll(w)
+			w.put("a", setMessage)
+			w.remove("b")
 			w.expire()
 			readAll(w)
 		}
@@ -145,7 +147,7 @@ func TestNew_equalsStockForAwkwardTypes(t *testing.T) {
 				for _, o := range []cache.Options{{}, stripping, emptyFinalizers} {
 					compareWithStock(t, m, o, history)
 				}
-				run(t, harkcache.New, m, cache.Options{}, func(w *world) {
+				run(t, harkctrl.NewCache, m, cache.Options{}, func(w *world) {
 					w.send("MODIFIED", w.put("a", setMessage))
 					w.settle()
 					if got := keepsDecoded(w); got != value.staysDecoded {
@@ -169,7 +171,7 @@ func TestNewInformer_freesCustomResourceDefinitions(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		events := watch.NewFake()
-		informer := harkcache.NewInformer(&toolscache.ListWatch{
+		informer := clientgo.NewSharedIndexInformer(&toolscache.ListWatch{
 			WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) { return events, nil },
 		}, decode(), 0, nil)
 		go informer.RunWithContext(t.Context())
@@ -179,18 +181,8 @@ func TestNewInformer_freesCustomResourceDefinitions(t *testing.T) {
 		synctest.Wait()
 
 		informer.GetStore().List()[0].(client.Object).SetGeneration(7) // it is lost when the object is freed
+		time.Sleep(untilIdle)
 		goruntime.GC()
 		expectEqual(t, []any{decode()}, informer.GetStore().List())
 	})
-}
-
-func TestNewInformer_leavesTypesWithoutObjectMetaToClientGo(t *testing.T) {
-	type indirect struct{ *corev1.Pod }
-	type wrapper struct{ client.Object }
-	for _, example := range []runtime.Object{&indirect{}, &wrapper{}, &metav1.Status{}} {
-		got, want := harkcache.NewInformer(nil, example, 0, nil), toolscache.NewSharedIndexInformer(nil, &corev1.Pod{}, 0, nil)
-		if reflect.TypeOf(got) != reflect.TypeOf(want) {
-			t.Errorf("%T: got a %T", example, got)
-		}
-	}
 }

@@ -1,4 +1,4 @@
-package harkcache_test
+package scripted_test
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/gocampus/hark/controllerruntime/harkcache"
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 
 // A List by two fields reads this map without a lock. A write at that moment ends the process.
@@ -42,7 +42,7 @@ func TestGet_withoutACopyWorksForATypeWithTwoKinds(t *testing.T) {
 
 	expectGet := func(name string, o cache.Options, opts ...client.GetOption) {
 		o.Scheme = scheme
-		for _, newCache := range []cache.NewCacheFunc{cache.New, harkcache.New} {
+		for _, newCache := range []cache.NewCacheFunc{cache.New, harkctrl.NewCache} {
 			server.run(t, newCache, o, func(ctx context.Context, c cache.Cache) {
 				listPods()(ctx, c) // it makes the informer from a pod without TypeMeta
 				if err := c.Get(ctx, client.ObjectKey{Namespace: "n", Name: "object-0"}, newPod(), opts...); err != nil {

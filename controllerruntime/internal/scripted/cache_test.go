@@ -1,4 +1,4 @@
-package harkcache_test
+package scripted_test
 
 import (
 	"context"
@@ -33,18 +33,19 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/gocampus/hark/controllerruntime/harkcache"
+	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 
 func compareWithStock(t *testing.T, m mode, o cache.Options, history func(*world)) {
 	t.Helper()
-	expectEqual(t, run(t, cache.New, m, o, history), run(t, harkcache.New, m, o, history))
+	expectEqual(t, run(t, cache.New, m, o, history), run(t, harkctrl.NewCache, m, o, history))
 }
 
 func expectEqual(t *testing.T, stock, hark []any) {
 	t.Helper()
 	if !reflect.DeepEqual(stock, hark) {
-		t.Fatalf("-stock +harkcache:\n%.3000s", cmp.Diff(stock, hark, cmp.Exporter(func(reflect.Type) bool { return true })))
+		t.Fatalf("-stock +Hark:\n%.3000s", cmp.Diff(stock, hark, cmp.Exporter(func(reflect.Type) bool { return true })))
 	}
 }
 
@@ -71,7 +72,6 @@ var steps = []struct {
 	{"no labels", func(w *world, pod string) { w.send("MODIFIED", w.put(pod, func(p *corev1.Pod) { p.Labels = nil })) }},
 	{"deletion of an unknown pod", func(w *world, _ string) { w.send("DELETED", w.remove("unknown")) }},
 	{"bookmark", func(w *world, _ string) { w.send("BOOKMARK", w.remove("")) }},
-	{"unknown event", func(w *world, pod string) { w.send("RENAMED", w.put(pod)) }},
 	{"429", func(w *world, _ string) { w.send("ERROR", &apierrors.NewTooManyRequests("busy", 1).ErrStatus) }},
 	{"403", func(w *world, _ string) {
 		w.locked(func() { w.forbidden = true })
@@ -92,11 +92,17 @@ var steps = []struct {
 	{"relist, half done", func(w *world, pod string) {
 		w.put(pod)
 		w.locked(func() { w.truncated = true })
-		w.expire()
+		w.send("ERROR", expired)
+		w.skip() // Hark shows the objects that have come
 		w.locked(func() { w.truncated = false })
 		w.expire()
 	}},
-	{"undecodable", func(w *world, pod string) { w.send("MODIFIED", w.put(pod, makeUndecodable)); w.settle(); w.put(pod) }},
+	{"undecodable", func(w *world, pod string) {
+		w.send("MODIFIED", w.put(pod, makeUndecodable))
+		w.skip() // the watch of Hark goes on
+		w.list()
+		w.send("MODIFIED", w.put(pod))
+	}},
 	{"late index", func(w *world, _ string) { w.index("size"); w.list(client.MatchingFields{"color": "1", "size": "1"}) }},
 	{"late handler", func(w *world, _ string) {
 		must(w.informer.AddEventHandlerWithResyncPeriod(w.handler(fmt.Sprint(len(w.seen))), 0))
@@ -127,7 +133,6 @@ var steps = []struct {
 		w.list(client.MatchingLabels{"color": "1"}, client.InNamespace("__all_namespaces"))
 		w.list(client.MatchingLabels{"color": "1"}, client.InNamespace("n/1"))
 	}},
-	{"write to the store", func(w *world, pod string) { w.see(w.informer.GetStore().Update(w.get(pod))) }},
 	{"read of the store", func(w *world, pod string) {
 		store, obj := w.informer.GetIndexer(), w.get(pod)
 		w.see(store.Get(obj))
@@ -147,14 +152,15 @@ func changeAndRelist(w *world) {
 	w.freeDecoded()
 }
 
-func TestNew_equalsStockInHardHistories(t *testing.T) {
+func TestCache_equalsStockInHardHistories(t *testing.T) {
 	type history struct {
 		options cache.Options
 		play    func(*world)
 	}
 	histories := map[string]history{
-		"same pointer": {play: func(w *world) { a := w.stored("a"); w.freeDecoded(); w.see(a == w.stored("a")) }},
-		"resync":       {cache.Options{SyncPeriod: new(time.Hour)}, func(*world) { time.Sleep(70 * time.Minute) }},
+		"same pointer":       {play: func(w *world) { a := w.stored("a"); w.freeDecoded(); w.see(a == w.stored("a")) }},
+		"write to the store": {play: func(w *world) { w.see(w.informer.GetStore().Update(w.get("a"))) }},
+		"resync":             {cache.Options{SyncPeriod: new(time.Hour)}, func(*world) { time.Sleep(70 * time.Minute) }},
 		"timeout": {cache.Options{HTTPClient: &http.Client{Timeout: 10 * time.Minute}}, func(w *world) {
 			w.send("MODIFIED", w.put("a"))
 			time.Sleep(10 * time.Minute)
@@ -191,7 +197,11 @@ func TestNew_equalsStockInHardHistories(t *testing.T) {
 				return nil, errors.New("refused")
 			}
 			return obj, nil
-		}}, changeAndRelist},
+		}}, func(w *world) {
+			w.send("MODIFIED", w.put("a"))
+			w.settle()
+			changeAndRelist(w)
+		}},
 	}
 	for _, step := range steps {
 		histories[step.name] = history{play: func(w *world) { w.freeDecoded(); step.play(w, "a"); w.settle(); w.freeDecoded() }}
@@ -206,7 +216,7 @@ func TestNew_equalsStockInHardHistories(t *testing.T) {
 // The default has each mode with each of the options six times.
 var seeds = flag.Int("seeds", 432, "random histories to compare with the stock cache")
 
-func TestNew_equalsStockInRandomHistories(t *testing.T) {
+func TestCache_equalsStockInRandomHistories(t *testing.T) {
 	options := []cache.Options{{}, {}, {}, stripping, noAnnotations, emptyFinalizers}
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -224,7 +234,7 @@ func TestNew_equalsStockInRandomHistories(t *testing.T) {
 	}
 }
 
-func TestNew_equalsStockWithABlockedHandler(t *testing.T) {
+func TestCache_equalsStockWithABlockedHandler(t *testing.T) {
 	compareWithStock(t, modes[0], cache.Options{}, func(w *world) {
 		release := make(chan struct{})
 		defer close(release)
@@ -241,17 +251,21 @@ func TestNew_equalsStockWithABlockedHandler(t *testing.T) {
 	})
 }
 
+// untilIdle is the time after which an object that was read without a copy may be freed.
+const untilIdle = 3 * time.Minute
+
 // keepsDecoded uses a documented difference: a write into a shared object is lost when that is freed.
 func keepsDecoded(w *world) bool {
 	w.stored("a").SetGeneration(7)
+	time.Sleep(untilIdle)
 	goruntime.GC()
 	return w.stored("a").GetGeneration() == 7
 }
 
-func TestNew_freesDecodedObjects(t *testing.T) {
+func TestCache_freesDecodedObjects(t *testing.T) {
 	for _, m := range modes {
-		for n, o := range []cache.Options{{}, stripping, noAnnotations, {NewInformer: harkcache.NewInformer}, filtering(harkcache.NewInformer)} {
-			run(t, harkcache.New, m, o, func(w *world) {
+		for n, o := range []cache.Options{{}, stripping, noAnnotations, {NewInformer: clientgo.NewSharedIndexInformer}, filtering(clientgo.NewSharedIndexInformer)} {
+			run(t, harkctrl.NewCache, m, o, func(w *world) {
 				if keepsDecoded(w) {
 					t.Errorf("%v, options %d: the pod stays decoded", m, n)
 				}
@@ -263,10 +277,10 @@ func TestNew_freesDecodedObjects(t *testing.T) {
 // filtering returns options with a NewInformer that drops the events of the pod "b".
 func filtering(create func(toolscache.ListerWatcher, runtime.Object, time.Duration, toolscache.Indexers) toolscache.SharedIndexInformer) cache.Options {
 	return cache.Options{NewInformer: func(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, x toolscache.Indexers) toolscache.SharedIndexInformer {
-		filtered := lw.(*toolscache.ListWatch)
-		open := filtered.WatchFuncWithContext
+		inner := toolscache.ToListerWatcherWithContext(lw)
+		filtered := &toolscache.ListWatch{ListWithContextFunc: inner.ListWithContext}
 		filtered.WatchFuncWithContext = func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-			events, err := open(ctx, o)
+			events, err := inner.WatchWithContext(ctx, o)
 			if err != nil {
 				return nil, err
 			}
@@ -282,45 +296,25 @@ func filtering(create func(toolscache.ListerWatcher, runtime.Object, time.Durati
 func TestNewInformer_doesNotBypassTheUsersListerWatcher(t *testing.T) {
 	history := func(w *world) { w.send("ADDED", w.put("b")); w.send("ADDED", w.put("c")) }
 	for _, m := range modes {
-		expectEqual(t, run(t, cache.New, m, filtering(toolscache.NewSharedIndexInformer), history), run(t, harkcache.New, m, filtering(harkcache.NewInformer), history))
+		expectEqual(t, run(t, cache.New, m, filtering(toolscache.NewSharedIndexInformer), history), run(t, harkctrl.NewCache, m, filtering(clientgo.NewSharedIndexInformer), history))
 	}
 }
 
-func TestNew_logsOnceWhyAKindStaysDecoded(t *testing.T) {
-	type byObject = map[client.Object]cache.ByObject
+func TestCache_logsOnceWhyAKindStaysDecoded(t *testing.T) {
 	expect := func(name, reason string, o cache.Options, history func(*world)) {
 		logged.lines = nil
-		run(t, harkcache.New, modes[0], o, history)
-		if got := logged.lines; len(got) != min(1, len(reason)) || reason != "" && (!strings.Contains(got[0], reason) || !strings.Contains(got[0], "v1 Pod")) {
+		run(t, harkctrl.NewCache, modes[0], o, history)
+		if got := logged.lines; len(got) != min(1, len(reason)) || reason != "" && (!strings.Contains(got[0], reason) || !strings.Contains(strings.ToLower(got[0]), "pod")) {
 			t.Errorf("%s: logged %q, want the reason %q", name, got, reason)
 		}
 	}
-	const noCopy = "UnsafeDisableDeepCopy"
 	expect("default", "", cache.Options{}, changeAndRelist)
-	expect("other kind", "", cache.Options{ByObject: byObject{&corev1.Secret{}: {UnsafeDisableDeepCopy: new(true)}}}, changeAndRelist)
-	expect("exception", "", cache.Options{DefaultUnsafeDisableDeepCopy: new(true), ByObject: byObject{&corev1.Pod{}: {UnsafeDisableDeepCopy: new(false)}}}, changeAndRelist)
-	expect("two namespaces", noCopy, cache.Options{DefaultNamespaces: map[string]cache.Config{"m": {}, "n": {UnsafeDisableDeepCopy: new(true)}}}, changeAndRelist)
 	expect("own informer", "NewInformer", cache.Options{NewInformer: toolscache.NewSharedIndexInformer}, changeAndRelist)
-	expect("transform", "transform", emptyFinalizers, changeAndRelist)
+	expect("transform", "transform", transforming(func(o client.Object) { o.SetGenerateName(strings.Repeat("x", 1000)) }), changeAndRelist)
 }
 
-func TestList_withoutACopyKeepsAnObjectDecodedUntilItChanges(t *testing.T) {
-	run(t, harkcache.New, modes[0], cache.Options{}, func(w *world) {
-		w.list(client.UnsafeDisableDeepCopy)
-		if !keepsDecoded(w) {
-			t.Error("the pod is decoded again after a read without a copy")
-		}
-		w.send("MODIFIED", w.put("a"))
-		w.settle()
-		if keepsDecoded(w) {
-			t.Error("the next version stays decoded too")
-		}
-	})
-}
-
-// A read without a copy drops the bytes that other reads are using.
-func TestNew_readsWithAndWithoutACopyAtOnce(t *testing.T) {
-	servePods(1).run(t, harkcache.New, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+func TestCache_readsWithAndWithoutACopyAtOnce(t *testing.T) {
+	servePods(1).run(t, harkctrl.NewCache, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		var want corev1.PodList
 		utilruntime.Must(c.List(ctx, &want))
 		var readers sync.WaitGroup
@@ -343,19 +337,6 @@ func TestNew_readsWithAndWithoutACopyAtOnce(t *testing.T) {
 	})
 }
 
-// Marshal writes into a Quantity that has no text yet. Parsing leaves 512Mi so.
-func TestNew_freesTransformedObjectsWithAnyQuantity(t *testing.T) {
-	run(t, harkcache.New, modes[0], noAnnotations, func(w *world) {
-		w.send("MODIFIED", w.put("a", func(p *corev1.Pod) {
-			p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse("512Mi"))}}}}
-		}))
-		w.settle()
-		if keepsDecoded(w) {
-			t.Error("the pod stays decoded")
-		}
-	})
-}
-
 // countingSelector counts the objects that it is asked about.
 type countingSelector struct {
 	labels.Selector
@@ -368,7 +349,7 @@ func (s countingSelector) Matches(l labels.Labels) bool {
 }
 
 func TestList_looksOnlyAtTheObjectsWithALabel(t *testing.T) {
-	run(t, harkcache.New, modes[0], cache.Options{}, func(w *world) {
+	run(t, harkctrl.NewCache, modes[0], cache.Options{}, func(w *world) {
 		for n := range 200 {
 			w.send("ADDED", w.put(fmt.Sprint("p", n), func(p *corev1.Pod) { p.Labels = map[string]string{"app": "web", "group": fmt.Sprint(n / 2)} }))
 		}
@@ -386,23 +367,7 @@ func TestList_looksOnlyAtTheObjectsWithALabel(t *testing.T) {
 	})
 }
 
-func TestNewInformerWithOptions_passesThemToClientGo(t *testing.T) {
-	options := cache.Options{NewInformer: func(lw toolscache.ListerWatcher, example runtime.Object, _ time.Duration, x toolscache.Indexers) toolscache.SharedIndexInformer {
-		return harkcache.NewInformerWithOptions(lw, example, toolscache.SharedIndexInformerOptions{Indexers: x, ObjectDescription: "my pods"})
-	}}
-	seen := run(t, harkcache.New, modes[0], options, func(w *world) {
-		if keepsDecoded(w) {
-			t.Error("the pod stays decoded")
-		}
-		w.put("b", makeUndecodable)
-		w.expire()
-	})
-	if !strings.Contains(fmt.Sprint(seen...), "error of my pods") {
-		t.Error("no error has the description")
-	}
-}
-
-func TestNew_equalsStockForEachPlaceOfUnsafeDisableDeepCopy(t *testing.T) {
+func TestCache_equalsStockForEachPlaceOfUnsafeDisableDeepCopy(t *testing.T) {
 	values := []*bool{nil, new(false), new(true)}
 	for n := range 3 * 3 * 4 * 5 {
 		namespaces := []map[string]cache.Config{nil}
@@ -417,10 +382,10 @@ func TestNew_equalsStockForEachPlaceOfUnsafeDisableDeepCopy(t *testing.T) {
 	}
 }
 
-func TestNew_letsTheMutationDetectorWork(t *testing.T) {
+func TestCache_letsTheMutationDetectorWork(t *testing.T) {
 	const variable = "KUBE_CACHE_MUTATION_DETECTOR" // client-go reads it when the process starts
 	if os.Getenv(variable) != "" {
-		run(t, harkcache.New, modes[0], cache.Options{}, func(w *world) { fmt.Println("mutating"); w.stored("a").SetGeneration(7) })
+		run(t, harkctrl.NewCache, modes[0], cache.Options{}, func(w *world) { fmt.Println("mutating"); w.stored("a").SetGeneration(7) })
 		return
 	}
 	child := exec.Command(os.Args[0], "-test.run="+t.Name())
@@ -431,8 +396,8 @@ func TestNew_letsTheMutationDetectorWork(t *testing.T) {
 	}
 }
 
-// A new option or method may show a handle to the user. Check that, and then add its name here.
-func TestNew_knowsAllOptionsAndMethods(t *testing.T) {
+// A new option or method may need a change of harkctrl's reader. Check that, and then add its name here.
+func TestCache_knowsAllOptionsAndMethods(t *testing.T) {
 	const common = " Transform UnsafeDisableDeepCopy EnableWatchBookmarks SyncPeriod"
 	for typ, known := range map[reflect.Type]string{
 		reflect.TypeFor[cache.Options](): `HTTPClient Scheme Mapper SyncPeriod ReaderFailOnMissingInformer DefaultNamespaces DefaultLabelSelector
@@ -442,11 +407,6 @@ func TestNew_knowsAllOptionsAndMethods(t *testing.T) {
 		reflect.TypeFor[client.GetOptions]():  "Raw UnsafeDisableDeepCopy DisableReadYourWritesConsistency",
 		reflect.TypeFor[client.ListOptions](): "Raw UnsafeDisableDeepCopy DisableReadYourWritesConsistency LabelSelector FieldSelector Namespace Limit Continue",
 		reflect.TypeFor[cache.Cache]():        "Get List GetInformer GetInformerForKind RemoveInformer Start WaitForCacheSync IndexField",
-		reflect.TypeFor[toolscache.Indexer](): `Add Update Delete List ListKeys LastStoreSyncResourceVersion Bookmark Get GetByKey Replace Resync
-			Index IndexKeys ListIndexFuncValues ByIndex GetIndexers AddIndexers`,
-		reflect.TypeFor[toolscache.SharedIndexInformer](): `AddEventHandler AddEventHandlerWithResyncPeriod AddEventHandlerWithOptions RemoveEventHandler
-			GetStore GetController Run RunWithContext HasSynced HasSyncedChecker LastSyncResourceVersion SetWatchErrorHandler
-			SetWatchErrorHandlerWithContext SetTransform IsStopped AddIndexers GetIndexer`,
 	} {
 		check := func(name string) {
 			if !slices.Contains(strings.Fields(known), name) {

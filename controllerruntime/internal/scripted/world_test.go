@@ -1,4 +1,5 @@
-package harkcache_test
+// Package scripted_test compares the cache of harkctrl with controller-runtime's, on servers that send any bytes.
+package scripted_test
 
 import (
 	"bytes"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"reflect"
 	goruntime "runtime"
 	"slices"
 	"strconv"
@@ -38,7 +40,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 )
 
-// logged has the lines of the logger "harkcache".
+// logged has the lines that say why a kind saves no memory.
 var logged struct {
 	sync.Mutex
 	lines []string
@@ -50,7 +52,7 @@ func TestMain(m *testing.M) {
 	log.SetLogger(funcr.New(func(name, line string) {
 		logged.Lock()
 		defer logged.Unlock()
-		if name == "harkcache" {
+		if name == "harkctrl" || strings.Contains(line, "stays decoded") {
 			logged.lines = append(logged.lines, line)
 		}
 	}, funcr.Options{}))
@@ -155,26 +157,28 @@ type world struct {
 	watch     *io.PipeWriter
 	forbidden bool
 	truncated bool            // lists break off
-	facts     map[string]bool // requests and errors; their number depends on jitter
+	failures  map[string]bool // their number depends on jitter
+	watches   map[string]bool
 	calls     map[string][]any
-	deletions []bool // for each call; the order of keys in a relist is random
+	resyncs   bool // the options have a SyncPeriod
 }
 
 // run starts a cache with the pod "a", plays a history and returns what was seen.
 func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, history func(*world)) []any {
-	w := &world{mode: m, pods: map[string]*corev1.Pod{}, facts: map[string]bool{}, calls: map[string][]any{}}
+	w := &world{mode: m, pods: map[string]*corev1.Pod{}, watches: map[string]bool{}, failures: map[string]bool{}, calls: map[string][]any{}}
 	synctest.Test(t, func(t *testing.T) {
 		w.t = t
+		w.resyncs = o.SyncPeriod != nil
 		w.put("a")
 		mapper := meta.NewDefaultRESTMapper(nil)
 		mapper.Add(podKind, meta.RESTScopeNamespace)
-		mapper.Add(corev1.SchemeGroupVersion.WithKind("Secret"), meta.RESTScopeNamespace)
+		mapper.Add(corev1.SchemeGroupVersion.WithKind("PodList"), meta.RESTScopeNamespace)
 		o.Mapper = mapper
 		if m.form == "custom" {
 			o.Scheme = customScheme
 		}
 		o.DefaultWatchErrorHandler = func(_ context.Context, r *toolscache.Reflector, err error) {
-			w.locked(func() { w.facts[fmt.Sprint("error of ", r.TypeDescription(), apierrors.ReasonForError(err))] = true })
+			w.locked(func() { w.failures[fmt.Sprint("error of ", r.TypeDescription(), apierrors.ReasonForError(err))] = true })
 		}
 		if o.HTTPClient != nil {
 			o.HTTPClient = &http.Client{Transport: w, Timeout: o.HTTPClient.Timeout}
@@ -190,12 +194,14 @@ func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, his
 		history(w)
 		w.settle()
 	})
-	return w.seen
+	return append(w.seen, w.watches)
 }
 
-// freeDecoded makes harkcache decode its objects again. The stock cache has nothing to free, and a collection is slow.
+func (w *world) isStock() bool { return strings.HasPrefix(fmt.Sprintf("%T", w.cache), "*cache.") }
+
+// freeDecoded makes Hark decode its objects again. The stock cache has nothing to free, and a collection is slow.
 func (w *world) freeDecoded() {
-	if isStock := strings.HasPrefix(fmt.Sprintf("%T", w.cache), "*cache."); !isStock {
+	if !w.isStock() {
 		goruntime.GC()
 	}
 }
@@ -210,9 +216,9 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	query := r.URL.Query()
-	query.Del("timeoutSeconds") // both are random
-	query.Del("timeout")
-	w.facts[fmt.Sprint(r.URL.Path, query, r.Header)] = true
+	if query.Has("watch") { // which lists and watches there are is up to each reflector
+		w.watches[fmt.Sprint(r.URL.Path, query["labelSelector"], query["fieldSelector"], query["allowWatchBookmarks"], r.Header)] = true
+	}
 	response := &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {runtime.ContentTypeJSON}}}
 	if w.protobuf {
 		response.Header.Set("Content-Type", runtime.ContentTypeProtobuf)
@@ -224,6 +230,8 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 		response.StatusCode = http.StatusForbidden
 	case initial && !w.streaming:
 		response.StatusCode = http.StatusUnprocessableEntity
+	case query.Has("watch") && !initial && query.Get("resourceVersion") != version: // the server has no history
+		body = w.frame("ERROR", expired)
 	case query.Has("watch"):
 		if initial {
 			for _, name := range names {
@@ -240,6 +248,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 				time.Sleep(time.Millisecond)            // http.Client's own timer fires first
 				writer.CloseWithError(context.Canceled) // as HTTP/2 may report a client's timeout
 			}
+			writer.Close()
 		})
 		w.watch, response.Body = writer, struct {
 			io.Reader
@@ -303,30 +312,51 @@ func (w *world) send(eventType string, obj runtime.Object) {
 	_, _ = w.currentWatch().Write(w.frame(eventType, obj))
 }
 
+var expired = &apierrors.NewResourceExpired("too old").ErrStatus
+
 func (w *world) expire() {
-	w.send("ERROR", &apierrors.NewResourceExpired("too old").ErrStatus)
+	w.send("ERROR", expired)
 	w.settle()
 }
 
+// handler records its calls. It turns those of the stock cache into what Hark intends: a re-created object gives a
+// deletion and an addition, and a relist gives nothing for an unchanged object.
 func (w *world) handler(name string) toolscache.ResourceEventHandler {
-	record := func(obj any, deleted bool, more any) {
+	record := func(obj any, more any) {
 		key := name + " " + must(toolscache.DeletionHandlingMetaNamespaceKeyFunc(obj))
 		w.locked(func() {
 			w.calls[key] = append(w.calls[key], snapshot(obj), snapshot(more))
-			if name == "first" {
-				w.deletions = append(w.deletions, deleted)
-			}
 		})
 	}
 	return toolscache.ResourceEventHandlerDetailedFuncs{
-		AddFunc:    func(obj any, initial bool) { record(obj, false, initial) },
-		UpdateFunc: func(old, obj any) { record(obj, false, old) },
-		DeleteFunc: func(obj any) { record(obj, true, nil) },
+		AddFunc: func(obj any, initial bool) { record(obj, initial) },
+		UpdateFunc: func(old, obj any) {
+			before := old.(client.Object)
+			switch {
+			case w.isStock() && before.GetUID() != obj.(client.Object).GetUID():
+				record(toolscache.DeletedFinalStateUnknown{Key: "n/" + before.GetName(), Obj: old}, nil)
+				record(obj, false)
+			case w.resyncs, !reflect.DeepEqual(snapshot(old), snapshot(obj)):
+				record(obj, old)
+			case !w.isStock() && reflect.DeepEqual(old, obj):
+				record(obj, old)
+			}
+		},
+		DeleteFunc: func(obj any) { record(obj, nil) },
 	}
 }
 
 // snapshot copies an object, so that the test does not keep it decoded. It also returns the original's type.
 func snapshot(v any) any {
+	if tombstone, ok := v.(toolscache.DeletedFinalStateUnknown); ok {
+		tombstone.Obj = snapshot(tombstone.Obj)
+		return tombstone
+	}
+	if pod, ok := v.(*customPod); ok { // its kind is set if a list has brought it, and the caches list at different times
+		pod = new(*pod)
+		pod.TypeMeta = metav1.TypeMeta{}
+		v = pod
+	}
 	if obj, ok := v.(runtime.Object); ok {
 		return []any{fmt.Sprintf("%T", v), obj.DeepCopyObject()}
 	}
@@ -378,13 +408,21 @@ func (w *world) stored(name string) client.Object {
 	return obj.(client.Object)
 }
 
-// settle waits for several of client-go's longest backoffs. Then it records calls, requests and reads.
+// skip is like settle, but records no errors and reads. It is for a time in which these are meant to differ.
+func (w *world) skip() {
+	time.Sleep(3 * time.Minute)
+	synctest.Wait()
+	w.locked(func() { clear(w.failures) })
+}
+
+// settle waits for several of client-go's longest backoffs. Then it records calls, errors and reads.
 func (w *world) settle() {
 	time.Sleep(3 * time.Minute)
 	synctest.Wait()
 	w.locked(func() {
-		w.see(w.calls, w.deletions, w.facts)
-		w.calls, w.deletions, w.facts = map[string][]any{}, nil, map[string]bool{}
+		w.see(w.calls, w.failures)
+		w.calls = map[string][]any{}
+		w.failures = map[string]bool{}
 	})
 	w.get("a")
 	w.list()

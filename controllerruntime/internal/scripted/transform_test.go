@@ -1,4 +1,4 @@
-package harkcache_test
+package scripted_test
 
 import (
 	"strings"
@@ -7,10 +7,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/gocampus/hark/controllerruntime/harkcache"
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 
-func TestNew_keepsAKindDecodedIfItsTransformAddsMuchText(t *testing.T) {
+func TestCache_keepsAKindDecodedIfItsTransformAddsMuchText(t *testing.T) {
 	long := strings.Repeat("x", 1000)
 	for _, test := range []struct {
 		name         string
@@ -32,7 +32,7 @@ func TestNew_keepsAKindDecodedIfItsTransformAddsMuchText(t *testing.T) {
 			w.expire()
 		}
 		for _, m := range modes {
-			run(t, harkcache.New, m, o, func(w *world) {
+			run(t, harkctrl.NewCache, m, o, func(w *world) {
 				history(w)
 				if got := keepsDecoded(w); got != test.staysDecoded {
 					t.Errorf("%s, %v: stays decoded: %v; want %v", test.name, m, got, test.staysDecoded)
