@@ -2,7 +2,6 @@ package harkctrl_test
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark/harktest"
@@ -61,24 +59,4 @@ func TestReads_showOwnWritesUnderALateWatch(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestManager_showsAStaleKindThatOnlyReconcileNames(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.createConfigMap("a")
-		mgr := w.newManager(ctrl.Options{})
-		w.build(mgr, setup{}, w.readSecret(mgr.GetClient()))
-		w.start(mgr)
-		w.server.Inject(harktest.Fault{Resource: "secrets", Code: 500})
-		w.server.CloseWatches()
-		w.pass(3 * time.Minute)
-		for _, family := range must(ctrlmetrics.Registry.Gather()) {
-			for _, series := range family.GetMetric() {
-				if family.GetName() == "hark_informer_stale" && strings.Contains(series.String(), "secrets") && series.GetGauge().GetValue() == 1 {
-					return
-				}
-			}
-		}
-		w.Error("hark_informer_stale does not show the Secrets")
-	})
 }

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/rest"
 	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -32,10 +33,13 @@ import (
 	"github.com/gocampus/hark/observe"
 )
 
+// cacheLog has the lines of the global logger in the current world. Caches use that logger.
+var cacheLog journal
+
 func TestMain(m *testing.M) {
-	utilruntime.ErrorHandlers = nil // one of them mixes real and virtual time
+	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1] // the first logs; the other mixes real and virtual time
 	klog.SetLogger(logr.Discard())
-	ctrl.SetLogger(logr.Discard())
+	ctrl.SetLogger(funcr.New(func(_, line string) { cacheLog.add("%s", line) }, funcr.Options{}))
 	m.Run()
 }
 
@@ -81,6 +85,7 @@ func (j *journal) count(text string) (n int) {
 type world struct {
 	*testing.T
 	server *harktest.Server
+	config *rest.Config // for newManager
 	began  time.Time
 	// isStock makes newManager use controller-runtime alone.
 	isStock bool
@@ -90,8 +95,22 @@ type world struct {
 
 func inWorld(t *testing.T, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		test(&world{T: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}), began: time.Now()})
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		cacheLog.take()
+		test(&world{T: t, server: server, config: server.Config(), began: time.Now()})
 	})
+}
+
+// onBoth runs a test on controller-runtime and on Hark.
+func onBoth(t *testing.T, test func(w *world)) {
+	for _, side := range []string{"stock", "Hark"} {
+		t.Run(side, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.isStock = side == "stock"
+				test(w)
+			})
+		})
+	}
 }
 
 // likeStock runs a scenario on controller-runtime and on Hark. Both must leave the same lines in world.seen, and at least one.
@@ -121,10 +140,12 @@ func (w *world) newManager(o ctrl.Options, observers ...observe.Observer) ctrl.M
 	o.Controller.SkipNameValidation = new(true)
 	o.Logger = funcr.New(func(_, line string) { w.log.add("%s", line) }, funcr.Options{})
 	if w.isStock {
-		o.Cache.NewInformer = newDrainingInformer
-		return must(ctrl.NewManager(w.server.Config(), o))
+		if o.Cache.NewInformer == nil {
+			o.Cache.NewInformer = newDrainingInformer
+		}
+		return must(ctrl.NewManager(w.config, o))
 	}
-	return must(harkctrl.NewManager(w.server.Config(), o, observers...))
+	return must(harkctrl.NewManager(w.config, o, observers...))
 }
 
 // newDrainingInformer returns client-go's informer, with watches that are read to their end. Otherwise the stock cache's watch of
@@ -197,6 +218,12 @@ func (w *world) note(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "default", Name: name} }
 
 func keyOf(name string) client.ObjectKey { return client.ObjectKey{Namespace: "default", Name: name} }
+
+func (w *world) createNamespaces(names ...string) {
+	for _, name := range names {
+		w.check(w.server.Create(w.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+	}
+}
 
 func (w *world) createConfigMap(name string) *corev1.ConfigMap {
 	c := &corev1.ConfigMap{ObjectMeta: named(name)}
