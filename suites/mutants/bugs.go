@@ -134,6 +134,12 @@ var bugs = []bug{
 	{"unreadable-part-is-empty", factory + "informer.go", "end, unreadable := i.Informer.BeginRead(namespace)", "RIGHT\nif BUG && unreadable != nil { return func() {}, nil }"},
 	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
 
+	// Own writes behind the interfaces of client-go.
+	{"skipped-state-not-replayed", informer + "store/undelivered.go", "skipped := s.overlay.takeUndelivered(e, version-1)", "RIGHT\nif BUG { skipped = nil }"},
+	{"withdrawal-not-replayed", informer + "undelivered.go", "s.replay(withdrawn.Key, stored, append(withdrawn.States, stored))", omit},
+	{"read-overtakes-write", informer + "dropin/read.go", "i.ownWrites.await(k)", omit},
+	{"deselected-write-not-shown", informer + "dropin/writes.go", "i.core.AssumeAbsence(w.Key, w.Version)", omit},
+
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "inst.selected = true", "RIGHT\nif BUG { inst.causes = nil }"},
 	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(inst.object)})", omit},
@@ -147,11 +153,15 @@ var bugs = []bug{
 // count as missed by the simulation, without the time that it takes to show that.
 var beyondSimulation = map[string]string{
 	"batch-ignored":              "suites/controller",
+	"deselected-write-not-shown": "controllerruntime/harkctrl",
 	"dropped-doubt-forgotten":    informer,
 	"floor-ignored":              informer,
+	"read-overtakes-write":       "controllerruntime/harkctrl",
 	"restore-not-reported":       "suites/controller",
 	"revoked-namespace-trusted":  "e2e/forms",
 	"routine-work-starves":       "workqueue",
+	"skipped-state-not-replayed": "controllerruntime/harkctrl",
 	"tombstone-outlives-restore": "suites/controller",
 	"valid-ignores-clock":        "replicas",
+	"withdrawal-not-replayed":    "controllerruntime/harkctrl",
 }
