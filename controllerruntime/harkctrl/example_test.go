@@ -9,6 +9,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -76,6 +77,17 @@ func ExampleWrap() {
 		log.Fatal(err)
 	}
 	if err := setupWithManager(mgr); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func ExampleNewQueue() {
+	var mgr ctrl.Manager // your manager
+	err := ctrl.NewControllerManagedBy(mgr).
+		For(&appsv1.Deployment{}).
+		WithOptions(controller.Options{MaxConcurrentReconciles: 4, NewQueue: harkctrl.NewQueue}).
+		Complete(reconciler)
+	if err != nil {
 		log.Fatal(err)
 	}
 }

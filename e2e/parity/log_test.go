@@ -14,8 +14,8 @@ import (
 const ownFailure = "the reconciler has failed"
 
 // harkWarning matches a record of slog.TextHandler that is a warning by Hark. logr has no level for warnings, so
-// all that harkctrl, its informers and harkqueue log by default counts. Records of controller-runtime have other loggers.
-var harkWarning = regexp.MustCompile(`level=(WARN|ERROR) .* side=hark\b| logger=hark(ctrl|queue)\b| logger=\S*cache .*informer=`)
+// all that harkctrl and its informers log by default counts. Records of controller-runtime have other loggers.
+var harkWarning = regexp.MustCompile(`level=(WARN|ERROR) .* side=hark\b| logger=harkctrl\b| logger=\S*cache .*informer=`)
 
 var logMessage = regexp.MustCompile(`msg=("[^"]*"|\S*)`)
 

@@ -19,7 +19,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
-	"github.com/gocampus/hark/controllerruntime/harkqueue"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -34,7 +33,7 @@ var (
 	peer      = side{"controller-runtime", buildStock}
 	harkSides = []side{
 		{"adapter", adapterWith(controller.Options{})},
-		{"adapter+queue", adapterWith(controller.Options{NewQueue: harkqueue.New})},
+		{"adapter+queue", adapterWith(controller.Options{NewQueue: harkctrl.NewQueue})},
 		{"Controller", buildController},
 	}
 )

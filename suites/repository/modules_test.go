@@ -24,7 +24,7 @@ func TestModules_moveNoOtherRequirementOfAProgram(t *testing.T) {
 			t.Skip("needs a clone")
 		}
 		const base, added = "sigs.k8s.io/controller-runtime", module + "/controllerruntime"
-		checkRequirementsStay(t, base+" v0.24.0", base, added+"/harkctrl", added+"/harkqueue")
+		checkRequirementsStay(t, base+" v0.24.0", base, added+"/harkctrl")
 	})
 }
 

@@ -1,24 +1,4 @@
-// Package harkqueue is a work queue for controller-runtime that handles new changes before a backlog, and is fair to
-// namespaces:
-//
-//	ctrl.NewControllerManagedBy(mgr).For(&appsv1.Deployment{}).
-//		WithOptions(controller.Options{NewQueue: harkqueue.New}).Complete(r)
-//
-// Changes go before the first list and resyncs, and neither starves. Namespaces share the workers' time, which
-// is the time from Get to Done. Nothing is delayed: a change is due at once, RequeueAfter is exact, and the
-// controller's RateLimiter decides the pause after each failure. The queue cannot know who has made a change, so
-// it does not detect hot loops.
-//
-// The queue has only two priorities: a request with a priority below 0 is treated like one of the first list, and any
-// other like a change. The first priority that is neither 0 nor handler.LowPriority is logged. UsePriorityQueue has no
-// effect.
-//
-// The first list runs in the order of its events, and not newest first as in a hark.Controller, because the queue does
-// not see resourceVersions.
-//
-// The metrics workqueue_… are those of controller-runtime's own queue. The depth, the adds and the unfinished
-// work are updated twice a second.
-package harkqueue
+package harkctrl
 
 import (
 	"math"
@@ -26,7 +6,6 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	"golang.org/x/time/rate"
 	clientqueue "k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
@@ -38,60 +17,43 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Options of a queue for requests of the type T. The zero value is ready to use.
-type Options[T comparable] struct {
-	// Lane assigns a request to a group, such as its tenant. All groups get an equal share of the workers' time: see
-	// workqueue.Options. Nil means the namespace for a reconcile.Request, and one lane for other types.
-	Lane func(request T) string
-	// Debounce and RetryLimit are those of workqueue.Options.
-	Debounce   time.Duration
-	RetryLimit *rate.Limiter
+// NewQueue is a value for controller.Options.NewQueue, and works with any manager. Changes go before the first list and
+// resyncs, and neither starves. Namespaces share the workers' time equally, measured from Get to Done. Only the order
+// changes: RequeueAfter is exact, and the controller's RateLimiter decides the pause after each failure.
+//
+// The result is a priorityqueue.PriorityQueue with two priorities: a request below 0 is treated like one of the first list,
+// and any other like a change. The first priority that is neither 0 nor handler.LowPriority is logged. UsePriorityQueue
+// has no effect.
+//
+// The metrics workqueue_… are those of controller-runtime's own queue. A goroutine updates the depth, the adds and the
+// unfinished work twice a second, until the queue is shut down.
+func NewQueue(name string, limiter clientqueue.TypedRateLimiter[reconcile.Request]) clientqueue.TypedRateLimitingInterface[reconcile.Request] {
+	return NewTypedQueue(name, limiter, func(r reconcile.Request) string { return r.Namespace })
 }
 
-// New is a value for controller.Options.NewQueue. The result implements priorityqueue.PriorityQueue. It has a
-// goroutine for its metrics until it is shut down. limiter must not be nil.
-func New(name string, limiter clientqueue.TypedRateLimiter[reconcile.Request]) clientqueue.TypedRateLimitingInterface[reconcile.Request] {
-	return With(Options[reconcile.Request]{})(name, limiter)
-}
-
-// With returns a function like New, with options and for any type of request. That function panics if
-// Options.RetryLimit has a burst of 0.
-func With[T comparable](o Options[T]) func(name string, limiter clientqueue.TypedRateLimiter[T]) clientqueue.TypedRateLimitingInterface[T] {
-	options := o.queueOptions()
-	return func(name string, limiter clientqueue.TypedRateLimiter[T]) clientqueue.TypedRateLimitingInterface[T] {
-		logger := log.Log.WithName("harkqueue").WithValues("controller", name)
-		q := &queue[T]{
-			inner:   workqueue.New(options),
-			limiter: limiter,
-			logger:  logger,
-			metrics: newMetrics[T](name, logger),
-			stopped: make(chan struct{}),
-		}
-		go q.metrics.updateUntil(q.stopped, q.inner)
-		return q
-	}
-}
-
-func (o Options[T]) queueOptions() workqueue.Options[T] {
-	options := workqueue.Options[T]{Fair: true, Lane: o.Lane}
-	if o.Lane == nil {
-		options.Lane, _ = any(namespaceOf).(func(T) string) // nil for other types
-	}
-	options.Debounce = o.Debounce
-	options.RetryLimit = o.RetryLimit
+// NewTypedQueue is like NewQueue for any type of request. lane assigns a request to a group, such as its tenant, and these
+// groups share the workers' time. Nil means one group.
+func NewTypedQueue[T comparable](name string, limiter clientqueue.TypedRateLimiter[T], lane func(T) string) clientqueue.TypedRateLimitingInterface[T] {
 	// A retry takes the shorter of the backoff and AddOptions.After. So the controller's limiter always decides.
-	options.Backoff = workqueue.Backoff{Base: math.MaxInt64, Max: math.MaxInt64}
-	return options
+	endless := workqueue.Backoff{Base: math.MaxInt64, Max: math.MaxInt64}
+	logger := log.Log.WithName("harkctrl").WithValues("controller", name)
+	q := &queue[T]{
+		inner:   workqueue.New(workqueue.Options[T]{Fair: true, Lane: lane, Backoff: endless}),
+		limiter: limiter,
+		logger:  logger,
+		metrics: newQueueMetrics[T](name, logger),
+		stopped: make(chan struct{}),
+	}
+	go q.metrics.updateUntil(q.stopped, q.inner)
+	return q
 }
-
-func namespaceOf(r reconcile.Request) string { return r.Namespace }
 
 // queue adapts a workqueue.Queue to priorityqueue.PriorityQueue.
 type queue[T comparable] struct {
 	inner   *workqueue.Queue[T]
 	limiter clientqueue.TypedRateLimiter[T]
 	logger  logr.Logger
-	metrics *metrics[T]
+	metrics *queueMetrics[T]
 	// stopped is closed by the first ShutDown. Get hands out nothing after that.
 	stopped       chan struct{}
 	stop          sync.Once

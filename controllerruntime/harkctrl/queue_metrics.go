@@ -1,0 +1,158 @@
+package harkctrl
+
+import (
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/go-logr/logr"
+	clientqueue "k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+
+	"github.com/gocampus/hark/workqueue"
+)
+
+// updateInterval is that of the unfinished work in controller-runtime and client-go.
+const updateInterval = 500 * time.Millisecond
+
+// queueMetrics writes to the collectors that controller-runtime has registered. It registers nothing.
+type queueMetrics[T comparable] struct {
+	depth               priorityGauge
+	adds, retries       clientqueue.CounterMetric
+	waits, durations    clientqueue.HistogramMetric
+	unfinished, longest clientqueue.SettableGaugeMetric
+
+	// The values that were last written. Only updateUntil's goroutine uses them.
+	shownAdds   uint64
+	shownDepths map[int]int // by priority
+
+	mu      sync.Mutex
+	started map[T]time.Time // of the items between Get and Done
+}
+
+func newQueueMetrics[T comparable](name string, logger logr.Logger) *queueMetrics[T] {
+	provider := stockMetricsProvider()
+	return &queueMetrics[T]{
+		depth:       newDepthGauge(provider, name, logger),
+		adds:        provider.NewAddsMetric(name),
+		retries:     provider.NewRetriesMetric(name),
+		waits:       provider.NewLatencyMetric(name),
+		durations:   provider.NewWorkDurationMetric(name),
+		unfinished:  provider.NewUnfinishedWorkSecondsMetric(name),
+		longest:     provider.NewLongestRunningProcessorSecondsMetric(name),
+		shownDepths: map[int]int{},
+		started:     map[T]time.Time{},
+	}
+}
+
+func (m *queueMetrics[T]) begin(run workqueue.Attempt[T]) {
+	m.waits.Observe(run.Waited.Seconds())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.started[run.Item] = run.Started
+}
+
+func (m *queueMetrics[T]) end(item T) {
+	m.mu.Lock()
+	started, ok := m.started[item]
+	delete(m.started, item)
+	m.mu.Unlock()
+	if ok {
+		m.durations.Observe(time.Since(started).Seconds())
+	}
+}
+
+// updateUntil updates the metrics until stopped is closed. Then it sets the gauges to 0, because a later queue
+// may have the same name.
+func (m *queueMetrics[T]) updateUntil(stopped <-chan struct{}, q *workqueue.Queue[T]) {
+	ticker := time.NewTicker(updateInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			stats := q.Stats()
+			m.countAdds(stats)
+			m.setDepths(stats)
+			m.setUnfinished(m.unfinishedWork())
+		case <-stopped:
+			m.countAdds(q.Stats())
+			m.setDepths(workqueue.Stats{})
+			m.setUnfinished(0, 0)
+			return
+		}
+	}
+}
+
+// countAdds counts an item when it is due, as controller-runtime does.
+func (m *queueMetrics[T]) countAdds(stats workqueue.Stats) {
+	for m.shownAdds < stats.Delivered+uint64(stats.Queued) {
+		m.adds.Inc()
+		m.shownAdds++
+	}
+}
+
+func (m *queueMetrics[T]) unfinishedWork() (total, longest time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, started := range m.started {
+		running := time.Since(started)
+		total += running
+		longest = max(longest, running)
+	}
+	return total, longest
+}
+
+func (m *queueMetrics[T]) setUnfinished(total, longest time.Duration) {
+	m.unfinished.Set(total.Seconds())
+	m.longest.Set(longest.Seconds())
+}
+
+// setDepths writes the numbers of queued items. Routine work has the priority handler.LowPriority, and all other work has 0.
+func (m *queueMetrics[T]) setDepths(stats workqueue.Stats) {
+	m.setDepth(handler.LowPriority, stats.QueuedRoutine)
+	m.setDepth(0, stats.Queued-stats.QueuedRoutine)
+}
+
+func (m *queueMetrics[T]) setDepth(priority, depth int) {
+	if _, exists := m.shownDepths[priority]; !exists { // so that the series exists, although no item has waited at a call
+		m.depth.Inc(priority)
+		m.depth.Dec(priority)
+	}
+	for range depth - m.shownDepths[priority] {
+		m.depth.Inc(priority)
+	}
+	for range m.shownDepths[priority] - depth {
+		m.depth.Dec(priority)
+	}
+	m.shownDepths[priority] = depth
+}
+
+// stockMetricsProvider returns controller-runtime's provider, which its API offers only as the default of an option.
+func stockMetricsProvider() clientqueue.MetricsProvider {
+	var options *priorityqueue.Opts[int]
+	priorityqueue.New("", func(o *priorityqueue.Opts[int]) { options = o }).ShutDown() // without a name it has no series
+	return options.MetricProvider
+}
+
+type priorityGauge interface {
+	Inc(priority int)
+	Dec(priority int)
+}
+
+// plainGauge adds all priorities up, in the series whose label priority is empty.
+type plainGauge struct{ gauge clientqueue.GaugeMetric }
+
+func (g plainGauge) Inc(int) { g.gauge.Inc() }
+func (g plainGauge) Dec(int) { g.gauge.Dec() }
+
+func newDepthGauge(provider clientqueue.MetricsProvider, name string, logger logr.Logger) priorityGauge {
+	// The method's result has an internal type, so no interface can name the method.
+	if method := reflect.ValueOf(provider).MethodByName("NewDepthMetricWithPriority"); method.IsValid() {
+		if gauge, ok := reflect.TypeAssert[priorityGauge](method.Call([]reflect.Value{reflect.ValueOf(name)})[0]); ok {
+			return gauge
+		}
+	}
+	logger.Error(nil, "workqueue_depth has an empty label priority with this version of controller-runtime")
+	return plainGauge{provider.NewDepthMetric(name)}
+}
