@@ -118,7 +118,7 @@ var bugs = []bug{
 
 	// Views and shared decodes.
 	{"views-always-equal", "internal/informer/view/view.go", "reflect.DeepEqual(before, after)", always},
-	{"taken-object-stays-shared", "internal/informer/decoded/values.go", "delete(recent.byObject, object)\n\treturn r.value", "if !BUG { delete(c.results, k) }\nreturn r.value"},
+	{"taken-object-stays-shared", "internal/informer/decoded/values.go", "delete(recent.byObject, object)\n\treturn r.value", "if !BUG { delete(recent.byObject, object) }\nreturn r.value"},
 
 	// The scope.
 	{"reconcile-pins-no-part", core + "reconcile.go", "r.unpin = unpin", "if BUG { unpin(); unpin = func() {} }\nRIGHT"},
