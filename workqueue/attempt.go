@@ -75,8 +75,7 @@ func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil 
 func (p *Pool[T]) runAttempt(runs context.Context, item T, worker string) {
 	r := p.queue.newAttempt(item)
 	r.Err = errGoexit
-	run := &activeRun[T]{Running: Running[T]{Item: item, Started: r.Started}, worker: worker}
-	if !p.beginAttempt(run) {
+	if !p.beginAttempt(item, worker, r.Started) {
 		return
 	}
 	ctx, cancel := runs, context.CancelFunc(func() {})
@@ -114,16 +113,14 @@ func AttemptOf[T comparable](ctx context.Context) (Attempt[T], bool) {
 // beginAttempt records the start of a run. It returns false for an item that is running already:
 // the queue hands it out if the function has called Done itself. The item is then queued after its
 // run.
-func (p *Pool[T]) beginAttempt(run *activeRun[T]) bool {
+func (p *Pool[T]) beginAttempt(item T, worker string, started time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if earlier := p.running[run.Item]; earlier != nil {
-		earlier.again = true
-		return false
+	hasBegun := p.runs.Begin(item, worker, started)
+	if !hasBegun {
+		p.again[item] = true
 	}
-	p.running[run.Item] = run
-	run.watchdog = time.AfterFunc(min(p.stuckAfter(), p.allBusyAfter), func() { p.inspect(run) })
-	return true
+	return hasBegun
 }
 
 // finishAttempt decides whether the item runs again. It changes the queue before it calls
@@ -165,13 +162,13 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	run := p.running[r.Item]
-	delete(p.running, r.Item)
-	run.watchdog.Stop()
+	again = p.again[r.Item]
+	delete(p.again, r.Item)
 	s := &p.counts
 	switch r.Outcome {
 	case outcome.Skipped, outcome.Waiting:
-		return run.again
+		p.runs.End(r.Item, 0, false) // it counts as no timeout either
+		return again
 	case Succeeded:
 		s.Succeeded++
 	case Requeued:
@@ -187,15 +184,12 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 		}
 	}
 	s.Runs++
-	p.countTimeout(run, r.Duration)
-	if r.Err == nil {
-		p.longestSuccess = min(max(p.longestSuccess, r.Duration), maxUsualDuration)
-	}
+	p.runs.End(r.Item, r.Duration, r.Err == nil)
 	if failed {
 		s.Failures++
 	}
 	if panicked {
 		s.Panics++
 	}
-	return run.again
+	return again
 }

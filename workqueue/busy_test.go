@@ -17,7 +17,7 @@ func startBusy(t *testing.T, after time.Duration, work func(item string), items 
 		work(item)
 		return Result{}, nil
 	}, PoolOptions[string]{Logger: slog.New(slog.DiscardHandler), OnAllBusy: func(runs []Running[string]) { reports <- runs }, DrainTimeout: time.Hour})
-	pool.allBusyAfter = after
+	pool.runs.AllBusyAfter = after
 	for _, item := range items {
 		pool.Queue().Add(item)
 	}
@@ -35,7 +35,7 @@ func sleepAsNamed(item string) {
 func TestPool_describesWorkersThatAreAllBusyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		pool, reports := startBusy(t, allBusyAfter, sleepAsNamed, "4m", "10s", "3m")
+		pool, reports := startBusy(t, 30*time.Second, sleepAsNamed, "4m", "10s", "3m")
 		time.Sleep(39 * time.Second)
 		if since := pool.Stats().AllBusySince; !since.IsZero() || len(reports) > 0 {
 			t.Errorf("all are busy since %v, though one has finished 29 s ago", since)
@@ -54,7 +54,7 @@ func TestPool_describesWorkersThatAreAllBusyOnce(t *testing.T) {
 
 func TestPool_takesWorkThatIsAlwaysSlowForNotStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pool, _ := startBusy(t, allBusyAfter, sleepAsNamed, "8m")
+		pool, _ := startBusy(t, 30*time.Second, sleepAsNamed, "8m")
 		time.Sleep(9 * time.Minute)
 		pool.Queue().Add("20m")
 		for _, isStuck := range []bool{false, true} {

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/stuck"
 )
 
 // PoolOptions of a pool. The zero value is ready to use.
@@ -48,18 +48,13 @@ type Pool[T comparable] struct {
 	fn      func(context.Context, T) (Result, error)
 	options PoolOptions[T]
 	timeout error // the cause when PoolOptions.Timeout ends a context
-	// allBusyAfter is the constant, unless a test has lowered it: a deadlock of mutexes stops virtual time.
-	allBusyAfter time.Duration
+	runs    *stuck.Detector[T]
 
 	mu          sync.Mutex // guards the fields below
 	started     bool       // Run was called
-	running     map[T]*activeRun[T]
-	interrupted []T // since Run began
+	again       map[T]bool // running items that the queue has delivered again
+	interrupted []T        // since Run began
 	counts      Counts
-	// longestSuccess is the duration of the longest run that has returned no error.
-	longestSuccess time.Duration
-	// stacksTaken and allBusyReported are when inspect has last done so, or zero.
-	stacksTaken, allBusyReported time.Time
 }
 
 // NewPool returns a pool. It starts nothing. fn does the work for one item. It should return soon
@@ -81,9 +76,8 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 		fn:      fn,
 		options: o,
 		timeout: fmt.Errorf("%w of %v", ErrTimeout, o.Timeout),
-		running: map[T]*activeRun[T]{},
-
-		allBusyAfter: allBusyAfter,
+		runs:    newDetector(&o),
+		again:   map[T]bool{},
 	}
 }
 
@@ -112,7 +106,7 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 	if !isClosedWithin(ended, p.options.DrainTimeout) {
 		interrupt(ErrDrainTimeout)
 		if !isClosedWithin(ended, p.options.StuckGrace) {
-			p.reportAllAsStuck()
+			p.runs.ReportAll()
 		}
 	}
 	return p.endRun()
@@ -130,16 +124,6 @@ func isClosedWithin(c <-chan struct{}, limit time.Duration) bool {
 	}
 }
 
-func (p *Pool[T]) reportAllAsStuck() {
-	p.mu.Lock()
-	runs := slices.Collect(maps.Values(p.running))
-	p.mu.Unlock()
-	profile := goroutineProfile() // one for each run would delay the return of Run by seconds
-	for _, run := range runs {
-		p.reportStuck(run, profile)
-	}
-}
-
 func (p *Pool[T]) beginRun() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,14 +137,14 @@ func (p *Pool[T]) beginRun() bool {
 func (p *Pool[T]) endRun() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var stuck []T
-	for _, run := range p.runningLocked() {
-		stuck = append(stuck, run.Item)
+	var running []T
+	for _, run := range p.runs.Stats().Running {
+		running = append(running, run.Item)
 	}
-	if len(p.interrupted)+len(stuck) == 0 {
+	if len(p.interrupted)+len(running) == 0 {
 		return nil
 	}
-	return &DrainError[T]{Left: slices.Concat(p.interrupted, stuck), Stuck: stuck}
+	return &DrainError[T]{Left: slices.Concat(p.interrupted, running), Stuck: running}
 }
 
 // runWorker runs items until ctx ends or the queue is shut down. The contexts of the runs
@@ -172,7 +156,7 @@ func (p *Pool[T]) runWorker(ctx, runs context.Context, name string, workers *syn
 			workers.Go(func() { p.runWorker(ctx, runs, name, workers) })
 		}
 	}()
-	labelled := labelWorker(runs, name)
+	labelled := stuck.LabelWorker(runs, name)
 	for {
 		item, err := p.queue.GetContext(ctx)
 		if err != nil {
@@ -238,15 +222,8 @@ type PoolStats[T comparable] struct {
 func (p *Pool[T]) Stats() PoolStats[T] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return PoolStats[T]{Counts: p.counts, Workers: p.options.Workers, Running: p.runningLocked(), AllBusySince: p.allBusySince()}
-}
-
-// runningLocked returns the runs that have not ended, the oldest first.
-func (p *Pool[T]) runningLocked() []Running[T] {
-	var running []Running[T]
-	for _, run := range p.running {
-		running = append(running, run.Running)
-	}
-	slices.SortFunc(running, func(a, b Running[T]) int { return a.Started.Compare(b.Started) })
-	return running
+	runs := p.runs.Stats()
+	stats := PoolStats[T]{Counts: p.counts, Workers: runs.Workers, Running: asRunning(runs.Running), AllBusySince: runs.AllBusySince}
+	stats.Timeouts = runs.Timeouts
+	return stats
 }

@@ -15,6 +15,7 @@ const module = "github.com/gocampus/hark"
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
 	{"internal/outcome", "internal/queueing", "internal/membership", "internal/chans", "internal/logs", "internal/informer/restore", "internal/informer/dedup", "internal/informer/placement", "internal/controller/expiring"},
+	{"internal/stuck"},
 	{"workqueue", "internal/key", "replicas/internal/lease", "kube/internal/bounded", "internal/display/diff",
 		"internal/display/podstatus", "internal/probes", "internal/display/redact", "internal/client/renew", "internal/sleep", "internal/display/dashapi"},
 	{"internal/informer/wire"},

@@ -1,0 +1,326 @@
+// Package stuck finds the runs of workers that do not return, and their stacks. workqueue.Running has the rules.
+package stuck
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/logs"
+)
+
+const (
+	// stuckWithoutTimeout is how long a run without a timeout may always take before it is reported.
+	stuckWithoutTimeout = 5 * time.Minute
+	// maxUsualDuration bounds Detector.longestSuccess, because one call that has hung for hours says nothing about the others.
+	maxUsualDuration = 30 * time.Minute
+	// allBusyAfter is how long all workers must be busy with the same runs before the detector looks at their stacks.
+	allBusyAfter = 30 * time.Second
+	// allBusyPause is the time between two reports of that, because it is usual for a pool with slow work.
+	allBusyPause = 10 * time.Minute
+)
+
+// Run is a workqueue.Running.
+type Run[T comparable] struct {
+	Item    T
+	Started time.Time
+	Stuck   bool
+	Stack   string
+}
+
+// Options are those of workqueue.PoolOptions, without defaults.
+type Options[T comparable] struct {
+	Timeout, StuckGrace time.Duration
+	Logger              *slog.Logger
+	OnStuck             func(Run[T])
+	OnAllBusy           func([]Run[T])
+	// Caller ends the name of the function that calls the user's. It tells a worker from the goroutines that its run has started.
+	Caller string
+}
+
+// Detector watches the runs of one set of workers. It is safe for concurrent use.
+type Detector[T comparable] struct {
+	// AllBusyAfter may be lowered by a test before the first run: a deadlock of mutexes stops virtual time.
+	AllBusyAfter time.Duration
+	options      Options[T]
+
+	mu       sync.Mutex
+	workers  int // 0 while the number is not known
+	running  map[T]*activeRun[T]
+	timeouts uint64
+	// longestSuccess is the duration of the longest run that has returned no error.
+	longestSuccess time.Duration
+	// stacksTaken and allBusyReported are when inspect has last done so, or zero.
+	stacksTaken, allBusyReported time.Time
+}
+
+// New returns a detector.
+func New[T comparable](o Options[T]) *Detector[T] {
+	return &Detector[T]{AllBusyAfter: allBusyAfter, options: o, running: map[T]*activeRun[T]{}}
+}
+
+// SetWorkers sets the number of workers. Until then they are never all busy.
+func (d *Detector[T]) SetWorkers(n int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.workers = n
+}
+
+// Begin notes that a worker of LabelWorker begins a run. It returns false, and does nothing, if the item is running.
+func (d *Detector[T]) Begin(item T, worker string, started time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.running[item] != nil {
+		return false
+	}
+	run := &activeRun[T]{Run: Run[T]{Item: item, Started: started}, worker: worker}
+	d.running[item] = run
+	run.watchdog = time.AfterFunc(min(d.stuckAfter(), d.AllBusyAfter), func() { d.inspect(run) })
+	return true
+}
+
+// End notes the end of a run that has begun.
+func (d *Detector[T]) End(item T, duration time.Duration, hasSucceeded bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	run := d.running[item]
+	delete(d.running, item)
+	run.watchdog.Stop()
+	d.countTimeout(run, duration)
+	if hasSucceeded {
+		d.longestSuccess = min(max(d.longestSuccess, duration), maxUsualDuration)
+	}
+}
+
+// Stats are a part of workqueue.PoolStats.
+type Stats[T comparable] struct {
+	Workers      int
+	Running      []Run[T]
+	AllBusySince time.Time
+	Timeouts     uint64
+}
+
+// Stats returns the current state.
+func (d *Detector[T]) Stats() Stats[T] {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return Stats[T]{d.workers, d.runningLocked(), d.allBusySince(), d.timeouts}
+}
+
+// runningLocked returns the runs that have not ended, the oldest first.
+func (d *Detector[T]) runningLocked() []Run[T] {
+	var running []Run[T]
+	for _, run := range d.running {
+		running = append(running, run.Run)
+	}
+	slices.SortFunc(running, func(a, b Run[T]) int { return a.Started.Compare(b.Started) })
+	return running
+}
+
+// ReportAll marks and reports all runs as stuck.
+func (d *Detector[T]) ReportAll() {
+	d.mu.Lock()
+	runs := slices.Collect(maps.Values(d.running))
+	d.mu.Unlock()
+	profile := goroutineProfile() // one for each run would take seconds
+	for _, run := range runs {
+		d.reportStuck(run, profile)
+	}
+}
+
+// activeRun is a run that has not ended. Detector.mu guards it.
+type activeRun[T comparable] struct {
+	Run[T]
+	worker   string      // the value of workerLabel
+	watchdog *time.Timer // calls inspect
+	timedOut bool        // it is in Stats.Timeouts
+}
+
+// stuckAfter returns the duration from which a run is stuck. The caller holds mu.
+func (d *Detector[T]) stuckAfter() time.Duration {
+	if d.options.Timeout > 0 {
+		return d.options.Timeout + d.options.StuckGrace
+	}
+	return max(stuckWithoutTimeout, 2*d.longestSuccess)
+}
+
+// allBusySince returns Stats.AllBusySince. The caller holds mu.
+func (d *Detector[T]) allBusySince() (since time.Time) {
+	for _, run := range d.running {
+		if run.Started.After(since) {
+			since = run.Started
+		}
+	}
+	areAllBusy := d.workers > 0 && len(d.running) >= d.workers
+	if !areAllBusy || time.Since(since) < d.AllBusyAfter {
+		return time.Time{}
+	}
+	return since
+}
+
+// inspect looks at a run that takes long. Its watchdog calls it until the run has ended, or has reached stuckAfter.
+func (d *Detector[T]) inspect(run *activeRun[T]) {
+	d.mu.Lock()
+	if d.running[run.Item] != run {
+		d.mu.Unlock()
+		return
+	}
+	left := d.stuckAfter() - time.Since(run.Started)
+	if left > 0 {
+		run.watchdog.Reset(min(left, d.AllBusyAfter))
+	}
+	needsStacks := !d.allBusySince().IsZero() && time.Since(d.stacksTaken) >= d.AllBusyAfter
+	if needsStacks {
+		d.stacksTaken = time.Now()
+	}
+	d.mu.Unlock()
+	if left > 0 && !needsStacks {
+		return
+	}
+	profile := goroutineProfile()
+	if left <= 0 {
+		d.reportStuck(run, profile)
+	}
+	if needsStacks {
+		d.reportAllBusy(profile)
+	}
+}
+
+// reportStuck marks and reports a run, unless that has ended or is marked already. profile is from goroutineProfile.
+func (d *Detector[T]) reportStuck(run *activeRun[T], profile []string) {
+	stack := d.workerStack(profile, run.worker)
+	d.mu.Lock()
+	isRunning := d.running[run.Item] == run
+	becameStuck := isRunning && !run.Stuck
+	if becameStuck {
+		run.Stuck = true
+		run.Stack = stack
+	}
+	if isRunning {
+		d.countTimeout(run, time.Since(run.Started)) // the run may never end
+	}
+	stuck := run.Run
+	d.mu.Unlock()
+	if !becameStuck {
+		return
+	}
+	d.options.Logger.Error("work is stuck", "item", stuck.Item, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)
+	if d.options.OnStuck != nil {
+		d.options.OnStuck(stuck)
+	}
+}
+
+// reportAllBusy gives each run its stack, and reports them if that is due.
+func (d *Detector[T]) reportAllBusy(profile []string) {
+	runs := d.noteStacks(profile)
+	if runs == nil {
+		return
+	}
+	busy := make([]logs.Run, len(runs))
+	for i, run := range runs {
+		busy[i] = logs.Run{Key: fmt.Sprint(run.Item), Started: run.Started, IsStuck: run.Stuck, Stack: run.Stack}
+	}
+	logs.AllBusy(d.options.Logger, busy)
+	if d.options.OnAllBusy != nil {
+		d.options.OnAllBusy(runs)
+	}
+}
+
+// noteStacks gives each run its stack, and marks all as stuck if all wait for a mutex. It returns the runs if a report is due.
+func (d *Detector[T]) noteStacks(profile []string) []Run[T] {
+	d.mu.Lock()
+	runs := slices.Collect(maps.Values(d.running))
+	d.mu.Unlock()
+	stacks := make([]string, len(runs))
+	allWait := true
+	for i, run := range runs {
+		stacks[i] = d.workerStack(profile, run.worker)
+		allWait = allWait && waitsForMutex(stacks[i])
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	since := d.allBusySince()
+	isUnreported := func(run *activeRun[T]) bool { return !run.Stuck }
+	if since.IsZero() || !slices.ContainsFunc(runs, isUnreported) {
+		return nil
+	}
+	isLong := time.Since(since) >= 2*d.longestSuccess
+	isDeadlock := allWait && isLong && d.options.Timeout <= 0
+	for i, run := range runs {
+		if !run.Stuck {
+			run.Stack = stacks[i]
+			run.Stuck = isDeadlock
+		}
+	}
+	if !isDeadlock && time.Since(d.allBusyReported) < allBusyPause {
+		return nil
+	}
+	d.allBusyReported = time.Now()
+	return d.runningLocked()
+}
+
+// waitsForMutex reports whether the innermost call of a stack waits for a sync.Mutex or a sync.RWMutex.
+func waitsForMutex(stack string) bool {
+	innermost, _, _ := strings.Cut(stack, "\n")
+	return strings.Contains(innermost, "runtime_Semacquire") && strings.Contains(innermost, "Mutex")
+}
+
+// countTimeout counts a run once if it has reached Options.Timeout. The caller holds mu.
+func (d *Detector[T]) countTimeout(run *activeRun[T], duration time.Duration) {
+	isOverdue := d.options.Timeout > 0 && duration >= d.options.Timeout
+	if isOverdue && !run.timedOut {
+		run.timedOut = true
+		d.timeouts++
+	}
+}
+
+// workerLabel is the name of the profiler's label that identifies a worker's goroutine.
+const workerLabel = "workqueue_worker"
+
+// LabelWorker gives the calling goroutine a label, and returns a context with it.
+func LabelWorker(ctx context.Context, worker string) context.Context {
+	ctx = pprof.WithLabels(ctx, pprof.Labels(workerLabel, worker))
+	pprof.SetGoroutineLabels(ctx)
+	return ctx
+}
+
+// goroutineProfile returns the records of the profile of all goroutines. It takes milliseconds.
+func goroutineProfile() []string {
+	var profile strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder never fails
+	return strings.Split(profile.String(), "\n\n")
+}
+
+// workerStack returns the calls of the run on a worker.
+func (d *Detector[T]) workerStack(profile []string, worker string) string {
+	label := fmt.Sprintf("%q:%q", workerLabel, worker)
+	var stack string
+	for _, record := range profile {
+		// Goroutines that a run has started have the label too.
+		if strings.Contains(record, label) && (stack == "" || strings.Contains(record, d.options.Caller+"+0x")) {
+			stack = formatCalls(record)
+		}
+	}
+	return cmp.Or(stack, "unknown: the run has replaced the profiler's labels")
+}
+
+// formatCalls returns the calls in a record of the profile. Each is a line "#	ADDRESS	FUNCTION	FILE:LINE".
+func formatCalls(record string) string {
+	var calls strings.Builder
+	for line := range strings.SplitSeq(record, "\n") {
+		columns := strings.FieldsFunc(line, func(r rune) bool { return r == '\t' })
+		if len(columns) == 4 {
+			function, _, _ := strings.Cut(columns[2], "+0x")
+			fmt.Fprintf(&calls, "%s\n\t%s\n", function, columns[3])
+		}
+	}
+	return calls.String()
+}
