@@ -25,8 +25,10 @@ type Status struct {
 	Waiting string
 	// Informers are all that it uses. Those of its own kind come first.
 	Informers []Informer
-	// InformersOnly is set for informers without a queue. The fields below are then zero.
+	// InformersOnly is set for informers without a queue. Of the fields below, only Unobserved and AwaitsElection then apply.
 	InformersOnly bool
+	// Unobserved are controllers of the process that observers do not see.
+	Unobserved []Unobserved
 	// Replicas is the state of the leader election. It has no Leases if there is none. After this process has acquired a
 	// Lease, and until its caches are known to be current, the Lease is not Working and has the reason CatchingUp.
 	Replicas replicas.Status
@@ -48,6 +50,12 @@ type Status struct {
 	Looping int
 	// Fights are those that have gone on in the last minute, the oldest first, and 1,000 at most.
 	Fights []Fight
+}
+
+// Unobserved is a controller of which only the numbers of its reconciles are known.
+type Unobserved struct {
+	Name           string
+	Runs, Failures int
 }
 
 // Fight describes an object whose reconcile makes the same change again and again, because another writer keeps undoing

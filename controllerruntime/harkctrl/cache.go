@@ -3,7 +3,6 @@ package harkctrl
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -26,12 +25,10 @@ import (
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/gocampus/hark/clientgo"
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer/dropin"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
-	"github.com/gocampus/hark/watch"
 )
 
 // NewCache is like cache.New, with the same options and errors, and Hark's informers. It is for a program that wraps
@@ -49,6 +46,7 @@ func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 		return nil, fmt.Errorf("harkctrl: %w", err)
 	}
 	c := &harkCache{options: o, byObject: map[schema.GroupVersionKind]cache.ByObject{}, metrics: collector}
+	c.failed = map[schema.GroupVersionKind]failedKind{}
 	c.client, err = newClient(config, o.HTTPClient)
 	if err != nil {
 		return nil, fmt.Errorf("harkctrl: %w", err)
@@ -80,6 +78,7 @@ type harkCache struct {
 
 	mu        sync.Mutex
 	informers []*dropin.Informer // until their Run returns
+	failed    map[schema.GroupVersionKind]failedKind
 }
 
 // setDefaults sets the defaults of cache.New that this package needs too.
@@ -177,39 +176,26 @@ func (c *harkCache) Start(ctx context.Context) error {
 	defer running.Wait()
 	observing, stop := context.WithCancel(ctx)
 	defer stop()
-	observers := []observe.Observer{c.metrics}
-	if settings := settingsOf(ctx); settings != nil {
-		observers = append(observers, settings.observers...)
-	}
-	for _, observer := range observers {
-		if hooks := observer.Attach(observedCache{c}); hooks.Run != nil {
+	settings := cmp.Or(settingsOf(ctx), new(managerSettings))
+	settings.cache.CompareAndSwap(nil, c)
+	for _, hooks := range c.attach(settings, observedCache{c, settings}) {
+		if hooks.Connected != nil {
+			hooks.Connected(c.client)
+		}
+		if hooks.Run != nil {
 			running.Go(func() { hooks.Run(observing) })
 		}
 	}
 	return c.Cache.Start(ctx)
 }
 
-// observedCache implements observe.Controller for the informers of a cache.
-type observedCache struct{ cache *harkCache }
-
-func (o observedCache) Status() observe.Status {
-	o.cache.mu.Lock()
-	informers := slices.Clone(o.cache.informers)
-	o.cache.mu.Unlock()
-	s := observe.Status{Name: "cache", Synced: true, InformersOnly: true}
-	for _, i := range informers {
-		s.Informers = append(s.Informers, observe.Informer{
-			Name: i.Name(), Kind: i.Kind(), Options: i.Selection().Options(), InformerStatus: i.Status(), All: i.Core().Store().All(),
-		})
-		s.Synced = s.Synced && i.HasSynced()
+// attach attaches the metrics and the observers of a manager.
+func (c *harkCache) attach(settings *managerSettings, to observe.Controller) []observe.Hooks {
+	hooks := []observe.Hooks{c.metrics.Attach(to)}
+	for _, observer := range settings.observers {
+		if observer != c.metrics {
+			hooks = append(hooks, observer.Attach(to))
+		}
 	}
-	if !s.Synced {
-		s.Waiting = controller.WaitingFor(s.Informers)
-	}
-	return s
+	return hooks
 }
-
-func (observedCache) Keys() []observe.KeyStatus              { return nil }
-func (observedCache) Objects(func(watch.Key) bool)           {}
-func (observedCache) Object(watch.Key) (*watch.Object, bool) { return nil, false }
-func (observedCache) Requeue(watch.Key) error                { return errors.New("harkctrl: a cache has no queue") }

@@ -3,16 +3,20 @@ package harkctrl
 import (
 	"context"
 	"net/http"
+	"sync"
+	"sync/atomic"
 
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer/dropin"
 	"github.com/gocampus/hark/observe"
 )
 
 // NewManager is like manager.New, with the same options and errors. It returns controller-runtime's own manager, with
-// the cache of [NewCache]. observers, such as the dashboard of package observe/dash, see the informers of that cache.
+// the cache of [NewCache]. observers, such as the dashboard of package observe/dash, see the informers of that cache,
+// the objects of each controller with a [Wrapper], and the counts of the other controllers.
 //
 // Reads show the writes of all clients that are made from the manager's GetConfig or GetHTTPClient, but not from config
 // itself. If the options have a NewCache, let that function call [NewCache] in the place of cache.New.
@@ -32,7 +36,12 @@ func NewManager(config *rest.Config, options manager.Options, observers ...obser
 	}
 	shared := &managerSettings{observers: observers, options: options}
 	options.BaseContext = shared.baseContext
-	return manager.New(config, options)
+	mgr, err := manager.New(config, options)
+	if err != nil {
+		return nil, err
+	}
+	shared.elected = mgr.Elected()
+	return mgr, nil
 }
 
 // managerSettings are the arguments of NewManager. Caches and wrappers find them in the context of their start, so the
@@ -40,6 +49,13 @@ func NewManager(config *rest.Config, options manager.Options, observers ...obser
 type managerSettings struct {
 	observers []observe.Observer
 	options   manager.Options
+	elected   <-chan struct{}
+	cache     atomic.Pointer[harkCache] // the first one that has started
+	wrapped   sync.Map                  // has the name of each controller with a Wrapper
+}
+
+func (s *managerSettings) awaitsElection() bool {
+	return s.options.LeaderElection && !chans.IsClosed(s.elected)
 }
 
 type settingsKey struct{}

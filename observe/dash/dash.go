@@ -55,7 +55,7 @@ type Dashboard struct {
 	mu          sync.Mutex // guards the fields below
 	controllers []*recorder
 	stopped     bool // the only controller has stopped
-	informers   []*standaloneInformer
+	informers   []*informerSet
 }
 
 // New returns a dashboard that shows nothing yet.
@@ -100,13 +100,9 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 		}
 	}
 	hooks := observe.Hooks{Changed: d.writers.count, Connected: offerClient}
-	var samplers []func(context.Context)
+	var takeSamples func(context.Context)
 	if status := c.Status(); status.InformersOnly {
-		for i := range status.Informers {
-			samplers = append(samplers, func(ctx context.Context) {
-				d.ShowInformer(ctx, func() observe.Informer { return c.Status().Informers[i] })
-			})
-		}
+		takeSamples = func(ctx context.Context) { d.showInformers(ctx, c.Status) }
 	} else {
 		r := d.addController(status.Name, c)
 		hooks.Started = r.runStarted
@@ -120,18 +116,16 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 			r.client.CompareAndSwap(nil, client)
 			offerClient(client)
 		}
-		samplers = append(samplers, func(ctx context.Context) {
+		takeSamples = func(ctx context.Context) {
 			r.takeSamples(ctx)
 			r.unsubscribeFromWrites()
 			d.removeController(r)
-		})
+		}
 	}
 	hooks.Run = func(ctx context.Context) {
 		var sampling sync.WaitGroup
 		defer sampling.Wait()
-		for _, takeSamples := range samplers {
-			sampling.Go(func() { takeSamples(ctx) })
-		}
+		sampling.Go(func() { takeSamples(ctx) })
 		select {
 		case client := <-clients:
 			d.AskServer(ctx, client)

@@ -1,9 +1,11 @@
 package dash
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -18,9 +20,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// standaloneInformer is an informer that no controller uses.
-type standaloneInformer struct {
-	status  func() observe.Informer
+// informerSet has informers without a controller. They may come and go.
+type informerSet struct {
+	status  func() observe.Status
 	samples samples
 }
 
@@ -30,19 +32,53 @@ func (d *Dashboard) ShowInformer(ctx context.Context, status func() observe.Info
 	if d == nil {
 		return
 	}
-	l := &standaloneInformer{status: status}
+	d.showInformers(ctx, func() observe.Status { return observe.Status{Informers: []observe.Informer{status()}} })
+}
+
+func (d *Dashboard) showInformers(ctx context.Context, status func() observe.Status) {
+	l := &informerSet{status: status}
 	d.mu.Lock()
 	d.informers = append(d.informers, l)
 	d.mu.Unlock()
 	defer func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.informers = slices.DeleteFunc(d.informers, func(other *standaloneInformer) bool { return other == l })
+		d.informers = slices.DeleteFunc(d.informers, func(other *informerSet) bool { return other == l })
 	}()
 	wait.NonSlidingUntil(func() {
-		s := informerDocument(status())
-		l.samples.add(sample{time: time.Now(), events: map[string]uint64{informerID(&s): s.Counts.Events}})
+		events := map[string]uint64{}
+		for _, i := range status().Informers {
+			events[informerID(new(informerDocument(i)))] = i.Reflector.Counts.Events
+		}
+		l.samples.add(sample{time: time.Now(), events: events})
 	}, step, ctx.Done())
+}
+
+// maxUnobserved limits the controllers that the notice "unobserved" names.
+const maxUnobserved = 10
+
+// unobservedNotices rule out an all-clear for controllers that the dashboard does not see.
+func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []dashapi.Attention) {
+	_, sets := d.controllersAndInformers()
+	byName := map[string]dashapi.Unobserved{}
+	isStandby := false
+	for _, set := range sets {
+		status := set.status()
+		isStandby = isStandby || status.AwaitsElection
+		for _, c := range status.Unobserved {
+			byName[c.Name] = dashapi.Unobserved(c)
+		}
+	}
+	if isStandby && !slices.ContainsFunc(shown, func(c dashapi.Controller) bool { return c.State == standby }) {
+		notices = append(notices, dashapi.Attention{Code: "not-elected", Controllers: []string{d.options.Program}, Since: d.started})
+	}
+	if len(byName) == 0 {
+		return notices
+	}
+	all := slices.SortedFunc(maps.Values(byName), func(a, b dashapi.Unobserved) int {
+		return cmp.Or(b.Failures-a.Failures, cmp.Compare(a.Name, b.Name))
+	})
+	return append(notices, dashapi.Attention{Code: "unobserved", Keys: len(all), Unobserved: all[:min(len(all), maxUnobserved)]})
 }
 
 // informerDocument converts the state of an informer for the documents.

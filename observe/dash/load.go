@@ -100,8 +100,10 @@ func (d *Dashboard) readableInformers() map[string]observe.Informer {
 			add(i)
 		}
 	}
-	for _, i := range informers {
-		add(i.status())
+	for _, set := range informers {
+		for _, i := range set.status().Informers {
+			add(i)
+		}
 	}
 	return readable
 }

@@ -10,7 +10,7 @@ import (
 
 // controllersAndInformers returns the controllers and informers, in the order in which they were
 // added.
-func (d *Dashboard) controllersAndInformers() ([]*recorder, []*standaloneInformer) {
+func (d *Dashboard) controllersAndInformers() ([]*recorder, []*informerSet) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.controllers), slices.Clone(d.informers)
@@ -36,6 +36,7 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 	slices.SortStableFunc(s.Runs, func(a, b dashapi.Run) int { return b.Ended.Compare(a.Ended) })
 	s.Runs = s.Runs[:min(len(s.Runs), maxLast)]
 	s.Attention, s.Notices = findProblems(&s, controllers)
+	s.Notices = append(s.Notices, d.unobservedNotices(s.Controllers)...)
 	s.Moves = lastMoves(controllers)
 	s.Load = d.loadDocument()
 	return s
@@ -72,9 +73,11 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 		}
 	}
 	for _, l := range informers {
-		s := informerDocument(l.status())
-		s.Handlers = []dashapi.Handler{} // these handlers belong to no controller
-		add(s, l.samples.all())
+		for _, i := range l.status().Informers {
+			s := informerDocument(i)
+			s.Handlers = []dashapi.Handler{} // these handlers belong to no controller
+			add(s, l.samples.all())
+		}
 	}
 	for i := range list {
 		s := &list[i]

@@ -107,6 +107,8 @@ type Attention struct {
 	//
 	// The codes of notices are stopped, starting, not-elected, taking-over, all-busy, slow, catching-up, backlog and missing-object.
 	Code string `json:"code"`
+	// Unobserved has the first controllers of the notice unobserved, those with the most failures first. Keys then counts all of them.
+	Unobserved []Unobserved `json:"unobserved,omitempty"`
 	// Informer is the first one with the problem. MoreInformers counts the others that cannot reach the server for the same reason.
 	Informer      string   `json:"informer,omitempty"`
 	MoreInformers int      `json:"moreInformers,omitempty"`
@@ -141,6 +143,13 @@ type Attention struct {
 	Field string `json:"field,omitempty"`
 	By    string `json:"by,omitempty"`
 	Runs  int    `json:"runs,omitempty"`
+}
+
+// Unobserved is an observe.Unobserved.
+type Unobserved struct {
+	Name     string `json:"name"`
+	Runs     int    `json:"runs"`
+	Failures int    `json:"failures"`
 }
 
 // Informer is the state of an informer.

@@ -93,6 +93,8 @@ function explain(alert, state) {
       return { heading: t(`${alert.code}.heading`, values), to: link('informers') };
     case 'not-elected':
       return { heading: t(`${alert.code}.heading`, values), why: t('notElectedWhy'), to: link('informers') };
+    case 'unobserved':
+      return { heading: t('unobserved', values), why: list(alert.unobserved.map(c => t('unobservedRuns', c))), to: link('informers') };
     case 'lease-unusable':
     case 'taking-over':
     case 'no-worker': {

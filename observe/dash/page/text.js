@@ -94,6 +94,8 @@ const texts = {
   runsLong: ['The reconcile of {key} has been running for {age}', '{key} 的调谐已运行 {age}'],
   'stopped.heading': ['{controllers} has stopped', '{controllers} 已停止'],
   'not-elected.heading': ['{controllers} has not started: this replica is not the leader', '{controllers} 尚未启动：本副本不是 leader'],
+  unobserved: ['The objects of {n} {n:controller|controllers} are not shown: see harkctrl.Wrap', '有 {n} 个控制器的对象未显示，参见 harkctrl.Wrap'],
+  unobservedRuns: ['{name}: {failures} of {runs} reconciles failed', '{name}：调谐 {runs} 次，失败 {failures} 次'],
   notElectedWhy: ['kubectl get lease shows whether there is one.', '可以用 kubectl get lease 查看当前有没有 leader。'],
   'starting.heading': ['{controllers} has not started: it waits for its caches to sync', '{controllers} 尚未启动，正在等待首次列出对象'],
   lacksOne: ['{key} has read {object}, which does not exist', '{key} 读取的 {object} 不存在'],

@@ -76,6 +76,8 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	NoticeStopped        = message("{controllers} has stopped", "{controllers} 已停止")
 	NoticeStarting       = message("{controllers} has not started: it waits for its caches to sync", "{controllers} 尚未启动，正在等待首次列出对象")
 	NoticeNotElected     = message("{controllers} has not started: this replica is not the leader; kubectl get lease shows whether there is one", "{controllers} 尚未启动：本副本不是 leader，可以用 kubectl get lease 查看当前有没有 leader")
+	NoticeUnobserved     = message("the objects of {keys} {keys:controller|controllers} are not shown: see harkctrl.Wrap", "有 {keys} 个控制器的对象未显示，参见 harkctrl.Wrap")
+	DashUnobservedRuns   = message("{name}: {failures} of {runs} reconciles failed", "{name}：调谐 {runs} 次，失败 {failures} 次")
 	NoticeTakingOver     = message("{controllers}: the Lease {leases} is changing hands", "{controllers}：Lease {leases} 正在交接")
 	NoticeAllBusy        = message("{controllers}: all workers are busy, and none has finished", "{controllers}：所有 worker 都在忙，没有完成任何调谐")
 	NoticeSlow           = message("the reconcile of {key} is still running", "{key} 的调谐仍在运行")

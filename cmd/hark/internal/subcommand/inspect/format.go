@@ -163,6 +163,12 @@ func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
 		return a.Field + " (" + a.By + ")"
 	case a.Code == "fight":
 		return a.Field
+	case a.Unobserved != nil:
+		var counts []string
+		for _, c := range a.Unobserved {
+			counts = append(counts, env.Say(text.DashUnobservedRuns, "name", c.Name, "failures", fmt.Sprint(c.Failures), "runs", fmt.Sprint(c.Runs)))
+		}
+		return strings.Join(counts, ", ")
 	case a.Running != nil:
 		return strings.Join(a.Running, ", ")
 	case a.PerSecond != nil:
@@ -224,7 +230,7 @@ var problems = map[string]text.Message{
 	"parked": text.AttentionParked, "retrying": text.AttentionRetrying, "panic": text.AttentionPanic, "stuck": text.AttentionStuck,
 	"behind": text.AttentionBehind, "overrun": text.AttentionOverrun, "loop": text.AttentionLoop, "no-worker": text.AttentionNoWorker,
 	"waiting": text.AttentionWaiting, "fight": text.AttentionFight, "all-stuck": text.AttentionAllStuck, "lease-unusable": text.AttentionUnusable,
-	"stopped": text.NoticeStopped, "starting": text.NoticeStarting, "not-elected": text.NoticeNotElected, "taking-over": text.NoticeTakingOver,
+	"stopped": text.NoticeStopped, "unobserved": text.NoticeUnobserved, "starting": text.NoticeStarting, "not-elected": text.NoticeNotElected, "taking-over": text.NoticeTakingOver,
 	"all-busy": text.NoticeAllBusy, "slow": text.NoticeSlow, "catching-up": text.NoticeCatchingUp, "backlog": text.NoticeBacklog, "missing-object": text.NoticeMissingObjects,
 }
 

@@ -1,0 +1,124 @@
+package harkctrl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// observedCache implements observe.Controller for the informers of a cache.
+type observedCache struct {
+	cache    *harkCache
+	settings *managerSettings
+}
+
+func (o observedCache) Status() observe.Status {
+	s := observe.Status{Name: "cache", InformersOnly: true, Informers: o.cache.describeInformers()}
+	switch {
+	case slices.ContainsFunc(s.Informers, isUnsynced): // a manager joins the election only after that
+		s.Waiting = controller.WaitingFor(s.Informers)
+	case o.settings.awaitsElection():
+		s.AwaitsElection = true
+	default:
+		s.Synced = true
+	}
+	runs := stockRuns.byController()
+	failures := stockFailures.byController()
+	for _, name := range slices.Sorted(maps.Keys(runs)) {
+		if _, isWrapped := o.settings.wrapped.Load(name); !isWrapped {
+			s.Unobserved = append(s.Unobserved, observe.Unobserved{Name: name, Runs: runs[name], Failures: failures[name]})
+		}
+	}
+	return s
+}
+
+func (observedCache) Keys() []observe.KeyStatus              { return nil }
+func (observedCache) Objects(func(watch.Key) bool)           {}
+func (observedCache) Object(watch.Key) (*watch.Object, bool) { return nil, false }
+func (observedCache) Requeue(watch.Key) error                { return errors.New("harkctrl: a cache has no queue") }
+
+func isUnsynced(i observe.Informer) bool { return !i.Reflector.Synced }
+
+func byName(a, b observe.Informer) int { return cmp.Compare(a.Name, b.Name) }
+
+// describeInformers also has those that could not be made.
+func (c *harkCache) describeInformers() (all []observe.Informer) {
+	c.mu.Lock()
+	informers := slices.Clone(c.informers)
+	maps.DeleteFunc(c.failed, func(_ schema.GroupVersionKind, f failedKind) bool { return time.Since(f.lastTry) > abandonedAfter })
+	for gvk, f := range c.failed {
+		kind := kube.Kind{GVK: gvk}
+		kind.GVR, _ = meta.UnsafeGuessKindToResource(gvk)
+		all = append(all, observe.Informer{Name: kind.String(), Kind: kind, InformerStatus: watch.InformerStatus{Reflector: f.status}})
+	}
+	c.mu.Unlock()
+	for _, i := range informers {
+		all = append(all, describeInformer(i))
+	}
+	slices.SortStableFunc(all, byName)
+	return all
+}
+
+func describeInformer(i *dropin.Informer) observe.Informer {
+	options := i.Selection().Options()
+	options.AllowStale = true
+	return observe.Informer{Name: i.Name(), Kind: i.Kind(), Options: options, InformerStatus: i.Status(), All: i.Core().Store().All()}
+}
+
+// failedKind is a kind that has no informer, because discovery lacks it or has failed.
+type failedKind struct {
+	status  watch.Status
+	lastTry time.Time
+}
+
+// abandonedAfter is the time without a try after which nobody waits for a failedKind. A source tries every 10 s.
+const abandonedAfter = time.Minute
+
+// GetInformer implements cache.Informers.
+func (c *harkCache) GetInformer(ctx context.Context, example client.Object, options ...cache.InformerGetOption) (cache.Informer, error) {
+	i, err := c.Cache.GetInformer(ctx, example, options...)
+	if gvk, unknown := apiutil.GVKForObject(example, c.options.Scheme); unknown == nil {
+		c.noteTry(gvk, err)
+	}
+	return i, err
+}
+
+// GetInformerForKind implements cache.Informers.
+func (c *harkCache) GetInformerForKind(ctx context.Context, gvk schema.GroupVersionKind, options ...cache.InformerGetOption) (cache.Informer, error) {
+	i, err := c.Cache.GetInformerForKind(ctx, gvk, options...)
+	c.noteTry(gvk, err)
+	return i, err
+}
+
+func (c *harkCache) noteTry(gvk schema.GroupVersionKind, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err == nil || apierrors.IsTimeout(err) { // an informer that has not synced in time has its own reason
+		delete(c.failed, gvk)
+		return
+	}
+	reason := &watch.Error{Type: watch.ErrorUnavailable, Err: err}
+	if meta.IsNoMatchError(err) {
+		reason.Type = watch.ErrorNotFound
+	}
+	before := c.failed[gvk].status
+	c.failed[gvk] = failedKind{lastTry: time.Now(), status: watch.Status{
+		Phase: watch.PhaseWaiting, Reason: reason, Failures: before.Failures + 1, Failing: cmp.Or(before.Failing, time.Now()),
+	}}
+}

@@ -1,0 +1,46 @@
+package harkctrl
+
+import (
+	"errors"
+
+	"github.com/prometheus/client_golang/prometheus"
+	_ "sigs.k8s.io/controller-runtime/pkg/controller" // registers the metrics
+	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
+)
+
+// Only these metrics say which controllers a process has started.
+var (
+	stockRuns     = findMetric("controller_runtime_reconcile_total", "Total number of reconciliations per controller", "controller", "result")
+	stockFailures = findMetric("controller_runtime_reconcile_errors_total", "Total number of reconciliation errors per controller", "controller")
+	stockWorkers  = findMetric("controller_runtime_max_concurrent_reconciles", "Maximum number of concurrent reconciles per controller", "controller")
+)
+
+// stockMetric has one collector of controller-runtime. Gathering its whole registry would run the user's collectors, and Hark's.
+type stockMetric struct{ registry *prometheus.Registry }
+
+// findMetric gets a collector from the error for its twin.
+func findMetric(name, help string, labels ...string) stockMetric {
+	m := stockMetric{prometheus.NewRegistry()}
+	twin := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
+	err := ctrlmetrics.Registry.Register(twin)
+	if err == nil {
+		ctrlmetrics.Registry.Unregister(twin)
+	}
+	if taken, isFound := errors.AsType[prometheus.AlreadyRegisteredError](err); isFound {
+		m.registry.MustRegister(taken.ExistingCollector)
+	}
+	return m
+}
+
+// byController returns the sum of each controller's series.
+func (m stockMetric) byController() map[string]int {
+	sums := map[string]int{}
+	families, _ := m.registry.Gather() // a vector never fails
+	for _, family := range families {
+		for _, series := range family.GetMetric() {
+			name := series.GetLabel()[0].GetValue() // labels are sorted
+			sums[name] += int(series.GetCounter().GetValue() + series.GetGauge().GetValue())
+		}
+	}
+	return sums
+}
