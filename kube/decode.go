@@ -9,8 +9,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/gocampus/hark/internal/informer/flat"
 	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
@@ -57,6 +59,9 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 		return errors.New("a non-nil pointer is needed")
 	}
 	target.Elem().SetZero()
+	if obj.Encoding() == wire.Flat {
+		return decodeFlat(obj, into)
+	}
 	if tree, ok := into.(*unstructured.Unstructured); ok {
 		return decodeUnstructured(obj, gvk, tree)
 	}
@@ -71,6 +76,18 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 		object.GetObjectKind().SetGroupVersionKind(known)
 	}
 	return err
+}
+
+// decodeFlat is for the objects of a drop-in informer, which only observers get.
+func decodeFlat(obj *wire.Object, into any) error {
+	encoded, err := json.Marshal(flat.Value(obj))
+	if err != nil {
+		return err
+	}
+	if tree, ok := into.(*unstructured.Unstructured); ok { // its own method requires a kind
+		into = &tree.Object
+	}
+	return json.Unmarshal(encoded, into)
 }
 
 // decodeView is for an object that has no view of this type yet. An informer of the view makes its plan only once.

@@ -57,7 +57,8 @@ type Controller interface {
 	Objects(yield func(watch.Key) bool)
 	// Object returns the newest version of such an object, and whether the controller has it.
 	Object(watch.Key) (*watch.Object, bool)
-	// Requeue reconciles an object before all others. It returns an error if this process is not the leader for it.
+	// Requeue reconciles an object before all others, or in its turn with a Status.ForeignQueue.
+	// It returns an error if this process is not the leader for it.
 	Requeue(watch.Key) error
 }
 
@@ -146,6 +147,7 @@ const (
 	ReasonRequeueAll Reason = "requeue-all" // a change could not be mapped to its keys, or an optional kind has come or gone, so all are reconciled
 	ReasonRequeue    Reason = "requeue"     // the last reconcile has returned RequeueAfter
 	ReasonProgram    Reason = "program"     // Enqueue, Unpark or Requeue was called
+	ReasonOther      Reason = "other"       // no change is known: see Status.ForeignQueue
 )
 
 // Cause is a reason for a reconcile, such as the change of an object.

@@ -36,7 +36,11 @@ type Status struct {
 	// Hark does not run, such as controller-runtime's. Synced is then false, and it is not known whether there is a leader.
 	AwaitsElection bool
 
-	Queue workqueue.Stats
+	// ForeignQueue is set if another library owns the queue and the event handlers. Observers then learn neither which keys are queued,
+	// how long each has waited, nor when a retry is due. Queue.OldestQueued may be too late. Causes say what has changed since the last
+	// reconcile, which need not have triggered this one.
+	ForeignQueue bool
+	Queue        workqueue.Stats
 	// Counts are those of the reconciles that have ended.
 	Counts workqueue.Counts
 	// Workers is the limit of reconciles at a time. Running has the start of each current one.
@@ -100,6 +104,8 @@ const (
 	Waiting   State = "waiting"   // a cache could not answer one of its reads; Error says why
 	Skipped   State = "skipped"   // never queued: a filter has dropped all of its changes
 	Elsewhere State = "elsewhere" // this process does not work on it
+	// QueuedOrFiltered: no reconcile has begun with the object's version, and there is a Status.ForeignQueue.
+	QueuedOrFiltered State = "queued-or-filtered"
 )
 
 // KeyStatus is a key and its state.
@@ -123,7 +129,7 @@ type KeyStatus struct {
 	// the key waits for the limit of all retries.
 	Next    time.Time
 	Limited bool
-	// Stuck and Stack are those of workqueue.Running, for a Running key.
+	// Stuck and Stack are those of workqueue.Running, for a Running key. A Retrying key has the Stack of its panic.
 	Stuck bool
 	Stack string
 	// Cause is the newest cause of the current or the next reconcile, or nil.

@@ -67,6 +67,7 @@ func (c *harkCache) getOnDemand(ctx context.Context, r *run, key client.ObjectKe
 	case len(whole) == 0:
 		return notFound
 	}
+	r.noteRead(i, whole...)
 	return kind.Decode(whole[0], into)
 }
 
@@ -84,6 +85,7 @@ func (c *harkCache) listOnDemand(ctx context.Context, r *run, metadata, example 
 		if err != nil {
 			return fmt.Errorf("harkctrl: list %s: %w", i.Kind(), err)
 		}
+		r.noteRead(i, whole...)
 		for _, object := range whole {
 			item := example.DeepCopyObject()
 			if err := i.Kind().Decode(object, item); err != nil {

@@ -36,17 +36,18 @@ func (c *harkCache) Get(ctx context.Context, key client.ObjectKey, into client.O
 		return err
 	}
 	run.recordGet(c, i, key)
-	if i == nil || !c.get(i, key, into, new(client.GetOptions).ApplyOptions(options)) {
+	if i == nil || !c.get(run, i, key, into, new(client.GetOptions).ApplyOptions(options)) {
 		return c.Cache.Get(ctx, key, into, options...)
 	}
 	return nil
 }
 
-func (c *harkCache) get(i *dropin.Informer, key client.ObjectKey, into client.Object, o *client.GetOptions) (isDone bool) {
+func (c *harkCache) get(r *run, i *dropin.Informer, key client.ObjectKey, into client.Object, o *client.GetOptions) (isDone bool) {
 	object := i.Get(watch.Key(key))
 	if object == nil {
 		return false
 	}
+	r.noteRead(i, object)
 	gvk, _ := apiutil.GVKForObject(into, c.options.Scheme) // the stock cache has found it
 	value := valueOf(i, gvk, object, ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, key.Namespace))
 	if reflect.TypeOf(value) != reflect.TypeOf(into) {
@@ -88,7 +89,7 @@ func (c *harkCache) List(ctx context.Context, into client.ObjectList, options ..
 	for _, i := range informers {
 		run.recordList(c, i, o)
 	}
-	items, isDone := c.list(informers, gvk, terms, o)
+	items, isDone := c.list(run, informers, gvk, terms, o)
 	if !isDone {
 		return c.Cache.List(ctx, into, options...)
 	}
@@ -103,7 +104,7 @@ func setItems(into client.ObjectList, items []runtime.Object) error {
 	return nil
 }
 
-func (c *harkCache) list(informers []*dropin.Informer, gvk schema.GroupVersionKind, terms []informer.Term, o *client.ListOptions) (items []runtime.Object, isDone bool) {
+func (c *harkCache) list(r *run, informers []*dropin.Informer, gvk schema.GroupVersionKind, terms []informer.Term, o *client.ListOptions) (items []runtime.Object, isDone bool) {
 	for _, i := range informers {
 		left := max(int(o.Limit)-len(items), 0)
 		if o.Limit > 0 && left == 0 {
@@ -116,6 +117,7 @@ func (c *harkCache) list(informers []*dropin.Informer, gvk schema.GroupVersionKi
 		if len(found) == 0 {
 			continue
 		}
+		r.noteRead(i, found...)
 		isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, found[0].Key().Namespace)
 		items = slices.Grow(items, len(found))
 		for _, object := range found {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -37,8 +38,20 @@ func (wrapperRunnable) NeedLeaderElection() bool { return false }
 
 // Start implements manager.Runnable.
 func (r wrapperRunnable) Start(ctx context.Context) error {
-	if err := r.wrapper.checkSetup(ctx); err != nil {
-		return r.wrapper.setupError(err)
+	w := r.wrapper
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	if observed := w.attach(ctx); observed != nil {
+		running.Go(func() { observed.run(ctx) })
+	}
+	if err := w.checkSetup(ctx); err != nil {
+		return w.setupError(err)
+	}
+	select {
+	case <-ctx.Done():
+	case <-w.stopped:
 	}
 	return nil
 }

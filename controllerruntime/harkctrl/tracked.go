@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/dropin"
@@ -23,6 +24,7 @@ type run struct {
 	wrapper *Wrapper
 	key     watch.Key
 	reads   reads.Run
+	secrets *controller.Secrets // nil unless an observer may show the error
 }
 
 type runKey struct{}
@@ -30,6 +32,13 @@ type runKey struct{}
 func runOf(ctx context.Context) *run {
 	r, _ := ctx.Value(runKey{}).(*run)
 	return r
+}
+
+// noteRead lets the run hide the values of objects in its error, if they are Secrets.
+func (r *run) noteRead(i *dropin.Informer, objects ...*watch.Object) {
+	if r != nil && r.secrets != nil {
+		r.secrets.Add(new(i.Kind()), objects...)
+	}
 }
 
 // recordGet and recordList must come before the read, so that no change is lost. The informer may be nil.
@@ -108,6 +117,7 @@ func (w *Wrapper) follow(c *harkCache, i *dropin.Informer) *trackedInformer {
 		}
 		t.reads.DropOutdated(e.Key)
 		readers, _ := t.reads.Readers(e) // the informer has logged the failure of an index
+		w.observed.Load().noteReaders(i, e, readers)
 		for _, reader := range readers {
 			queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(reader.Key)})
 		}

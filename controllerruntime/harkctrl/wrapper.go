@@ -1,10 +1,12 @@
 package harkctrl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -30,6 +32,9 @@ import (
 type WrapOptions struct {
 	// For is the kind that the controller reconciles, in the form in which it watches it. It is required.
 	For client.Object
+	// Name must be that of the controller, by which observers find its number of workers. "" means the kind of For in lower case,
+	// as for a builder without Named.
+	Name string
 	// Reads are kinds whose reads are tracked, such as &corev1.Secret{}. An object is reconciled again when something
 	// that its reconcile has got from the cache changes or is deleted, when a missing one is created, and when one enters
 	// or leaves a list. So the kind needs no watch, index or mapping function. A read counts only if it has the context
@@ -41,7 +46,8 @@ type WrapOptions struct {
 	OnDemand []client.Object
 }
 
-// Wrapper adds tracked reads to a Reconciler. It calls the Reconciler in the controller's own worker, and returns its
+// Wrapper adds tracked reads to a Reconciler, and shows its objects to the metrics and to the observers of [NewManager].
+// It calls the Reconciler in the controller's own worker, and returns its
 // result unchanged. It only adds requests to the controller's queue. Give one controller both its [Wrapper.Source] and its
 // [Wrapper.Reconciler].
 type Wrapper struct {
@@ -58,6 +64,12 @@ type Wrapper struct {
 	started atomic.Pointer[startedSource]
 	// primary has the informers of For. It is set once, and stays nil while the server lacks the kind.
 	primary atomic.Pointer[[]*dropin.Informer]
+
+	// stopped is closed when the controller stops.
+	stopped chan struct{}
+	// observed is set once by attach.
+	observed  atomic.Pointer[observedController]
+	attaching sync.Once
 
 	mu       sync.Mutex
 	followed map[*dropin.Informer]*trackedInformer
@@ -82,9 +94,10 @@ func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper,
 	if err != nil {
 		return nil, fmt.Errorf("harkctrl: WrapOptions.For: %w", err)
 	}
+	o.Name = cmp.Or(o.Name, strings.ToLower(kind.Kind))
 	w := &Wrapper{
 		reconciler: r, manager: mgr, options: o, kind: kind, isOnDemand: map[schema.GroupKind]bool{},
-		tracker: reads.New(nil), followed: map[*dropin.Informer]*trackedInformer{},
+		tracker: reads.New(nil), followed: map[*dropin.Informer]*trackedInformer{}, stopped: make(chan struct{}),
 	}
 	for at, example := range slices.Concat(o.Reads, o.OnDemand) {
 		gvk, err := apiutil.GVKForObject(example, mgr.GetScheme())
@@ -126,6 +139,8 @@ func (s wrapperSource) Start(ctx context.Context, queue requestQueue) error {
 	if !w.started.CompareAndSwap(nil, &startedSource{queue, onStop}) {
 		return w.setupError(errors.New("its Source is used twice: call Wrap once for each controller"))
 	}
+	onStop(func() { close(w.stopped) })
+	w.attach(ctx)
 	if err := w.findPrimary(ctx); errors.Is(err, errForeignCache) { // the controller's own watch retries after other errors
 		return w.setupError(err)
 	}
@@ -144,7 +159,11 @@ func (w *Wrapper) reconcile(ctx context.Context, request reconcile.Request) (rec
 		w.tracker.EndRun(key, hasSucceeded)
 		w.forgetIfGone(key.Key)
 	}()
-	result, err := w.reconciler.Reconcile(context.WithValue(ctx, runKey{}, r), request)
+	next := w.reconciler
+	if observed := w.observed.Load(); observed != nil {
+		next = observed
+	}
+	result, err := next.Reconcile(context.WithValue(ctx, runKey{}, r), request)
 	hasSucceeded = err == nil
 	return result, err
 }
@@ -168,17 +187,21 @@ func (w *Wrapper) findPrimary(ctx context.Context) error {
 	}
 	for _, i := range informers {
 		w.handle(i, func(e informer.Event) {
+			w.observed.Load().reportChange(i, e)
 			if e.Type == watch.EventDeleted {
 				w.forgetIfGone(e.Key)
 			}
 		})
+	}
+	if observed := w.observed.Load(); observed != nil {
+		go observed.awaitFirstList()
 	}
 	return nil
 }
 
 // handle adds a handler to an informer until the controller stops, or remove is called.
 func (w *Wrapper) handle(i *dropin.Informer, handler func(informer.Event)) (remove func()) {
-	added, err := i.Core().Handle(handler, informer.HandlerOptions{MaxPending: delta.Unbounded})
+	added, err := i.Core().Handle(handler, informer.HandlerOptions{Name: w.options.Name, MaxPending: delta.Unbounded})
 	if err != nil { // the informer has stopped, and has no further events
 		return func() {}
 	}
@@ -198,4 +221,5 @@ func (w *Wrapper) forgetIfGone(name watch.Key) {
 		return exists || !isSynced
 	}
 	w.tracker.ForgetIf(controller.Key{Key: name}, func() bool { return !slices.ContainsFunc(w.primaryInformers(), mayHave) })
+	w.observed.Load().forgetIfGone(name)
 }

@@ -136,6 +136,7 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 }
 
 func (d *Dashboard) addController(name string, c observe.Controller) *recorder {
+	status := c.Status()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.stopped {
@@ -150,6 +151,7 @@ func (d *Dashboard) addController(name string, c observe.Controller) *recorder {
 		unique = name + "-" + strconv.Itoa(n)
 	}
 	r := &recorder{board: d, name: unique, controller: c, attached: time.Now(), keys: map[watch.Key]*keyHistory{}}
+	r.hasForeignQueue = status.ForeignQueue
 	d.controllers = append(d.controllers, r)
 	d.size.Store(int32(len(d.controllers)))
 	return r

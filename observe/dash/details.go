@@ -202,7 +202,7 @@ func (r *recorder) addHistory(k *keyEntry, d *dashapi.KeyDetails) {
 		shown.Key = ""
 		d.Runs = append(d.Runs, shown)
 	}
-	if k.Kind != "" { // the steps are those of an object
+	if k.Kind != "" && !r.hasForeignQueue { // the steps are those of an object
 		d.Steps = stepTimes(k, m.runs)
 	}
 }
@@ -247,6 +247,7 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 // runDocument returns the document of a run.
 func (r *recorder) runDocument(run *finishedRun) dashapi.Run {
 	shown := run.Run
+	shown.WaitUnknown = r.hasForeignQueue
 	shown.Key = r.keyID(run.key)
 	for _, c := range run.changes {
 		shown.Causes = append(shown.Causes, r.causeDocument(c))

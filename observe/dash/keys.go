@@ -38,16 +38,17 @@ const (
 
 // The states of a key: see dashapi.Key.
 const (
-	running   = string(observe.Running)
-	queued    = string(observe.Queued)
-	retrying  = string(observe.Retrying)
-	parked    = string(observe.Parked)
-	scheduled = string(observe.Scheduled)
-	waiting   = string(observe.Waiting)
-	skipped   = string(observe.Skipped)
-	elsewhere = string(observe.Elsewhere)
-	done      = "done"
-	abandoned = "abandoned"
+	running          = string(observe.Running)
+	queued           = string(observe.Queued)
+	retrying         = string(observe.Retrying)
+	parked           = string(observe.Parked)
+	scheduled        = string(observe.Scheduled)
+	waiting          = string(observe.Waiting)
+	skipped          = string(observe.Skipped)
+	elsewhere        = string(observe.Elsewhere)
+	queuedOrFiltered = string(observe.QueuedOrFiltered)
+	done             = "done"
+	abandoned        = "abandoned"
 )
 
 // These select keys like a state: see dashapi.KeyCounts.
@@ -57,7 +58,7 @@ const (
 )
 
 var (
-	allStates = []string{running, queued, retrying, parked, scheduled, waiting, done, skipped, elsewhere, failing, missingObject}
+	allStates = []string{running, queued, queuedOrFiltered, retrying, parked, scheduled, waiting, done, skipped, elsewhere, failing, missingObject}
 	allSorts  = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
 

@@ -151,6 +151,8 @@ func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 		c.Running++
 	case queued:
 		c.Queued++
+	case queuedOrFiltered:
+		c.QueuedOrFiltered++
 	case retrying:
 		c.Retrying++
 	case parked:

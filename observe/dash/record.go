@@ -41,6 +41,8 @@ type recorder struct {
 	views      snapshotCache
 	samples    samples
 
+	hasForeignQueue bool
+
 	client        atomic.Pointer[kube.Client] // of the controller's first informer, or nil
 	subscribing   sync.Once                   // calls subscribeToWrites before the first run
 	subscriptions []func()                    // cancel what it has subscribed; written only under subscribing

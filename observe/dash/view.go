@@ -131,10 +131,17 @@ func (r *recorder) snapshot() *controllerSnapshot {
 			v.keys[i].ahead = c.Keys.Queued
 		}
 		v.keys[i].MissingObject = v.missingObjectOf(k.Key)
+		if s.ForeignQueue {
+			v.keys[i].Class = ""
+		}
 		countKey(&c.Keys, &v.keys[i])
 		if k.State == observe.Queued && !k.Since.IsZero() && (c.OldestQueued.IsZero() || k.Since.Before(c.OldestQueued)) {
 			c.OldestQueued = k.Since
 		}
+	}
+	if s.ForeignQueue {
+		c.Keys.Queued = s.Queue.Queued
+		c.OldestQueued = s.Queue.OldestQueued
 	}
 	c.Keys.MissingObject = len(v.missing) // also idle keys
 	r.addRuns(v)

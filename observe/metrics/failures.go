@@ -66,6 +66,15 @@ func (f *failures) longest(q *workqueue.Stats) (longest time.Duration) {
 	return longest
 }
 
+// forgetDeleted forgets a parked key with its object, because a predicate may drop the reconcile of that deletion.
+func (f *failures) forgetDeleted(k watch.Key) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.keys[k].isParked {
+		delete(f.keys, k)
+	}
+}
+
 // countOthers returns the number of some keys that are neither failing nor parked.
 func (f *failures) countOthers(keys map[watch.Key]observe.Read) (others int) {
 	f.mu.Lock()

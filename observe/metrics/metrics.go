@@ -95,7 +95,8 @@ func registerStandard(registry prometheus.Registerer, metrics prometheus.Collect
 // Attach implements observe.Observer. The second controller of one name has the label NAME-2. The metrics of a
 // controller end when it stops. Those of the last controller stay until another one is attached.
 func (c *Collector) Attach(to observe.Controller) observe.Hooks {
-	name := sanitizeLabel(to.Status().Name)
+	status := to.Status()
+	name := sanitizeLabel(status.Name)
 	added := &controller{name: name, status: to.Status}
 	added.reads, _ = to.(observe.ReadTracker)
 	c.mu.Lock()
@@ -115,6 +116,11 @@ func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 		Ended: func(ctx context.Context, r *observe.Reconcile) {
 			added.histograms.observeEnd(ctx, r)
 			added.failures.observeEnd(r)
+		},
+		Changed: func(change observe.Cause) {
+			if change.Type == watch.EventDeleted && change.Kind.GVK == status.Kind.GVK {
+				added.failures.forgetDeleted(change.Key)
+			}
 		},
 		Run: func(ctx context.Context) {
 			<-ctx.Done()

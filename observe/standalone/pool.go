@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/keystatus"
+	"github.com/gocampus/hark/internal/controller/versions"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -23,7 +25,7 @@ type Pool[T comparable] struct {
 	*workqueue.Pool[T]
 	informers *informers
 	hooks     []observe.Hooks
-	versions  versions
+	versions  *versions.Last
 	started   atomic.Bool // Run was called
 
 	mu      sync.Mutex
@@ -43,7 +45,7 @@ func NewPool[T comparable](
 	queue *workqueue.Queue[T], fn func(context.Context, T) (workqueue.Result, error), pool workqueue.PoolOptions[T], o Options,
 ) *Pool[T] {
 	p := &Pool[T]{informers: newInformers(o), running: map[T]run{}}
-	p.versions = versions{informers: p.informers, last: map[watch.Key]version{}}
+	p.versions = versions.New(p.informers)
 	onEnd := pool.OnEnd
 	pool.OnEnd = func(attempt workqueue.Attempt[T]) {
 		p.endRun(attempt)
@@ -66,7 +68,7 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 	if p.started.Swap(true) {
 		return errors.New("standalone: Pool.Run was called twice")
 	}
-	stop, err := p.informers.startObservers(ctx, p.hooks, p.versions.forget)
+	stop, err := p.informers.startObservers(ctx, p.hooks, p.versions.Forget)
 	if err != nil {
 		return err
 	}
@@ -76,7 +78,7 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", informer.Source.Name(), err)
 		}
 	}
-	p.versions.rememberFirstList()
+	p.versions.RememberFirstList()
 	return p.Pool.Run(ctx)
 }
 
@@ -84,7 +86,8 @@ func (p *Pool[T]) startRun(ctx context.Context, item T) run {
 	attempt, _ := workqueue.AttemptOf[T](ctx)
 	r := observe.Reconcile{Attempt: withKey(attempt), Kind: p.informers.kind()}
 	var cause observe.Cause
-	r.Object, cause = p.versions.advance(r.Item)
+	r.Object, cause = p.versions.Advance(r.Kind, r.Item)
+	cause.Reason = cmp.Or(cause.Reason, observe.ReasonProgram)
 	if r.Object == nil && len(p.informers.all) > 0 {
 		r.Absence = observe.NotFound
 	}

@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"informer", "internal/informer/dropin"},
 	{"clientgo"},
 	{"observe"},
-	{"internal/controller/keystatus"},
+	{"internal/controller/keystatus", "internal/controller/versions"},
 	{"internal/controller"},
 	{"internal/controller/authorship", "internal/controller/finalizer", "internal/controller/reads"},
 	{"internal/controller/cached"},

@@ -2,6 +2,9 @@
 package keystatus
 
 import (
+	"bytes"
+	"cmp"
+	"errors"
 	"iter"
 	"time"
 
@@ -44,7 +47,7 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] 
 				}
 				s := describe(&e, workers)
 				s.Stuck = running[e.Item].Stuck
-				s.Stack = running[e.Item].Stack
+				s.Stack = cmp.Or(running[e.Item].Stack, s.Stack)
 				if !yield(e.Item, s) {
 					return
 				}
@@ -85,11 +88,21 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) observe.KeyStatu
 		s.Since = endOf(e.Failed)
 	case e.Failed != nil && e.Failed.Outcome == workqueue.Retried:
 		s.State = observe.Retrying
+		s.Stack = PanicStack(e.Failed.Err)
 		s.Since = endOf(e.Failed)
 	default:
 		s.State = observe.Scheduled
 	}
 	return s
+}
+
+// PanicStack returns the stack of a workqueue.PanicError from the call of panic on, and "" for other errors.
+func PanicStack(err error) string {
+	panicked, ok := errors.AsType[*workqueue.PanicError](err)
+	if !ok {
+		return ""
+	}
+	return string(panicked.Stack[bytes.Index(panicked.Stack, []byte("\npanic("))+1:])
 }
 
 func endOf[T comparable](a *workqueue.Attempt[T]) time.Time { return a.Started.Add(a.Duration) }

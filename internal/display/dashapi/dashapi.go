@@ -275,6 +275,8 @@ type KeyCounts struct {
 	Done      int `json:"done,omitempty"`
 	Skipped   int `json:"skipped,omitempty"`
 	Elsewhere int `json:"elsewhere,omitempty"`
+	// QueuedOrFiltered overlaps with Queued, which is then only the length of the queue.
+	QueuedOrFiltered int `json:"queued-or-filtered,omitempty"`
 	// Failing is no state. It counts the keys that have failed since their last success, and are not parked. They
 	// may be retrying, queued or running.
 	Failing int `json:"failing,omitempty"`

@@ -63,7 +63,7 @@ type KeyDetails struct {
 	Key
 	// Ahead is the number of queued keys that are expected to run before this one.
 	Ahead int `json:"ahead,omitempty"`
-	// Stack is that of workqueue.Running.
+	// Stack is that of observe.KeyStatus.
 	Stack string `json:"stack,omitempty"`
 	// WaitsFor has the informers whose first list the controller waits for.
 	WaitsFor []string `json:"waitsFor,omitempty"`
@@ -158,6 +158,8 @@ type Run struct {
 	// Waited is how long the key was queued, Duration how long it ran, in seconds.
 	Waited   float64 `json:"waited,omitempty"`
 	Duration float64 `json:"duration,omitempty"`
+	// WaitUnknown is set in place of Waited: see observe.Status.ForeignQueue.
+	WaitUnknown bool `json:"waitUnknown,omitempty"`
 	// Absence says why the run had no object: deleted, unselected or "not found".
 	Absence string `json:"absence,omitempty"`
 	// Outcome is succeeded, requeued, retried, parked or interrupted.
@@ -170,7 +172,7 @@ type Run struct {
 // Cause is why a key ran.
 type Cause struct {
 	// Type is initial, watch, relist or resync for an event of an object. Other
-	// types are retry, after, manual, program, takeover and requeue-all: see observe.Reason.
+	// types are retry, after, manual, program, other, takeover and requeue-all: see observe.Reason.
 	Type string `json:"type"`
 	// Backoff is the pause before a retry. After is the pause that the previous run
 	// asked for. Both are in seconds.

@@ -97,13 +97,14 @@ type transport struct {
 func (t *transport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 // RoundTrip implements http.RoundTripper.
-func (t *transport) RoundTrip(sent *http.Request) (*http.Response, error) {
+func (t *transport) RoundTrip(sent *http.Request) (response *http.Response, err error) {
+	defer func() { t.hub.reportSecrets(sent, response) }()
 	detector, _ := sent.Context().Value(bypassKey{}).(*bypassDetector)
 	if detector == nil || detector.hub != t.hub {
 		return t.send(sent)
 	}
 	detector.passing.Add(1)
-	response, err := t.send(sent)
+	response, err = t.send(sent)
 	if err == nil {
 		detector.passing.Add(-1)
 	}

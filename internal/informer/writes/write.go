@@ -85,7 +85,7 @@ func (w *Write) readResponse(sent *http.Request, response *http.Response) {
 	body, ok := peekBody(response)
 	switch {
 	case !ok:
-	case w.Method == http.MethodDelete && w.Key.Name == "":
+	case w.Method != http.MethodPost && w.Key.Name == "":
 		w.readItems(encoding, body)
 	default:
 		w.readObjectOrStatus(encoding, body)

@@ -26,7 +26,7 @@ function row(i, data, controllers) {
     ${why && html`<tr data-key="${i.id} why" class="why"><td colspan="9"><div class="answer ${tone(i.state)}-edge">${why}</div></td></tr>`}`;
 }
 
-const users = i => (i.handlers || []).map(h => h.controller);
+const users = i => (i.handlers || []).map(h => h.controller).filter(Boolean);
 
 // explain says since when an informer receives nothing, what follows, and what to do.
 function explain(i, data) {

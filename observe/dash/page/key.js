@@ -22,7 +22,7 @@ export function keyView(k, mayRequeue) {
       ${k.loop && html`<p>${t('isLoop', { facts: loopFacts(k.loop) })}</p>`}
       ${k.class && !k.waitsFor && html`<p class="soft place">${t(k.lane ? 'classAndLane' : 'classOnly', { class: name(`class.${k.class}`), lane: k.lane })}</p>`}
       ${k.stale?.map(s => html`<p class="soft">${t('outOfDate', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
-    ${k.stack && html`<section class="stuck"><h2>${t('stack')} <span class="soft">${t(k.stuck ? 'stackTime' : 'stackRecent')}</span></h2>
+    ${k.stack && html`<section class="stuck"><h2>${t('stack')} <span class="soft">${t(k.stuck ? 'stackTime' : k.state === 'running' ? 'stackRecent' : 'stackPanic')}</span></h2>
       <pre class="yaml" tabindex="0" aria-label="${t('stack')}">${k.stack}</pre></section>`}
     ${k.steps?.received && html`<ol class="steps">${steps(k).map(s => html`<li class="${s.icon === 'toCome' && 'to-come'}">
       <span class="${tone(s.icon)}">${icon(s.icon)}</span><b>${s.title}</b> <span class="soft">${s.detail}</span></li>`)}</ol>`}
@@ -60,12 +60,14 @@ function answer(k, controller, mayRequeue) {
     case 'queued':
       if (k.waitsFor) return t('isBlocked', { controller, informer: html`<a href="${link('informers')}">${k.waitsFor.join(', ')}</a>` });
       return [t(k.ahead ? 'isQueuedBehind' : 'isQueued', { ...values, n: k.ahead }), k.wait > 0 && [t('space'), t('expectedWait', { wait: about(k.wait) })]];
-    case 'retrying': return t('isRetrying', values);
+    case 'retrying': return t(k.next ? 'isRetrying' : 'isRetryingLater', values);
+    case 'queued-or-filtered': return t('isQueuedOrFiltered');
     case 'elsewhere': return t(k.holder ? 'isElsewhere' : 'isVacant', k);
     case 'abandoned': return t('isAbandoned');
     case 'parked': return t('isParked', values);
     case 'scheduled':
       if (k.loop) return t('isResting');
+      if (!k.next) return t('after');
       return t(k.runs[0]?.outcome === 'requeued' ? 'isScheduled' : 'isDelayed', values);
     case 'waiting': return t('isWaiting');
     case 'skipped': return k.dropped ? t('isDropped', { n: k.dropped.count }) : t('isSkipped');
@@ -113,7 +115,7 @@ function runs(k) {
     : html`<details class="run" data-key="${run.started}" ${run.started === opened.run?.started && html`open`}>
       <summary><span class="soft">${clock(run.started)}</span> ${outcome(run)}
         <span class="cut">${because(run.causes?.[0])}${run.causes?.length > 1 && html` <span class="soft">+${run.causes.length - 1}</span>`}</span>
-        <span class="num soft">${t('waitedFor', { age: span(run.waited) })}</span>
+        <span class="num soft">${!run.waitUnknown && t('waitedFor', { age: span(run.waited) })}</span>
         <span class="num">${t('ranFor', { age: span(run.duration) })}</span></summary>
       <div class="inside"><ul>${run.causes?.map(causeView)}</ul>${run.error && html`<p class="error">${run.error}</p>`}</div></details>`);
 }

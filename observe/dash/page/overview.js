@@ -83,7 +83,7 @@ function explain(alert, state) {
     case 'backlog': {
       const { queued = 0, runs = 0 } = alert.perSecond || {};
       const why = t(alert.perSecond ? 'backlogRates' : 'backlogWhy', { ...values, come: rate(queued), done: rate(runs) });
-      return { heading: t(`${alert.code}.heading`, { ...values, left: about(alert.left) }), why, to: link('keys', { state: 'queued', controller: names[0] }) };
+      return { heading: t(`${alert.code}.heading`, { ...values, left: about(alert.left) }), why, to: link('keys', { state: queuedState(some[0]), controller: names[0] }) };
     }
     case 'missing-object':
       if (alert.key) return { heading: t('lacksOne', values), why: t('lacksWhy'), to: link(`keys/${alert.key}`) };
@@ -116,6 +116,7 @@ function explain(alert, state) {
   }
 }
 
+const queuedState = c => c?.keys['queued-or-filtered'] ? 'queued-or-filtered' : 'queued';
 const list = names => names.flatMap((name, n) => n ? [t('and'), name] : [name]);
 
 // ---- From the API server to the workers
@@ -170,7 +171,7 @@ function controller(c, state) {
       <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) })
         : c.state === 'standby' && c.others ? t('standbyFor', { others: list(c.others), o: c.others.length }) : name(c.state))}</span></div>
     <dl class="gauges">
-      ${gauge('depth', html`<a href="${keys('queued')}">${number(queued)}</a> ${spark(c.history?.depth, t('depth'))}`)}
+      ${gauge('depth', html`<a href="${keys(queuedState(c))}">${number(queued)}</a> ${spark(c.history?.depth, t('depth'))}`)}
       ${gauge('oldest', c.oldestQueued ? age(c.oldestQueued, state) : '–')}
       ${gauge('busy', html`${c.workers <= 12 && html`<span class="slots">${Array.from({ length: c.workers }, (_, n) =>
         html`<i class="${n < running && 'full'}"></i>`)}</span>`}<small>${t('of', { n: running, all: c.workers })}</small>`)}
@@ -231,5 +232,5 @@ function lastRuns(state) {
     <tbody>${shown.map(run => html`<tr data-key="${run.key} ${run.ended}">
       <td class="soft">${clock(run.ended)}</td><td class="name cut">${keyLink(run.key)}</td>
       <td class="wide"><span class="cut">${because(run.causes?.[0])}</span></td>
-      <td class="c-state">${outcome(run)}</td>${cell('waited', span(run.waited))}${cell('ran', span(run.duration))}</tr>`)}</tbody></table>`;
+      <td class="c-state">${outcome(run)}</td>${cell('waited', run.waitUnknown ? '–' : span(run.waited))}${cell('ran', span(run.duration))}</tr>`)}</tbody></table>`;
 }

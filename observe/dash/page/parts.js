@@ -52,6 +52,8 @@ const shapes = {
   done: check,
   skipped: `${circle}M4.2 4.2l7.6 7.6`,
   optional: dot,
+  'queued-or-filtered': dot,
+  unobserved: dot,
   failed: cross,
   failing: cross,
   toCome: dot,

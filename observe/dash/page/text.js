@@ -26,6 +26,7 @@ const texts = {
   // States of keys, informers and controllers
   running: ['Running', '运行中'],
   queued: ['Queued', '排队中'],
+  'queued-or-filtered': ['Queued or filtered', '排队中或被过滤'],
   retrying: ['Retrying', '重试中'],
   failing: ['Failing', '失败未恢复'],
   stuck: ['Stuck', '卡住'],
@@ -211,6 +212,7 @@ const texts = {
   resync: ['Resync; nothing changed', 'Resync，对象没有变化'],
   retry: ['Retry; nothing changed', '重试，对象没有变化'],
   program: ['Asked for by the program', '程序要求运行'],
+  other: ['Not known: a retry, a timer, a deletion or another object', '未知：可能是重试、定时、删除或其他对象的变化'],
   retryAfter: ['Retry after {age} of backoff; nothing changed', '退避 {age} 后重试，对象没有变化'],
   after: ['Asked for by the last run', '上次运行要求再运行一次'],
   afterPause: ['Asked for by the last run, after {age}', '上次运行要求 {age} 后再运行'],
@@ -265,6 +267,8 @@ const texts = {
   isRetrying: [
     'Not reconciled: {n} {n:try has failed|tries in a row have failed}. The next one is in {due}.',
     '尚未调谐：已连续失败 {n} 次，{due} 后再试。'],
+  isRetryingLater: ['Not reconciled: {n} {n:try has failed|tries in a row have failed}. It is retried after a backoff.', '尚未调谐：已连续失败 {n} 次，退避后再试。'],
+  isQueuedOrFiltered: ['No reconcile has begun with its newest version: it is queued, or a predicate has dropped the change.', '最新版本还没有开始调谐：可能在排队，也可能是 predicate 过滤了这次变化。'],
   isParked: [
     'Not reconciled: parked {age} ago and not retried any more. It runs again when its object or a related one changes{byHand}.',
     '尚未调谐：{age} 前已搁置，不再重试。对象或相关对象变化{byHand}后才会再运行。'],
@@ -304,6 +308,7 @@ const texts = {
   limited: ['retry limit', '重试限速'],
   stack: ['Stack', '调用栈'],
   stackTime: ['when it became stuck', '记录于发现卡住时'],
+  stackPanic: ['of its last panic', '记录于最近一次 panic'],
   stackRecent: ['when all workers were last found busy', '记录于最近一次发现所有 worker 都在忙时'],
   outOfDate: ['Changes of {informer} have not been seen for {age}: this may be out of date.', '已有 {age} 收不到 {informer} 的变化，以上内容可能已过时。'],
   notSynced: ['{key} is not known yet: its informer is still listing.', '暂时查不到 {key}：informer 还在列出对象。'],

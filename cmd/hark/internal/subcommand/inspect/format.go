@@ -347,12 +347,16 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 			rows = append(rows, []string{env.Say(text.DashGap, "runs", fmt.Sprint(r.Gap))})
 			continue
 		}
+		waited := formatSeconds(r.Waited)
+		if r.WaitUnknown {
+			waited = "-"
+		}
 		why := make([]string, 0, len(r.Causes))
 		for _, c := range r.Causes {
 			why = append(why, describeCause(env, &c))
 		}
 		rows = append(rows, []string{
-			r.Ended.Local().Format(cmdutil.ClockFormat), fmt.Sprint(r.Try), translateState(env, r.Outcome), formatSeconds(r.Waited), formatSeconds(r.Duration), strings.Join(why, "; "),
+			r.Ended.Local().Format(cmdutil.ClockFormat), fmt.Sprint(r.Try), translateState(env, r.Outcome), waited, formatSeconds(r.Duration), strings.Join(why, "; "),
 		})
 	}
 	if len(rows) > 1 {

@@ -1,0 +1,269 @@
+package harkctrl
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-logr/logr"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/keystatus"
+	"github.com/gocampus/hark/internal/controller/versions"
+	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/stuck"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// observedController implements observe.Controller and observe.ReadTracker for a Wrapper. record.go feeds it.
+type observedController struct {
+	wrapper  *Wrapper
+	settings *managerSettings
+	hooks    []observe.Hooks
+	runs     *stuck.Detector[watch.Key]
+	// versions is nil if the metrics are the only observer. Then no causes, errors or Secrets are kept.
+	versions  *versions.Last
+	firstList sync.Once
+
+	mu sync.Mutex
+	// keys has the last reconcile of keys that have an object, or that the queue will deliver again. It lacks plain successes.
+	keys map[watch.Key]lastRun
+	// changedReads has the newest change of what an object has read, until its next reconcile.
+	changedReads map[watch.Key]observe.Cause
+	outcomes     map[workqueue.Outcome]int // of keys
+	counts       workqueue.Counts
+	begun        uint64 // reconciles
+	lastEnded    time.Time
+	hasSynced    bool      // a sample has found the cache synced; an informer that comes later stops no controller
+	freeLabels   []string  // of workers, for the profiler
+	backlogs     []backlog // in the order of both fields
+}
+
+// backlog says that a key which was queued at a time still waits, as long as fewer reconciles than endsAt have begun.
+type backlog struct {
+	seen   time.Time
+	endsAt uint64
+}
+
+// attach returns nil unless the context is from a manager with Hark's cache.
+func (w *Wrapper) attach(ctx context.Context) *observedController {
+	settings := settingsOf(ctx)
+	if settings == nil || settings.cache.Load() == nil {
+		return nil
+	}
+	w.attaching.Do(func() {
+		log := logs.FromContext(logr.NewContext(ctx, w.manager.GetLogger())).With("controller", w.options.Name)
+		o := &observedController{
+			wrapper: w, settings: settings, runs: stuck.New(stuck.Options[watch.Key]{Logger: log, Caller: "(*observedController).Reconcile"}),
+			keys: map[watch.Key]lastRun{}, changedReads: map[watch.Key]observe.Cause{}, outcomes: map[workqueue.Outcome]int{},
+		}
+		if len(settings.observers) > 0 {
+			o.versions = versions.New(o)
+		}
+		settings.wrapped.Store(w.options.Name, true)
+		o.hooks = settings.cache.Load().attach(settings, o)
+		w.observed.Store(o)
+	})
+	return w.observed.Load()
+}
+
+const sampleInterval = 5 * time.Second
+
+// run runs the observers, and samples the controller, until ctx ends.
+func (o *observedController) run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for _, hooks := range o.hooks {
+		if hooks.Run != nil {
+			running.Go(func() { hooks.Run(ctx) })
+		}
+	}
+	for sleep.For(ctx, sampleInterval) == nil {
+		o.sample()
+	}
+}
+
+func (o *observedController) sample() {
+	o.mu.Lock()
+	begun := o.begun
+	o.mu.Unlock()
+	s := o.Status()
+	next := backlog{time.Now(), begun + uint64(s.Queue.Queued)}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.hasSynced = s.Synced
+	isNew := len(o.backlogs) == 0 || o.backlogs[len(o.backlogs)-1].endsAt < next.endsAt
+	if isNew && begun > 0 { // a standby that warms up has no backlog
+		o.backlogs = append(o.backlogs, next)
+	}
+	o.dropEndedBacklogs()
+}
+
+// dropEndedBacklogs needs mu.
+func (o *observedController) dropEndedBacklogs() {
+	for len(o.backlogs) > 0 && o.backlogs[0].endsAt <= o.begun {
+		o.backlogs = o.backlogs[1:]
+	}
+}
+
+func (o *observedController) kind() *kube.Kind {
+	if primary := o.wrapper.primaryInformers(); len(primary) > 0 {
+		return new(primary[0].Kind())
+	}
+	resource, _ := meta.UnsafeGuessKindToResource(o.wrapper.kind)
+	return &kube.Kind{GVK: o.wrapper.kind, GVR: resource}
+}
+
+func (o *observedController) Status() observe.Status {
+	if o.runs.Stats().Workers == 0 { // until the controller has started
+		o.runs.SetWorkers(stockWorkers.byController()[o.wrapper.options.Name])
+	}
+	runs := o.runs.Stats()
+	s := observe.Status{Name: o.wrapper.options.Name, Kind: *o.kind(), ForeignQueue: true, Workers: runs.Workers, AllBusySince: runs.AllBusySince}
+	for _, run := range runs.Running {
+		s.Running = append(s.Running, run.Started)
+		if run.Stuck {
+			s.Stuck++
+		}
+	}
+	o.addInformers(&s)
+	if started := o.wrapper.started.Load(); started != nil {
+		s.Queue.Queued = started.queue.Len()
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s.Counts = o.counts
+	s.Queue.Delivered = o.begun
+	s.Queue.Failing = o.outcomes[workqueue.Retried]
+	s.Queue.Parked = o.outcomes[workqueue.Parked]
+	if len(o.backlogs) > 0 && s.Queue.Queued > 0 {
+		s.Queue.OldestQueued = o.backlogs[0].seen
+	}
+	return s
+}
+
+// addInformers adds those of For and of the tracked reads, and says what the controller waits for. The Wrapper knows no other
+// watches, but a controller starts only when the whole cache is synced.
+func (o *observedController) addInformers(s *observe.Status) {
+	w := o.wrapper
+	primary := w.primaryInformers()
+	for _, i := range primary {
+		s.Informers = append(s.Informers, describeInformer(i))
+	}
+	w.mu.Lock()
+	followed := slices.Collect(maps.Keys(w.followed))
+	w.mu.Unlock()
+	for _, i := range followed {
+		if !slices.Contains(primary, i) && !i.IsStopped() {
+			s.Informers = append(s.Informers, describeInformer(i))
+		}
+	}
+	slices.SortFunc(s.Informers[len(primary):], byName)
+	o.mu.Lock()
+	s.Synced = o.hasSynced || o.begun > 0
+	o.mu.Unlock()
+	s.AwaitsElection = !s.Synced && o.settings.awaitsElection()
+	if s.Synced || s.AwaitsElection {
+		return
+	}
+	for _, i := range o.settings.cache.Load().describeInformers() {
+		if isUnsynced(i) && !slices.ContainsFunc(s.Informers, func(own observe.Informer) bool { return own.Name == i.Name }) {
+			s.Informers = append(s.Informers, i)
+		}
+	}
+	if w.started.Load() == nil || slices.ContainsFunc(s.Informers, isUnsynced) {
+		s.Waiting = controller.WaitingFor(s.Informers)
+		return
+	}
+	s.Synced = true
+}
+
+func (o *observedController) Keys() (keys []observe.KeyStatus) {
+	o.mu.Lock()
+	last := maps.Clone(o.keys)
+	o.mu.Unlock()
+	isListed := map[watch.Key]bool{}
+	add := func(k watch.Key, s observe.KeyStatus) {
+		if s.State != "" && !isListed[k] {
+			isListed[k] = true
+			s.Key = k
+			keys = append(keys, s)
+		}
+	}
+	for _, run := range o.runs.Stats().Running {
+		before := last[run.Item].describe()
+		add(run.Item, observe.KeyStatus{
+			State: observe.Running, Since: run.Started, Stuck: run.Stuck, Stack: run.Stack,
+			Failing: before.Failing, Tries: before.Tries, Error: before.Error,
+		})
+	}
+	for k, run := range last {
+		add(k, run.describe())
+	}
+	for k := range o.Objects {
+		if o.versions != nil && o.versions.IsBehind(k) {
+			add(k, observe.KeyStatus{State: observe.QueuedOrFiltered})
+		}
+	}
+	return keys
+}
+
+var stateAfter = map[workqueue.Outcome]observe.State{
+	workqueue.Requeued: observe.Scheduled, workqueue.Retried: observe.Retrying, workqueue.Parked: observe.Parked,
+}
+
+// describe may search the error for Secrets, so no lock must be held.
+func (l lastRun) describe() observe.KeyStatus {
+	s := observe.KeyStatus{State: stateAfter[l.outcome], Since: l.ended, Next: l.due}
+	if l.err != nil {
+		s.Failing = true
+		s.Tries = l.tries
+		s.Error = l.err.Error()
+		s.Stack = keystatus.PanicStack(l.err)
+	}
+	return s
+}
+
+func (o *observedController) Objects(yield func(watch.Key) bool) {
+	for _, i := range o.wrapper.primaryInformers() {
+		for object := range i.Core().Store().All() {
+			if !yield(object.Key()) {
+				return
+			}
+		}
+	}
+}
+
+func (o *observedController) Object(k watch.Key) (*watch.Object, bool) {
+	for _, i := range o.wrapper.primaryInformers() {
+		if object, exists := i.Core().Store().Get(k); exists {
+			return object, true
+		}
+	}
+	return nil, false
+}
+
+// Requeue adds an ordinary request, because all of its retries would keep a higher priority.
+func (o *observedController) Requeue(k watch.Key) error {
+	if !o.Status().Synced {
+		return errors.New("harkctrl: the controller has not started")
+	}
+	o.wrapper.started.Load().queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(k)})
+	return nil
+}
+
+func (o *observedController) Reads(k watch.Key) []observe.Read { return o.wrapper.tracker.Of(k) }
+
+func (o *observedController) MissingObjects() map[watch.Key]observe.Read {
+	return o.wrapper.tracker.MissingObjects()
+}

@@ -1,0 +1,275 @@
+package harkctrl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"runtime/debug"
+	"runtime/pprof"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/internal/stuck"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// lastRun is what remains of a key's last reconcile.
+type lastRun struct {
+	outcome workqueue.Outcome
+	tries   int
+	err     error // hides Secrets
+	ended   time.Time
+	due     time.Time // of RequeueAfter, or zero
+	// written is the object's version at the end of a success during which it has changed, or "".
+	written string
+	loop    workqueue.Loop
+}
+
+var (
+	errGoexit   = errors.New("the reconcile has called runtime.Goexit")
+	errTerminal = reconcile.TerminalError(nil)
+	secretKind  = &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
+)
+
+// Reconcile calls the user's Reconciler between the hooks. The context has a run.
+func (o *observedController) Reconcile(ctx context.Context, request reconcile.Request) (result reconcile.Result, err error) {
+	defer pprof.SetGoroutineLabels(ctx)
+	run := runOf(ctx)
+	r, label := o.begin(run.key)
+	isWatched := o.runs.Begin(run.key, label, r.Started)
+	ctx = stuck.LabelWorker(ctx, label)
+	if o.versions != nil {
+		run.secrets = new(controller.Secrets)
+		ctx = writes.ReportSecrets(ctx, func(secret *watch.Object) { run.secrets.Add(secretKind, secret) })
+	}
+	for _, hooks := range o.hooks {
+		if hooks.Started != nil {
+			ctx = hooks.Started(ctx, r)
+		}
+	}
+	err = errGoexit
+	defer func() {
+		ended := *r
+		ended.Duration = time.Since(r.Started)
+		panicked := recover()
+		setOutcome(&ended, result, err, panicked)
+		o.end(&ended, run, label)
+		if isWatched {
+			o.runs.End(run.key, ended.Duration, ended.Err == nil)
+		}
+		for _, hooks := range o.hooks {
+			if hooks.Ended != nil {
+				hooks.Ended(ctx, &ended)
+			}
+		}
+		if panicked != nil {
+			panic(panicked) // the stack still has the user's calls
+		}
+	}()
+	return o.wrapper.reconciler.Reconcile(ctx, request)
+}
+
+// begin also returns a label for the profiler that no other current reconcile has.
+func (o *observedController) begin(k watch.Key) (r *observe.Reconcile, label string) {
+	r = &observe.Reconcile{Attempt: workqueue.Attempt[watch.Key]{Item: k, Started: time.Now(), Tries: 1}, Kind: o.kind()}
+	if o.versions != nil {
+		o.addCauses(r)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.begun++
+	o.dropEndedBacklogs()
+	last := o.keys[k]
+	if last.outcome == workqueue.Retried {
+		r.Tries += last.tries
+	}
+	followsWrite := r.Object != nil && r.Object.ResourceVersion() == last.written
+	isPolling := !last.due.IsZero() && !r.Started.Before(last.due)
+	tookNextWorker := r.Started.Sub(o.lastEnded) < time.Second
+	if isLoop := followsWrite && !isPolling && tookNextWorker; isLoop {
+		r.Loop = workqueue.Loop{Runs: last.loop.Runs + 1, Since: cmp.Or(last.loop.Since, r.Started)}
+	}
+	if len(o.freeLabels) == 0 {
+		return r, fmt.Sprintf("%p/%d", o, o.begun)
+	}
+	label = o.freeLabels[len(o.freeLabels)-1]
+	o.freeLabels = o.freeLabels[:len(o.freeLabels)-1]
+	return r, label
+}
+
+// addCauses adds the object, and what has changed since its last reconcile.
+func (o *observedController) addCauses(r *observe.Reconcile) {
+	o.firstList.Do(o.versions.RememberFirstList)
+	var change observe.Cause
+	r.Object, change = o.versions.Advance(r.Kind, r.Item)
+	if r.Object == nil {
+		r.Absence = observe.NotFound
+	}
+	if change.Reason != "" {
+		r.Causes = append(r.Causes, change)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if read, hasChanged := o.changedReads[r.Item]; hasChanged {
+		r.Causes = append(r.Causes, read)
+		delete(o.changedReads, r.Item)
+	}
+	if len(r.Causes) == 0 {
+		r.Causes = append(r.Causes, observe.Cause{Reason: observe.ReasonOther})
+	}
+}
+
+// setOutcome says what the controller will do with a result.
+func setOutcome(r *observe.Reconcile, result reconcile.Result, err error, panicked any) {
+	if value := reflect.ValueOf(err); value.Kind() == reflect.Pointer && value.IsNil() { // its methods may panic
+		err = fmt.Errorf("the error is a nil %T", err)
+	}
+	r.Err = err
+	switch {
+	case panicked != nil:
+		r.Outcome = workqueue.Retried
+		r.Err = &workqueue.PanicError{Value: panicked, Stack: debug.Stack()}
+	case errors.Is(err, errTerminal):
+		r.Outcome = workqueue.Parked
+	case err != nil:
+		r.Outcome = workqueue.Retried
+	case result.RequeueAfter > 0, result.Requeue: //nolint:staticcheck // the controller still obeys it
+		r.Outcome = workqueue.Requeued
+		r.Result.RequeueAfter = result.RequeueAfter
+		r.Next = result.RequeueAfter
+	default:
+		r.Outcome = workqueue.Succeeded
+	}
+}
+
+// end hides the Secrets in the error of a reconcile, and records that.
+func (o *observedController) end(r *observe.Reconcile, run *run, label string) {
+	last := lastRun{outcome: r.Outcome, tries: r.Tries, ended: time.Now(), loop: r.Loop}
+	if r.Next > 0 {
+		last.due = last.ended.Add(r.Next)
+	}
+	switch {
+	case r.Err != nil && run.secrets != nil:
+		run.secrets.Add(r.Kind, r.Object)
+		r.Err = run.secrets.Hide(r.Err)
+		last.err = r.Err
+	case r.Object != nil:
+		last.written = o.versionAfter(r.Object)
+	}
+	_, hasPanicked := errors.AsType[*workqueue.PanicError](r.Err)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.freeLabels = append(o.freeLabels, label)
+	o.lastEnded = last.ended
+	o.forget(r.Item)
+	if last.outcome != workqueue.Succeeded || last.written != "" {
+		o.keys[r.Item.Clone()] = last
+		o.outcomes[last.outcome]++
+	}
+	count(&o.counts, r.Outcome, hasPanicked)
+}
+
+func count(c *workqueue.Counts, outcome workqueue.Outcome, hasPanicked bool) {
+	c.Runs++
+	switch outcome {
+	case workqueue.Succeeded:
+		c.Succeeded++
+	case workqueue.Requeued:
+		c.Requeued++
+	case workqueue.Retried:
+		c.Retried++
+	case workqueue.Parked:
+		c.Parked++
+	}
+	c.Failures = c.Retried + c.Parked
+	if hasPanicked {
+		c.Panics++
+	}
+}
+
+// versionAfter returns the version that a read of an object shows now, or "" if it has not changed.
+func (o *observedController) versionAfter(before *watch.Object) string {
+	for _, i := range o.wrapper.primaryInformers() {
+		if now := i.Get(before.Key()); now != nil && now.ResourceVersion() != before.ResourceVersion() {
+			return now.ResourceVersion()
+		}
+	}
+	return ""
+}
+
+// forget needs mu.
+func (o *observedController) forget(k watch.Key) {
+	if last, isKnown := o.keys[k]; isKnown {
+		o.outcomes[last.outcome]--
+		delete(o.keys, k)
+	}
+}
+
+// awaitFirstList keeps an object that is created before any reconcile from counting as one of the first list.
+func (o *observedController) awaitFirstList() {
+	for _, i := range o.wrapper.primaryInformers() {
+		select {
+		case <-i.Core().Synced():
+		case <-o.wrapper.stopped:
+			return
+		}
+	}
+	if o.versions != nil {
+		o.firstList.Do(o.versions.RememberFirstList)
+	}
+}
+
+// The methods below do nothing if o is nil.
+
+// forgetIfGone is called after each deletion and each reconcile.
+func (o *observedController) forgetIfGone(k watch.Key) {
+	if o == nil {
+		return
+	}
+	if o.versions != nil {
+		o.versions.Forget(k)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	runsAgain := o.keys[k].outcome == workqueue.Retried
+	if _, exists := o.Object(k); !exists && !runsAgain {
+		o.forget(k)
+	}
+}
+
+func (o *observedController) reportChange(i *dropin.Informer, e informer.Event) {
+	if o == nil {
+		return
+	}
+	cause := controller.CauseOf(new(i.Kind()), e)
+	for _, hooks := range o.hooks {
+		if hooks.Changed != nil && cause.IsChange() {
+			hooks.Changed(cause)
+		}
+	}
+}
+
+// noteReaders must be followed by a request for each reader.
+func (o *observedController) noteReaders(i *dropin.Informer, e informer.Event, readers []controller.Key) {
+	if o == nil || o.versions == nil {
+		return
+	}
+	cause := controller.CauseOf(new(i.Kind()), e)
+	cause.Read = true
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, reader := range readers {
+		o.changedReads[reader.Key] = cause
+	}
+}

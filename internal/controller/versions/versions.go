@@ -1,0 +1,90 @@
+// Package versions says what has changed in an object since its last reconcile. It is for queues whose event handlers are not
+// Hark's, and so do not say why they add a key.
+package versions
+
+import (
+	"sync"
+
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
+)
+
+// Store is the part of an observe.Controller that has its objects.
+type Store interface {
+	Objects(yield func(watch.Key) bool)
+	Object(watch.Key) (*watch.Object, bool)
+}
+
+// Last has the object of each key's last reconcile. It is safe for concurrent use.
+type Last struct {
+	store Store
+
+	// mu is also held while the store is read for byKey. So no entry outlasts the deletion of its object.
+	mu    sync.Mutex
+	byKey map[watch.Key]version
+}
+
+// version is the object of a key's last reconcile, or that of the first list.
+type version struct {
+	object *watch.Object
+	hasRun bool
+}
+
+// New returns a Last without objects.
+func New(store Store) *Last { return &Last{store: store, byKey: map[watch.Key]version{}} }
+
+// RememberFirstList must be called before the first Advance.
+func (l *Last) RememberFirstList() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for k := range l.store.Objects {
+		if object, exists := l.store.Object(k); exists {
+			l.byKey[object.Key()] = version{object: object}
+		}
+	}
+}
+
+// Forget must be called after each deletion.
+func (l *Last) Forget(k watch.Key) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, isBack := l.store.Object(k); !isBack {
+		delete(l.byKey, k)
+	}
+}
+
+// IsBehind reports whether the store has a version with which no reconcile has begun.
+func (l *Last) IsBehind(k watch.Key) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	object, exists := l.store.Object(k)
+	last := l.byKey[k]
+	isSeen := last.hasRun && exists && last.object.ResourceVersion() == object.ResourceVersion()
+	return exists && !isSeen
+}
+
+// Advance returns the object for a reconcile that begins, or nil, and its change without times. That is zero if none is known.
+func (l *Last) Advance(kind *kube.Kind, k watch.Key) (*watch.Object, observe.Cause) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	object, exists := l.store.Object(k)
+	if !exists {
+		return nil, observe.Cause{}
+	}
+	before := l.byKey[k]
+	l.byKey[object.Key()] = version{object: object, hasRun: true}
+
+	cause := observe.Cause{Reason: observe.ReasonWatch, Kind: kind, Key: k, Type: watch.EventAdded, New: object}
+	switch {
+	case before.object == nil, before.object.UID() != object.UID():
+	case before.object.ResourceVersion() != object.ResourceVersion():
+		cause.Type = watch.EventModified
+		cause.Old = before.object
+	case !before.hasRun:
+		cause.Reason = observe.ReasonInitial
+	default:
+		cause = observe.Cause{}
+	}
+	return object, cause
+}

@@ -1,0 +1,46 @@
+package writes
+
+import (
+	"context"
+	"net/http"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+type secretsKey struct{}
+
+// ReportSecrets returns a context that calls report with the Secrets in its requests and responses, if they pass a hub. It misses
+// watches, very long lists, and a refused request whose body has no name.
+func ReportSecrets(ctx context.Context, report func(*watch.Object)) context.Context {
+	return context.WithValue(ctx, secretsKey{}, report)
+}
+
+// reportSecrets leaves the body of the response readable. The response may be nil.
+func (h *Hub) reportSecrets(sent *http.Request, response *http.Response) {
+	report, isWanted := sent.Context().Value(secretsKey{}).(func(*watch.Object))
+	if !isWanted {
+		return
+	}
+	r := h.parseURL(sent)
+	isForSecrets := r != nil && r.Resource.GroupResource() == schema.GroupResource{Resource: "secrets"}
+	if !isForSecrets || sent.URL.Query().Has("watch") {
+		return
+	}
+	if object, err := wire.NewObject(sentObject(sent)); err == nil {
+		report((*watch.Object)(object))
+	}
+	if response == nil || !isSuccess(response.StatusCode) {
+		return
+	}
+	read := Write{Request: *r}
+	read.readResponse(sent, response)
+	for _, object := range read.Items {
+		report(object)
+	}
+	if read.Object != nil {
+		report(read.Object)
+	}
+}
