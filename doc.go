@@ -23,6 +23,7 @@
 // These packages can be used without a Controller:
 //
 //	informer          shared informers of Go types, with handlers, reads and indexes
+//	clientgo          the informer and the queue behind the interfaces of client-go
 //	workqueue         the work queue, with delays, backoff and workers
 //	watch             keys, objects, errors, and the status of a list and watch
 //	kube              connects to a server, finds kinds and decodes objects

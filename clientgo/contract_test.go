@@ -138,6 +138,8 @@ func TestInformer_believesAFakeWatcher(t *testing.T) {
 		watcher.Add(&corev1.Secret{})
 		watcher.Delete(object("a=3"))
 		expect(w, "[add:a=1 a=1>a=2 a=2>a=2 delete:a=3]", events.take())
+		watcher.Delete(object("unknown=1"))
+		expect(w, "[delete:unknown=1]", events.take())
 		stop()
 		expect(w, "true", watcher.IsStopped())
 	})

@@ -293,7 +293,7 @@ func TestHeap_isNearStockIfATransformSharesMemory(t *testing.T) {
 }
 
 // This is the worst case: the objects cannot be compressed, and get all the indexes that reads may add.
-func TestHeap_isBoundedWithManyUniqueLabels(t *testing.T) {
+func TestHeap_isNoMoreThanStockWithManyUniqueLabels(t *testing.T) {
 	const labels = 8
 	server := serveSecrets(500, func(n int, s *corev1.Secret) {
 		clear(s.Labels)
@@ -302,7 +302,7 @@ func TestHeap_isBoundedWithManyUniqueLabels(t *testing.T) {
 		}
 		s.Data = map[string][]byte{"key": randomBytes(n, 1000)}
 	})
-	server.expectHeap(t, 1.4, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+	server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		for label := range labels {
 			utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.MatchingLabels{fmt.Sprint("label-", label): "object-1"}))
 		}
