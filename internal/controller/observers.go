@@ -36,7 +36,7 @@ type observers struct {
 type note struct {
 	causes  []observe.Cause // of the next reconcile
 	current *observe.Cause  // the newest cause of the running reconcile, or nil
-	error   string          // of the last reconcile, without the values of Secrets
+	err     error           // of the last reconcile, from Secrets.Hide
 }
 
 // observation is the part of a Reconcile that started leaves for ended.
@@ -268,7 +268,7 @@ func (o *observers) ended(r *Reconcile) {
 	o.mu.Lock()
 	n := o.noteOf(r.Key)
 	n.current = nil
-	n.error = ""
+	n.err = nil
 	var again []observe.Cause // the causes that the next reconcile has too
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
@@ -281,10 +281,10 @@ func (o *observers) ended(r *Reconcile) {
 		}
 	}
 	o.addCauses(n, slices.Concat(again, o.takeCauses(n))...)
-	if r.Outcome != observe.OutcomeSkipped && shown.Err != nil {
-		n.error = shown.Err.Error()
+	if r.Outcome != observe.OutcomeSkipped {
+		n.err = shown.Err
 	}
-	if len(n.causes) == 0 && n.error == "" {
+	if len(n.causes) == 0 && n.err == nil {
 		delete(o.notes, r.Key)
 	}
 	o.mu.Unlock()
@@ -309,15 +309,17 @@ func (r *Reconcile) followsDeletion() bool {
 
 // describe adds the note of a key to its status.
 func (o *observers) describe(k Key, s *observe.KeyStatus) {
+	var err error
 	o.mu.Lock()
-	defer o.mu.Unlock()
-	n := o.notes[k]
-	if n == nil {
-		return
+	if n := o.notes[k]; n != nil {
+		err = n.err
+		s.Cause = n.current
+		if s.Cause == nil && len(n.causes) > 0 {
+			s.Cause = new(n.causes[len(n.causes)-1])
+		}
 	}
-	s.Error = n.error
-	s.Cause = n.current
-	if s.Cause == nil && len(n.causes) > 0 {
-		s.Cause = new(n.causes[len(n.causes)-1])
+	o.mu.Unlock()
+	if err != nil {
+		s.Error = err.Error() // it may search for Secrets
 	}
 }

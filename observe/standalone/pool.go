@@ -114,7 +114,7 @@ func (p *Pool[T]) endRun(attempt workqueue.Attempt[T]) {
 
 	ended := r.reconcile
 	ended.Attempt = withKey(attempt)
-	ended.Err = p.hideSecrets(attempt.Err, ended.Item, ended.Object) // it may be a panic
+	ended.Err = p.hideSecretsInPanic(attempt.Err, ended.Item, ended.Object)
 	for _, h := range p.hooks {
 		if h.Ended != nil {
 			h.Ended(r.ctx, &ended)
@@ -131,6 +131,14 @@ func (p *Pool[T]) hideSecrets(err error, k watch.Key, earlier *watch.Object) err
 	var secrets controller.Secrets
 	secrets.Add(p.informers.kind(), earlier, newest)
 	return secrets.Hide(err)
+}
+
+// hideSecretsInPanic is hideSecrets for the error of an attempt. Unless it is a panic, it has been searched already.
+func (p *Pool[T]) hideSecretsInPanic(err error, k watch.Key, earlier *watch.Object) error {
+	if _, isPanic := errors.AsType[*workqueue.PanicError](err); isPanic {
+		return p.hideSecrets(err, k, earlier)
+	}
+	return err
 }
 
 // kind returns the kind of the first informer, or else the zero Kind.
@@ -161,7 +169,7 @@ func (o observedPool[T]) Keys() []observe.KeyStatus {
 		s.Key = keyOf(item)
 		if s.Failing {
 			last, _ := o.pool.Failure(item)
-			if err := o.pool.hideSecrets(last.Err, s.Key, nil); err != nil {
+			if err := o.pool.hideSecretsInPanic(last.Err, s.Key, nil); err != nil {
 				s.Error = err.Error()
 			}
 		}

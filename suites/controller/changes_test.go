@@ -16,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
@@ -284,6 +285,50 @@ func TestParked_keepsALimitedNumberOfDeletedObjects(t *testing.T) {
 			t.Errorf("%d keys are parked; want 1000", n)
 		}
 	})
+}
+
+func TestController_searchesAnErrorOnlyForAReaderAndForFewSecrets(t *testing.T) {
+	for secrets, want := range map[int]string{10: "cannot log in with REDACTED", 20: redact.Withheld} {
+		synctest.Test(t, func(t *testing.T) {
+			w := rig.New(t)
+			password := strings.Repeat("fish", 1<<10)
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+			for i := range secrets {
+				s := secret("default", fmt.Sprint("s", i), "a")
+				s.Data = map[string][]byte{"password": []byte(password)}
+				rig.Must(t, w.Create(t.Context(), s))
+			}
+			failure := &countedError{text: "cannot log in with " + password}
+			observed := make(chan error, 1)
+			ended := hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed <- r.Err }}
+			manager := w.ManagerWith(hark.ManagerOptions{Logger: rig.Quiet, Observers: []observe.Observer{ended}})
+			rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
+				Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
+				Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+					for range 2 { // a Secret counts once
+						_, _ = hark.List[corev1.Secret](ctx, c)
+					}
+					return hark.Result{}, failure
+				}}))
+			err := <-observed
+			if failure.reads > 1 {
+				t.Errorf("%d Secrets: the text was read %d times; want only the pool's check for a nil pointer", secrets, failure.reads)
+			}
+			if err.Error() != want {
+				t.Errorf("%d Secrets: observers get %.100q; want %q", secrets, err, want)
+			}
+		})
+	}
+}
+
+type countedError struct {
+	text  string
+	reads int
+}
+
+func (e *countedError) Error() string {
+	e.reads++
+	return e.text
 }
 
 func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {

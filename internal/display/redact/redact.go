@@ -14,6 +14,8 @@ const (
 	Mask = "REDACTED"
 	// MaskChanged replaces a value that differs from the older version.
 	MaskChanged = "REDACTED/CHANGED"
+	// Withheld replaces a whole text.
+	Withheld = "(text withheld: searching it for the values of Secrets would take too long)"
 )
 
 // isMask reports whether a value was already replaced.

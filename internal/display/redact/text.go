@@ -17,12 +17,15 @@ import (
 // Text replaces the values of Secrets in a text. The search is a best effort. It finds values of
 // at least six bytes and their parts: lines, strings in JSON, values of settings, and passwords
 // in URLs. They may be escaped for Go, JSON, URLs, HTML or a shell. Call Text before a text is cut.
-// A text that is too expensive to search is masked as a whole.
+// A text that is too expensive to search is replaced by Withheld.
 func Text(text string, secrets ...map[string]any) string { return TextFunc(secrets...)(text) }
 
 // TextFunc returns a function like Text for several texts. It prepares the search once, at its first
 // call. The function is safe for concurrent use.
 func TextFunc(secrets ...map[string]any) func(text string) string {
+	if sizeOfValues(secrets) > maxValueBytes {
+		return withhold
+	}
 	search := sync.OnceValue(func() *patterns {
 		var values []string
 		for _, secret := range secrets {
@@ -30,7 +33,36 @@ func TextFunc(secrets ...map[string]any) func(text string) string {
 		}
 		return patternsOf(values)
 	})
-	return func(text string) string { return search().maskMatches(text) }
+	return func(text string) string {
+		if len(text) < shortestLeak {
+			return text
+		}
+		return search().maskMatches(text)
+	}
+}
+
+// maxValueBytes bounds the values that TextFunc prepares a search for, as they are written in JSON.
+const maxValueBytes = 512 << 10
+
+func sizeOfValues(secrets []map[string]any) (size int) {
+	for _, secret := range secrets {
+		for _, field := range [...]string{"data", "stringData"} {
+			values, _ := secret[field].(map[string]any)
+			for _, value := range values {
+				written, _ := value.(string)
+				size += len(written)
+			}
+		}
+	}
+	return size
+}
+
+// withhold replaces a text that is long enough to have a value. It keeps a line feed at the end.
+func withhold(text string) string {
+	if len(text) < shortestLeak {
+		return text
+	}
+	return Withheld + text[len(strings.TrimSuffix(text, "\n")):]
 }
 
 // patterns is the set of texts to search for. The time of a search does not depend on their number.
@@ -154,7 +186,7 @@ func (p *patterns) addStrings(document any) {
 }
 
 // maskMatches puts one Mask in the place of matches that overlap or touch. If the search is too
-// expensive, it masks the whole text, except for a line feed at its end.
+// expensive, it withholds the text.
 func (p *patterns) maskMatches(text string) string {
 	if len(p.pieces) == 0 {
 		return text
@@ -167,7 +199,7 @@ func (p *patterns) maskMatches(text string) string {
 	s := textSearch{patterns: p, hidden: hidden, budget: lookupsPerByte * len(text)}
 	s.markMatches(plain, 2) // as for a URL in JSON
 	if s.budget < 0 {
-		return Mask + text[len(strings.TrimSuffix(text, "\n")):]
+		return withhold(text)
 	}
 	var out strings.Builder
 	for i := range len(text) {

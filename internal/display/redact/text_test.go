@@ -3,6 +3,7 @@ package redact_test
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -77,10 +78,19 @@ func manyValues(n int) map[string]any {
 	return map[string]any{"stringData": values}
 }
 
-func TestText_masksAllOfATextThatIsTooExpensiveToSearch(t *testing.T) {
+func TestText_withholdsATextThatIsTooExpensiveToSearch(t *testing.T) {
 	text := strings.Repeat(strings.Repeat("a", 50)+`\n%41+&amp;''`, 100)
-	if got := redact.Text(text+"\n", manyValues(100)); got != "REDACTED\n" {
-		t.Errorf("%.100s; want one mask and the line's end", got)
+	if got := redact.Text(text+"\n", manyValues(100)); got != redact.Withheld+"\n" {
+		t.Errorf("%.100s; want it withheld, with the line's end", got)
+	}
+}
+
+func TestText_withholdsATextIfTheSecretsAreTooLarge(t *testing.T) {
+	hide := redact.TextFunc(slices.Repeat([]map[string]any{secretWith(strings.Repeat("a", 4<<10))}, 500)...)
+	for text, want := range map[string]string{"no such team\n": redact.Withheld + "\n", "": ""} {
+		if got := hide(text); got != want {
+			t.Errorf("%q became %q; want %q", text, got, want)
+		}
 	}
 }
 
