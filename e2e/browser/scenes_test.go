@@ -270,8 +270,8 @@ func trouble() scene {
 			"attention": []object{
 				{"code": "forbidden", "informer": "ingresses.networking.k8s.io", "controllers": []string{"certificates"}, "keys": 58, "since": at(8080)},
 				{"code": "silent", "informer": "configmaps", "controllers": []string{"rollout"}, "since": at(372)},
-				{"code": "parked", "keys": 3, "error": invalid, "same": 2, "since": at(3724)},
-				{"code": "retrying", "keys": 13, "error": refused, "same": 11, "since": at(625)},
+				{"code": "parked", "keys": 3, "error": invalid, "since": at(3724)},
+				{"code": "retrying", "keys": 13, "error": refused, "since": at(625)},
 				{"code": "loop", "key": id("queued"), "field": loopField, "runs": 41, "since": at(190)},
 			},
 			"load": object{
@@ -403,7 +403,7 @@ func crowd() scene {
 	s.state["attention"] = append(s.state["attention"].([]object),
 		object{"code": "behind", "controllers": []string{"more-1"}, "keys": 310, "since": at(95)},
 		object{"code": "overrun", "informer": "pods", "controllers": []string{"rollout"}, "keys": 1200},
-		object{"code": "panic", "keys": 1, "key": s.keys[0]["id"], "error": "workqueue: the run panicked: index out of range", "same": 1, "since": at(9)},
+		object{"code": "panic", "keys": 1, "key": s.keys[0]["id"], "error": "workqueue: the run panicked: index out of range", "since": at(9)},
 		object{"code": "unreachable", "informer": "secrets", "controllers": []string{"pull-secrets", "more-1"}, "since": at(9)},
 		object{"code": "stuck", "key": s.keys[1]["id"], "more": 2, "since": at(400)},
 		object{"code": "from-the-future", "error": plain, "since": at(9)})

@@ -801,23 +801,39 @@ func TestDashboard_findsAControllerThatHangs(t *testing.T) {
 	})
 }
 
-func TestDashboard_countsErrorsOfOneHostAsOne(t *testing.T) {
+func TestDashboard_showsOneLineForEachCauseOfErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, dash.Options{}, configMap("a", ""), configMap("b", ""), configMap("c", ""))
-		hosts := map[string]string{"a": "db:80", "b": "db:80", "c": "mail:80"}
+		w := newWorld(t, dash.Options{})
+		for message, names := range map[string]string{
+			`Get "http://db/sites/xNAME": connection refused`:    "a b c d e connection",
+			`Get "http://mail/sites/xNAME": connection refused`:  "f g h i j",
+			`secrets "xNAME" not found`:                          "k l m n",
+			`bucket shop/NAME-logs: status 503, request 7f3NAME`: "blog bucket-1 wiki",
+			`bucket shop/NAME-logs: status 403, request 7f3NAME`: "o p",
+			`xNAME is broken`: "q r s",
+		} {
+			for name := range strings.FieldsSeq(names) {
+				w.create(configMap(name, strings.ReplaceAll(message, "NAME", name)))
+			}
+		}
 		o := w.settings()
-		o.Reconcile = func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			return hark.Result{}, errors.New(`Get "http://` + hosts[k.Name] + "/sites/" + k.Name + `": connection refused`)
+		o.Reconcile = func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			return hark.Result{}, errors.New(m.Data["do"])
 		}
 		run(w, o)
-		rig.Settle(time.Minute)
-		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 || a[0].Different != 2 || a[0].Same != 2 {
-			t.Errorf("attention %+v; want 2 different errors, and 2 keys with the first", a)
+		rig.Settle(time.Second)
+		lines := get[dashapi.Status](w, "/api/state").Attention
+		var keys []int
+		for _, a := range lines {
+			keys = append(keys, a.Keys)
+		}
+		if !slices.Equal(keys, []int{6, 5, 4, 3, 2}) || lines[4].More != 3 || lines[2].Error != `secrets "xk" not found` {
+			t.Errorf("attention %+v; want the five most frequent causes, and 3 more keys", lines)
 		}
 	})
 }
 
-func TestDashboard_countsDifferentPanicsAndHidesTheirSecrets(t *testing.T) {
+func TestDashboard_groupsPanicsAndHidesTheirSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", ""), configMap("b", ""), &corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"}, Data: map[string][]byte{"password": []byte("hunter22")},
@@ -835,8 +851,8 @@ func TestDashboard_countsDifferentPanicsAndHidesTheirSecrets(t *testing.T) {
 				t.Errorf("%s: %s; want the panic without the password", path, body)
 			}
 		}
-		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 || a[0].Code != "panic" || a[0].Different != 2 {
-			t.Errorf("attention %+v; want 2 different panics", a)
+		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 || a[0].Code != "panic" || a[0].Keys != 2 {
+			t.Errorf("attention %+v; want one line for both panics", a)
 		}
 	})
 }

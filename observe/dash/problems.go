@@ -2,15 +2,12 @@ package dash
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // settled is how long a temporary failure must last before it is shown as a
@@ -178,65 +175,6 @@ const overrun = 1000
 func usesInformer(c *dashapi.Controller, informer string) bool {
 	return slices.ContainsFunc(c.Handlers, func(h dashapi.Handler) bool { return h.Informer == informer })
 }
-
-// groupFailingKeys groups the failing keys into parked, retrying and panic. Each group has
-// its most frequent error.
-func groupFailingKeys(controllers []*recorder) []dashapi.Attention {
-	groups, same := map[string]*dashapi.Attention{}, map[[2]string]int{}
-	for _, r := range controllers {
-		for _, k := range r.snapshot().keys {
-			code := retrying
-			switch {
-			case !k.Failing:
-				continue
-			case strings.HasPrefix(k.Error, panicked):
-				code = "panic"
-			case k.State == parked:
-				code = parked
-			}
-			a := groups[code]
-			if a == nil {
-				a = &dashapi.Attention{Code: code, Since: k.failingSince}
-				groups[code] = a
-			}
-			a.Keys++
-			if a.Keys == 1 {
-				a.Key = r.keyID(k.name)
-			} else {
-				a.Key = ""
-			}
-			if k.failingSince.Before(a.Since) {
-				a.Since = k.failingSince
-			}
-			alike := [2]string{code, withoutURLPaths(k.Error)}
-			same[alike]++
-			if same[alike] == 1 {
-				a.Different++
-			}
-			if same[alike] > a.Same {
-				a.Error = k.Error
-				a.Same = same[alike]
-			}
-		}
-	}
-	var list []dashapi.Attention
-	for _, a := range groups {
-		list = append(list, *a)
-	}
-	return list
-}
-
-// urlWithPath matches a URL. Its group has scheme and host.
-var urlWithPath = regexp.MustCompile(`(https?://[^/\s"]+)/[^\s"]*`)
-
-// withoutURLPaths shortens the URLs in an error to their hosts. The path of a request names its object, so one
-// refused connection would be another error for each key.
-func withoutURLPaths(message string) string {
-	return urlWithPath.ReplaceAllString(message, "$1")
-}
-
-// panicked is the beginning of the error of a run that panicked.
-var panicked = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 
 // maxNamed limits the stuck keys, and the keys in a loop, that are named as problems of one controller.
 const maxNamed = 3

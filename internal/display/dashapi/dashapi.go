@@ -121,12 +121,9 @@ type Attention struct {
 	// also keeps all processes from working with these.
 	Leases []string `json:"leases,omitempty"`
 	Reason string   `json:"reason,omitempty"`
-	// Error is the most frequent of Different errors. Same is the number of keys that have it. Errors that differ
-	// only in the paths of URLs count as one.
-	Different int       `json:"different,omitempty"`
-	Error     string    `json:"error,omitempty"`
-	Same      int       `json:"same,omitempty"`
-	Since     time.Time `json:"since,omitzero"`
+	// Error is an example. The errors of the other failing Keys differ from it only in names and ids.
+	Error string    `json:"error,omitempty"`
+	Since time.Time `json:"since,omitzero"`
 	// PerSecond is set for behind and catching-up. It has the rates that this verdict rests on. Left is the time that catching-up
 	// takes at these rates.
 	PerSecond *Rates  `json:"perSecond,omitempty"`

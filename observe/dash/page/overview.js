@@ -20,14 +20,15 @@ export function overview(state, mayRequeue) {
 
 function attention(state, mayRequeue) {
   const alerts = state.attention || [], notices = state.notices || [];
-  const line = alert => {
+  const parked = alerts.filter(a => a.code === 'parked'), allParked = parked.reduce((sum, a) => sum + a.keys + (a.more || 0), 0);
+  const line = (alert, place) => {
     const { heading, why, to } = explain(alert, state);
-    return html`<li data-key="${alert.code} ${alert.reason} ${alert.informer || alert.key || alert.controllers}">
+    return html`<li data-key="${alert.code} ${alert.reason} ${alert.informer || alert.key || alert.controllers || place}">
       <span class="${tone(alert.code)}">${icon(alert.code)}</span>
       <a href="${to}">${heading}${alert.more > 0 && t('andMoreKeys', { n: alert.more })}</a>
       <span class="soft why">${why}</span>
       <span class="num">${alert.since && age(alert.since, state)}</span>
-      <span class="num">${alert.code === 'parked' && mayRequeue && html`<button data-do="requeueAll" data-filters="state=parked">${t('requeueN', { n: alert.keys })}</button>`}</span></li>`;
+      <span class="num">${alert === parked[0] && mayRequeue && html`<button data-do="requeueAll" data-filters="state=parked">${t('requeueN', { n: allParked })}</button>`}</span></li>`;
   };
   if (!alerts.length && !notices.length) return calm(state);
   return html`${alerts.length > 0 && html`<h2>${t('attention')} <span class="soft">${alerts.length}</span></h2><ul class="alerts">${alerts.map(line)}</ul>`}
@@ -57,8 +58,7 @@ function explain(alert, state) {
     state: html`<span class="lower">${name(alert.code)}</span>`, n: alert.keys,
     controllers: list(names), c: names.length, time: alert.since && clock(alert.since),
   };
-  const sample = alert.same > 1 ? `${alert.same} × ${alert.error}` : alert.error;
-  const error = alert.different > 1 ? html`<span class="cut" title="${sample}">${t('differentErrors', { n: alert.different, error: sample })}</span>` : sample && cut(sample);
+  const error = alert.error && cut(alert.error);
   switch (alert.code) {
     case 'parked':
     case 'retrying':

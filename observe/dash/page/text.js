@@ -107,7 +107,6 @@ const texts = {
   fightsWhy: ['Let only one of them manage {field}', '请只让其中一方管理 {field}'],
   fightsWith: ['The other one is {by}. Let only one of them manage {field}', '另一方是 {by}。请只让其中一方管理 {field}'],
   andMoreInformers: ['{informer} and {n} more {n:informer|informers}', '{informer} 及另外 {n} 个 informer'],
-  differentErrors: ['{n} different errors, such as {error}', '{n} 种不同的错误，例如 {error}'],
   lastChange: ['The last change was handled {age} ago.', '最近一次变化已在 {age} 前处理完。'],
   informersList: ['The informers are listing their objects.', 'Informer 正在列出对象。'],
   informerIs: ['{informer}: {state}', '{informer}：{state}'],

@@ -483,7 +483,7 @@ func TestInspect_saysWhoWorks(t *testing.T) {
 		{standby, "x", []string{"not handled here", "HELD BY +b"}},
 		{shownKeys{keys: foreign, leases: []replicas.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
 		{shownKeys{leases: []replicas.LeaseStatus{{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no leader is known .* shop/l .*no right"}},
-		{shownKeys{keys: []observe.KeyStatus{{State: observe.Parked, Error: "x"}, {State: observe.Parked, Error: "y"}}}, "", []string{"2 different errors"}},
+		{shownKeys{keys: []observe.KeyStatus{{State: observe.Parked, Error: `no "x"`}, {State: observe.Parked, Error: `no "y"`}}}, "", []string{`2 keys are parked, not retried any more\W+no "x"`}},
 	} {
 		board := dash.New(dash.Options{})
 		board.Attach(c.shown)

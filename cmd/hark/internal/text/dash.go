@@ -47,7 +47,6 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	DashStandsBy   = message("This process is standing by.", "本进程正在待命。")
 	DashWellHere   = message("The keys of this process have no problems.", "本进程负责的 key 没有问题。")
 	DashOthersWork = message("Working elsewhere: {others}. Their runs and failures are not shown here.", "{others} 正在工作，其运行和失败情况不在此显示。")
-	DashDifferent  = message("{count} different errors, such as {error}", "{count} 种不同的错误，例如 {error}")
 
 	AgainIfChanged = message("when its object or a related one changes; to run it by hand, start hark with --dash-actions, or set dash.Options.Actions", "对象或相关对象变化后；若要手动运行，请在启动 hark 时加上 --dash-actions，或设置 dash.Options.Actions")
 	AgainByHand    = message("when its object or a related one changes, or by hand: {url}", "对象或相关对象变化后，或在此手动运行：{url}")

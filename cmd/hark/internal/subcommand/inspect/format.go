@@ -173,8 +173,6 @@ func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
 		return strings.Join(a.Running, ", ")
 	case a.PerSecond != nil:
 		return env.Say(text.DashRates, "come", fmt.Sprint(a.PerSecond.Queued), "done", fmt.Sprint(a.PerSecond.Runs))
-	case a.Different > 1:
-		return env.Say(text.DashDifferent, "count", fmt.Sprint(a.Different), "error", cmdutil.OneLine(a.Error))
 	}
 	return cmdutil.OneLine(a.Error)
 }
