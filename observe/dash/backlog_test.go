@@ -201,6 +201,38 @@ func TestDashboard_blamesNoLoopThatHasStoppedRunning(t *testing.T) {
 	})
 }
 
+func TestDashboard_namesALoopOfManyObjectsAsOneNotice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, dash.Options{})
+		for i := range 100 {
+			w.create(configMap(fmt.Sprint("app-", i), ""))
+		}
+		lastStep := time.Now().Add(3 * time.Minute)
+		o := w.settings()
+		o.Workers = 4
+		o.Reconcile = func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			time.Sleep(time.Second / 2)
+			if time.Now().Before(lastStep) {
+				w.patchAsController(ctx, k.Name)
+			}
+			return hark.Result{}, nil
+		}
+		run(w, o)
+		rig.Settle(3 * time.Minute)
+		state := get[dashapi.Status](w, "/api/state")
+		if len(state.Attention) > 0 || len(state.Notices) == 0 {
+			t.Fatalf("attention %+v, notices %+v; want only notices", state.Attention, state.Notices)
+		}
+		if a := state.Notices[0]; a.Code != "looping" || a.More != 99 || a.Field != "data.seen" {
+			t.Errorf("notice %+v; want a loop of 100 keys that change data.seen", a)
+		}
+		rig.Settle(time.Minute)
+		if notices := get[dashapi.Status](w, "/api/state").Notices; len(notices) > 0 {
+			t.Errorf("notices %+v after the last step; want none", notices)
+		}
+	})
+}
+
 func TestDashboard_saysWhoCausesTheLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := configMap("a", "")

@@ -77,7 +77,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	details.Stack = found.stack
 	details.Key = r.keyDocument(found)
 	if r.isLooping(&found, now) {
-		details.Loop = r.loopDocument(&found, now)
+		details.Loop = r.loopDocument(found.name, found.loop.Since, now)
 	}
 	for _, informer := range r.informers() {
 		if informer.Synced && isFailing(&informer) {

@@ -2,6 +2,7 @@ package dash
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -56,8 +57,8 @@ func findProblems(s *dashapi.Status, controllers []*recorder) (problems, notices
 			problems = append(problems, r.waitingKeys(s.Time)...)
 		}
 		workProblems, workNotices := r.workFindings(c, s.Time)
-		problems = slices.Concat(problems, workProblems, r.loopingKeys(s.Time), r.fightingKeys())
-		notices = slices.Concat(notices, workNotices, r.keysWithMissingObjects())
+		problems = slices.Concat(problems, workProblems, r.describeLoop("loop", r.slowedKeys(s.Time), s.Time), r.fightingKeys())
+		notices = slices.Concat(notices, r.describeLoop("looping", r.loopingKeys(s.Time), s.Time), workNotices, r.keysWithMissingObjects())
 	}
 	slices.SortStableFunc(problems, func(a, b dashapi.Attention) int {
 		return cmp.Or(slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code), a.Since.Compare(b.Since))
@@ -176,7 +177,7 @@ func usesInformer(c *dashapi.Controller, informer string) bool {
 	return slices.ContainsFunc(c.Handlers, func(h dashapi.Handler) bool { return h.Informer == informer })
 }
 
-// maxNamed limits the stuck keys, and the keys in a loop, that are named as problems of one controller.
+// maxNamed limits the stuck keys, and the keys in a fight, that are named as problems of one controller.
 const maxNamed = 3
 
 // nameFirst describes the first keys of a list. The last problem counts the rest.
@@ -205,20 +206,44 @@ func (r *recorder) stuckKeys() []dashapi.Attention {
 	})
 }
 
-// loopingKeys returns the keys that are in a loop, the oldest loop first.
-func (r *recorder) loopingKeys(now time.Time) []dashapi.Attention {
-	var looping []*keyEntry
-	keys := r.snapshot().keys
-	for i := range keys {
-		if r.isLooping(&keys[i], now) {
-			looping = append(looping, &keys[i])
+// noticedLoop is the number of runs in a row that a key must have triggered itself for a notice. A workflow may have as many steps.
+const noticedLoop = 8
+
+// loopingKeys returns since when keys keep triggering themselves without being slowed down. A loop counts as
+// ended when its key has missed a turn.
+func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
+	since := map[watch.Key]time.Time{}
+	for k, last := range r.snapshot().ended {
+		if last.loop.Runs < noticedLoop || last.loop.Rest > 0 {
+			continue
+		}
+		turn := last.Ended.Sub(last.loop.Since) / time.Duration(last.loop.Runs-1)
+		if now.Sub(last.Ended) < 2*turn+settled {
+			since[k] = last.loop.Since
 		}
 	}
-	slices.SortFunc(looping, func(a, b *keyEntry) int { return cmp.Or(a.loop.Since.Compare(b.loop.Since), a.name.Compare(b.name)) })
-	return nameFirst(looping, func(k *keyEntry) dashapi.Attention {
-		l := r.loopDocument(k, now)
-		return dashapi.Attention{Code: "loop", Key: r.keyID(k.name), Field: l.Field, By: l.By, Runs: l.Runs, Since: l.Since}
-	})
+	return since
+}
+
+// slowedKeys returns since when keys are in a loop for which the queue slows them down.
+func (r *recorder) slowedKeys(now time.Time) map[watch.Key]time.Time {
+	since := map[watch.Key]time.Time{}
+	for _, k := range r.snapshot().keys {
+		if r.isLooping(&k, now) {
+			since[k.name] = k.loop.Since
+		}
+	}
+	return since
+}
+
+// describeLoop returns one line for all keys, because one bug makes all objects loop. It names the oldest loop.
+func (r *recorder) describeLoop(code string, since map[watch.Key]time.Time, now time.Time) []dashapi.Attention {
+	if len(since) == 0 {
+		return nil
+	}
+	k := slices.MinFunc(slices.Collect(maps.Keys(since)), func(a, b watch.Key) int { return cmp.Or(since[a].Compare(since[b]), a.Compare(b)) })
+	l := r.loopDocument(k, since[k], now)
+	return []dashapi.Attention{{Code: code, Key: r.keyID(k), More: len(since) - 1, Field: l.Field, By: l.By, Runs: l.Runs, Since: l.Since}}
 }
 
 // isLooping reports whether the queue slows a key down that has run in the last minute. A key that only waits
@@ -227,10 +252,10 @@ func (r *recorder) isLooping(k *keyEntry, now time.Time) bool {
 	return k.loop != nil && r.copyHistory(k.name).runsPerMinute(now) > 0
 }
 
-// loopDocument describes the loop of a key, which must have one.
-func (r *recorder) loopDocument(k *keyEntry, now time.Time) *dashapi.Loop {
-	history := r.copyHistory(k.name)
-	l := &dashapi.Loop{Runs: history.runsPerMinute(now), Since: k.loop.Since}
+// loopDocument describes the loop of a key.
+func (r *recorder) loopDocument(k watch.Key, since, now time.Time) *dashapi.Loop {
+	history := r.copyHistory(k)
+	l := &dashapi.Loop{Runs: history.runsPerMinute(now), Since: since}
 	for _, run := range slices.Backward(history.consecutiveRuns()) {
 		for _, c := range run.changes {
 			if change := r.causeDocument(c); len(change.Diff) > 0 {

@@ -84,6 +84,7 @@ type finishedRun struct {
 	key     watch.Key
 	failed  bool
 	next    time.Duration
+	loop    workqueue.Loop
 	changes []*runCause
 }
 
@@ -104,7 +105,7 @@ func (r *recorder) runStarted(ctx context.Context, _ *observe.Reconcile) context
 }
 
 func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
-	this := &finishedRun{key: ended.Item.Clone(), failed: ended.Err != nil, next: ended.Next, Run: dashapi.Run{
+	this := &finishedRun{key: ended.Item.Clone(), failed: ended.Err != nil, next: ended.Next, loop: ended.Loop, Run: dashapi.Run{
 		Try: ended.Tries, Started: ended.Started, Ended: ended.Started.Add(ended.Duration),
 		Waited: ended.Waited.Seconds(), Duration: ended.Duration.Seconds(), Outcome: ended.Outcome.String(),
 	}}

@@ -105,7 +105,7 @@ type Attention struct {
 	//   - with keys that have waited for a cache or the server for some seconds: waiting
 	//   - with one key: stuck, loop, fight
 	//
-	// The codes of notices are stopped, starting, not-elected, taking-over, all-busy, slow, catching-up, backlog and missing-object.
+	// The codes of notices are stopped, starting, not-elected, taking-over, all-busy, slow, looping, catching-up, backlog and missing-object.
 	Code string `json:"code"`
 	// Unobserved has the first controllers of the notice unobserved, those with the most failures first. Keys then counts all of them.
 	Unobserved []Unobserved `json:"unobserved,omitempty"`
@@ -132,7 +132,7 @@ type Attention struct {
 	Running []string `json:"running,omitempty"`
 	// Object is an example for missing-object, and what a fight is about: "Secret shop/db".
 	Object string `json:"object,omitempty"`
-	// Key is set if only one key fails or lacks an object, and for slow, stuck, loop and fight. Only a few of these are listed. The
+	// Key is set if only one key fails or lacks an object, and for slow, stuck, loop, looping and fight. Only a few of these are listed. The
 	// last one has the number of the rest as More.
 	Key  string `json:"key,omitempty"`
 	More int    `json:"more,omitempty"`

@@ -69,6 +69,8 @@ function explain(alert, state) {
       return { heading: t('isStuckKey', { key: title(alert.key) }), why: t('stuckWhy'), to: link(`keys/${alert.key}`) };
     case 'loop':
       return { heading: t('loops', { key: title(alert.key) }), why: loopFacts(alert), to: link(`keys/${alert.key}`) };
+    case 'looping':
+      return { heading: t('triggersItself', values), why: loopFacts(alert), to: link(`keys/${alert.key}`) };
     case 'fight':
       return { heading: t('fights', values), why: t(alert.by ? 'fightsWith' : 'fightsWhy', { field: html`<code>${alert.field || alert.object}</code>`, by: alert.by }), to: link(`keys/${alert.key}`) };
     case 'all-stuck':

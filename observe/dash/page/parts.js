@@ -38,6 +38,7 @@ const check = 'M3.5 8.5l3 3 6-7';
 const cross = 'M4 4l8 8M12 4l-8 8';
 const dot = 'M8 6.5a1.5 1.5 0 1 0 .01 0';
 const hourglass = 'M4.5 2.5h7L4.5 13.5h7z';
+const loop = 'M8 8C6 5 2.5 5 2.5 8S6 11 8 8s5.5-3 5.5 0S10 11 8 8';
 const download = 'M8 2.5v8M5 7.5l3 3 3-3M3.5 13.5h9';
 const arrow = 'M2.5 8h10M9 4.5L12.5 8 9 11.5';
 const pause = 'M5.5 4v8M10.5 4v8';
@@ -76,7 +77,8 @@ const shapes = {
   'taking-over': arrow,
   'missing-object': `${circle}M6.5 6.5a1.5 1.5 0 1 1 1.5 2M8 11v.01`,
   'not-started': `${circle}M5 8h6`,
-  loop: 'M8 8C6 5 2.5 5 2.5 8S6 11 8 8s5.5-3 5.5 0S10 11 8 8',
+  loop,
+  looping: loop,
   warning: 'M8 2.5l6 11H2zM8 6.5v3M8 11.5v.01',
   live: 'M8 5a3 3 0 1 0 .01 0',
   theme: `${circle}M8 2.5v11M10.5 4v8M13 6.5v3`,

@@ -134,6 +134,7 @@ const texts = {
   stuckWhy: ['Its reconcile does not return, and blocks a worker. Its page has the stack.', '调谐一直没有返回，占着一个 worker。点开可查看调用栈。'],
   andMoreKeys: [' (and {n} more {n:key|keys})', '（另有 {n} 个 key）'],
   loops: ['{key} runs in a loop of its own writes and is slowed down', '{key} 因自己的写入而循环运行，已被限速'],
+  triggersItself: ['{key} keeps triggering itself by its own writes', '{key} 不断被自己的写入再次触发'],
   loopRate: ['{n} {n:run|runs} a minute', '每分钟运行 {n} 次'],
   loopField: ['{n} {n:run|runs} a minute; last change: {field}', '每分钟运行 {n} 次；最近的变化是 {field}'],
   loopFieldBy: ['{n} {n:run|runs} a minute; last change: {field}, by {by}', '每分钟运行 {n} 次；最近一次是 {by} 修改了 {field}'],

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -72,6 +73,16 @@ func TestRun_reportsAHotLoopWithItsCause(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestInspect_namesALoopOfSeveralObjectsAsOne(t *testing.T) {
+	c := newCluster(t, harktest.Options{TrackManagedFields: true})
+	t.Setenv(serverVariable, c.URL())
+	c.createConfigMap("a", "1")
+	c.createConfigMap("b", "1")
+	hark := c.run("configmaps", "--dash", "127.0.0.1:0", "--field-manager", "job", "--", program(t, "rewriter"), "job")
+	hark.says("dashboard: ")
+	waitInspect(t, regexp.MustCompile(`- \S+ keeps triggering itself by its own writes \(and 1 more key\) .* data.seen \(job\)`), hark.dashAddress())
 }
 
 func TestRun_reportsAFightWithTheOtherWriter(t *testing.T) {

@@ -80,6 +80,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	NoticeTakingOver     = message("{controllers}: the Lease {leases} is changing hands", "{controllers}：Lease {leases} 正在交接")
 	NoticeAllBusy        = message("{controllers}: all workers are busy, and none has finished", "{controllers}：所有 worker 都在忙，没有完成任何调谐")
 	NoticeSlow           = message("the reconcile of {key} is still running", "{key} 的调谐仍在运行")
+	NoticeLooping        = message("{key} keeps triggering itself by its own writes", "{key} 不断被自己的写入再次触发")
 	NoticeCatchingUp     = message("{controllers} is catching up: {keys} {keys:key waits|keys wait}, about {left} left", "{controllers} 正在消化积压：{keys} 个 key 在等待，预计还需 {left}")
 	NoticeBacklog        = message("{controllers} has a backlog of {keys} {keys:key|keys}", "{controllers} 积压了 {keys} 个 key")
 	NoticeMissingObjects = message("{controllers}: {keys} keys have read an object that does not exist, such as {object}", "{controllers}：{keys} 个 key 读取的对象不存在，例如 {object}")

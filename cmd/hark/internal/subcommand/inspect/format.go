@@ -157,7 +157,7 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 // describeReason returns the details of a problem or a notice, or "".
 func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
 	switch {
-	case a.Code == "loop":
+	case a.Code == "loop", a.Code == "looping":
 		return describeLoop(env, a.Runs, a.Field, a.By)
 	case a.Code == "fight" && a.By != "":
 		return a.Field + " (" + a.By + ")"
@@ -230,6 +230,7 @@ var problems = map[string]text.Message{
 	"waiting": text.AttentionWaiting, "fight": text.AttentionFight, "all-stuck": text.AttentionAllStuck, "lease-unusable": text.AttentionUnusable,
 	"stopped": text.NoticeStopped, "unobserved": text.NoticeUnobserved, "starting": text.NoticeStarting, "not-elected": text.NoticeNotElected, "taking-over": text.NoticeTakingOver,
 	"all-busy": text.NoticeAllBusy, "slow": text.NoticeSlow, "catching-up": text.NoticeCatchingUp, "backlog": text.NoticeBacklog, "missing-object": text.NoticeMissingObjects,
+	"looping": text.NoticeLooping,
 }
 
 // problemsOfOne are the texts for a problem of a single key.
