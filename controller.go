@@ -192,7 +192,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 		MaxPending:   m.options.Cache.MaxPending,
 		Replicas:     r.elector,
 	}
-	options.LogTo(r.log)
+	logReports(&options, r.log)
 	r.core = controller.New(options)
 	if o.Finalizer.Name != "" {
 		c.addFinalizer(&o)

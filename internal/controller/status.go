@@ -8,8 +8,6 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller/keystatus"
-	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -35,7 +33,12 @@ func (c *Controller) Status() observe.Status {
 		if source.Primary && s.Kind.GVK.Empty() {
 			s.Kind = source.Selection.Kind()
 		}
-		s.Informers = append(s.Informers, DescribeInformer(source.Informer, source.Selection))
+		selection := source.Selection
+		status := source.Informer.Status()
+		s.Informers = append(s.Informers, observe.Informer{
+			Name: selection.NameUnder(status.Scope), Kind: selection.Kind(), Options: selection.Options(), InformerStatus: status,
+			All: source.Informer.Store().All(),
+		})
 	}
 	if s.Synced {
 		s.Waiting = describeStaleKind(s.Informers)
@@ -43,20 +46,6 @@ func (c *Controller) Status() observe.Status {
 		s.Waiting = WaitingFor(s.Informers)
 	}
 	return s
-}
-
-// DescribeInformer returns an element of Status.Informers.
-func DescribeInformer(i *informer.Informer, selection *listwatch.Source) observe.Informer {
-	status := i.Status()
-	return observe.Informer{
-		Name: selection.NameUnder(status.Scope), Kind: selection.Kind(), Options: selection.Options(), InformerStatus: status,
-		All: i.Store().All(),
-	}
-}
-
-// WorkStats returns the part of Status that is about the queue and the workers. It asks no informer.
-func (c *Controller) WorkStats() (workqueue.Stats, workqueue.PoolStats[Key]) {
-	return c.queue.Stats(), c.pool.Stats()
 }
 
 // describeStaleKind names a required kind that has no watch which follows the server, or returns "". The failure of one

@@ -41,9 +41,6 @@ func (r *Refusals) Add(err error) {
 	}
 }
 
-// Any reports whether a read was refused. The key will then be queued again.
-func (r *Refusals) Any() bool { return len(r.list()) > 0 }
-
 func (r *Refusals) list() []*informer.UnknownError {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,15 +75,6 @@ func (e waitingError) Unwrap() []error { return []error{e.error, outcome.ErrWait
 func IsWait(err error) bool {
 	_, isUnknown := errors.AsType[*informer.UnknownError](err)
 	return isUnknown || errors.Is(err, outcome.ErrWaiting)
-}
-
-// Waits reports whether a reconcile that returns an error will have the outcome Waiting. err may be nil.
-func (r *Reconcile) Waits(err error) bool {
-	if err == nil {
-		return false
-	}
-	r.Refusals.Add(err)
-	return errors.Is(err, outcome.ErrWaiting) || isOnlyDueTo(err, r.Refusals.list())
 }
 
 // awaitRefusedReads lets the key of a reconcile wait for the reads that were refused. It returns the error for the pool.

@@ -96,8 +96,8 @@ func parseLibrary(t *testing.T, positions *token.FileSet) map[string][]*ast.File
 
 // passedOn has, by file, the arguments that only pass on the message of another call.
 var passedOn = map[string]string{
-	"internal/controller/log.go": "what",      // of OnProblem
-	"internal/logs/logs.go":      "r.Message", // from slog to logr
+	"log.go":                "what",      // of OnProblem
+	"internal/logs/logs.go": "r.Message", // from slog to logr
 }
 
 // loggedProblems returns the messages that the library logs as warnings or errors, each with a place that logs it.

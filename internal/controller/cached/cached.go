@@ -1,6 +1,6 @@
 // Package cached reads the objects of one kind from its informers, without decoding them. It joins what a read needs:
 // several informers with overlapping selections, the wait for own writes, the tracking of reads, and objects on demand.
-// hark.Cache and the adapter for controller-runtime give the results a Go type.
+// hark.Cache gives the results a Go type.
 package cached
 
 import (
@@ -36,13 +36,13 @@ type Reader struct {
 	Patience *informer.Patience
 	// Run records the reads of a reconcile.
 	Run reads.Run
-	// NeedsAllNamespaces makes a list of all namespaces fail while the informers lack one of them.
-	NeedsAllNamespaces bool
 }
+
+func (r Reader) isReconcile() bool { return r.Patience != nil && r.Patience.IsWorker }
 
 // ReaderFor returns the Reader of a reconcile.
 func ReaderFor(r *controller.Reconcile, run reads.Run) Reader {
-	reader := Reader{Patience: &factory.ReconcilePatience, Run: run, NeedsAllNamespaces: true}
+	reader := Reader{Patience: &factory.ReconcilePatience, Run: run}
 	if r.FollowsWait {
 		reader.Patience = &factory.RepeatPatience
 	}

@@ -133,10 +133,10 @@ func (r Reader) beginRead(i *factory.Informer, namespace string) (end func(), er
 	switch {
 	case !isForAll:
 		return i.BeginRead(namespace)
-	case r.NeedsAllNamespaces && i.IsSharded():
+	case r.isReconcile() && i.IsSharded():
 		return nil, fmt.Errorf("%w: this process has only the namespaces of its shards; add hark.InNamespace, or use Watch.InNamespaces",
 			factory.ErrOutsideSelection)
-	case r.NeedsAllNamespaces:
+	case r.isReconcile():
 		return i.BeginReadAll()
 	}
 	return func() {}, i.CheckReadable()

@@ -142,7 +142,7 @@ func (k *Kind) Source(i *factory.Informer, passes func(*kube.Kind, informer.Even
 		k.DropOutdated(e.Key)
 		findKeys := k.Readers
 		if factory.KeepsView(e) && e.New.Deleting() == e.Old.Deleting() {
-			findKeys = k.ReadersOfChangedLists
+			findKeys = k.readersOfChangedLists
 		}
 		keys, err := findKeys(e)
 		if len(keys) == 0 || !passes(kind, e) {
@@ -169,8 +169,8 @@ func (k *Kind) Readers(e informer.Event) ([]controller.Key, error) {
 	return t.keysOf(reads), err
 }
 
-// ReadersOfChangedLists is like Readers, but only for the lists that the object enters or leaves.
-func (k *Kind) ReadersOfChangedLists(e informer.Event) ([]controller.Key, error) {
+// readersOfChangedLists is like Readers, but only for the lists that the object enters or leaves.
+func (k *Kind) readersOfChangedLists(e informer.Event) ([]controller.Key, error) {
 	before, after, err := k.propertiesOfEvent(e)
 	if before.equal(after) {
 		return nil, err

@@ -47,7 +47,7 @@ func update(t testing.TB, before, after labels.Set) informer.Event {
 func TestReadersOfChangedLists_asksNoListIfTheLabelsStay(t *testing.T) {
 	calls := 0
 	kind := trackLists(t, 1000, &calls)
-	keys, err := kind.ReadersOfChangedLists(update(t, labels.Set{"app": "a"}, labels.Set{"app": "a"}))
+	keys, err := kind.readersOfChangedLists(update(t, labels.Set{"app": "a"}, labels.Set{"app": "a"}))
 	if err != nil || len(keys) > 0 || calls > 0 {
 		t.Errorf("got %v, %v after asking %d lists", keys, err, calls)
 	}
@@ -55,7 +55,7 @@ func TestReadersOfChangedLists_asksNoListIfTheLabelsStay(t *testing.T) {
 
 func TestReadersOfChangedLists_findsTheListsThatAnObjectEntersOrLeaves(t *testing.T) {
 	kind := trackLists(t, 1000, new(int))
-	keys, err := kind.ReadersOfChangedLists(update(t, labels.Set{"app": "a", "no-1": ""}, labels.Set{"app": "a", "no-2": ""}))
+	keys, err := kind.readersOfChangedLists(update(t, labels.Set{"app": "a", "no-1": ""}, labels.Set{"app": "a", "no-2": ""}))
 	if err != nil || len(keys) != 2 || keys[0].Name != "1" || keys[1].Name != "2" {
 		t.Errorf("got %v, %v; want the keys 1 and 2", keys, err)
 	}
@@ -103,7 +103,7 @@ func BenchmarkReadersOfChangedLists(b *testing.B) {
 		event := update(b, labels.Set{"app": "a"}, after)
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				_, _ = kind.ReadersOfChangedLists(event)
+				_, _ = kind.readersOfChangedLists(event)
 			}
 		})
 	}
