@@ -14,8 +14,9 @@ BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 # Compiler, linker and tests collect their garbage less often, which saves CPU. The limit keeps each of them small.
 LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
 # These packages instantiate the generics of client-go's whole clientset. That is much quicker without inlining.
-GENERIC  := k8s.io/client-go/informers k8s.io/client-go/listers ./suites ./examples ./lessons
-TEST      = $(LESS_GC) $(GO) test -vet=off $(GENERIC:%=-gcflags='%/...=-l -dwarf=false')
+GENERIC  := k8s.io/client-go/informers k8s.io/client-go/listers ./internal/testing ./clientgo ./suites ./examples ./lessons
+# go runs a process on each core already, so further threads in each would only spin.
+TEST      = $(LESS_GC) $(GO) test -vet=off -cpu 1 -toolexec 'env GOMAXPROCS=1 GOGC=off' $(GENERIC:%=-gcflags='%/...=-l -dwarf=false')
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 .PHONY: help test test-all lint race build parity simulate soak fuzz mutants conformance cache-suite example-envtest checkers \

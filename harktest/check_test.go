@@ -37,6 +37,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -163,6 +164,7 @@ func bothOrNothing(j job) error {
 func copySize(j job) error { return j.annotate("seen", j.app.Data["size"]) }
 
 func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
+	randtest.SkipIfShort(t)
 	var cloud []string // of one run
 	withCloud := func(s harktest.Scenario) harktest.Scenario {
 		s.Setup = func(*harktest.Server) error { cloud = nil; return nil }
@@ -365,6 +367,7 @@ func TestCheck_takesDroppedErrorsOfAnyKindForOneCause(t *testing.T) {
 }
 
 func TestCheck_allowsACounterToMissAVersion(t *testing.T) {
+	randtest.SkipIfShort(t)
 	// keeping returns a scenario whose controller keeps a Secret with the data that follow from the old ones and the size.
 	keeping := func(next func(old map[string][]byte, size string) map[string][]byte) harktest.Scenario {
 		s := growingTwice(func(j job) error {

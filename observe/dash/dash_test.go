@@ -25,6 +25,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -732,6 +733,7 @@ func TestDashboard_listsTheLastDroppedChangesOnce(t *testing.T) {
 }
 
 func TestDashboard_keepsTheCauseOfAFailureAmongManyDroppedChanges(t *testing.T) {
+	randtest.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		m := configMap("a", "")
 		w := newWorld(t, dash.Options{}, m)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -28,6 +29,7 @@ func reconcileOf(name any, outcome workqueue.Outcome, err error) *observe.Reconc
 
 // The controller has forgotten all these keys.
 func TestDashboard_limitsItsMemoryAndKeepsRecording(t *testing.T) {
+	randtest.SkipIfShort(t)
 	d := New(Options{})
 	hooks, before := d.Attach(&many{}), heapBytes()
 	const keys = 3 * maxFailed

@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -156,6 +157,7 @@ func TestDashboard_givesNoDurationForALeaseThatAStandbyMayNotUse(t *testing.T) {
 }
 
 func TestDashboard_recordsItsShardsAfterManyForeignCreations(t *testing.T) {
+	randtest.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
 		w.server = harktest.StartWith(t, harktest.Options{InMemory: true}) // managedFields are slow

@@ -8,6 +8,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
 )
@@ -70,6 +71,7 @@ func TestCase54_OverloadedServerGetsFewRequests(t *testing.T) {
 
 // The informer must wait before it opens the next watch.
 func TestCase55_WatchesThatEndAfterOneEvent(t *testing.T) {
+	randtest.SkipIfShort(t)
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1")
 		i := w.start(informer.Options{})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
@@ -24,6 +25,7 @@ type specView struct {
 }
 
 func TestController_reconcilesObjectsOfTheGreatestDepth(t *testing.T) {
+	randtest.SkipIfShort(t)
 	for _, noStreaming := range []bool{false, true} {
 		o := harktest.Options{InMemory: true, NoStreamingLists: noStreaming}
 		for name, test := range map[string]func(*testing.T, harktest.Options){

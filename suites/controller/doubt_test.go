@@ -19,6 +19,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -300,6 +301,7 @@ func TestOwnWrites_ofAnUnavailableKindAreNotKept(t *testing.T) {
 }
 
 func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
+	randtest.SkipIfShort(t)
 	const megabytes = 80
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)

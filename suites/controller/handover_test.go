@@ -18,6 +18,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -236,6 +237,7 @@ type hooks observe.Hooks
 func (h hooks) Attach(observe.Controller) observe.Hooks { return observe.Hooks(h) }
 
 func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
+	randtest.SkipIfShort(t)
 	for _, hook := range []string{"Started", "Ended"} {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)

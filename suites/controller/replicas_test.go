@@ -41,6 +41,7 @@ func TestReplicas_runEveryKeyAfterItsLastChange(t *testing.T) {
 // TestReplicas_shareTheKeys does this with shards and 2 to 20 processes. A minute after the last
 // fault the numbers of shards must differ by one at most.
 func TestReplicas_shareTheKeys(t *testing.T) {
+	randtest.SkipIfShort(t)
 	randtest.Run(t, *seeds, func(t *testing.T, seed uint64) {
 		synctest.Test(t, func(t *testing.T) { replicasRunEveryKey(t, seed, 20, 20) })
 	})

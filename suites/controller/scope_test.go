@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/membership"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
@@ -269,6 +270,7 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 }
 
 func TestScope_aThousandNamespacesShareAWatch(t *testing.T) {
+	randtest.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		var reconciles atomic.Int32
@@ -447,6 +449,7 @@ func startShardedReplica(t *testing.T, w rig.Rig, shards int, namespaces informe
 }
 
 func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
+	randtest.SkipIfShort(t)
 	const tenants = 120
 	for _, selector := range []string{"", teamWeb} {
 		for _, shards := range []int{3, 32} {

@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -52,6 +53,7 @@ func measureUsage(watches *atomic.Int32) usage {
 
 // In the first half a controller stays. In the second half each round starts and stops the Elector too.
 func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
+	randtest.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true, RequestLimit: 1, History: 10})
 		rig.Must(t, server.Create(t.Context(), rig.ConfigMap("a")))

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/internal/testing/podgen"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // look makes object number i. Typical objects of one look have most bytes in common. Odd objects
@@ -79,6 +80,7 @@ func text(seed, n int) string {
 
 // Typical objects must take little memory, even if odd objects come before, between or after them.
 func TestCase60_CompactorSavesMemoryInAnyOrder(t *testing.T) {
+	randtest.SkipIfShort(t)
 	const n = 500
 	places := map[string]func(i int) bool{
 		"none":          func(int) bool { return false },

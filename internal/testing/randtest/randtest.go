@@ -86,3 +86,11 @@ func findPackageDir() string {
 	}
 	return dir
 }
+
+// SkipIfShort leaves out a test that takes seconds of CPU, and cannot be Scaled. make test-all runs it.
+func SkipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes seconds of CPU")
+	}
+}

@@ -7,7 +7,7 @@ import (
 
 func seedsOfRun(t *testing.T, variable string) (seeds []uint64) {
 	t.Setenv("HARK_SEED", variable)
-	Run(t, 2, func(_ *testing.T, seed uint64) { seeds = append(seeds, seed) })
+	Run(t, 20, func(_ *testing.T, seed uint64) { seeds = append(seeds, seed) })
 	return seeds
 }
 
@@ -15,8 +15,8 @@ func TestRun_repeatsTheRequestedSeed(t *testing.T) {
 	if seeds := seedsOfRun(t, "42"); !slices.Equal(seeds, []uint64{42}) {
 		t.Errorf("got the seeds %v; want only 42", seeds)
 	}
-	if seeds := seedsOfRun(t, ""); len(seeds) != 2 || seeds[0] == seeds[1] {
-		t.Errorf("got the seeds %v; want two different ones", seeds)
+	if seeds := seedsOfRun(t, ""); len(seeds) != Scaled(20) || seeds[0] == seeds[1] {
+		t.Errorf("got the seeds %v; want different ones", seeds)
 	}
 }
 

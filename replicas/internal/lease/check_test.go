@@ -472,9 +472,7 @@ func TestMachine_neverLetsTwoWorkInLongHistories(t *testing.T) {
 }
 
 func TestMachine_needsEachRule(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs the model checker once for each rule")
-	}
+	randtest.SkipIfShort(t)
 	for _, rule := range []struct {
 		without mutation
 		layouts [processes]string

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // inOrder returns the first pattern that does not follow the previous ones, or "".
@@ -106,6 +107,7 @@ func TestDemo_showsAllParts(t *testing.T) {
 // Each kind has its own watch, and the controller has another one. The demo must still print them
 // in order.
 func TestDemo_showsCausesBeforeEffects(t *testing.T) {
+	randtest.SkipIfShort(t)
 	hark := start(t, nil, "hark", "demo")
 	hark.prints("Try it yourself")
 	_, part, _ := strings.Cut(hark.out.String(), "4/5 ")
@@ -134,6 +136,7 @@ func TestDemo_showsCausesBeforeEffects(t *testing.T) {
 }
 
 func TestDemo_showsItsRemainingTime(t *testing.T) {
+	randtest.SkipIfShort(t)
 	hark := start(t, nil, "hark", "demo", "--for", "1h")
 	hark.prints("Changes of pods and Deployments in the namespace default appear here")
 	hark.prints("It continues for another ")
@@ -175,6 +178,7 @@ func TestDemo_mergesABurstOfChanges(t *testing.T) {
 }
 
 func TestDemo_reactsToChangesOfTheUser(t *testing.T) {
+	randtest.SkipIfShort(t)
 	hark := start(t, nil, "hark", "demo")
 	hark.prints("Ctrl+C to quit\n")
 	hark.prints("Try it yourself")
