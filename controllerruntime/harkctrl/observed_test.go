@@ -155,6 +155,31 @@ func TestWrapper_showsWhatHasChanged(t *testing.T) {
 	})
 }
 
+func TestWrapper_showsALoopOfManyObjectsButNoPolling(t *testing.T) {
+	for filter, want := range map[predicate.Predicate][]string{
+		&predicate.Funcs{}:                 {"code:looping", "more:99,field:data.seen", "attention:[]"},
+		&predicate.LabelChangedPredicate{}: {"!code:looping"},
+	} {
+		inWorld(t, func(w *world) {
+			board := dash.New(dash.Options{})
+			var o ctrl.Options
+			o.Controller.MaxConcurrentReconciles = 4
+			mgr := w.newManager(o, board)
+			w.buildWrapped(mgr, readsSecrets, func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+				time.Sleep(time.Second / 2)
+				stamped := &corev1.ConfigMap{ObjectMeta: named(r.Name), Data: map[string]string{"seen": time.Now().String()}}
+				return ctrl.Result{RequeueAfter: 15 * time.Second}, mgr.GetClient().Patch(ctx, stamped, client.Merge)
+			}, builder.WithPredicates(filter))
+			w.start(mgr)
+			for i := range 100 {
+				w.createConfigMap(fmt.Sprint("app-", i))
+			}
+			w.pass(170 * time.Second)
+			w.shows(board, "state", want...)
+		})
+	}
+}
+
 func TestWrapper_showsNoKeyWhoseDeletionAPredicateDrops(t *testing.T) {
 	inWorld(t, func(w *world) {
 		board := dash.New(dash.Options{})
