@@ -6,7 +6,8 @@
 //	hark       Hark's own API; "+view" reads a small view
 //
 // In the first two, "+strip" drops managedFields, and "+hark" puts in Hark's informer by clientgo or harkctrl. With
-// "+siblings" the worker also lists the pods of the same node.
+// "+siblings" the worker also lists the pods of the same node. A manager has harkctrl's wrapper with "+wrap", and a
+// dashboard with "+dash". With "+fail" the reconcile of ReconcileCPU returns an error.
 //
 // All sides use a streaming list. Updates come by the plain watch that follows the first one.
 package client
@@ -74,6 +75,8 @@ const (
 	LabelCPU   = "label cpu"   // of listing the pods of one application, in all namespaces
 	IndexCPU   = "index cpu"   // of listing by an index
 	NoCopyCPU  = "no copy cpu" // the same without a copy
+
+	ReconcileCPU = "reconcile cpu" // of a wrapped reconcile that lists all Secrets
 )
 
 // read is a read of the cache. name is that of its CPU time in a Result.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 // nodeIndex names the index of pods by their node.
@@ -31,8 +33,11 @@ func (j *Job) newManager(config *rest.Config) (ctrl.Manager, error) {
 	if j.has("+strip") {
 		o.Cache.DefaultTransform = cache.TransformStripManagedFields()
 	}
-	if j.Set.Kind == input.Secrets {
+	if j.Set.Kind == input.Secrets && !j.has("+wrap") {
 		o.Cache.DefaultTransform = stripSecret
+	}
+	if j.has("+dash") {
+		return harkctrl.NewManager(config, o, dash.New(dash.Options{}))
 	}
 	if j.has("+hark") {
 		return harkctrl.NewManager(config, o)
@@ -61,7 +66,10 @@ func startManager(f *callRecorder, config *rest.Config) error {
 		}
 	}
 	f.reads = f.job.managerReads(api)
-	reconciler := reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+	var reconciler reconcile.Reconciler = reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+		if r.Name == listsSecrets {
+			return ctrl.Result{}, f.job.listSecrets(ctx, api)
+		}
 		object := newObject()
 		input.Must(r, api.Get(ctx, r.NamespacedName, object))
 		if f.job.has("+siblings") {
@@ -70,9 +78,30 @@ func startManager(f *callRecorder, config *rest.Config) error {
 		f.recordWorkerCall(r.NamespacedName == client.ObjectKey(f.job.Last))
 		return ctrl.Result{}, nil
 	})
-	err := ctrl.NewControllerManagedBy(manager).For(newObject()).WithEventFilter(predicate.ResourceVersionChangedPredicate{}).Complete(reconciler)
+	builder := ctrl.NewControllerManagedBy(manager).For(newObject()).WithEventFilter(predicate.ResourceVersionChangedPredicate{})
+	if f.job.has("+wrap") {
+		wrapper := input.Must(harkctrl.Wrap(manager, reconciler, harkctrl.WrapOptions{For: newObject(), Reads: []client.Object{&corev1.Secret{}}}))
+		builder.WatchesRawSource(wrapper.Source())
+		reconciler = wrapper.Reconciler()
+		f.reads = []read{{ReconcileCPU, func() error {
+			_, _ = reconciler.Reconcile(ctx, ctrl.Request{NamespacedName: client.ObjectKey{Name: listsSecrets}}) // it fails only on purpose
+			return nil
+		}}}
+	}
+	err := builder.Complete(reconciler)
 	go func() { panic(manager.Start(ctx)) }() // it ends with the process
 	return err
+}
+
+// listsSecrets names the request that listSecrets handles.
+const listsSecrets = "lists-secrets"
+
+func (j *Job) listSecrets(ctx context.Context, api client.Reader) error {
+	input.Must(j, api.List(ctx, &corev1.SecretList{}))
+	if j.has("+fail") {
+		return errors.New("the database refuses the connection")
+	}
+	return nil
 }
 
 // managerReads returns the reads for the job's set. Those without a copy come last, because Hark keeps their objects decoded.

@@ -20,6 +20,8 @@ var (
 	harkManager  = side{"manager+hark", "`harkctrl`, both with managedFields"}
 	operator     = side{"manager+strip", "controller-runtime"}
 	harkOperator = side{"manager+strip+hark", "`harkctrl`"}
+	wrapped      = side{"manager+strip+hark+wrap", "`harkctrl` with the wrapper"}
+	observed     = side{"manager+strip+hark+wrap+dash", "`harkctrl` with wrapper and dashboard"}
 	hark         = side{"hark", "Hark"}
 	view         = side{"hark+view", "a Hark view of six fields"}
 )
@@ -29,7 +31,10 @@ func (s side) withSiblings() side { return side{s.name + "+siblings", s.title} }
 // Groups returns the rows for generated objects.
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
-	return []Group{dropinGroup(s), customGroup(s), namespacesGroup(s), transformGroup(s), podsGroup(s), kindGroup(secrets), orderGroup()}
+	return []Group{
+		dropinGroup(s), customGroup(s), namespacesGroup(s), transformGroup(s), wrapperGroup(s), failureGroup(s),
+		podsGroup(s), kindGroup(secrets), orderGroup(),
+	}
 }
 
 // GroupsOf returns the rows for a user's objects.
@@ -134,6 +139,33 @@ func transformGroup(s Scale) Group {
 		job:     client.Job{Set: secrets},
 		measure: (*Runner).measureCluster,
 		rows:    []row{{name: "harkctrl-transform", value: heap, peer: operator, ours: harkOperator, goal: 1}},
+	}
+}
+
+func wrapperGroup(s Scale) Group {
+	pods := input.Set{Kind: input.Pods, Count: s.Pods / 5}
+	update := value{client.UpdateCPU, "CPU per pod update"}
+	return Group{
+		Name:    "wrapper-pods",
+		job:     client.Job{Set: pods, Updates: pods.Count},
+		measure: (*Runner).measureCluster,
+		rows: []row{
+			{name: "wrapper-update", value: update, peer: harkOperator, ours: wrapped, goal: 1.1},
+			{name: "wrapper-update-dash", value: update, peer: harkOperator, ours: observed},
+		},
+	}
+}
+
+func failureGroup(s Scale) Group {
+	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 40}
+	cpu := value{client.ReconcileCPU, fmt.Sprintf("CPU of a wrapped reconcile that lists %d Secrets, with a dashboard", secrets.Count)}
+	success := side{observed.name, "a success"}
+	failure := side{observed.name + "+fail", "a failure"}
+	return Group{
+		Name:    "wrapper-secrets",
+		job:     client.Job{Set: secrets, ReadFor: s.readFor()},
+		measure: (*Runner).measureCluster,
+		rows:    []row{{name: "wrapper-failure", value: cpu, peer: success, ours: failure, goal: 2}},
 	}
 }
 
