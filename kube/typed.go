@@ -5,6 +5,9 @@ import (
 	"reflect"
 	"sync"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/internal/informer/flat"
@@ -17,12 +20,8 @@ type protobufDecoder interface{ Unmarshal([]byte) error }
 
 // decodeTyped decodes into a zero value. It does not check the kind.
 func decodeTyped(obj *wire.Object, into any) error {
-	if obj.Encoding() == wire.Flat { // an observer looks into the cache of package clientgo
-		raw, err := json.Marshal(flat.Value(obj))
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(raw, into)
+	if obj.Encoding() == wire.Flat {
+		return convertValue(flat.Value(obj), into)
 	}
 	if obj.Encoding() == wire.JSON {
 		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
@@ -31,6 +30,25 @@ func decodeTyped(obj *wire.Object, into any) error {
 		return errors.New("this type cannot be decoded from protobuf; set SourceOptions.JSON")
 	}
 	return decodeFromCopy(obj, into.(protobufDecoder).Unmarshal)
+}
+
+// convertValue serves an observer that looks into the cache of a drop-in informer. It does not modify the value.
+func convertValue(value, into any) (err error) {
+	if typed, isTyped := value.(metav1.ObjectMetaAccessor); isTyped { // these are much quicker than JSON
+		switch into := into.(type) {
+		case *metav1.PartialObjectMetadata:
+			meta.AsPartialObjectMetadata(typed.GetObjectMeta()).DeepCopyInto(into)
+			return nil
+		case *map[string]any:
+			*into, err = runtime.DefaultUnstructuredConverter.ToUnstructured(value)
+			return err
+		}
+	}
+	raw, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(raw, into)
 }
 
 // decodeBuffers are for decodeFromCopy.
