@@ -21,6 +21,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	typed "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -36,6 +38,9 @@ import (
 type operator struct {
 	*testing.T
 	server *harktest.Server
+	// isWrapped selects controller-runtime with harkctrl, in place of hark.Manager.
+	isWrapped bool
+	unwrapped string // a controller that then lacks the wrapper
 	// held is locked while the test runs, and released is closed after it.
 	held     sync.Mutex
 	released chan struct{}
@@ -51,6 +56,7 @@ type pod struct {
 	registry *prometheus.Registry
 	log      lockedBuffer
 	stop     func()
+	exit     atomic.Value // the text of the error with which it has ended by itself
 	// forbidden is a resource for which this pod gets 403, or "*" if it has crashed.
 	forbidden atomic.Value
 }
@@ -142,32 +148,20 @@ func (o *operator) start(name, forbidden string) *pod {
 	p.forbidden.Store(forbidden)
 	config := o.server.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return podTransport{p, next} })
-	client, err := kube.New(config, kube.Options{})
-	o.check(err)
-	elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "operator", Identity: name})
-	o.check(err)
 	collector, err := metrics.New(p.registry, metrics.Options{})
 	o.check(err)
-	manager := hark.NewManager(client, hark.ManagerOptions{
-		Replicas: elector, Observers: []observe.Observer{p.board, collector}, DrainTimeout: 2 * time.Second,
-		Logger: slog.New(slog.NewTextHandler(&p.log, nil)),
-	})
-	api := kubernetes.NewForConfigOrDie(client.Config()).CoreV1()
-	hark.New(manager, hark.Options[corev1.ConfigMap]{
-		Name: "sites", Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
-		Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, site *corev1.ConfigMap) (hark.Result, error) {
-			return hark.Result{}, o.reconcileSite(ctx, c, api, site)
-		},
-	})
-	hark.New(manager, hark.Options[corev1.Service]{
-		Name: "services",
-		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Service) (hark.Result, error) {
-			return hark.Result{}, nil
-		},
-	})
+	newManager := o.newHarkManager
+	if o.isWrapped {
+		newManager = o.newWrappedManager
+	}
+	run := newManager(p, config, p.board, collector)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { _ = manager.Run(ctx) }) // it names the reconciles that it has interrupted
+	running.Go(func() {
+		if err := run(ctx); ctx.Err() == nil {
+			p.exit.Store(fmt.Sprint(err))
+		}
+	})
 	p.stop = func() {
 		cancel()
 		running.Wait()
@@ -180,6 +174,38 @@ func (o *operator) start(name, forbidden string) *pod {
 	o.mu.Unlock()
 	time.Sleep(time.Second)
 	return p
+}
+
+func (o *operator) newHarkManager(p *pod, config *rest.Config, observers ...observe.Observer) (run func(context.Context) error) {
+	client, err := kube.New(config, kube.Options{})
+	o.check(err)
+	elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "operator", Identity: p.name})
+	o.check(err)
+	manager := hark.NewManager(client, hark.ManagerOptions{
+		Replicas: elector, Observers: observers, DrainTimeout: 2 * time.Second,
+		Logger: slog.New(slog.NewTextHandler(&p.log, nil)),
+	})
+	api := kubernetes.NewForConfigOrDie(client.Config()).CoreV1()
+	hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Name: "sites", Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
+		Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, site *corev1.ConfigMap) (hark.Result, error) {
+			return hark.Result{}, o.reconcileSite(ctx, api, site, func(k hark.Key) (err error) {
+				if k.Name == "" {
+					_, err = hark.List[corev1.Secret](ctx, c, hark.InNamespace(k.Namespace))
+				} else {
+					_, err = hark.Get[corev1.Secret](ctx, c, k)
+				}
+				return err
+			})
+		},
+	})
+	hark.New(manager, hark.Options[corev1.Service]{
+		Name: "services",
+		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Service) (hark.Result, error) {
+			return hark.Result{}, nil
+		},
+	})
+	return manager.Run
 }
 
 // stop ends all that the test has started.
@@ -197,7 +223,8 @@ func (o *operator) runningPods() []*pod {
 	return slices.Clone(o.pods)
 }
 
-func (o *operator) reconcileSite(ctx context.Context, c *hark.Cache, api typed.CoreV1Interface, site *corev1.ConfigMap) error {
+// reconcileSite calls readSecret without a name for a list.
+func (o *operator) reconcileSite(ctx context.Context, api typed.CoreV1Interface, site *corev1.ConfigMap, readSecret func(hark.Key) error) error {
 	if site == nil {
 		return nil
 	}
@@ -205,11 +232,11 @@ func (o *operator) reconcileSite(ctx context.Context, c *hark.Cache, api typed.C
 	secret := hark.Key{Namespace: "default", Name: "db"}
 	if strings.HasSuffix(trouble, "secret") {
 		secret.Name = "comments-db"
-		if _, err := hark.List[corev1.Secret](ctx, c, hark.InNamespace("kube-public")); err != nil {
+		if err := readSecret(hark.Key{Namespace: "kube-public"}); err != nil {
 			return err
 		}
 	}
-	_, err := hark.Get[corev1.Secret](ctx, c, secret)
+	err := readSecret(secret)
 	if apierrors.IsNotFound(err) && trouble == "quiet secret" {
 		return nil // its creation runs the key again
 	} else if err != nil {
@@ -217,12 +244,21 @@ func (o *operator) reconcileSite(ctx context.Context, c *hark.Cache, api typed.C
 	}
 	switch trouble {
 	case "fail":
-		return errors.New("dns provider: 503")
+		return fmt.Errorf("dns provider: 503 for %q, request %s", site.Name, site.UID)
 	case "invalid":
+		if o.isWrapped {
+			return reconcile.TerminalError(errors.New("data.host is missing"))
+		}
 		return hark.Permanent(errors.New("data.host is missing"))
 	case "panic":
 		panic("index out of range")
 	case "loop":
+		site.Data["checked"] = site.ResourceVersion
+	case "slow loop":
+		if time.Since(site.CreationTimestamp.Time) > 9*time.Minute { // ControllerHotLoop would have fired by then
+			return nil
+		}
+		time.Sleep(300 * time.Millisecond)
 		site.Data["checked"] = site.ResourceVersion
 	case "fight":
 		site.Data["color"] = "blue"

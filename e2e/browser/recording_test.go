@@ -39,6 +39,8 @@ const (
 // record plays a trouble.
 func record(t *testing.T, c onCall) *recording {
 	o := newOperator(t)
+	o.isWrapped = c.isWrapped
+	o.unwrapped = c.unwrapped
 	defer o.stop()
 	a := o.start("a", c.forbidden)
 	if c.forbidden != "" {
@@ -56,6 +58,12 @@ func record(t *testing.T, c onCall) *recording {
 			}
 		})
 	}
+	defer func() {
+		exit, _ := a.exit.Load().(string)
+		if (exit == "") != (c.exit == "") || !strings.Contains(exit, c.exit) {
+			t.Errorf("the first leader has exited with %q; want %q", exit, c.exit)
+		}
+	}()
 	defer scraping.Wait()
 	c.plant(o, a, b)
 	time.Sleep(c.after + time.Millisecond)
@@ -132,6 +140,9 @@ const rules = "../../observe/metrics/alerts.yaml"
 // scrape sets the values with an index. The series of a pod that has stopped are stale.
 func (s series) scrape(t *testing.T, o *operator, index int) {
 	for _, p := range o.runningPods() {
+		if p.exit.Load() != nil {
+			continue
+		}
 		families, err := p.registry.Gather()
 		if err != nil {
 			t.Error(err)

@@ -2,6 +2,7 @@ package browser
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -28,6 +29,12 @@ type onCall struct {
 	keyPage []string
 	// firing has the rules of alerts.yaml that fire within half an hour.
 	firing []string
+	// exit is in the error with which a ends in that time, or "" if it keeps running.
+	exit string
+
+	// isWrapped and unwrapped are those of operator.
+	isWrapped bool
+	unwrapped string
 }
 
 // told is what one replica shows. A text that begins with "!" must not be there.
@@ -57,6 +64,10 @@ func one(trouble string) func(*operator, *pod, *pod) {
 
 func three(trouble string) func(*operator, *pod, *pod) {
 	return func(o *operator, _, _ *pod) { o.sites("default/x", 3, trouble) }
+}
+
+func hundred(trouble string) func(*operator, *pod, *pod) {
+	return func(o *operator, _, _ *pod) { o.sites("default/x", 100, trouble) }
 }
 
 // failWatches makes all requests for a resource fail, also those that are under way. "" stands for all resources.
@@ -150,7 +161,8 @@ var troubles = map[string]onCall{
 	},
 	"panic": {
 		plant: one("panic"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
-		leader: told{1, []string{"default/x-0 panics"}, []string{"panics"}, []string{"index out of range"}},
+		leader:  told{1, []string{"default/x-0 panics"}, []string{"panics"}, []string{"index out of range"}},
+		keyPage: []string{"reconcileSite", "operator_test.go"},
 	},
 	"parked key": {
 		plant: one("invalid"), after: time.Minute, standby: standsBy, firing: []string{"ControllerParkedKeys"},
@@ -159,6 +171,30 @@ var troubles = map[string]onCall{
 	"hot loop": {
 		plant: one("loop"), after: time.Minute, standby: standsBy, firing: []string{"ControllerHotLoop"},
 		leader: told{1, []string{"runs in a loop of its own writes", "data.checked", "!by harktest"}, []string{"data.checked"}, []string{"hot loop"}},
+	},
+	"a hundred failing keys": {
+		plant: hundred("fail"), after: time.Minute, firing: []string{"ControllerFailingKeys"},
+		leader: told{alerts: 1, page: []string{"100 keys fail", "dns provider: 503"}, inspect: []string{"100 keys"}},
+	},
+	"a hundred panics": {
+		plant: hundred("panic"), after: time.Minute, firing: []string{"ControllerFailingKeys"},
+		leader: told{alerts: 1, page: []string{"100 keys panic"}},
+	},
+	"a hundred parked keys": {
+		plant: hundred("invalid"), after: time.Minute, firing: []string{"ControllerParkedKeys"},
+		leader: told{alerts: 1, page: []string{"100 keys are parked", "data.host is missing"}},
+	},
+	"a hundred missing Secrets": {
+		plant: hundred("quiet secret"), after: time.Minute, firing: []string{"ControllerMissingObjects"},
+		leader: told{page: []string{"100 keys have read an object that does not exist"}},
+	},
+	"a hundred calls that hang": {
+		plant: hundred("hang"), after: 6 * time.Minute, firing: []string{"ControllerStuck"},
+		leader: told{alerts: 1, page: []string{"all workers are stuck"}, inspect: []string{"callWithoutTimeout"}},
+	},
+	"a hundred hot loops": {
+		plant: hundred("slow loop"), after: 3 * time.Minute,
+		leader: told{page: []string{"keeps triggering itself", "and 99 more keys", "data.checked"}, inspect: []string{"data.checked"}},
 	},
 	"fight": {
 		plant: func(o *operator, _, _ *pod) {
@@ -329,7 +365,9 @@ var troubles = map[string]onCall{
 // Each trouble happens to an operator with two replicas. What they serve is recorded, and is then shown to a browser, to
 // hark inspect and to Prometheus.
 func TestOnCall_isToldTheTruth(t *testing.T) {
-	for name, c := range troubles {
+	all := wrappedTroubles()
+	maps.Copy(all, troubles)
+	for name, c := range all {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var r *recording
@@ -342,7 +380,9 @@ func TestOnCall_isToldTheTruth(t *testing.T) {
 				return
 			}
 			t.Run("leader", func(t *testing.T) { r.leader.check(t, c.leader, c.keyPage) })
-			t.Run("standby", func(t *testing.T) { r.standby.check(t, c.standby, nil) })
+			if c.standby.page != nil {
+				t.Run("standby", func(t *testing.T) { r.standby.check(t, c.standby, nil) })
+			}
 			t.Run("Prometheus", func(t *testing.T) { r.series.check(t, c.firing) })
 		})
 	}
