@@ -227,3 +227,19 @@ func TestWrapper_hidesSecretsFromObservers(t *testing.T) {
 		}
 	}
 }
+
+func TestWrapper_hidesTheOldValueOfAChangedSecret(t *testing.T) {
+	inWorld(t, func(w *world) {
+		board := dash.New(dash.Options{})
+		mgr := w.newManager(ctrl.Options{}, board)
+		w.buildWrapped(mgr, readsSecrets, func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+			must(w.getsItsSecret(mgr)(ctx, r))
+			return ctrl.Result{}, reconcile.TerminalError(errors.New("swordfish is refused"))
+		})
+		w.createConfigMap("a")
+		secret := w.createSecret("a")
+		w.start(mgr)
+		w.check(w.server.Change(w.Context(), secret, func() { secret.Data["password"] = []byte("another") }))
+		w.shows(board, pageOfA, "path:data.password", "is refused", "!swordfish", "!c3dvcmRmaXNo")
+	})
+}

@@ -162,6 +162,9 @@ func (o *observedController) end(r *observe.Reconcile, run *run, label string) {
 	switch {
 	case r.Err != nil && run.secrets != nil:
 		run.secrets.Add(r.Kind, r.Object)
+		for _, cause := range r.Causes {
+			run.secrets.Add(cause.Kind, cause.Old, cause.New)
+		}
 		r.Err = run.secrets.Hide(r.Err)
 		last.err = r.Err
 	case r.Object != nil:
