@@ -58,10 +58,10 @@ func (s *Secrets) Hide(err error) error {
 		return err
 	}
 	if s.bytes > maxSecretBytes {
-		return &redactedError{err, func() string { return withheldText(err) }}
+		return &redact.Error{Cause: err, Text: func() string { return withheldText(err) }}
 	}
 	read := maps.Clone(s.read)
-	return &redactedError{err, sync.OnceValue(func() string {
+	return &redact.Error{Cause: err, Text: sync.OnceValue(func() string {
 		var values []map[string]any
 		for raw, kind := range read {
 			var object unstructured.Unstructured
@@ -92,13 +92,3 @@ func (r *Reconcile) hiddenError() error {
 	}
 	return r.Secrets.Hide(r.Err)
 }
-
-// redactedError is an error with another text.
-type redactedError struct {
-	error
-	text func() string
-}
-
-func (r *redactedError) Error() string { return r.text() }
-
-func (r *redactedError) Unwrap() error { return r.error }

@@ -247,6 +247,7 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 // runDocument returns the document of a run.
 func (r *recorder) runDocument(run *finishedRun) dashapi.Run {
 	shown := run.Run
+	shown.Error = run.errorText()
 	shown.WaitUnknown = r.hasForeignQueue
 	shown.Key = r.keyID(run.key)
 	for _, c := range run.changes {

@@ -245,7 +245,7 @@ func (v *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
 	k := v.idleEntry(name)
 	if last := v.ended[name]; last.failed {
 		k.State = abandoned
-		k.Error = last.Error
+		k.Error = last.errorText()
 	}
 	return k
 }

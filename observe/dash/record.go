@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/kube"
@@ -78,7 +80,7 @@ type keyHistory struct {
 	unwatched         []unwatchedChild // the oldest first
 }
 
-// finishedRun is a run that has ended. Its document has no Key and no Causes.
+// finishedRun is a run that has ended. Its document has no Key, no Error and no Causes.
 type finishedRun struct {
 	dashapi.Run
 	key     watch.Key
@@ -86,6 +88,17 @@ type finishedRun struct {
 	next    time.Duration
 	loop    workqueue.Loop
 	changes []*runCause
+	// rawError may have values of Secrets if redacted is not nil. Only errorText may be shown.
+	rawError string
+	redacted *redact.Error
+}
+
+// errorText may search the error for Secrets, so no worker must call it or wait for it.
+func (r *finishedRun) errorText() string {
+	if r.redacted != nil {
+		return truncate(r.redacted.Error())
+	}
+	return r.rawError
 }
 
 // runCause is a cause of a run. describe completes its document.
@@ -109,8 +122,11 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		Try: ended.Tries, Started: ended.Started, Ended: ended.Started.Add(ended.Duration),
 		Waited: ended.Waited.Seconds(), Duration: ended.Duration.Seconds(), Outcome: ended.Outcome.String(),
 	}}
-	if this.failed {
-		this.Error = truncate(ended.Err.Error())
+	if redacted, ok := ended.Err.(*redact.Error); ok { //nolint:errorlint // an error around it has another text
+		this.redacted = redacted
+		this.rawError = truncate(redacted.Cause.Error())
+	} else if this.failed {
+		this.rawError = truncate(ended.Err.Error())
 	}
 	if ended.Absence != observe.Present {
 		this.Absence = ended.Absence.String()
@@ -311,8 +327,9 @@ func (m *keyHistory) firstTry() int {
 // add remembers a run. If there are too many, it forgets the oldest one. It keeps the first
 // failure since the last success, because that run shows what has changed.
 func (m *keyHistory) add(r *finishedRun) {
-	if last := m.lastRun(); last != nil && last.Error == r.Error {
-		r.Error = last.Error // keep equal texts once
+	if last := m.lastRun(); last != nil && r.failed && last.rawError == r.rawError { // keep equal errors and their Secrets once
+		r.rawError = last.rawError
+		r.redacted = cmp.Or(last.redacted, r.redacted)
 	}
 	m.runs = append(m.runs, r)
 	switch {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
@@ -74,5 +75,20 @@ func TestDashboard_ignoresSkippedRuns(t *testing.T) {
 	s := d.stateDocument()
 	if c := s.Controllers[0].Counts; len(s.Runs) > 0 || c.Queued+c.Runs+c.Failures > 0 {
 		t.Errorf("runs %+v, counts %+v; want none", s.Runs, c)
+	}
+}
+
+func TestDashboard_searchesAnErrorForSecretsOnlyToShowIt(t *testing.T) {
+	d := New(Options{})
+	searches := 0
+	d.Attach(&many{}).Ended(t.Context(), reconcileOf("a", workqueue.Retried, &redact.Error{Cause: errors.New("swordfish"), Text: func() string {
+		searches++
+		return "hidden"
+	}}))
+	if searches > 0 {
+		t.Error("the worker has searched the error")
+	}
+	if shown := d.stateDocument().Runs[0].Error; shown != "hidden" {
+		t.Errorf("the dashboard shows %q", shown)
 	}
 }

@@ -312,3 +312,13 @@ func unescapeURL(escape string) string {
 	text, _ := url.QueryUnescape(escape) // the expressions match only valid escapes
 	return text
 }
+
+// Error is an error whose text has no values of Secrets. The first call of Text may take milliseconds.
+type Error struct {
+	Cause error
+	Text  func() string
+}
+
+func (e *Error) Error() string { return e.Text() }
+
+func (e *Error) Unwrap() error { return e.Cause }
