@@ -5,6 +5,7 @@ package clientgo_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -396,5 +397,107 @@ func TestTransform_failsAListButOnlyOneEventOfAWatch(t *testing.T) {
 		logged.take()
 		w.put("a=bad", "b=1")
 		expect(w, "true [a=1 b=1]", logged.takeCount("a bad value") > 0, w.cached())
+	})
+}
+
+// missEvents makes changes that the informer learns only from a relist.
+func (w *world) missEvents(change func()) {
+	lift := w.server.Inject(harktest.Fault{Verb: "watch", Code: 429})
+	w.server.CloseWatches()
+	synctest.Wait()
+	change()
+	w.server.Compact()
+	lift()
+	time.Sleep(3 * time.Minute)
+}
+
+func TestRelist_deliversDeletionsFirst(t *testing.T) {
+	onBoth(t, servers, func(w *world) {
+		w.put("old=1")
+		events := w.handle()
+		w.start()
+		events.take()
+		w.missEvents(func() {
+			rig.Must(w, w.server.Delete(w.Context(), object("old")))
+			w.put("new=1")
+		})
+		expect(w, "[delete:tombstone(default/old,old=1) add:new=1]", events.take())
+	})
+}
+
+func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
+	onBoth(t, wrapped, func(w *world) {
+		w.put("a=1")
+		var found record
+		w.add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { found.add("%v", w.cached()) }})
+		rig.Must(w, w.informer.AddIndexers(cache.Indexers{"slow": func(obj any) ([]string, error) {
+			if w.isHark && show(obj) == "b=1" { // the relist lasts longer than the handler; client-go would hold a mutex
+				time.Sleep(time.Millisecond)
+			}
+			return nil, nil
+		}}))
+		w.start()
+		w.missEvents(func() {
+			w.put("a=2")
+			rig.Must(w, w.server.Delete(w.Context(), object("a")))
+			rig.Must(w, w.server.Create(w.Context(), object("b=1")))
+		})
+		seen := found.take()
+		expect(w, "1 false", len(seen), strings.Contains(fmt.Sprint(seen), "a="))
+	})
+}
+
+func TestIndex_doesNotWaitForATransform(t *testing.T) {
+	onBoth(t, wrapped, func(w *world) {
+		returned := make(chan struct{})
+		defer close(returned)
+		rig.Must(w, w.informer.AddIndexers(cache.Indexers{"none": func(any) ([]string, error) { return nil, nil }}))
+		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
+			<-returned
+			return obj, nil
+		}))
+		w.start()
+		w.put("a=1")
+		synctest.Wait()
+		expect(w, "[]", showAll(w.store.Index("none", object("a"))))
+	})
+}
+
+func TestTransform_maySpendMoreThanTheTimeoutOfAList(t *testing.T) {
+	onBoth(t, []backend{{name: "old server", isOld: true, timeout: 10 * time.Second}}, func(w *world) {
+		for n := range 30 {
+			o := object(fmt.Sprint("o", n))
+			o.BinaryData = map[string][]byte{"noise": make([]byte, 50_000)} // no buffer holds the list
+			rand.Read(o.BinaryData["noise"])
+			rig.Must(w, w.server.Create(w.Context(), o))
+		}
+		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
+			time.Sleep(time.Second)
+			return obj, nil
+		}))
+		w.start()
+		select {
+		case <-w.informer.HasSyncedChecker().Done():
+		case <-time.After(5 * time.Minute):
+			w.Error("the informer has not synced")
+		}
+	})
+}
+
+func TestInformer_pollsASourceThatCannotWatch(t *testing.T) {
+	onBoth(t, fakes[:2], func(w *world) {
+		client := w.client.(*fakeClientset)
+		client.PrependWatchReactor("*", clienttesting.DefaultWatchReactor(nil, errors.New("no watch")))
+		began := time.Now()
+		client.PrependReactor("list", "*", func(clienttesting.Action) (bool, runtime.Object, error) {
+			list := &corev1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: w.versions[0]}}
+			if time.Since(began) > time.Minute {
+				list.Items = append(list.Items, *object("a=1"))
+			}
+			return true, list, nil
+		})
+		w.start()
+		time.Sleep(5 * time.Minute)
+		expect(w, "[a=1]", w.cached())
 	})
 }

@@ -43,8 +43,9 @@ func TestMain(m *testing.M) {
 // backend is what a clientset talks to.
 type backend struct {
 	name        string
-	isUnwrapped bool // Hark's side lacks WrapConfig
-	isOld       bool // the server has no streaming lists
+	isUnwrapped bool          // Hark's side lacks WrapConfig
+	isOld       bool          // the server has no streaming lists
+	timeout     time.Duration // of each request
 	// versions are those that the writes to a fake set in turn. They are nil for a server.
 	versions []string
 }
@@ -98,6 +99,7 @@ func newWorld(t *testing.T, b backend, isHark bool) *world {
 	if b.versions == nil {
 		w.server = harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: b.isOld})
 		config := w.server.Config()
+		config.Timeout = b.timeout
 		if isHark && !b.isUnwrapped {
 			config = clientgo.WrapConfig(config)
 		}

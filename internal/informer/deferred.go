@@ -8,7 +8,7 @@ import (
 // staleItems has the objects of the running list that are older than the store: the store has a newer
 // version, or has deleted the object. Either the list is old, or the store is wrong because the
 // watch missed a change or the server was restored from a backup. The end of the list decides.
-// Until then the store and the handlers do not get these objects.
+// Until then the store and the handlers do not get these objects. With Options.DefersRelist it has all changed objects.
 type staleItems struct {
 	listing      bool
 	startVersion wire.Version // the store's version when the list began
@@ -32,13 +32,19 @@ func (s *staleItems) deferIfStale(old, object *wire.Object) bool {
 		delete(s.objects, k)
 		return false
 	}
+	s.add(object)
+	return true
+}
+
+// add defers an object, unless a newer version is deferred.
+func (s *staleItems) add(object *wire.Object) {
+	k := object.Key()
 	if s.objects == nil {
 		s.objects = map[watch.Key]*wire.Object{}
 	}
 	if before := s.objects[k]; before == nil || !object.Version().Older(before.Version()) {
 		s.objects[k] = object
 	}
-	return true
 }
 
 // isStale reports whether an object is older than the store.

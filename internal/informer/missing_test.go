@@ -69,8 +69,8 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 		source.Then(watchtest.List("7", "x/new@5"), watchtest.Watch(watchtest.Modified("x/new@8")))
 		time.Sleep(time.Until(s.Retry) + time.Minute)
 		synctest.Wait()
-		expect(t, "events", l.take(), []string{"DELETED x@90 > - relist final state unknown", "ADDED - > x/new@5 relist",
-			"DELETED y@95 > - relist final state unknown", "MODIFIED x/new@5 > x/new@8 watch"})
+		expect(t, "events", l.take(), []string{"DELETED y@95 > - relist final state unknown", "DELETED x@90 > - relist final state unknown",
+			"ADDED - > x/new@5 relist", "MODIFIED x/new@5 > x/new@8 watch"})
 		if s := i.Status().Reflector; s.Reason != nil || s.Phase != watch.PhaseWatching || s.ResourceVersion != "8" {
 			t.Errorf("status %+v; want no failure", s)
 		}

@@ -45,13 +45,18 @@ func (s *storeSink) put(object *wire.Object) (stale bool) {
 	}
 	plan := s.writer.Prepare(object, true)
 	isDeferred := plan.Outcome == store.Stored && s.stale.deferIfStale(plan.Old, plan.New)
-	if !isDeferred {
+	switch {
+	case isDeferred:
+		s.hasOlder = s.hasOlder || plan.Old != nil
+	case plan.Outcome == store.Stored && s.defersChanges():
+		s.stale.add(plan.New)
+	default:
 		s.storeAndNotify(plan, s.listCause())
-	} else if plan.Old != nil {
-		s.hasOlder = true
 	}
 	return s.hasReturned || s.hasOlder
 }
+
+func (s *storeSink) defersChanges() bool { return s.synced && s.informer.options.DefersRelist }
 
 // listCause returns the cause of changes in a list.
 func (s *storeSink) listCause() watch.Cause {
@@ -126,16 +131,18 @@ func (s *storeSink) commit(version wire.Version, keep bool) {
 	s.informer.writing.RLock()
 	defer s.informer.writing.RUnlock()
 	cause := s.listCause()
-	for _, object := range s.stale.endList() {
-		s.storeAndNotify(s.writer.Prepare(object, true), cause)
-	}
 	s.writer.AnnounceVersion(version)
-	assumed := s.writer.ShowsUndelivered() // no event may follow for these
-	for _, k := range s.writer.EndList(version) {
-		if !keep {
+	deferred := s.stale.endList()
+	for _, k := range s.writer.Unlisted() {
+		if !keep && deferred[k] == nil {
 			s.deleteUnlisted(k, version, cause)
 		}
 	}
+	for _, object := range deferred {
+		s.storeAndNotify(s.writer.Prepare(object, true), cause)
+	}
+	assumed := s.writer.ShowsUndelivered() // no event may follow for these
+	s.writer.EndList(version)
 	s.writer.Advance(version)
 	s.replayWithdrawn()
 	wasUnavailable := s.unavailable.Swap(nil) != nil

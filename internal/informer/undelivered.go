@@ -43,12 +43,3 @@ func (s *storeSink) replay(k watch.Key, known *wire.Object, states []*wire.Objec
 	}
 	return known
 }
-
-// handleOverdue handles assumed states that a working watch has not confirmed for minutes.
-func (w *watcher) handleOverdue() {
-	if i := w.set.informer; i.options.ReplaysAssumed {
-		w.sink.writer.DropOverdue()
-	} else {
-		i.doubtAll(w, reasonBehind)
-	}
-}

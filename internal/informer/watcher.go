@@ -213,7 +213,7 @@ func (w *watcher) Advance(version wire.Version) {
 	w.reached = max(w.reached, version.Number())
 	w.sink.writer.Advance(version)
 	if w.sink.writer.NoteProgress(time.Now()) {
-		w.handleOverdue()
+		w.set.informer.doubtAll(w, reasonBehind)
 	}
 	w.sink.replayWithdrawn()
 }

@@ -47,8 +47,8 @@ var (
 // accept returns what the store keeps of a value that has arrived: the result of the transform, with the UID and the
 // version of the server.
 func (i *Informer) accept(value any) (object *watch.Object, err error) {
-	i.callbacks.begin()
-	defer i.callbacks.end()
+	i.callbacks.lock()
+	defer i.callbacks.unlock()
 	defer utilruntime.HandleCrash()
 	err = errPanicked // unless the next call returns
 	object, err = i.transformAndEncode(value)
@@ -68,7 +68,7 @@ func (i *Informer) transformAndEncode(value any) (*watch.Object, error) {
 	version := sent.GetResourceVersion()
 	sample := i.encoder.beginSample(value)
 	if i.transform != nil {
-		value, err = i.transform(value)
+		value, err = call(&i.callbacks, i.transform, value)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errTransform, err)
 		}

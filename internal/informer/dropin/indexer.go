@@ -48,14 +48,14 @@ func (i *Informer) IndexValues(name string, object *watch.Object) ([]string, err
 }
 
 func (i *Informer) callIndexFunc(f cache.IndexFunc, value any) (values []string, err error) {
-	i.callbacks.begin()
-	defer i.callbacks.end()
+	i.callbacks.lock()
+	defer i.callbacks.unlock()
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("panic: %v\n%s", r, debug.Stack())
 		}
 	}()
-	return f(value)
+	return call(&i.callbacks, f, value)
 }
 
 // indexer implements cache.Indexer.
@@ -152,12 +152,7 @@ func (x indexer) Index(name string, obj any) ([]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var values []string
-	if name == cache.NamespaceIndex { // each list of a lister comes here, and must not wait for other callbacks
-		values, err = f(obj)
-	} else {
-		values, err = x.informer.callIndexFunc(f, obj)
-	}
+	values, err := f(obj) // as in client-go; waiting for the other callbacks could be a deadlock
 	if err != nil {
 		return nil, err
 	}

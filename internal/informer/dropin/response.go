@@ -51,7 +51,11 @@ type events interface {
 }
 
 func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, error) {
-	ctx, lent := s.askForBody(ctx)
+	var lent <-chan *lentBody
+	if !s.hasBrokenOff {
+		ctx, lent = s.askForBody(ctx)
+	}
+	s.hasBrokenOff = false
 	var list runtime.Object
 	failed := make(chan error, 1)
 	go func() { // it returns only after the end of a lent body
@@ -143,6 +147,7 @@ type encodedItems struct {
 func (l *encodedItems) next() (arrival, error) {
 	object, err := l.reader.Next()
 	if err != nil {
+		l.source.hasBrokenOff = err != io.EOF
 		return arrival{}, err
 	}
 	a := l.source.decode(object)

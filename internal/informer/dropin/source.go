@@ -55,6 +55,9 @@ type source struct {
 	kind      kube.Kind // as far as it is known without a request
 	isDirect  bool
 	canStream bool
+	// hasBrokenOff is set from the failure of a lent list until the next list. The time of slow callbacks counts against
+	// the timeout of a lent list, so client-go reads that next one.
+	hasBrokenOff bool
 	// standIn is for the handler of watch errors, which may ask it for its name. It never runs.
 	standIn *cache.Reflector
 }
@@ -104,7 +107,7 @@ const (
 func (s *source) reflectorOptions() reflector.Options {
 	o := reflector.Options{
 		NoStreaming:       !s.canStream,
-		PageSize:          -1, // client-go gets its first list in one response too
+		PageSize:          20_000, // client-go gets most kinds in one response, and each further page delays the start
 		MaxMissingBackoff: 30 * time.Second,
 	}
 	if !s.isDirect { // a fake has no bookmarks, and its watch may not be opened twice
@@ -119,11 +122,15 @@ func (s *source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 	l := &listStream{source: s, isProbe: o.Limit == 1}
 	l.fail = func(err error) error {
 		failure := s.failure("list", err)
-		isRetriedAtOnce := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion
-		if !l.isProbe && !isRetriedAtOnce {
+		isRetried := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion || s.hasBrokenOff
+		if !l.isProbe && !isRetried {
 			s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.standIn.TypeDescription(), err))
 		}
 		return failure
+	}
+	if l.isProbe && !s.isDirect { // its versions may mean nothing, so it may always have changed
+		l.items = &decodedItems{version: "unknown"}
+		return l, nil
 	}
 	var err error
 	l.items, err = s.openList(ctx, metav1.ListOptions{ResourceVersion: o.ResourceVersion, Limit: o.Limit, Continue: o.Continue})

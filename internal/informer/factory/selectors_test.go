@@ -60,6 +60,7 @@ func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Informer, *
 			defer i.Release()
 			i.Start()
 			must(0, i.WaitSync(t.Context()))
+			synctest.Wait() // a read adds no index while the list is being committed
 			test(t, server, i, random)
 		})
 	}

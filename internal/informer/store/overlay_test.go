@@ -295,9 +295,10 @@ func (m *assuming) relist() {
 	for _, object := range state(m.history[:version]) {
 		m.writer.Put(object, consistent)
 	}
-	for _, k := range m.writer.EndList(wire.ParseVersion(fmt.Sprint(version))) {
+	for _, k := range m.writer.Unlisted() {
 		m.writer.Delete(k)
 	}
+	m.writer.EndList(wire.ParseVersion(fmt.Sprint(version)))
 	m.writer.Advance(wire.ParseVersion(fmt.Sprint(version)))
 	m.watched = version
 }

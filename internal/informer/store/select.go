@@ -31,8 +31,9 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 		objects = append(objects, object)
 		return len(objects) < limit
 	}
-	for e := range s.visibleAssumptions {
-		if s.assumptionMatches(e, terms) && !add(e.object) {
+	for _, e := range s.overlay.byVersion { // the terms come first, because they need no lookup of the key
+		isMatch := e.object != nil && s.assumptionMatches(e, terms) && s.visibleObject(e.key) == e.object
+		if isMatch && !add(e.object) {
 			return objects
 		}
 	}

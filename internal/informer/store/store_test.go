@@ -65,7 +65,7 @@ func TestStats_haveTheSizeOfAllObjects(t *testing.T) {
 	}
 }
 
-func TestEnd_returnsObjectsMissingInAList(t *testing.T) {
+func TestUnlisted_returnsObjectsMissingInAList(t *testing.T) {
 	s, w := New(Options{})
 	for _, text := range []string{"a@1", "b@2", "c@3"} {
 		w.Put(watchtest.Object(text), false)
@@ -74,8 +74,8 @@ func TestEnd_returnsObjectsMissingInAList(t *testing.T) {
 	w.Put(watchtest.Object("a@1"), false) // unchanged
 	w.Put(watchtest.Object("c@5"), false) // changed
 	w.Put(watchtest.Object("d@4"), false) // new
-	if got := w.EndList(wire.ParseVersion("9")); !slices.Equal(got, []watch.Key{watchtest.Key("b")}) {
-		t.Errorf("End = %v; want b", got)
+	if got := w.Unlisted(); !slices.Equal(got, []watch.Key{watchtest.Key("b")}) {
+		t.Errorf("Unlisted = %v; want b", got)
 	}
 	if s.Len() != 4 {
 		t.Errorf("Len = %d; content must stay readable until it is deleted", s.Len())

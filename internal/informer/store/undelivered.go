@@ -35,6 +35,9 @@ func (w *Writer) TakeSkipped(k watch.Key, version uint64) []*wire.Object {
 	}
 	skipped := s.overlay.takeUndelivered(e, version-1)
 	s.overlay.takeUndelivered(e, version)
+	if e.version <= version { // a handler of the change must not read it
+		s.dropEntry(e)
+	}
 	return skipped
 }
 
@@ -51,7 +54,7 @@ func (o *overlay) takeUndelivered(e *assumption, version uint64) (objects []*wir
 	return objects
 }
 
-// TakeWithdrawn returns what EndList, Advance and DropOverdue have withdrawn since its last call.
+// TakeWithdrawn returns what EndList and Advance have withdrawn since its last call.
 func (w *Writer) TakeWithdrawn() []Withdrawn {
 	s := w.store
 	s.mu.Lock()
@@ -82,7 +85,7 @@ const (
 )
 
 // NoteProgress notes an event or a bookmark of the watch. Once in each period, it reports whether an overdue
-// assumption changes what readers see.
+// assumption changes what readers see. Only a consistent list can tell whether it is wrong, or the watch is slow.
 func (w *Writer) NoteProgress(now time.Time) (hasOverdue bool) {
 	s := w.store
 	if now.Sub(s.periodBegan) < minPeriod {
@@ -92,36 +95,15 @@ func (w *Writer) NoteProgress(now time.Time) (hasOverdue bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.period++
-	entries, tombstones := s.overdue()
-	return len(entries)+len(tombstones) > 0
-}
-
-// DropOverdue drops the assumptions that NoteProgress has reported.
-func (w *Writer) DropOverdue() {
-	s := w.store
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	entries, tombstones := s.overdue()
-	o := &s.overlay
-	for _, e := range entries {
-		s.dropEntry(e)
-	}
-	for _, t := range tombstones {
-		s.withdrawTombstone(t)
-	}
-	o.byVersion = slices.DeleteFunc(o.byVersion, func(e *assumption) bool { return o.entries[e.key] != e })
-}
-
-func (s *Store) overdue() (entries []*assumption, tombstones []*tombstone) {
 	for k, e := range s.overlay.entries {
 		if s.period-e.period > overduePeriods && s.newestObject(k) != s.recordedObject(k) {
-			entries = append(entries, e)
+			return true
 		}
 	}
 	for k, t := range s.overlay.tombstones {
 		if s.period-t.period > overduePeriods && t.hides(s.recordedObject(k)) {
-			tombstones = append(tombstones, t)
+			return true
 		}
 	}
-	return entries, tombstones
+	return false
 }

@@ -271,10 +271,11 @@ func (w *Writer) BeginList(consistent bool) {
 	}
 }
 
-// EndList ends a list at a version. It returns the keys that were not in the list. The caller
-// deletes them and calls Advance.
-func (w *Writer) EndList(version wire.Version) []watch.Key {
-	w.pruneOverlayAfterList(version.Number())
+// EndList ends a list at a version. The caller also deletes the Unlisted keys, and then calls Advance.
+func (w *Writer) EndList(version wire.Version) { w.pruneOverlayAfterList(version.Number()) }
+
+// Unlisted returns the keys that have not been stored or confirmed since BeginList.
+func (w *Writer) Unlisted() []watch.Key {
 	var keys []watch.Key
 	for k, r := range w.store.records {
 		if r.round != w.round {
