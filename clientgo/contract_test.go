@@ -427,12 +427,19 @@ func TestRelist_deliversDeletionsFirst(t *testing.T) {
 
 func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
 	onBoth(t, wrapped, func(w *world) {
-		w.put("a=1")
+		w.put("a=1", "unwritten=1")
 		var found record
-		w.add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { found.add("%v", w.cached()) }})
+		w.add(cache.ResourceEventHandlerFuncs{
+			AddFunc: func(any) { // a busy handler goes on in the middle of the relist
+				for strings.Contains(fmt.Sprint(w.cached()), "unwritten") {
+					time.Sleep(time.Second)
+				}
+			},
+			DeleteFunc: func(any) { found.add("%v", w.cached()) },
+		})
 		rig.Must(w, w.informer.AddIndexers(cache.Indexers{"slow": func(obj any) ([]string, error) {
 			if w.isHark && show(obj) == "b=1" { // the relist lasts longer than the handler; client-go would hold a mutex
-				time.Sleep(time.Millisecond)
+				time.Sleep(5 * time.Second)
 			}
 			return nil, nil
 		}}))
@@ -440,10 +447,11 @@ func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
 		w.missEvents(func() {
 			w.put("a=2")
 			rig.Must(w, w.server.Delete(w.Context(), object("a")))
+			rig.Must(w, w.server.Delete(w.Context(), object("unwritten")))
 			rig.Must(w, w.server.Create(w.Context(), object("b=1")))
 		})
 		seen := found.take()
-		expect(w, "1 false", len(seen), strings.Contains(fmt.Sprint(seen), "a="))
+		expect(w, "2 false", len(seen), strings.Contains(fmt.Sprint(seen), "a="))
 	})
 }
 

@@ -9,26 +9,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark/harktest"
 )
-
-// readSecret returns a Reconciler that reads its object and the Secret of its name, and notes whether that exists.
-func (w *world) readSecret(c client.Client) reconcile.Func {
-	return func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-		if err := c.Get(ctx, r.NamespacedName, &corev1.ConfigMap{}); err != nil {
-			return ctrl.Result{}, client.IgnoreNotFound(err)
-		}
-		var secret corev1.Secret
-		if err := c.Get(ctx, r.NamespacedName, &secret); client.IgnoreNotFound(err) != nil {
-			return ctrl.Result{}, err
-		}
-		w.seen.add("%s:%s", r.Name, secret.Data["password"])
-		return ctrl.Result{}, nil
-	}
-}
 
 func TestReads_showOwnWritesUnderALateWatch(t *testing.T) {
 	for _, writer := range []string{"manager's client", "manager's configuration"} {
