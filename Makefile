@@ -73,22 +73,22 @@ mutants: ## plant bugs, and show which tests catch them; BUGS="NAME ..." for som
 	@bin/mutants $(BUGS)
 
 conformance: ## harktest beside a real API server, which is built when it is first needed
-	cd e2e/conformance && $(GO) test -count=1 -timeout 60m ./...
+	cd e2e/conformance && $(GO) test -vet=off -count=1 -timeout 60m ./...
 
 cache-suite: ## controller-runtime's cache tests with harkctrl.NewCache, on a real API server
 	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
 
 example-envtest: ## controllerruntime/example on a real API server
-	assets="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" && KUBEBUILDER_ASSETS="$$assets" $(GO) test -count=1 ./controllerruntime/example/cmd
+	assets="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" && KUBEBUILDER_ASSETS="$$assets" $(GO) test -vet=off -count=1 ./controllerruntime/example/cmd
 
 checkers: ## random faults on a real API server; DURATION=5m, RUN=History|Soak|Shards, SEED=42
-	cd e2e/checkers && HARK_SEED=$(SEED) $(GO) test -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
+	cd e2e/checkers && HARK_SEED=$(SEED) $(GO) test -vet=off -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
 
 compat: ## Hark beside client-go; installs old servers and proxies; RUN=Real/steady/nginx
 	GO="$(GO)" RUN="$(RUN)" suites/compat/run.sh
 
 browser: ## the dashboard and the alert rules; needs Chromium, npm and promtool
-	cd e2e/browser && $(GO) test -count=1 -timeout 20m ./...
+	cd e2e/browser && $(GO) test -vet=off -count=1 -timeout 20m ./...
 
 oldest: ## the tests with the oldest supported dependencies
 	GOWORK=off $(LESS_GC) $(GO) test -vet=off -short ./...

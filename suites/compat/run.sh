@@ -38,5 +38,5 @@ if ! $short; then
 fi
 
 mkdir -p ../../bin
-$go test -c -o ../../bin/compat.test .
+$go test -vet=off -c -o ../../bin/compat.test .
 exec ../../bin/compat.test -test.short=$short -test.parallel 100 -test.timeout 20m -test.run "${RUN:-}"
