@@ -18,6 +18,7 @@ type suite struct {
 	dir        string
 	tests      string // a pattern for -test.run; "" means all
 	seeds      int    // of suites/simulation; otherwise 0
+	seed       string // for HARK_SEED; "" lets random tests draw theirs
 	simulation bool
 }
 
@@ -43,6 +44,7 @@ func (b bug) suites() []suite {
 var (
 	failedTest = regexp.MustCompile(`(?m)^--- FAIL: (\S+)`)
 	failedSeed = regexp.MustCompile(`--- FAIL: \w+(/seed=\d+) `)
+	drawnSeed  = regexp.MustCompile(`to repeat: HARK_SEED=(\d+)`)
 )
 
 // narrowTo returns the part of the suite that has failed, or all of it if the output does not say.
@@ -52,6 +54,9 @@ func (s suite) narrowTo(output []byte) suite {
 	}
 	if match := failedSeed.FindSubmatch(output); match != nil && s.seeds > 0 {
 		s.tests += string(match[1]) + "$"
+	}
+	if match := drawnSeed.FindSubmatch(output); match != nil && !s.simulation {
+		s.seed = string(match[1])
 	}
 	return s
 }
@@ -113,7 +118,7 @@ func (t *tester) run(s suite, bugName string) (output []byte, failed bool, err e
 	args = append(args, "-test.timeout="+timeout)
 	cmd := exec.CommandContext(context.Background(), program, args...)
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "GOGC=400", switchVariable+"="+bugName)
+	cmd.Env = append(os.Environ(), "GOGC=400", "HARK_SEED="+s.seed, switchVariable+"="+bugName)
 	output, err = cmd.CombinedOutput()
 	if _, exited := errors.AsType[*exec.ExitError](err); exited {
 		return output, true, nil
