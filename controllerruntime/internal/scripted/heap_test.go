@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	goruntime "runtime"
+	"runtime/metrics"
 	"slices"
 	"strings"
 	"testing"
@@ -74,9 +75,23 @@ func (s *listServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
+// awaitCleanups waits for the due functions of runtime.AddCleanup. They free the decoded objects of an earlier cache.
+func awaitCleanups() {
+	counts := []metrics.Sample{{Name: "/gc/cleanups/queued:cleanups"}, {Name: "/gc/cleanups/executed:cleanups"}}
+	for {
+		metrics.Read(counts)
+		if counts[1].Value.Uint64() >= counts[0].Value.Uint64() {
+			return
+		}
+		goruntime.Gosched()
+	}
+}
+
 func liveHeap() float64 {
-	goruntime.GC()
-	goruntime.GC() // pools keep their items during the first collection
+	for range 3 { // pools keep their items during one collection, and cleanups during another
+		goruntime.GC()
+		awaitCleanups()
+	}
 	var stats goruntime.MemStats
 	goruntime.ReadMemStats(&stats)
 	return float64(stats.HeapAlloc)
