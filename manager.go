@@ -13,7 +13,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/internal/probes"
 	"github.com/gocampus/hark/kube"

@@ -14,10 +14,10 @@ import (
 
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
-	"github.com/gocampus/hark/internal/informer/decoded"
-	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/informer/encoding/decoded"
+	"github.com/gocampus/hark/internal/informer/encoding/view"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/informer/view"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

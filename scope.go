@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/informer/factory"
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 )
 

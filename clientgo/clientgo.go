@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/util/watchlist"
 	"k8s.io/klog/v2"
 
-	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/internal/dropin"
 )
 
 // WrapConfig returns a copy of a configuration. The informers of [Use] show the writes of all clients that are made from

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/kube"
 )

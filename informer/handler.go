@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/watch"
 )
 

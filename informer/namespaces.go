@@ -3,8 +3,8 @@ package informer
 import (
 	"errors"
 
+	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/kube"
 )
 

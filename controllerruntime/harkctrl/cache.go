@@ -25,7 +25,7 @@ import (
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/gocampus/hark/clientgo"
-	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	"github.com/gocampus/hark/internal/controller/reads"
-	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

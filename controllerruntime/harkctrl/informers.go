@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/observe"
 )
 

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/dropin"
 	"github.com/gocampus/hark/internal/informer/writes"
 	"github.com/gocampus/hark/internal/stuck"
 	"github.com/gocampus/hark/kube"

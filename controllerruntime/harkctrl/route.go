@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
-	"github.com/gocampus/hark/internal/informer/dropin"
+	"github.com/gocampus/hark/internal/dropin"
 )
 
 // The stock cache knows which informer serves a read, starts it, and waits for its first list. It has no method that

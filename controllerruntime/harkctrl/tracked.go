@@ -13,8 +13,8 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/dropin"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/watch"
 )

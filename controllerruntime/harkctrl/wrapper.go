@@ -22,9 +22,9 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/delta"
-	"github.com/gocampus/hark/internal/informer/dropin"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"

@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/informer/placement"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/informer/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -1,7 +1,7 @@
 package informer
 
 import (
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 

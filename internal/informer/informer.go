@@ -8,11 +8,11 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector"
-	"github.com/gocampus/hark/internal/informer/restore"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/informer/reflector/restore"
 	"github.com/gocampus/hark/internal/informer/store"
-	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
 

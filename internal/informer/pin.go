@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/gocampus/hark/internal/informer/placement"
+	"github.com/gocampus/hark/internal/informer/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 

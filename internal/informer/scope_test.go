@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )

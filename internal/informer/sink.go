@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/delta"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/store"
-	"github.com/gocampus/hark/internal/informer/wire"
 	"github.com/gocampus/hark/watch"
 )
 

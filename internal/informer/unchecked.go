@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/gocampus/hark/internal/informer/delta"
-	"github.com/gocampus/hark/internal/informer/placement"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 

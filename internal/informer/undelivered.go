@@ -2,7 +2,7 @@ package informer
 
 import (
 	"github.com/gocampus/hark/internal/informer/delta"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 

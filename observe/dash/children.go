@@ -10,7 +10,7 @@ import (
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/writes"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"

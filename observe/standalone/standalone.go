@@ -16,8 +16,8 @@ import (
 	"sync"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/factory"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )

@@ -27,7 +27,7 @@ const (
 	core      = "internal/controller/"
 	finalizer = "internal/controller/finalizer/"
 	reads     = "internal/controller/reads/"
-	factory   = "internal/informer/factory/"
+	factory   = "internal/factory/"
 	informer  = "internal/informer/"
 	engine    = "cmd/hark/internal/engine/"
 )
@@ -117,8 +117,8 @@ var bugs = []bug{
 	{"late-member-gets-no-term", "replicas/member.go", "s.shareTerm(now)", omit},
 
 	// Views and shared decodes.
-	{"views-always-equal", "internal/informer/view/view.go", "reflect.DeepEqual(before, after)", always},
-	{"taken-object-stays-shared", "internal/informer/decoded/values.go", "delete(recent.byObject, object)\n\treturn r.value", "if !BUG { delete(recent.byObject, object) }\nreturn r.value"},
+	{"views-always-equal", "internal/informer/encoding/view/view.go", "reflect.DeepEqual(before, after)", always},
+	{"taken-object-stays-shared", "internal/informer/encoding/decoded/values.go", "delete(recent.byObject, object)\n\treturn r.value", "if !BUG { delete(recent.byObject, object) }\nreturn r.value"},
 
 	// The scope.
 	{"reconcile-pins-no-part", core + "reconcile.go", "r.unpin = unpin", "if BUG { unpin(); unpin = func() {} }\nRIGHT"},
@@ -137,8 +137,8 @@ var bugs = []bug{
 	// Own writes behind the interfaces of client-go.
 	{"skipped-state-not-replayed", informer + "store/undelivered.go", "skipped := s.overlay.takeUndelivered(e, version-1)", "RIGHT\nif BUG { skipped = nil }"},
 	{"withdrawal-not-replayed", informer + "undelivered.go", "s.replay(withdrawn.Key, stored, append(withdrawn.States, stored))", omit},
-	{"read-overtakes-write", informer + "dropin/read.go", "i.ownWrites.await(k)", omit},
-	{"deselected-write-not-shown", informer + "dropin/writes.go", "i.core.AssumeAbsence(w.Key, w.Version)", omit},
+	{"read-overtakes-write", "internal/dropin/read.go", "i.ownWrites.await(k)", omit},
+	{"deselected-write-not-shown", "internal/dropin/writes.go", "i.core.AssumeAbsence(w.Key, w.Version)", omit},
 
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "inst.selected = true", "RIGHT\nif BUG { inst.causes = nil }"},

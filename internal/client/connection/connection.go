@@ -14,7 +14,7 @@ import (
 	clientmetrics "k8s.io/client-go/tools/metrics"
 	"k8s.io/client-go/util/flowcontrol"
 
-	"github.com/gocampus/hark/internal/informer/restore"
+	"github.com/gocampus/hark/internal/informer/reflector/restore"
 	"github.com/gocampus/hark/internal/informer/writes"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/expiring"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/writes"
 	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/observe"

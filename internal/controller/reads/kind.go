@@ -9,9 +9,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/factory"
-	"github.com/gocampus/hark/internal/informer/view"
+	"github.com/gocampus/hark/internal/informer/encoding/view"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

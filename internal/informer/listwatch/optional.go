@@ -13,9 +13,9 @@ import (
 	"k8s.io/client-go/discovery"
 
 	"github.com/gocampus/hark/internal/client/connection"
-	"github.com/gocampus/hark/internal/informer/protocol"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

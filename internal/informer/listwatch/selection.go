@@ -18,8 +18,8 @@ import (
 	operators "k8s.io/apimachinery/pkg/selection"
 
 	"github.com/gocampus/hark/internal/client/connection"
-	"github.com/gocampus/hark/internal/informer/view"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/view"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/writes"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/client/connection"
-	"github.com/gocampus/hark/internal/informer/protocol"
-	"github.com/gocampus/hark/internal/informer/view"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/view"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
 

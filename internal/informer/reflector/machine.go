@@ -3,8 +3,8 @@ package reflector
 import (
 	"time"
 
-	"github.com/gocampus/hark/internal/informer/protocol"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -3,7 +3,7 @@ package store
 import (
 	"bytes"
 
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 

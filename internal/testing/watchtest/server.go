@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/gocampus/hark/internal/informer/protocol"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
 

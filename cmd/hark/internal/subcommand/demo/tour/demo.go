@@ -18,7 +18,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/wire"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe/dash"

@@ -1,0 +1,268 @@
+package dropin
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/encoding/flat"
+	"github.com/gocampus/hark/watch"
+)
+
+// GetStore implements cache.SharedInformer.
+func (i *Informer) GetStore() cache.Store { return indexer{i} }
+
+// GetIndexer implements cache.SharedIndexInformer.
+func (i *Informer) GetIndexer() cache.Indexer { return indexer{i} }
+
+// AddIndexers implements cache.SharedIndexInformer.
+func (i *Informer) AddIndexers(indexers cache.Indexers) error {
+	if i.IsStopped() {
+		return errors.New("indexer was not added because it has stopped already")
+	}
+	return indexer{i}.AddIndexers(indexers)
+}
+
+func (i *Informer) indexFunc(name string) (cache.IndexFunc, error) {
+	if f := (indexer{i}).GetIndexers()[name]; f != nil {
+		return f, nil
+	}
+	return nil, fmt.Errorf("Index with name %s does not exist", name) //nolint:staticcheck // client-go's text
+}
+
+// IndexValues calls the function of an index for an object. The error says that there is no such index, or that the
+// function has failed or panicked.
+func (i *Informer) IndexValues(name string, object *watch.Object) ([]string, error) {
+	f, err := i.indexFunc(name)
+	if err != nil {
+		return nil, err
+	}
+	return i.callIndexFunc(f, i.Share(object))
+}
+
+func (i *Informer) callIndexFunc(f cache.IndexFunc, value any) (values []string, err error) {
+	i.callbacks.lock()
+	defer i.callbacks.unlock()
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("panic: %v\n%s", r, debug.Stack())
+		}
+	}()
+	return call(&i.callbacks, f, value)
+}
+
+// indexer implements cache.Indexer.
+type indexer struct{ informer *Informer }
+
+func (x indexer) GetIndexers() cache.Indexers {
+	x.informer.mu.Lock()
+	defer x.informer.mu.Unlock()
+	return x.informer.indexers
+}
+
+func (x indexer) AddIndexers(indexers cache.Indexers) error {
+	for name := range indexers {
+		if x.GetIndexers()[name] != nil {
+			return conflictError(name)
+		}
+	}
+	for name, f := range indexers {
+		if err := x.addIndex(name, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// conflictError has the text of client-go, which programs test for.
+func conflictError(name string) error { return fmt.Errorf("indexer conflict: map[%s:{}]", name) }
+
+func (x indexer) addIndex(name string, f cache.IndexFunc) error {
+	i := x.informer
+	err := i.core.AddIndex(name, func(dst []string, object *watch.Object) ([]string, error) {
+		values, err := i.callIndexFunc(f, i.Share(object))
+		if err != nil {
+			i.logger().Error(err, "An index function has failed, so that index lacks this object until it changes", "index", name, "object", object.Key())
+		}
+		return append(dst, values...), err
+	})
+	if err != nil {
+		return conflictError(name)
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.indexers = maps.Clone(i.indexers)
+	i.indexers[name] = f
+	return nil
+}
+
+func (x indexer) Get(obj any) (item any, exists bool, err error) {
+	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj)
+	if err != nil {
+		return nil, false, cache.KeyError{Obj: obj, Err: err}
+	}
+	return x.GetByKey(key)
+}
+
+func (x indexer) GetByKey(key string) (item any, exists bool, err error) {
+	object := x.informer.Get(parseKey(key))
+	if object == nil {
+		return nil, false, nil
+	}
+	return x.informer.Read(object), true, nil
+}
+
+func parseKey(key string) watch.Key {
+	if namespace, name, hasSlash := strings.Cut(key, "/"); hasSlash && namespace != "" {
+		return watch.Key{Namespace: namespace, Name: name}
+	}
+	return watch.Key{Name: key}
+}
+
+func (x indexer) List() []any        { return x.valuesOf(x.all()) }
+func (x indexer) ListKeys() []string { return keysOf(x.all()) }
+
+func (x indexer) ByIndex(name, value string) ([]any, error) {
+	found, err := x.find(name, value)
+	if err != nil {
+		return nil, err
+	}
+	return x.valuesOf(found), nil
+}
+
+func (x indexer) IndexKeys(name, value string) ([]string, error) {
+	found, err := x.find(name, value)
+	if err != nil {
+		return nil, err
+	}
+	keys := keysOf(found)
+	slices.Sort(keys)
+	return keys, nil
+}
+
+func (x indexer) Index(name string, obj any) ([]any, error) {
+	f, err := x.informer.indexFunc(name)
+	if err != nil {
+		return nil, err
+	}
+	values, err := f(obj) // as in client-go; waiting for the other callbacks could be a deadlock
+	if err != nil {
+		return nil, err
+	}
+	found, _ := x.find(name, values...) // the index exists
+	if len(values) > 1 {
+		slices.SortFunc(found, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
+		found = slices.Compact(found)
+	}
+	return x.valuesOf(found), nil
+}
+
+func (x indexer) ListIndexFuncValues(name string) []string {
+	x.informer.ownWrites.await(watch.Key{})
+	return x.informer.core.Store().IndexValues(name)
+}
+
+func (x indexer) all() []*watch.Object {
+	objects, _ := x.informer.Select(nil, nil, 0) // it needs no index
+	return objects
+}
+
+func (x indexer) find(index string, values ...string) ([]*watch.Object, error) {
+	return x.informer.Select([]informer.Term{{Index: index, Values: values}}, nil, 0)
+}
+
+func (x indexer) valuesOf(objects []*watch.Object) []any {
+	values := make([]any, len(objects))
+	for at, object := range objects {
+		values[at] = x.informer.Read(object)
+	}
+	return values
+}
+
+func keysOf(objects []*watch.Object) []string {
+	keys := make([]string, len(objects))
+	for at, object := range objects {
+		keys[at] = object.Key().String()
+	}
+	return keys
+}
+
+// Tests fill the store of an informer by the methods below. Such an object stays decoded, because they expect its pointer.
+
+func (x indexer) Update(obj any) error { return x.Add(obj) }
+func (x indexer) Resync() error        { return nil }
+
+func (x indexer) Add(obj any) error {
+	metadata, err := meta.Accessor(obj)
+	if err != nil {
+		return cache.KeyError{Obj: obj, Err: err}
+	}
+	object := (*watch.Object)(flat.Wrap(flat.HeaderOf(metadata), obj))
+	x.informer.core.Overwrite(object.Key(), object)
+	x.Bookmark(metadata.GetResourceVersion())
+	return nil
+}
+
+func (x indexer) Delete(obj any) error {
+	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj)
+	if err != nil {
+		return cache.KeyError{Obj: obj, Err: err}
+	}
+	x.informer.core.Overwrite(parseKey(key), nil)
+	if metadata, err := meta.Accessor(obj); err == nil {
+		x.Bookmark(metadata.GetResourceVersion())
+	}
+	return nil
+}
+
+func (x indexer) Replace(objs []any, version string) error {
+	byKey := map[string]any{}
+	for _, obj := range objs {
+		key, err := cache.MetaNamespaceKeyFunc(obj)
+		if err != nil {
+			return cache.KeyError{Obj: obj, Err: err}
+		}
+		byKey[key] = obj
+	}
+	for _, obj := range byKey {
+		if err := x.Add(obj); err != nil {
+			return err
+		}
+	}
+	for _, object := range x.all() {
+		if byKey[object.Key().String()] == nil {
+			x.informer.core.Overwrite(object.Key(), nil)
+		}
+	}
+	x.Bookmark(version)
+	return nil
+}
+
+// bookmark is a version that the user has given the store. It counts while the watch stays at watchVersion.
+type bookmark struct{ version, watchVersion string }
+
+func (x indexer) Bookmark(version string) {
+	i := x.informer
+	watchVersion := i.core.Version()
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.bookmark = bookmark{version, watchVersion}
+}
+
+func (x indexer) LastStoreSyncResourceVersion() string {
+	i := x.informer
+	watchVersion := i.core.Version()
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.bookmark.watchVersion == watchVersion {
+		return i.bookmark.version
+	}
+	return watchVersion
+}

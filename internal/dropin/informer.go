@@ -1,0 +1,207 @@
+package dropin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/encoding/decoded"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/store/selectors"
+	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Informer implements cache.SharedIndexInformer. It is safe for concurrent use.
+type Informer struct {
+	core      *informer.Informer
+	source    *source
+	example   runtime.Object
+	resync    time.Duration
+	namespace string // of RequireNamespace
+	encoder   encoder
+	callbacks callbacks
+	ownWrites ownWrites
+	// values is an allocation of its own, because its timer outlasts the informer.
+	values       *decoded.Values
+	labelIndexes selectors.Indexes
+	mutations    cache.MutationDetector
+	isStale      atomic.Bool // as the log has it
+	// selection lacks the namespace and the selectors until a request has shown them. It is never nil.
+	selection atomic.Pointer[listwatch.Selection]
+
+	mu        sync.Mutex
+	isStarted bool
+	log       klog.Logger
+	// transform and onWatchError do not change once isStarted is set, so the goroutines of Run read them without mu.
+	transform    cache.TransformFunc
+	onWatchError cache.WatchErrorHandlerWithContext
+	indexers     cache.Indexers // replaced, never modified
+	bookmark     bookmark
+}
+
+var _ cache.SharedIndexInformer = (*Informer)(nil)
+
+// New is like cache.NewSharedIndexInformer. The informer shows the writes of the process only if lw is a Direct.
+func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers) *Informer {
+	i := &Informer{
+		example: example, resync: resync, values: new(decoded.Values), log: klog.Background(), indexers: cache.Indexers{},
+		mutations: cache.NewCacheMutationDetector(fmt.Sprintf("%T", example)),
+	}
+	i.source = newSource(i, lw)
+	i.selection.Store(i.source.selectionOf(writes.Collection{}))
+	i.encoder = newEncoder(example, i.Kind().GVK.GroupKind())
+	if i.encoder.kind == secrets { // they hardly shrink, so more indexes would make the cache larger than client-go's
+		i.labelIndexes.Limit = 1
+	}
+	i.callbacks.turn = make(chan struct{}, 1)
+	i.ownWrites.informer = i
+	i.ownWrites.added = make(chan struct{}, 1)
+	options := i.source.reflectorOptions()
+	options.OnStale = i.logStale
+	options.OnStatus = func(watch.Status) { i.logStale() }
+	i.core = informer.New(i.source, informer.Options{
+		Reflector: options, AllowStale: true, TrustsWatch: true, DefersRelist: true, ReplaysAssumed: true, OnPanic: crash,
+	})
+	_ = i.AddIndexers(indexers) // no name is taken yet
+	return i
+}
+
+// RequireNamespace treats an object of another namespace like one that cannot be decoded. "" allows all. Call it before Run.
+func (i *Informer) RequireNamespace(namespace string) { i.namespace = namespace }
+
+// Run implements cache.SharedInformer.
+func (i *Informer) Run(stop <-chan struct{}) { i.RunWithContext(wait.ContextForChannel(stop)) }
+
+// RunWithContext implements cache.SharedInformer.
+func (i *Informer) RunWithContext(ctx context.Context) {
+	log := klog.FromContext(ctx)
+	err := i.beforeStart(func() {
+		i.isStarted = true
+		i.log = log
+	})
+	if err != nil {
+		log.Info("The informer was run before, so this call does nothing", "informer", i.Name())
+		return
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { i.mutations.Run(ctx.Done()) })
+	running.Go(func() { i.ownWrites.run(ctx) })
+	_ = i.core.Run(ctx) // only a second call fails
+}
+
+// beforeStart calls set under the lock, or returns an error if the informer has started.
+func (i *Informer) beforeStart(set func()) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.isStarted {
+		return errors.New("informer has already started")
+	}
+	set()
+	return nil
+}
+
+// SetTransform implements cache.SharedInformer.
+func (i *Informer) SetTransform(transform cache.TransformFunc) error {
+	return i.beforeStart(func() { i.transform = transform })
+}
+
+// SetWatchErrorHandler implements cache.SharedInformer.
+func (i *Informer) SetWatchErrorHandler(handler cache.WatchErrorHandler) error {
+	return i.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) { handler(r, err) })
+}
+
+// SetWatchErrorHandlerWithContext implements cache.SharedInformer.
+func (i *Informer) SetWatchErrorHandlerWithContext(handler cache.WatchErrorHandlerWithContext) error {
+	return i.beforeStart(func() { i.onWatchError = handler })
+}
+
+// HasSynced implements cache.SharedInformer.
+func (i *Informer) HasSynced() bool { return chans.IsClosed(i.core.Synced()) }
+
+// HasSyncedChecker implements cache.SharedInformer.
+func (i *Informer) HasSyncedChecker() cache.DoneChecker {
+	return doneChecker{fmt.Sprintf("SharedIndexInformer %T", i.example), i.core.Synced()}
+}
+
+type doneChecker struct {
+	name string
+	done <-chan struct{}
+}
+
+func (c doneChecker) Name() string          { return c.name }
+func (c doneChecker) Done() <-chan struct{} { return c.done }
+
+// LastSyncResourceVersion implements cache.SharedInformer.
+func (i *Informer) LastSyncResourceVersion() string { return i.core.Version() }
+
+// IsStopped implements cache.SharedInformer.
+func (i *Informer) IsStopped() bool { return chans.IsClosed(i.core.Stopped()) }
+
+// GetController implements cache.SharedInformer.
+func (i *Informer) GetController() cache.Controller { return idleController{i} }
+
+// idleController cannot run its informer, like that of client-go.
+type idleController struct{ *Informer }
+
+func (idleController) Run(<-chan struct{})            {}
+func (idleController) RunWithContext(context.Context) {}
+
+// Core returns the informer below, whose objects Share decodes. Do not run it.
+func (i *Informer) Core() *informer.Informer { return i.core }
+
+// Selection returns what the informer watches, as far as that is known.
+func (i *Informer) Selection() *listwatch.Selection { return i.selection.Load() }
+
+// Kind returns the kind of the Selection.
+func (i *Informer) Kind() kube.Kind { return i.Selection().Kind() }
+
+// Name returns the name of the Selection, or else that of the Go type.
+func (i *Informer) Name() string {
+	if i.Kind().GVR.Empty() {
+		return fmt.Sprintf("%T", i.example)
+	}
+	return i.Selection().Name()
+}
+
+// Status returns the current state. Objects of a kind or version that the server no longer has count as stale.
+func (i *Informer) Status() watch.InformerStatus {
+	s := i.core.Status()
+	isMissing := s.Reflector.Reason != nil && s.Reflector.Reason.Type == watch.ErrorNotFound
+	if isMissing && s.Objects > 0 {
+		s.Reflector.Stale = true
+	}
+	return s
+}
+
+func (i *Informer) logger() klog.Logger {
+	i.mu.Lock()
+	log := i.log
+	i.mu.Unlock()
+	return log.WithValues("informer", i.Name())
+}
+
+// logStale logs when the cache has become stale, or is no longer.
+func (i *Informer) logStale() {
+	status := i.Status().Reflector
+	if wasStale := i.isStale.Swap(status.Stale); wasStale == status.Stale {
+		return
+	}
+	if !status.Stale {
+		i.logger().Info("The watch works again, so the cache is no longer stale")
+		return
+	}
+	i.logger().Error(nil, "The cache is stale, because its watch keeps failing; reads return the last known state", "reason", fmt.Sprint(status.Reason))
+}

@@ -1,0 +1,83 @@
+package dropin
+
+import (
+	"slices"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/encoding/flat"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// Get returns the object of a key, or nil.
+func (i *Informer) Get(k watch.Key) *watch.Object {
+	i.ownWrites.await(k)
+	object, _ := i.core.Store().Get(k)
+	return object
+}
+
+// Select returns the objects that match all terms and a selector, in no particular order. The selector may be nil, and
+// the limit 0 means none. Select returns an error if the index of a term does not exist.
+func (i *Informer) Select(terms []informer.Term, selector labels.Selector, limit int) ([]*watch.Object, error) {
+	for _, t := range terms {
+		if _, err := i.indexFunc(t.Index); err != nil {
+			return nil, err
+		}
+	}
+	i.ownWrites.await(watch.Key{})
+	if selector == nil || selector.Empty() {
+		return i.core.Store().Select(terms, limit), nil
+	}
+	terms = i.labelIndexes.Narrow(i.core, "", slices.Clip(terms), "", selector)
+	candidates := i.core.Store().Select(terms, 0)
+	found := candidates[:0]
+	for _, object := range candidates {
+		if limit > 0 && len(found) == limit {
+			break
+		}
+		if selector.Matches((*wire.Object)(object).Labels()) {
+			found = append(found, object)
+		}
+	}
+	return found, nil
+}
+
+// Read returns the shared value of an object for a read without a copy. It stays decoded while such reads go on.
+func (i *Informer) Read(object *watch.Object) any {
+	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
+		return value
+	}
+	value, _ := i.values.Read(object, i.decodeShared)
+	return value
+}
+
+// Share returns the shared value of an object for a handler or an index.
+func (i *Informer) Share(object *watch.Object) any {
+	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
+		return value
+	}
+	value, _, _ := i.values.Borrow(object, i.decodeShared) // no release, because a handler may keep it
+	return value
+}
+
+// decodeShared is a decoded.DecodeFunc that never fails.
+func (i *Informer) decodeShared(object *watch.Object) (any, error) {
+	value := flat.Value((*wire.Object)(object))
+	i.mutations.AddObject(value)
+	return value, nil
+}
+
+// Copy returns a value that the caller may modify, unless a transform has made it no runtime.Object.
+func (i *Informer) Copy(object *watch.Object) any {
+	shared := flat.Unwrap((*wire.Object)(object))
+	if shared == nil {
+		shared = i.values.Peek(object)
+	}
+	if copyable, ok := shared.(runtime.Object); ok {
+		return copyable.DeepCopyObject()
+	}
+	return flat.Value((*wire.Object)(object))
+}

@@ -1,0 +1,269 @@
+package dropin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"reflect"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/json"
+	apiwatch "k8s.io/apimachinery/pkg/watch"
+
+	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// A list or watch is read in one of two ways. If the transport has lent its body, one object is decoded at a time.
+// Otherwise the ListerWatcher has decoded the objects.
+
+// arrival is an object before its transform. It is valid until the next one is read.
+type arrival struct {
+	key     watch.Key
+	version string
+	value   any
+	err     error // why there is no value
+	isEvent bool  // of a watch, which may be a streaming list
+}
+
+// items are those of a list. next returns io.EOF after the last one.
+type items interface {
+	next() (arrival, error)
+	Meta() (resourceVersion, continueToken string)
+	io.Closer
+}
+
+// events are those of a watch. next returns an event without its Object, or io.EOF at the regular end.
+type events interface {
+	next() (protocol.Event, arrival, error)
+	io.Closer
+}
+
+func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, error) {
+	var lent <-chan *lentBody
+	if !s.hasBrokenOff {
+		ctx, lent = s.askForBody(ctx)
+	}
+	s.hasBrokenOff = false
+	var list runtime.Object
+	failed := make(chan error, 1)
+	go func() { // it returns only after the end of a lent body
+		var err error
+		list, err = s.lw.ListWithContext(ctx, o)
+		failed <- err
+	}()
+	select {
+	case body := <-lent:
+		s.informer.ownWrites.logIfUnseen()
+		return &encodedItems{body, s, wire.NewListReader(body, body.encoding, readerOptions)}, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case err := <-failed:
+		if err != nil {
+			return nil, err
+		}
+		s.informer.ownWrites.logIfUnseen()
+		return newDecodedItems(list)
+	}
+}
+
+func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, error) {
+	ctx, lent := s.askForBody(ctx)
+	w, err := s.lw.WatchWithContext(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	s.informer.ownWrites.logIfUnseen()
+	select {
+	case body := <-lent:
+		return &encodedEvents{s, w, body, wire.NewWatchReader(body, body.encoding, s.watchReaderOptions())}, nil
+	default:
+		return &decodedEvents{s, w, ctx.Done()}, nil
+	}
+}
+
+// askForBody returns the context of a request, and a channel that may get its body.
+func (s *source) askForBody(ctx context.Context) (context.Context, <-chan *lentBody) {
+	if !s.isDirect {
+		return ctx, nil
+	}
+	return borrowBody(writes.FindHub(ctx, s.informer.ownWrites.follow))
+}
+
+// readerOptions free idle buffers, which would be larger than the objects of a small kind.
+var readerOptions = wire.Options{KeepManagedFields: true, MaxObject: math.MaxInt32, FreeIdleBuffer: true}
+
+// watchReaderOptions refuse the events of another kind. Only a built-in type is sure to have the name of its kind.
+func (s *source) watchReaderOptions() wire.Options {
+	o := readerOptions
+	if t := reflect.TypeOf(s.informer.example).Elem(); strings.HasPrefix(t.PkgPath(), "k8s.io/api/") {
+		o.Kind = t.Name()
+	}
+	return o
+}
+
+// decode decodes an object as client-go does. Only unstructured objects and metadata have their kind.
+func (s *source) decode(object *wire.Object) arrival {
+	a := arrival{key: object.Key(), version: object.ResourceVersion()}
+	value := reflect.New(reflect.TypeOf(s.informer.example).Elem()).Interface().(runtime.Object)
+	a.value = value
+	switch value.(type) {
+	case runtime.Unstructured:
+		a.value = new(unstructured.Unstructured) // also for a type that embeds it
+		a.err = s.informer.Kind().Decode((*watch.Object)(object), a.value)
+	case *metav1.PartialObjectMetadata:
+		a.err = s.informer.Kind().Decode((*watch.Object)(object), value)
+	default:
+		a.err = decodeTyped(object, value)
+		value.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
+	}
+	return a
+}
+
+func decodeTyped(object *wire.Object, into runtime.Object) error {
+	if object.Encoding() == wire.JSON {
+		return json.Unmarshal(object.AppendBytes(nil), into) // an UnmarshalJSON may keep parts of its input
+	}
+	return kube.Kind{}.Decode((*watch.Object)(object), into)
+}
+
+type encodedItems struct {
+	io.Closer
+	source *source
+	reader *wire.ListReader
+}
+
+func (l *encodedItems) next() (arrival, error) {
+	object, err := l.reader.Next()
+	if err != nil {
+		l.source.hasBrokenOff = err != io.EOF
+		return arrival{}, err
+	}
+	a := l.source.decode(object)
+	if kind := l.source.informer.Kind(); !kind.Protobuf { // client-go leaves the kind in the items of a custom resource
+		a.value.(runtime.Object).GetObjectKind().SetGroupVersionKind(kind.GVK)
+	}
+	return a, nil
+}
+
+func (l *encodedItems) Meta() (resourceVersion, continueToken string) {
+	return l.reader.Meta().ResourceVersion, l.reader.Meta().Continue
+}
+
+type encodedEvents struct {
+	source *source
+	idle   apiwatch.Interface // of the ListerWatcher, which gets no event
+	body   io.Closer
+	reader *wire.WatchReader
+}
+
+func (e *encodedEvents) next() (event protocol.Event, a arrival, err error) {
+	frame, err := e.reader.Next()
+	if err != nil {
+		return event, a, err
+	}
+	event = protocol.Event{
+		Type: watch.EventType(frame.Type), ResourceVersion: frame.ResourceVersion, InitialEventsEnd: frame.InitialEventsEnd, More: frame.More,
+	}
+	if event.Type == protocol.EventError {
+		event.Err = connection.Request{Verb: "watch", What: e.source.informer.Name()}.EventError(frame.Status)
+	}
+	if frame.Object != nil {
+		a = e.source.decode(frame.Object)
+	}
+	return event, a, nil
+}
+
+func (e *encodedEvents) Close() error {
+	defer e.idle.Stop()
+	return e.body.Close()
+}
+
+type decodedItems struct {
+	version, continueToken string
+	left                   []runtime.Object
+}
+
+func newDecodedItems(list runtime.Object) (items, error) {
+	metadata, err := meta.ListAccessor(list)
+	if err != nil {
+		return nil, err
+	}
+	values, err := meta.ExtractListWithAlloc(list) // otherwise one value would keep all in memory
+	return &decodedItems{metadata.GetResourceVersion(), metadata.GetContinue(), values}, err
+}
+
+func (l *decodedItems) next() (arrival, error) {
+	if len(l.left) == 0 {
+		return arrival{}, io.EOF
+	}
+	value := l.left[0]
+	l.left[0] = nil
+	l.left = l.left[1:]
+	return arrivalOf(value), nil
+}
+
+func (l *decodedItems) Meta() (resourceVersion, continueToken string) {
+	return l.version, l.continueToken
+}
+func (l *decodedItems) Close() error { return nil }
+
+func arrivalOf(value runtime.Object) arrival {
+	m, err := meta.Accessor(value)
+	if err != nil {
+		return arrival{err: err}
+	}
+	return arrival{key: watch.Key{Namespace: m.GetNamespace(), Name: m.GetName()}, version: m.GetResourceVersion(), value: value}
+}
+
+type decodedEvents struct {
+	source *source
+	watch  apiwatch.Interface
+	ended  <-chan struct{} // of the request's context
+}
+
+func (e *decodedEvents) next() (protocol.Event, arrival, error) {
+	select {
+	case <-e.ended:
+		return protocol.Event{}, arrival{}, context.Canceled
+	case received, isOpen := <-e.watch.ResultChan():
+		if !isOpen {
+			return protocol.Event{}, arrival{}, io.EOF
+		}
+		event, a := e.translate(received)
+		return event, a, nil
+	}
+}
+
+func (e *decodedEvents) translate(received apiwatch.Event) (protocol.Event, arrival) {
+	event := protocol.Event{Type: watch.EventType(received.Type)}
+	a := arrivalOf(received.Object)
+	example := e.source.informer.example
+	switch {
+	case received.Type == apiwatch.Error:
+		event.Err = e.source.failure("watch", apierrors.FromObject(received.Object))
+	case example != nil && reflect.TypeOf(received.Object) != reflect.TypeOf(example):
+		a = arrival{err: fmt.Errorf("the watch has sent a %T instead of a %T", received.Object, example)}
+	case received.Type == apiwatch.Bookmark && a.err == nil:
+		bookmark, _ := meta.Accessor(received.Object)
+		event.ResourceVersion = a.version
+		event.InitialEventsEnd = bookmark.GetAnnotations()[metav1.InitialEventsAnnotationKey] == "true"
+	}
+	return event, a
+}
+
+func (e *decodedEvents) Close() error {
+	e.watch.Stop()
+	return nil
+}

@@ -1,0 +1,280 @@
+package dropin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"reflect"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	apiwatch "k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/features"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/watchlist"
+
+	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Direct is a ListerWatcher that returns the response to one request, unchanged. So an informer may read that response
+// itself, and may add the responses to writes. Both need a client from WrapConfig.
+type Direct struct {
+	cache.ListerWatcherWithContext
+	// Kind may be zero.
+	Kind kube.Kind
+}
+
+// List implements cache.Lister.
+func (d Direct) List(o metav1.ListOptions) (runtime.Object, error) {
+	return d.ListWithContext(context.Background(), o)
+}
+
+// Watch implements cache.Watcher.
+func (d Direct) Watch(o metav1.ListOptions) (apiwatch.Interface, error) {
+	return d.WatchWithContext(context.Background(), o)
+}
+
+// source implements protocol.Source. Only the reflector's goroutine calls its methods.
+type source struct {
+	informer  *Informer
+	lw        cache.ListerWatcherWithContext
+	kind      kube.Kind // as far as it is known without a request
+	isDirect  bool
+	canStream bool
+	// hasBrokenOff is set from the failure of a lent list until the next list. The time of slow callbacks counts against
+	// the timeout of a lent list, so client-go reads that next one.
+	hasBrokenOff bool
+	// standIn is for the handler of watch errors, which may ask it for its name. It never runs.
+	standIn *cache.Reflector
+}
+
+func newSource(i *Informer, lw cache.ListerWatcher) *source {
+	direct, isDirect := lw.(Direct)
+	s := &source{informer: i, lw: cache.ToListerWatcherWithContext(lw), kind: direct.Kind, isDirect: isDirect}
+	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) && !watchlist.DoesClientNotSupportWatchListSemantics(lw)
+	s.standIn = cache.NewReflectorWithOptions(lw, i.example, nil, cache.ReflectorOptions{Name: "hark"})
+	if s.kind.GVK.Empty() {
+		s.kind.GVK = guessKind(i.example)
+	}
+	return s
+}
+
+// guessKind returns the kind that an example names, or else the name of its type.
+func guessKind(example runtime.Object) schema.GroupVersionKind {
+	value := reflect.Indirect(reflect.ValueOf(example))
+	if !value.IsValid() {
+		return schema.GroupVersionKind{}
+	}
+	return cmp.Or(example.GetObjectKind().GroupVersionKind(), schema.GroupVersionKind{Kind: value.Type().Name()})
+}
+
+// selectionOf returns the selection of a request, which is zero before the first one.
+func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
+	kind := s.kind
+	if kind.GVR.Empty() && !c.Resource.Empty() {
+		kind.GVR = c.Resource
+		kind.GVK = c.Resource.GroupVersion().WithKind(kind.GVK.Kind)
+		kind.Namespaced = c.Namespace != ""
+	}
+	o := kube.SourceOptions{Namespace: c.Namespace, LabelSelector: c.LabelSelector, FieldSelector: c.FieldSelector}
+	if s.isDirect {
+		o = listwatch.OptionsFor(o, reflect.TypeOf(s.informer.example).Elem())
+		kind.Protobuf = !o.JSON
+	}
+	return listwatch.NewSelection(kind, o)
+}
+
+const (
+	// minWatchTimeout is that of client-go.
+	minWatchTimeout = 5 * time.Minute
+	never           = 365 * 24 * time.Hour
+)
+
+func (s *source) reflectorOptions() reflector.Options {
+	o := reflector.Options{
+		NoStreaming:       !s.canStream,
+		PageSize:          20_000, // client-go gets most kinds in one response, and each further page delays the start
+		MaxMissingBackoff: 30 * time.Second,
+	}
+	if !s.isDirect { // a fake has no bookmarks, and its watch may not be opened twice
+		o.IdleTimeout = never
+		o.WatchTimeout = never
+	}
+	return o
+}
+
+// List implements protocol.Source.
+func (s *source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
+	l := &listStream{source: s, isProbe: o.Limit == 1}
+	l.fail = func(err error) error {
+		failure := s.failure("list", err)
+		isRetried := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion || s.hasBrokenOff
+		if !l.isProbe && !isRetried {
+			s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.standIn.TypeDescription(), err))
+		}
+		return failure
+	}
+	if l.isProbe && !s.isDirect { // its versions may mean nothing, so it may always have changed
+		l.items = &decodedItems{version: "unknown"}
+		return l, nil
+	}
+	var err error
+	l.items, err = s.openList(ctx, metav1.ListOptions{ResourceVersion: o.ResourceVersion, Limit: o.Limit, Continue: o.Continue})
+	if err != nil {
+		return nil, l.fail(err)
+	}
+	return l, nil
+}
+
+// Watch implements protocol.Source.
+func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
+	timeout := min(o.Timeout, minWatchTimeout+rand.N(minWatchTimeout))
+	options := metav1.ListOptions{ResourceVersion: o.ResourceVersion, AllowWatchBookmarks: true, TimeoutSeconds: new(int64(timeout.Seconds()))}
+	if o.SendInitialEvents {
+		options.SendInitialEvents = new(true)
+		options.ResourceVersionMatch = metav1.ResourceVersionMatchNotOlderThan
+	}
+	events, err := s.openWatch(ctx, options)
+	if err != nil {
+		isRetried := utilnet.IsConnectionRefused(err) || apierrors.IsTooManyRequests(err)
+		if !o.SendInitialEvents && !isRetried {
+			s.reportError(ctx, err)
+		}
+		return nil, s.failure("watch", err)
+	}
+	return &watchStream{source: s, events: events, isListing: o.SendInitialEvents}, nil
+}
+
+// reportError calls the handler of watch errors. Some handlers end the process, so it gets only the errors that
+// client-go would give it.
+func (s *source) reportError(ctx context.Context, err error) {
+	switch handler := s.informer.onWatchError; {
+	case ctx.Err() != nil:
+	case handler != nil:
+		handler(ctx, s.standIn, err)
+	default:
+		cache.DefaultWatchErrorHandler(ctx, s.standIn, err)
+	}
+}
+
+// failure translates an error for the reflector.
+func (s *source) failure(verb string, err error) *watch.Error {
+	request := connection.Request{Verb: verb, What: s.informer.Name()}
+	var refusal apierrors.APIStatus
+	if errors.As(err, &refusal) {
+		return request.StatusError(refusal.Status())
+	}
+	return request.TransportError(err)
+}
+
+// accept returns the stored form of an object. For one that cannot be decoded or transformed it returns nil, so that
+// other objects go on. But the first list fails for it, as in client-go, because readers would take it for deleted.
+func (s *source) accept(a arrival) (*watch.Object, error) {
+	i := s.informer
+	err := a.err
+	var object *watch.Object
+	if err == nil {
+		object, err = i.accept(a.value)
+	}
+	switch {
+	case err == nil:
+		return object, nil
+	case a.isEvent && errors.Is(err, errTransform): // client-go's streaming list goes on
+	case !i.HasSynced():
+		return nil, fmt.Errorf("%s: %w", a.key, err)
+	}
+	i.logger().Error(err, "An object cannot be stored, so the cache keeps its last known state", "object", a.key.String())
+	return nil, nil
+}
+
+// acceptListed is like accept, but returns the last known state if there is one, because a list deletes what it lacks.
+func (s *source) acceptListed(a arrival) (*watch.Object, error) {
+	object, err := s.accept(a)
+	if object == nil && err == nil {
+		object = (*watch.Object)(s.informer.core.Store().GetStored(a.key))
+	}
+	return object, err
+}
+
+// listStream implements protocol.ListStream.
+type listStream struct {
+	items
+	source  *source
+	isProbe bool // the reflector asks only for the server's version
+	fail    func(error) error
+}
+
+func (l *listStream) Next() (*watch.Object, error) {
+	for {
+		a, err := l.next()
+		if err == io.EOF {
+			return nil, err
+		}
+		var object *watch.Object
+		if err == nil && !l.isProbe {
+			object, err = l.source.acceptListed(a)
+		}
+		if err != nil {
+			return nil, l.fail(err)
+		}
+		if object != nil {
+			return object, nil
+		}
+	}
+}
+
+// watchStream implements protocol.Stream.
+type watchStream struct {
+	events
+	source    *source
+	isListing bool // until the end of the initial events
+}
+
+func (w *watchStream) Next() (protocol.Event, error) {
+	event, a, err := w.next()
+	a.isEvent = true
+	switch {
+	case err == io.EOF:
+		return event, err
+	case isBadEvent(err) && !w.isListing:
+		w.source.informer.logger().Error(err, "An event cannot be read, so the informer will list again")
+		return event, connection.Request{Verb: "watch", What: w.source.informer.Name()}.ReadError(err)
+	case err != nil:
+	case event.Type == protocol.EventError:
+		return event, nil
+	case event.Type == protocol.EventBookmark:
+		w.isListing = w.isListing && !event.InitialEventsEnd
+		return event, nil
+	case w.isListing, event.Type == watch.EventDeleted:
+		event.Object, err = w.source.acceptListed(a)
+	default:
+		event.Object, err = w.source.accept(a)
+	}
+	if err != nil {
+		return event, w.source.failure("watch", err)
+	}
+	if event.Object == nil { // the watch must not bring it again
+		return protocol.Event{Type: protocol.EventBookmark, ResourceVersion: a.version}, nil
+	}
+	return event, nil
+}
+
+// isBadEvent reports whether a watch can be read on after an error.
+func isBadEvent(err error) bool {
+	unreadable, ok := errors.AsType[*wire.Error](err)
+	return ok && unreadable.Object
+}

@@ -1,0 +1,88 @@
+package dropin
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/writes"
+)
+
+// WrapConfig returns a copy of a configuration whose clients pass their writes to a hub, and lend responses to
+// informers. The hub lies below the configuration's own wrappers, so it sees where a request really goes. The responses
+// are lent above them, as the client would get them.
+func WrapConfig(config *rest.Config) (*rest.Config, *writes.Hub) {
+	server, _, err := rest.DefaultServerUrlFor(config)
+	if err != nil { // the constructor of each client returns it
+		server = new(url.URL)
+	}
+	hub := writes.NewHub(server.Host, strings.TrimRight(server.Path, "/"))
+	wrapped := rest.CopyConfig(config)
+	wrapped.WrapTransport = hub.Wrap
+	wrapped.Wrap(config.WrapTransport)
+	wrapped.Wrap(LendBodies)
+	return wrapped, hub
+}
+
+// LendBodies returns a transport that lets an informer read the successful responses to its own requests. client-go would
+// hold a whole list in memory, twice. URLs, credentials, rate limits, retries and errors stay with client-go.
+func LendBodies(next http.RoundTripper) http.RoundTripper { return lender{next} }
+
+type lender struct{ next http.RoundTripper }
+
+type borrowerKey struct{}
+
+// borrowBody returns the context for a request, and a channel that gets the body if a lender has it. The context must end
+// after the request.
+func borrowBody(ctx context.Context) (context.Context, <-chan *lentBody) {
+	borrower := make(chan *lentBody, 1)
+	return context.WithValue(ctx, borrowerKey{}, borrower), borrower
+}
+
+// WrappedRoundTripper lets client-go find the connections.
+func (l lender) WrappedRoundTripper() http.RoundTripper { return l.next }
+
+// RoundTrip implements http.RoundTripper.
+func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
+	ctx := request.Context()
+	borrower, isWanted := ctx.Value(borrowerKey{}).(chan *lentBody)
+	if !isWanted {
+		return l.next.RoundTrip(request)
+	}
+	// A second lender further down must leave the body alone.
+	response, err := l.next.RoundTrip(request.WithContext(context.WithValue(ctx, borrowerKey{}, nil)))
+	if err != nil || response.StatusCode != http.StatusOK {
+		return response, err
+	}
+	encoding, err := wire.EncodingOf(response.Header.Get("Content-Type"))
+	if err != nil { // client-go may know it
+		return response, nil
+	}
+	select {
+	case borrower <- &lentBody{response.Body, encoding}:
+		response.Body = emptyBody{ctx.Done()}
+	default:
+	}
+	return response, nil
+}
+
+type lentBody struct {
+	io.ReadCloser
+	encoding wire.Encoding
+}
+
+// emptyBody takes the place of a lent one. It ends only with the request, because a client with a timeout cancels the
+// request at the end of its body.
+type emptyBody struct{ ended <-chan struct{} }
+
+func (b emptyBody) Read([]byte) (int, error) {
+	<-b.ended
+	return 0, io.EOF
+}
+
+func (emptyBody) Close() error { return nil }

@@ -1,0 +1,118 @@
+package factory
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/store/selectors"
+	"github.com/gocampus/hark/kube"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+var testNamespaces = []string{"default", "kube-system", "kube-public"}
+
+// drawMap returns a ConfigMap whose label lN has N+2 values, or is missing.
+func drawMap(random *rand.Rand, n int) *corev1.ConfigMap {
+	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: testNamespaces[n%3], Name: fmt.Sprint("m", n), Labels: map[string]string{}}}
+	for label := range selectors.MaxLabels + 4 {
+		if value := random.IntN(label + 3); value > 0 {
+			m.Labels[fmt.Sprint("l", label)] = fmt.Sprint(value)
+		}
+	}
+	owner := types.UID(fmt.Sprint("owner", random.IntN(100)))
+	m.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Owner", Name: "o", UID: owner, Controller: new(true)}}
+	return m
+}
+
+// withMaps runs a test with a synced informer of 1,200 ConfigMaps, without and with a scope.
+func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Informer, *rand.Rand)) {
+	set := informer.NewNamespaceSet("of the test")
+	set.Set(testNamespaces)
+	for _, rule := range []Rule{{}, {Set: set}} {
+		synctest.Test(t, func(t *testing.T) {
+			server := harktest.StartWith(t, harktest.Options{InMemory: true})
+			random := rand.New(rand.NewPCG(1, 2))
+			for n := range 1200 {
+				must(0, server.Put(drawMap(random, n)))
+			}
+			client := must(kube.New(server.Config(), kube.Options{}))
+			defer client.CloseIdle()
+			kind := must(client.KindFor(t.Context(), corev1.SchemeGroupVersion.WithKind("ConfigMap")))
+			i := New(client, slog.New(slog.DiscardHandler)).Acquire(kind, kube.SourceOptions{}, rule)
+			defer i.Release()
+			i.Start()
+			must(0, i.WaitSync(t.Context()))
+			synctest.Wait() // a read adds no index while the list is being committed
+			test(t, server, i, random)
+		})
+	}
+}
+
+func TestCandidates_haveEachMatchOnce(t *testing.T) {
+	withMaps(t, func(t *testing.T, server *harktest.Server, i *Informer, random *rand.Rand) {
+		for range 300 {
+			must(0, server.Put(drawMap(random, random.IntN(1300))))
+			synctest.Wait()
+			term := func() string {
+				forms := []string{"l%d=1", "l%d==2", "l%d in (1,2,1)", "l%d!=1", "l%d", "!l%d", "l%d notin (2)"}
+				return fmt.Sprintf(forms[random.IntN(len(forms))], random.IntN(selectors.MaxLabels+4))
+			}
+			selector := must(labels.Parse(term() + "," + term()))
+			namespace := []string{"", "default"}[random.IntN(2)]
+			owner := []string{"", "", "owner1"}[random.IntN(3)]
+			candidates := slices.Collect(i.Candidates(namespace, owner, nil, selector))
+			times := map[string]int{}
+			for _, o := range candidates {
+				times[o.Key().String()]++
+			}
+			for o := range i.Store().All() {
+				isThere := namespace == "" || o.Key().Namespace == namespace
+				isOwned := owner == "" || o.OwnerUID() == owner
+				matches := isThere && isOwned && selector.Matches((*wire.Object)(o).Labels())
+				if matches && times[o.Key().String()] != 1 {
+					t.Fatalf("%q, %q, %s: %s is a candidate %d times", namespace, owner, selector, o.Key(), times[o.Key().String()])
+				}
+			}
+		}
+		if indexes := i.selectorIndexes.Len(); indexes != selectors.MaxLabels+1 {
+			t.Errorf("%d indexes; want the bound and that of the owner", indexes)
+		}
+	})
+}
+
+func TestCandidates_comeFromTheSmallestIndex(t *testing.T) {
+	withMaps(t, func(t *testing.T, _ *harktest.Server, i *Informer, _ *rand.Rand) {
+		for _, c := range []struct {
+			namespace, owner, selector string
+			most, indexes              int
+		}{
+			{"default", "", "l0!=1", 400, 0},
+			{"", "owner1", "l0=1", 25, 1}, // the label needs no index then
+			{"", "", "l0=1,l11=1", 120, 3},
+			{"default", "", "l11=none", 0, 3},
+		} {
+			found := len(slices.Collect(i.Candidates(c.namespace, c.owner, nil, must(labels.Parse(c.selector)))))
+			if indexes := i.selectorIndexes.Len(); found > c.most || indexes != c.indexes {
+				t.Errorf("%+v: %d candidates and %d indexes", c, found, indexes)
+			}
+		}
+	})
+}

@@ -1,0 +1,85 @@
+package factory
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"reflect"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/encoding/view"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// KeepsView reports whether an event is an update that the readers of a view cannot see. A list or a merged event may
+// skip states, so the view may have changed and changed back. A reconcile may have caused the first of these changes.
+func KeepsView(e informer.Event) bool {
+	isOneChange := e.Cause == watch.CauseWatch && e.Merged == 0
+	return isOneChange && view.Unchanged(e.Old, e.New)
+}
+
+// schemaTimeout limits the request for an OpenAPI document.
+const schemaTimeout = 10 * time.Second
+
+// CheckView returns an error if the options have a view of another kind. For a kind without a Go type, it
+// checks the fields by the server's schema. If the server has no schema, CheckView logs that. The options must be valid.
+func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOptions) error {
+	if view.Of(o) == nil {
+		return nil
+	}
+	plan, err := view.New(view.Of(o))
+	if err != nil {
+		return err
+	}
+	if !plan.NeedsSchema {
+		viewed, unknown := f.client.GVKFor(reflect.New(view.Of(o)).Interface())
+		if unknown == nil && viewed != kind.GVK && viewed.Kind != "PartialObjectMetadata" {
+			return fmt.Errorf("%s is a view of %s, but is used for %s", view.Of(o), viewed, kind.GVK)
+		}
+		return nil
+	}
+	document, reason := f.fetchSchemas(ctx, kind)
+	if reason == nil {
+		isChecked, err := plan.CheckSchema(document, metav1.GroupVersionKind(kind.GVK))
+		if isChecked {
+			return err
+		}
+		reason = errors.New("the OpenAPI document lacks the kind")
+	}
+	f.log.Warn("cannot check the fields of a view", "view", view.Of(o).String(), "kind", kind.GVK.GroupKind().String(), "reason", reason)
+	return nil
+}
+
+// fetchSchemas returns the OpenAPI document of the group and version of a kind.
+func (f *Factory) fetchSchemas(ctx context.Context, kind kube.Kind) (*view.Document, error) {
+	ctx, cancel := context.WithTimeout(ctx, schemaTimeout)
+	defer cancel()
+	group := path.Join("apis", kind.GVK.Group)
+	if kind.GVK.Group == "" {
+		group = "api"
+	}
+	c := connection.Of(f.client)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Base.JoinPath("openapi/v3", group, kind.GVK.Version).String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Accept", "application/json")
+	response, err := c.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("get %s: %s", request.URL.Path, response.Status)
+	}
+	document := new(view.Document)
+	return document, json.NewDecoder(response.Body).Decode(document)
+}

@@ -1,0 +1,168 @@
+// Package copies makes repeated reads of a custom resource cheap. JSON is slow to decode. So the second
+// read of a version keeps its flat form, and later reads use that. A version that is read once costs
+// no more than a note. See docs/decisions/0029-custom-resources-are-stored-flat.md.
+package copies
+
+import (
+	"reflect"
+	"runtime"
+	"sync"
+	"weak"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/informer/encoding/flat"
+	"github.com/gocampus/hark/internal/informer/encoding/view"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Cache has the flat forms of objects. It has at most one for each object in memory and each Go
+// type, and keeps no object alive. The zero value is ready to use. It is safe for concurrent use, and must not be copied.
+type Cache struct {
+	once   sync.Once
+	*table // set by the first read
+
+	plans sync.Map // the *view.Plan of each pointer type
+}
+
+// table is the content of a Cache. The cleanups of objects keep it alive, until the cleanup of the Cache stops them.
+type table struct {
+	mu      sync.Mutex
+	entries map[key]entry // the object's cleanup removes its entry
+	codecs  map[reflect.Type]*flat.Codec
+
+	compactorMu sync.Mutex
+	compactor   wire.Compactor
+}
+
+type key struct {
+	object weak.Pointer[watch.Object]
+	codec  *flat.Codec
+}
+
+// entry says that a version has been read.
+type entry struct {
+	cleanup runtime.Cleanup // of the object
+	flat    *wire.Object    // set by the second read, unless the codec refuses the object
+	refused bool
+}
+
+// Decode returns a new T, which the caller may modify. The result and the errors are those of kind.Decode.
+func Decode[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
+	result, err := DecodeAs(c, reflect.TypeFor[*T](), kind, object)
+	if err != nil {
+		return nil, err
+	}
+	return result.(*T), nil
+}
+
+// DecodeAs is like Decode for a pointer type that is known only at run time.
+func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
+	if object == nil {
+		return decode(pointer, kind, object)
+	}
+	if reflect.TypeOf(view.KeptValue(object)) == pointer {
+		return c.decodeView(pointer, object)
+	}
+	isCustom := !kind.Protobuf && (*wire.Object)(object).Encoding() == wire.JSON
+	if !isCustom || !isTyped(pointer) {
+		return decode(pointer, kind, object)
+	}
+	object = protocol.Clone(object) // a reader reuses the address of a borrowed object
+	c.once.Do(c.makeTable)
+	k, e, wasRead := c.noteRead(object, pointer)
+	if e.flat != nil {
+		return k.codec.Decode(e.flat), nil
+	}
+	result, err := decode(pointer, kind, object)
+	if err == nil && wasRead && !e.refused {
+		c.keep(k, result.(metav1.Object))
+	}
+	runtime.KeepAlive(object) // their cleanups must come after keep
+	runtime.KeepAlive(c)
+	return result, err
+}
+
+func decode(pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
+	result := reflect.New(pointer.Elem()).Interface()
+	if err := kind.Decode(object, result); err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// decodeView decodes the view that an object has once more. kube.Kind.Decode would make a new plan each time.
+func (c *Cache) decodeView(pointer reflect.Type, object *watch.Object) (any, error) {
+	plan, isKnown := c.plans.Load(pointer)
+	if !isKnown {
+		made, err := view.New(pointer.Elem())
+		if err != nil {
+			return nil, err
+		}
+		plan, _ = c.plans.LoadOrStore(pointer, made)
+	}
+	result := reflect.New(pointer.Elem()).Interface()
+	return result, plan.(*view.Plan).Decode((*wire.Object)(object), result)
+}
+
+// isTyped reports whether a type points to one that embeds ObjectMeta. It is false for Unstructured.
+func isTyped(pointer reflect.Type) bool {
+	zero := reflect.Zero(pointer).Interface()
+	_, isObject := zero.(metav1.Object)
+	_, embedsMetadata := zero.(metav1.ObjectMetaAccessor)
+	return isObject && embedsMetadata
+}
+
+func (c *Cache) makeTable() {
+	c.table = &table{entries: map[key]entry{}, codecs: map[reflect.Type]*flat.Codec{}}
+	runtime.AddCleanup(c, (*table).stopCleanups, c.table)
+}
+
+// noteRead returns the entry of an object, and whether it existed before.
+func (t *table) noteRead(object *watch.Object, pointer reflect.Type) (key, entry, bool) {
+	k := key{object: weak.Make(object)}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.codecs[pointer] == nil {
+		t.codecs[pointer] = flat.NewCodec(pointer)
+	}
+	k.codec = t.codecs[pointer]
+	e, exists := t.entries[k]
+	if !exists {
+		e.cleanup = runtime.AddCleanup(object, t.remove, k)
+		t.entries[k] = e
+	}
+	return k, e, exists
+}
+
+// keep stores the flat form of a decoded object.
+func (t *table) keep(k key, decoded metav1.Object) {
+	encoded := k.codec.Encode(decoded)
+	if encoded != nil {
+		t.compactorMu.Lock()
+		encoded = t.compactor.Compact(encoded, nil)
+		t.compactorMu.Unlock()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.entries[k] = entry{cleanup: t.entries[k].cleanup, flat: encoded, refused: encoded == nil}
+}
+
+// remove is the cleanup of an object.
+func (t *table) remove(k key) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.entries, k)
+}
+
+// stopCleanups is the cleanup of a Cache. A shared informer's objects must keep nothing of a past user.
+func (t *table) stopCleanups() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.entries {
+		e.cleanup.Stop()
+	}
+}

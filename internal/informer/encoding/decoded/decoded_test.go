@@ -1,0 +1,290 @@
+package decoded
+
+import (
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unsafe"
+	"weak"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// views is the cache of the tests.
+var views Cache
+
+// mustView fails the test if view returns an error.
+func mustView[T any](t testing.TB, view func(*watch.Object) (*T, error), object *watch.Object) *T {
+	t.Helper()
+	result, err := view(object)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result
+}
+
+// viewOfPod is Get with the kind of pods.
+func viewOfPod[T any](object *watch.Object) (*T, error) { return Get[T](&views, podKind, object) }
+
+// collected runs the garbage collector until done returns true.
+func collected(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !done(); {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s: not after a minute of collecting garbage", what)
+		}
+		runtime.GC()
+		runtime.Gosched()
+	}
+}
+
+func TestGet_returnsOneSharedResultEqualToAs(t *testing.T) {
+	inBoth(t, func(t *testing.T, kept *watch.Object) {
+		first := mustView(t, viewOfPod[corev1.Pod], kept)
+		if diff := cmp.Diff(first, wantPod()); diff != "" {
+			t.Errorf("Get (-got +want):\n%s", diff)
+		}
+		if second := mustView(t, viewOfPod[corev1.Pod], kept); second != first {
+			t.Error("a second Get decoded again while the first result was held")
+		}
+		owned, err := kube.As[corev1.Pod](kept)
+		if err != nil || owned == first {
+			t.Errorf("As = the shared result, %v; want one of its own", err)
+		}
+		runtime.KeepAlive(first)
+	})
+}
+
+func TestGet_keepsAResultForEachType(t *testing.T) {
+	inBoth(t, func(t *testing.T, kept *watch.Object) {
+		for range 2 { // the second time the shared results exist
+			pod := mustView(t, viewOfPod[corev1.Pod], kept)
+			tree := mustView(t, viewOfPod[unstructured.Unstructured], kept)
+			meta := mustView(t, viewOfPod[metav1.PartialObjectMetadata], kept)
+			if diff := cmp.Diff(pod, wantPod()); diff != "" {
+				t.Errorf("Pod (-got +want):\n%s", diff)
+			}
+			node, _, _ := unstructured.NestedString(tree.Object, "spec", "nodeName")
+			if tree.GetKind() != "Pod" || tree.GetName() != "a" || node != "node-1" {
+				t.Errorf("Unstructured = %v", tree.Object)
+			}
+			want := &metav1.PartialObjectMetadata{TypeMeta: wantPod().TypeMeta, ObjectMeta: wantPod().ObjectMeta}
+			if diff := cmp.Diff(meta, want); diff != "" {
+				t.Errorf("PartialObjectMetadata (-got +want):\n%s", diff)
+			}
+			if again := mustView(t, viewOfPod[corev1.Pod], kept); again != pod {
+				t.Error("other types took the place of the Pod")
+			}
+			runtime.KeepAlive(tree)
+			runtime.KeepAlive(meta)
+		}
+	})
+}
+
+func TestGet_keepsAResultForEachVersionAndKind(t *testing.T) {
+	seven, eight := object(t, wire.Protobuf, pod("a", "7")), object(t, wire.Protobuf, pod("a", "8"))
+	first, second := mustView(t, viewOfPod[corev1.Pod], seven), mustView(t, viewOfPod[corev1.Pod], eight)
+	if first.ResourceVersion != "7" || second.ResourceVersion != "8" {
+		t.Errorf("versions %s and %s; want 7 and 8", first.ResourceVersion, second.ResourceVersion)
+	}
+	unnamed := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
+	widget, err := Get[unstructured.Unstructured](&views, widgetKind, unnamed)
+	if err != nil || widget.GetKind() != "Widget" {
+		t.Fatalf("Get = %v, %v; want a Widget", widget, err)
+	}
+	asPod := mustView(t, viewOfPod[unstructured.Unstructured], unnamed)
+	if asPod.GetKind() != "Pod" || widget.GetKind() != "Widget" {
+		t.Errorf("kinds %s and %s; want Pod and Widget", asPod.GetKind(), widget.GetKind())
+	}
+}
+
+func TestGet_remembersNoError(t *testing.T) {
+	kept := object(t, wire.Protobuf, pod("a", "7"))
+	for range 2 {
+		if got, err := Get[corev1.Pod](&views, deploymentKind, kept); err == nil || got != nil {
+			t.Errorf("Get = %v, %v; want an error", got, err)
+		}
+	}
+	if got := mustView(t, viewOfPod[corev1.Pod], kept); got.Name != "a" {
+		t.Errorf("Get after errors = %v", got)
+	}
+	if _, err := viewOfPod[corev1.Pod](nil); err == nil {
+		t.Error("no object at all was decoded")
+	}
+}
+
+func TestGet_doesNotKeepTheObjectAlive(t *testing.T) {
+	kept := object(t, wire.Protobuf, pod("a", "7"))
+	watched := weak.Make(kept)
+	held := mustView(t, viewOfPod[corev1.Pod], kept)
+	collected(t, "the object", func() bool { return watched.Value() == nil })
+	if diff := cmp.Diff(held, wantPod()); diff != "" {
+		t.Errorf("the result outlives the object (-got +want):\n%s", diff)
+	}
+}
+
+// The test keeps results and drops their objects, so that new objects get the same addresses.
+func TestGet_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
+	var held []*corev1.Pod
+	addresses, again := map[uintptr]bool{}, 0
+	for i := 0; again < 20 && i < 20_000; i++ {
+		kept := object(t, wire.Protobuf, pod("a", fmt.Sprint(i)))
+		address := uintptr(unsafe.Pointer(kept))
+		if addresses[address] {
+			again++
+		}
+		addresses[address] = true
+		got := mustView(t, viewOfPod[corev1.Pod], kept)
+		if got.ResourceVersion != fmt.Sprint(i) || mustView(t, viewOfPod[corev1.Pod], kept) != got {
+			t.Fatalf("version %s for %d, which is at a used address: %v", got.ResourceVersion, i, again > 0)
+		}
+		held = append(held, got)
+		if i%200 == 0 {
+			runtime.GC()
+		}
+	}
+	if again == 0 {
+		t.Error("no address was used again")
+	}
+	runtime.KeepAlive(held)
+}
+
+func TestGet_isSharedByConcurrentCallers(t *testing.T) {
+	for round := range 50 {
+		kept := object(t, wire.Protobuf, pod("a", fmt.Sprint(round)))
+		var asking sync.WaitGroup
+		pods := make([]*corev1.Pod, 8)
+		metas := make([]*metav1.PartialObjectMetadata, len(pods))
+		for i := range pods {
+			asking.Go(func() {
+				pods[i], _ = viewOfPod[corev1.Pod](kept)
+				metas[i], _ = viewOfPod[metav1.PartialObjectMetadata](kept)
+				if i == 0 && round%10 == 0 {
+					runtime.GC()
+				}
+			})
+		}
+		asking.Wait()
+		for i := range pods {
+			if pods[i] == nil || pods[i] != pods[0] || metas[i] == nil || metas[i] != metas[0] {
+				t.Fatalf("round %d: %v and %v; want one Pod and one metadata for all", round, pods, metas)
+			}
+		}
+		if got := pods[0].ResourceVersion; got != fmt.Sprint(round) {
+			t.Fatalf("round %d: version %s", round, got)
+		}
+	}
+}
+
+func TestGet_allocatesNothingForACachedResult(t *testing.T) {
+	kept := object(t, wire.Protobuf, pod("a", "7"))
+	held, tree := mustView(t, viewOfPod[corev1.Pod], kept), mustView(t, viewOfPod[unstructured.Unstructured], kept)
+	if got := testing.AllocsPerRun(100, func() {
+		if again, err := Get[corev1.Pod](&views, podKind, kept); err != nil || again != held {
+			t.Fatalf("Get = %p, %v; want %p", again, err, held)
+		}
+	}); got != 0 {
+		t.Errorf("%v allocations; want none", got)
+	}
+	runtime.KeepAlive(tree)
+}
+
+func TestGet_sharesNothingBetweenCaches(t *testing.T) {
+	kept := object(t, wire.Protobuf, pod("a", "7"))
+	held := mustView(t, viewOfPod[corev1.Pod], kept)
+	if other, err := Get[corev1.Pod](new(Cache), podKind, kept); err != nil || other == held {
+		t.Errorf("Get = %p, %v; want another result than %p", other, err, held)
+	}
+}
+
+// A reader gives each object the address of the one before.
+func TestGet_ofABorrowedObjectStaysValid(t *testing.T) {
+	const list = `{"metadata":{},"items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]}`
+	reader := wire.NewListReader(strings.NewReader(list), wire.JSON, wire.Options{})
+	var pods []*corev1.Pod
+	for range 2 {
+		next, err := reader.Next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		pods = append(pods, mustView(t, viewOfPod[corev1.Pod], (*watch.Object)(next)))
+	}
+	if pods[0].Name != "a" || pods[1].Name != "b" {
+		t.Errorf("the names are %s and %s; want a and b", pods[0].Name, pods[1].Name)
+	}
+}
+
+func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection frees the recent values
+	kept := object(t, wire.Protobuf, pod("a", "7"))
+	take := func() *corev1.Pod {
+		return mustView(t, func(o *watch.Object) (*corev1.Pod, error) { return Take[corev1.Pod](&views, podKind, o) }, kept)
+	}
+	var borrowed *corev1.Pod
+	err := Borrow(&views, podKind, kept, func(p *corev1.Pod) error {
+		borrowed = p
+		if take() == borrowed {
+			t.Error("Take got a result during its Borrow")
+		}
+		return nil
+	})
+	if err != nil || take() != borrowed {
+		t.Errorf("Take has decoded again after a Borrow; its error was %v", err)
+	}
+	shared := mustView(t, viewOfPod[corev1.Pod], kept)
+	if shared == borrowed || take() == shared {
+		t.Error("Get and Take got the same result")
+	}
+}
+
+func TestValues_keepWhatIsReadTwiceUntilItIsIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var values Values
+		var objects []*watch.Object
+		for n := range 100 {
+			objects = append(objects, object(t, wire.Protobuf, pod(fmt.Sprint("p", n), "7")))
+		}
+		for _, step := range []struct {
+			pause     time.Duration
+			decodings int
+		}{{0, 100}, {0, 100 - fewKeys}, {0, 0}, {59 * time.Second, 0}, {59 * time.Second, 0}, {59 * time.Second, 0}, {2*time.Minute + time.Second, 100}} {
+			time.Sleep(step.pause)
+			runtime.GC()
+			decodings := 0
+			for _, o := range objects {
+				_, _ = values.Read(o, func(*watch.Object) (any, error) {
+					decodings++
+					return new(corev1.Pod), nil
+				})
+			}
+			if decodings != step.decodings {
+				t.Errorf("%+v: %d decodings", step, decodings)
+			}
+		}
+	})
+}
+
+func TestGet_freesTheValueOfADeletedObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // no sweep helps
+		value, err := Get[corev1.Pod](new(Cache), podKind, object(t, wire.Protobuf, pod("a", "7")))
+		watched := weak.Make(value)
+		for n := 0; n < 1000 && watched.Value() != nil; n++ {
+			runtime.GC()
+		}
+		if err != nil || watched.Value() != nil {
+			t.Errorf("the value is still in memory; error: %v", err)
+		}
+	})
+}

@@ -1,0 +1,152 @@
+// Package flat writes a Go value as bytes, and reads an equal value back at about the price of a deep copy.
+// Equal means reflect.DeepEqual: nil and empty stay apart, and private fields are kept. A Codec calls no method
+// of the type but the getters of metadata. The bytes are valid only for the Codec that wrote them.
+// See docs/decisions/0029-custom-resources-are-stored-flat.md.
+//
+// A Codec refuses a value if a copy might not work like it. Such a value has:
+//   - a pointer whose address may have a meaning, as in netip.Addr. That is any pointer below a field
+//     that is private or has the tag json:"-". It is also a pointer to a struct in a type that decodes itself;
+//   - an interface with a value that the JSON decoder does not make;
+//   - a time with a monotonic clock, or in a zone other than UTC, Local or a fixed one;
+//   - a function, a channel, an unsafe.Pointer, or a map whose keys are not strings;
+//   - a cycle, more than 1,000 levels, or more than 16 MiB.
+package flat
+
+import (
+	"fmt"
+	"reflect"
+	"sync"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+)
+
+// Codec converts the values of one Go type. It is safe for concurrent use.
+type Codec struct {
+	pointer reflect.Type
+	plan    *plan // of the type that pointer points to
+}
+
+// NewCodec returns the Codec for a pointer type.
+func NewCodec(pointer reflect.Type) *Codec {
+	plansMu.Lock()
+	defer plansMu.Unlock()
+	return &Codec{pointer: pointer, plan: plans.planFor(pointer.Elem(), false)}
+}
+
+// All Codecs share their plans, as the decoders of encoding/json do. A program may have an informer for each namespace,
+// and the plans of a pod template are larger than several objects. The types of the program limit their number.
+var (
+	plansMu sync.Mutex
+	plans   = planner{}
+)
+
+// The bytes are a protobuf message with the metadata in its usual place. So the package wire can compact them.
+const (
+	metadataField = 1
+	valueField    = 2
+)
+
+// HeaderOf returns the metadata that can be read from a flat form without decoding it.
+func HeaderOf(object metav1.Object) metav1.ObjectMeta {
+	header := metav1.ObjectMeta{
+		Namespace: object.GetNamespace(), Name: object.GetName(), UID: object.GetUID(),
+		ResourceVersion: object.GetResourceVersion(), Labels: object.GetLabels(), DeletionTimestamp: object.GetDeletionTimestamp(),
+	}
+	if owner := metav1.GetControllerOfNoCopy(object); owner != nil {
+		header.OwnerReferences = []metav1.OwnerReference{*owner}
+	}
+	return header
+}
+
+// Encode returns the flat form of an object, or nil if the Codec refuses it. Equal objects give equal bytes. Encode
+// panics if the object is nil or of another type.
+func (c *Codec) Encode(object metav1.Object) *wire.Object {
+	return c.EncodeWith(HeaderOf(object), object)
+}
+
+// EncodeWith is like Encode, with another header than the object's own.
+func (c *Codec) EncodeWith(header metav1.ObjectMeta, object metav1.Object) *wire.Object {
+	buffer := buffers.Get().(*[]byte)
+	defer release(buffer)
+	w := writer{data: (*buffer)[:0]}
+	if !w.write(c.plan, c.target(object).UnsafePointer()) {
+		return nil
+	}
+	*buffer = w.data
+	return wire.NewFlat(message(&header, w.data), c)
+}
+
+func message(header *metav1.ObjectMeta, value []byte) []byte {
+	metadata, _ := header.Marshal() // none of its fields can fail
+	raw := make([]byte, 0, len(metadata)+len(value)+16)
+	raw = protowire.AppendBytes(protowire.AppendTag(raw, metadataField, protowire.BytesType), metadata)
+	return protowire.AppendBytes(protowire.AppendTag(raw, valueField, protowire.BytesType), value)
+}
+
+// Wrap returns an object that holds a value itself, instead of its flat form.
+func Wrap(header metav1.ObjectMeta, value any) *wire.Object {
+	wrapped := wire.NewFlat(message(&header, nil), value)
+	wrapped.MarkCompact() // as the base of others, it would keep the value in memory
+	return wrapped
+}
+
+// Unwrap returns the value of a result of Wrap, and nil for one of Encode.
+func Unwrap(object *wire.Object) any {
+	if _, isEncoded := object.View().(*Codec); isEncoded {
+		return nil
+	}
+	return object.View()
+}
+
+// Value decodes a result of Encode, or unwraps one of Wrap.
+func Value(object *wire.Object) any {
+	if c, isEncoded := object.View().(*Codec); isEncoded {
+		return c.Decode(object)
+	}
+	return object.View()
+}
+
+// Decode returns a new object for a result of this Codec's Encode, which may have been compacted.
+// The object shares no memory with others.
+func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
+	buffer := buffers.Get().(*[]byte)
+	defer release(buffer)
+	*buffer = encoded.AppendBytes((*buffer)[:0])
+	_, _, metadataSize := protowire.ConsumeField(*buffer)
+	data, _ := protowire.ConsumeBytes((*buffer)[metadataSize+protowire.SizeTag(valueField):])
+	object := reflect.New(c.pointer.Elem())
+	r := reader{data: data}
+	r.read(c.plan, object.UnsafePointer())
+	return object.Interface().(metav1.Object)
+}
+
+// EachText calls visit with the first byte and the length of each string and byte slice in an object, unless that
+// is empty. It stops at a part that Encode refuses, and panics as Encode does. visit must not change the bytes.
+func (c *Codec) EachText(object metav1.Object, visit func(first *byte, length int)) {
+	buffer := buffers.Get().(*[]byte)
+	defer release(buffer)
+	w := writer{data: (*buffer)[:0], onText: visit}
+	w.write(c.plan, c.target(object).UnsafePointer())
+	*buffer = w.data
+}
+
+// target checks the type of an object. A plan must never meet the memory of another type.
+func (c *Codec) target(object metav1.Object) reflect.Value {
+	value := reflect.ValueOf(object)
+	if value.Type() != c.pointer || value.IsNil() {
+		panic(fmt.Sprintf("flat: got a %T; want a %v that is not nil", object, c.pointer))
+	}
+	return value
+}
+
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// release keeps the buffers of huge objects out of the pool.
+func release(buffer *[]byte) {
+	if cap(*buffer) <= 256<<10 {
+		buffers.Put(buffer)
+	}
+}

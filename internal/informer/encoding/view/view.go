@@ -1,0 +1,160 @@
+// Package view decodes a few fields of an object into a small struct of the user: see kube.View, and
+// docs/decisions/0030-views.md.
+//
+//	bytes of the server ── wire.Mask ──▶ a few bytes ── generated decoder ──▶ the kind's type ── copy ──▶ the view
+//
+// JSON is decoded into the view itself.
+package view
+
+import (
+	"reflect"
+
+	"k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// Marker is embedded by kube.View. It adds no method that users can call.
+type Marker[K any] struct{}
+
+func (Marker[K]) kindType() reflect.Type { return reflect.TypeFor[K]() }
+
+type marked interface{ kindType() reflect.Type }
+
+// Is reports whether a value points to a view.
+func Is(pointer any) bool {
+	_, is := pointer.(marked)
+	return is
+}
+
+// KindType returns the type of the whole objects of a view type, or nil if t is no view. A struct that has
+// kube.View as a named field, or twice, counts as a view: New refuses it.
+func KindType(t reflect.Type) reflect.Type {
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+	for f := range t.Fields() {
+		member := withoutPointer(f.Type)
+		mayMark := f.Anonymous || member.Size() == 0
+		if mayMark && Is(reflect.New(member).Interface()) {
+			return KindType(member) // it ends at the Marker, and calls no method through a nil pointer
+		}
+	}
+	if marker, is := reflect.New(t).Interface().(marked); is {
+		return marker.kindType()
+	}
+	return nil
+}
+
+// Apply returns the part of an object that the view needs, with the decoded view: see Kept. The result shares no
+// memory with the object. If the bytes are malformed or have wrong types, it has no view, and Decode tells why.
+func (p *Plan) Apply(object *wire.Object) *wire.Object {
+	masked, err := object.Masked(p.mask)
+	if err != nil {
+		return object.Clone()
+	}
+	value := p.decodeNew(masked)
+	if value == nil {
+		return masked
+	}
+	masked.SetView(value)
+	if p.hasQuantity {
+		masked.SetView(withQuantity{value, p})
+	}
+	return masked
+}
+
+// withQuantity is a view that cannot be compared after it is shared. Methods of a resource.Quantity such as String
+// write to it.
+type withQuantity struct {
+	Value any // exported for dedup.Share
+	plan  *Plan
+}
+
+// decodeNew returns a pointer to a new view, or nil after an error.
+func (p *Plan) decodeNew(object *wire.Object) any {
+	value := reflect.New(p.viewType).Interface()
+	if p.Decode(object, value) != nil {
+		return nil
+	}
+	return value
+}
+
+// Decode decodes a whole or masked object into a pointer to a zero view.
+func (p *Plan) Decode(object *wire.Object, into any) error {
+	raw := object.AppendBytes(nil)
+	if object.Encoding() == wire.JSON {
+		return json.Unmarshal(raw, into)
+	}
+	if !p.ReadsProtobuf {
+		return errNoProtobuf
+	}
+	decoder := p.zeroObjects.Get().(protobufDecoder)
+	if err := decoder.Unmarshal(raw); err != nil {
+		return err
+	}
+	whole := reflect.ValueOf(decoder).Elem()
+	p.copy(reflect.ValueOf(into).Elem(), whole)
+	whole.SetZero()
+	p.zeroObjects.Put(decoder)
+	return nil
+}
+
+// Kept returns the shared view that Apply has given an object, or nil. object may be nil.
+func Kept[T any](object *watch.Object) *T {
+	kept, _ := KeptValue(object).(*T)
+	return kept
+}
+
+// KeptValue is like Kept for a view of any type.
+func KeptValue(object *watch.Object) any {
+	if object == nil {
+		return nil
+	}
+	value := (*wire.Object)(object).View()
+	if q, hasQuantity := value.(withQuantity); hasQuantity {
+		return q.Value
+	}
+	return value
+}
+
+// Unchanged reports whether two states of an object have equal views. It is false if one is nil or has no view.
+func Unchanged(old, new *watch.Object) bool {
+	if old == nil || new == nil {
+		return false
+	}
+	before := comparableView((*wire.Object)(old))
+	after := comparableView((*wire.Object)(new))
+	return before != nil && reflect.DeepEqual(before, after)
+}
+
+// comparableView returns the view of an object in a form that no reader writes to, or nil.
+func comparableView(object *wire.Object) any {
+	if q, hasQuantity := object.View().(withQuantity); hasQuantity {
+		return q.plan.decodeNew(object)
+	}
+	return object.View()
+}
+
+// Generation returns metadata.generation of the view that pointer points to, and whether the view has that field.
+func Generation(pointer any) (generation int64, exists bool) {
+	if !Is(pointer) {
+		return 0, false
+	}
+	value := reflect.ValueOf(pointer).Elem()
+	for _, name := range []string{"metadata", "generation"} {
+		if value.Kind() != reflect.Struct {
+			return 0, false
+		}
+		f, exists := findField(fieldsOf(value.Type()), name)
+		if !exists {
+			return 0, false
+		}
+		value = value.FieldByIndex(f.index)
+	}
+	if !value.CanInt() {
+		return 0, false
+	}
+	return value.Int(), true
+}

@@ -1,0 +1,79 @@
+package wire
+
+import (
+	"cmp"
+	"weak"
+
+	"github.com/gocampus/hark/internal/informer/encoding/dedup"
+)
+
+// compactMasked stores a masked object and its view: see docs/decisions/0030-views.md. old is its stored version, and
+// sibling has the same labels. Both may be nil.
+func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
+	o := s.object
+	if sibling != nil && sibling.Key() == o.Key() {
+		sibling = nil
+	}
+	if !o.isSmallUpdateOf(old) {
+		o.shareView(cmp.Or(sibling, c.lastMasked.Value()))
+	}
+	o.shareView(old) // last, because it may already share more with other objects
+
+	if !s.tryMasked(maskedBase(o, old, sibling)) {
+		s.encode(nil)
+		s.accept(nil)
+	}
+	o.setData(s.best)
+	hasNewBase := o.base != nil && sibling != nil && sibling.base == nil
+	if sibling == nil || hasNewBase { // later siblings find the base through o
+		c.byLabels.add(o)
+		c.lastMasked = weak.Make(o)
+	}
+}
+
+// isSmallUpdateOf reports whether the object has the labels of old, which may be nil, and has hardly grown. Comparing
+// it with other objects would then find little that old does not share already.
+func (o *Object) isSmallUpdateOf(old *Object) bool {
+	return old != nil && old.labels == o.labels && o.Size() <= old.Size()*9/8
+}
+
+// shareView lets the object's view use the equal parts of another one's. similar may be nil.
+func (o *Object) shareView(similar *Object) {
+	if similar != nil && o.mayReferTo(similar) {
+		o.view = dedup.Share(o.view, similar.view)
+	}
+}
+
+// maskedBase returns the base for a masked object, or nil. It is a copy of the first object with these labels. It has
+// no view, which would stay in memory after that object has changed, and no base of its own.
+func maskedBase(o, old, sibling *Object) *Object {
+	hasMaskedBase := func(other *Object) bool { return other != nil && other.masked && other.base != nil }
+	switch {
+	case hasMaskedBase(sibling):
+		return sibling.base
+	case hasMaskedBase(old) && old.labels == o.labels:
+		return old.base
+	case sibling != nil && sibling.masked:
+		base := new(*sibling)
+		base.view = nil
+		return base
+	}
+	return nil
+}
+
+// tryMasked accepts a result of maskedBase if it is worth its memory, and reports whether it did.
+func (s *baseSearch) tryMasked(base *Object) bool {
+	size := len(s.raw)
+	if base == nil || !s.object.mayReferTo(base) {
+		return false
+	}
+	if base.Size() > 8*size { // reading it would cost too much
+		return false
+	}
+	s.encode(base)
+	if base.StoredSize() > min(size*3/2-len(s.patch), 3*s.encoder.fromBase) {
+		return false
+	}
+	s.accept(base)
+	return true
+}
