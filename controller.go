@@ -125,7 +125,7 @@ type QueueOptions struct {
 	Lane func(ctx context.Context, c *Cache, k Key) string
 }
 
-func (o *QueueOptions) forCore() controller.Queue {
+func (o *QueueOptions) forCore() workqueue.Options[controller.Key] {
 	q := controller.QueueOptions()
 	q.Backoff = o.Backoff
 	q.RetryLimit = o.RetryLimit
@@ -166,7 +166,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 		r.elector = m.options.Replicas
 	}
 	r.cache = newCache(&o, m.options.Cache)
-	r.cache.rule = factory.RuleOf(m.options.Namespaces)
+	r.cache.rule = m.options.Namespaces.Internal()
 	r.cache.rule.Shards = controller.ShardsOf(r.elector)
 	r.setLogger(m.options.Logger)
 

@@ -169,7 +169,7 @@ func (m *Manager) beginRun(ctx context.Context, logger *slog.Logger) *factory.Fa
 	m.runs = append(m.runs, ctx.Done())
 	switch {
 	case m.options.Cache.Factory != nil:
-		m.factory = factory.Of(m.options.Cache.Factory)
+		m.factory = m.options.Cache.Factory.Internal()
 	case m.factory == nil:
 		m.factory = factory.New(m.client, slog.New(informerLogHandler{logger.Handler(), m}))
 	}
@@ -203,10 +203,10 @@ func (l informerLogHandler) Enabled(ctx context.Context, level slog.Level) bool 
 
 // check makes the checks that need no server.
 func (m *Manager) check(controllers []*untypedController) error {
-	if shared := m.options.Cache.Factory; shared != nil && factory.Of(shared).Client() != m.client {
+	if shared := m.options.Cache.Factory; shared != nil && shared.Internal().Client() != m.client {
 		return errors.New("hark: CacheOptions.Factory has another client than the Manager")
 	}
-	if err := factory.RuleOf(m.options.Namespaces).Validate(); err != nil {
+	if err := m.options.Namespaces.Internal().Validate(); err != nil {
 		return fmt.Errorf("hark: ManagerOptions.Namespaces: %w", err)
 	}
 	for i, r := range controllers {

@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -164,15 +163,15 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 }
 
 // authorOf is controller.Options.AuthorOf. The finalizer's work never waits for a backoff.
-func (r *untypedController) authorOf(k controller.Key, cause observe.Cause) (author queueing.Author, isDecided bool) {
+func (r *untypedController) authorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
 	isOfTheKey := r.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
 	if isOfTheKey && r.finalizer.Needs(informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}) {
-		return queueing.Other, true
+		return workqueue.Other, true
 	}
 	return r.authorship.AuthorOf(k, cause)
 }
 
-func (r *untypedController) enqueueChange(k controller.Key, cause observe.Cause, author queueing.Author) {
+func (r *untypedController) enqueueChange(k controller.Key, cause observe.Cause, author workqueue.Author) {
 	r.core.EnqueueChange(k, cause, author, "")
 }
 

@@ -151,7 +151,7 @@ func (w *Watch) sourceOptions() kube.SourceOptions {
 		LabelSelector: w.labelSelector, FieldSelector: w.fieldSelector, DropManagedFields: w.dropManagedFields,
 		Optional: w.optional, AllowStale: w.allowStale,
 	}
-	view.SetIdentityOnly(&o, w.onDemand)
+	o.IdentityOnly = w.onDemand
 	return listwatch.OptionsFor(o, w.goType)
 }
 

@@ -32,7 +32,7 @@ type Options struct {
 // An informer runs as long as anything uses it. Factory.Run uses the informers that For and Select return, and a
 // hark.Controller uses those of the kinds that it watches.
 type Factory struct {
-	factoryWrapper
+	shared  *factory.Factory
 	options Options
 
 	// stopped is closed when the context of Run has ended. The fields below do not change after that.
@@ -55,10 +55,10 @@ type addedIndex struct {
 func NewFactory(client *kube.Client, o Options) *Factory {
 	o.Logger = logs.Adapt(o.Logger)
 	return &Factory{
-		factoryWrapper: factory.Wrap(factory.New(client, o.Logger)),
-		options:        o,
-		stopped:        make(chan struct{}),
-		handlers:       map[*untyped.Registration]bool{},
+		shared:   factory.New(client, o.Logger),
+		options:  o,
+		stopped:  make(chan struct{}),
+		handlers: map[*untyped.Registration]bool{},
 	}
 }
 
@@ -124,7 +124,7 @@ func (f *Factory) acquire(kind kube.Kind, o kube.SourceOptions, rule factory.Rul
 	if f.isStopped() {
 		return nil, ErrStopped
 	}
-	i := factory.Of(f).Acquire(kind, o, rule)
+	i := f.shared.Acquire(kind, o, rule)
 	if slices.Contains(f.informers, i) {
 		i.Release() // the factory counts once
 		return i, nil
@@ -165,5 +165,5 @@ func (f *Factory) WaitSync(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// factoryWrapper makes the embedded field of Factory private.
-type factoryWrapper = factory.Wrapper
+// Internal returns the untyped factory. Unstable: it is for Hark's own packages.
+func (f *Factory) Internal() *factory.Factory { return f.shared }

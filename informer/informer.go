@@ -38,14 +38,10 @@ var (
 
 // Informer is a shared informer for objects of the Go type T. It is safe for concurrent use.
 type Informer[T any] struct {
-	informerWrapper
 	shared  *factory.Informer
 	factory *Factory
 	decodes decoded.Cache
 }
-
-// informerWrapper makes the embedded field of Informer private.
-type informerWrapper = factory.InformerWrapper
 
 // For returns the informer of all objects of a type, such as corev1.Pod, in the namespaces of Options. It
 // waits and fails as Select does.
@@ -59,7 +55,7 @@ func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
 // Without o.Optional, Select waits until the server has the kind, and logs why it waits. It fails if ctx ends first, if the
 // kind of T is unknown, or if the selection or the view is invalid. After Factory.Run it returns ErrStopped.
 func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions) (*Informer[T], error) {
-	rule := factory.RuleOf(f.options.Namespaces)
+	rule := f.options.Namespaces.rule
 	err := rule.Validate()
 	if err != nil {
 		return nil, err
@@ -72,26 +68,26 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 		return nil, err
 	}
 	if gvk.Empty() {
-		gvk, err = factory.Of(f).Client().GVKFor(new(T))
+		gvk, err = f.shared.Client().GVKFor(new(T))
 		if err != nil {
 			return nil, err
 		}
 	}
 	kind := listwatch.GuessKind(gvk)
 	if !o.Optional {
-		kind, err = factory.Of(f).WaitKind(ctx, gvk, nil)
+		kind, err = f.shared.WaitKind(ctx, gvk, nil)
 		if err != nil {
 			return nil, err
 		}
 	}
-	if err := factory.Of(f).CheckView(ctx, kind, o); err != nil {
+	if err := f.shared.CheckView(ctx, kind, o); err != nil {
 		return nil, err
 	}
 	shared, err := f.acquire(kind, o, rule)
 	if err != nil {
 		return nil, err
 	}
-	return &Informer[T]{informerWrapper: factory.WrapInformer(shared), shared: shared, factory: f}, nil
+	return &Informer[T]{shared: shared, factory: f}, nil
 }
 
 // Status returns the state of the watch, the store and the handlers of all users.
@@ -289,3 +285,6 @@ func (x *Index[T]) list(ctx context.Context, value string, decode decodeFunc[T])
 	}
 	return objects, err
 }
+
+// Internal returns the untyped informer. Unstable: it is for Hark's own packages.
+func (i *Informer[T]) Internal() *factory.Informer { return i.shared }

@@ -11,22 +11,22 @@ import (
 // Namespaces says which namespaces informers and controllers watch. The zero value means all. Make other values with
 // NamedNamespaces, LabeledNamespaces or NamespaceSet.Namespaces. If RBAC forbids one namespace, the others are still
 // watched. If a namespace is no longer watched, its objects are not reported as deleted. See docs/scope.md.
-type Namespaces struct{ ruleWrapper }
+type Namespaces struct{ rule factory.Rule }
 
-// ruleWrapper makes the embedded field of Namespaces private.
-type ruleWrapper = factory.RuleWrapper
+// Internal returns the rule for the namespaces. Unstable: it is for Hark's own packages.
+func (n Namespaces) Internal() factory.Rule { return n.rule }
 
 // NamedNamespaces selects namespaces by their names. Each has its own watch, so a Role in each is enough, without a
 // ClusterRole. No name, or metav1.NamespaceAll among them, means all namespaces.
 func NamedNamespaces(names ...string) Namespaces {
-	return Namespaces{factory.WrapRule(factory.Rule{Names: factory.NamesOf(names...)})}
+	return Namespaces{factory.Rule{Names: factory.NamesOf(names...)}}
 }
 
 // LabeledNamespaces selects namespaces by a label selector, such as "team=shop", and follows changes of their labels.
 // That needs the permission to list and watch Namespaces, and a Role in each namespace or a ClusterRole. "" means all
 // namespaces.
 func LabeledNamespaces(selector string) Namespaces {
-	return Namespaces{factory.WrapRule(factory.Rule{Selector: selector})}
+	return Namespaces{factory.Rule{Selector: selector}}
 }
 
 // NamespaceSet is a set of namespaces that the program changes while informers and controllers watch them. Make one
@@ -42,7 +42,7 @@ func NewNamespaceSet() *NamespaceSet {
 
 // Namespaces returns the value for an option Namespaces. It follows later calls of Set.
 func (s *NamespaceSet) Namespaces() Namespaces {
-	return Namespaces{factory.WrapRule(factory.Rule{Set: s.set})}
+	return Namespaces{factory.Rule{Set: s.set}}
 }
 
 // Set replaces the namespaces. They need not exist. It returns at once: new namespaces are listed in the background.

@@ -41,13 +41,10 @@ const (
 
 // Client talks to one API server as one user. It is safe for concurrent use.
 type Client struct {
-	owner
-	scheme    *runtime.Scheme
-	discovery *discoveryCache
+	connection *connection.Connection
+	scheme     *runtime.Scheme
+	discovery  *discoveryCache
 }
-
-// owner makes the embedded field of Client private.
-type owner = connection.Owner
 
 // Connect returns a Client for the cluster that kubectl would use, or for that of the program's pod. It sends nothing.
 // It returns the errors of LoadConfig and New. Make all other clients from Client.Config.
@@ -95,7 +92,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		client.Transport = cancelableTransport{client.Transport}
 	}
 	kinds := newDiscoveryCache(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval))
-	owned := connection.Own(&connection.Connection{
+	shared := &connection.Connection{
 		Config:          config,
 		HTTP:            client,
 		Base:            &url.URL{Scheme: base.Scheme, Host: base.Host, Path: prefix},
@@ -104,19 +101,19 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		Discovery:       kinds,
 		Writes:          hub,
 		Restores:        new(restore.Notifier),
-	})
-	return &Client{owner: owned, scheme: cmp.Or(o.Scheme, scheme.Scheme), discovery: kinds}, nil
+	}
+	return &Client{connection: shared, scheme: cmp.Or(o.Scheme, scheme.Scheme), discovery: kinds}, nil
 }
 
 // Config returns a copy of the configuration, for other clients of the same server. Make every client that writes from
 // it, so that the caches of this Client show these writes at once. See docs/reads.md. Add to its WrapTransport only by
 // Wrap, and do not change its Host.
-func (c *Client) Config() *rest.Config { return rest.CopyConfig(connection.Of(c).Config) }
+func (c *Client) Config() *rest.Config { return rest.CopyConfig(c.connection.Config) }
 
 // HTTP returns the http.Client, so that a typed clientset can share its connections: see
 // NewForConfigAndClient of client-go. It follows no redirect to another host. Informers show its writes, as
 // for Config.
-func (c *Client) HTTP() *http.Client { return connection.Of(c).HTTP }
+func (c *Client) HTTP() *http.Client { return c.connection.HTTP }
 
 // CloseIdle closes idle connections. Other clients with the same configuration may share
 // them.
@@ -158,3 +155,6 @@ func firstPositive(durations ...time.Duration) time.Duration {
 	}
 	return 0
 }
+
+// Internal returns the connection. Unstable: it is for Hark's own packages.
+func (c *Client) Internal() *connection.Connection { return c.connection }

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"fmt"
+	"reflect"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/fields"
@@ -41,17 +42,21 @@ type SourceOptions struct {
 	// do that sends whole objects.
 	MetadataOnly bool
 
-	viewHolder //nolint:unused // informer.Select and controllers set it
+	// View is the type of a View whose fields alone are kept, or nil. Unstable: informers set it from their Go type.
+	View reflect.Type
+	// IdentityOnly is like MetadataOnly, but keeps only the namespace, name, UID, resourceVersion, labels, controlling
+	// owner, and the state of a deletion. Unstable: it is for hark.Watch.OnDemand.
+	IdentityOnly bool
 }
 
 // Validate returns an error if the namespace or a selector is malformed. informer.Select calls it.
 func (o SourceOptions) Validate() error {
-	if t := view.Of(o); t != nil {
+	if t := o.View; t != nil {
 		plan, err := view.New(t)
 		if err != nil {
 			return err
 		}
-		if o.MetadataOnly && !view.IsIdentityOnly(o) && !plan.MetadataOnly {
+		if o.MetadataOnly && !o.IdentityOnly && !plan.MetadataOnly {
 			return fmt.Errorf("the view %s needs more than MetadataOnly gives it", t)
 		}
 	}

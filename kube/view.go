@@ -26,8 +26,5 @@ type View[K any] struct {
 	marker[K] //nolint:unused // package view finds it by reflection
 }
 
-// These aliases make embedded fields private.
-type (
-	marker[K any] = view.Marker[K] //nolint:unused // View embeds it
-	viewHolder    = view.Holder    //nolint:unused // SourceOptions embeds it
-)
+// marker makes the embedded field of View private.
+type marker[K any] = view.Marker[K] //nolint:unused // View embeds it

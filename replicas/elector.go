@@ -12,12 +12,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/membership"
-	"github.com/gocampus/hark/kube"
-
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/rand"
 
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas/internal/lease"
 )
 
@@ -74,7 +72,6 @@ var ErrHandedOver = errors.New("replicas: the lease is handed over to another pr
 // A process that cannot renew a Lease stops reconciling before another one may start. It does not exit, and resumes when
 // it has the Lease again.
 type Elector struct {
-	membershipHolder
 	client  *leaseClient
 	options Options
 	times   lease.Times
@@ -96,9 +93,6 @@ type Elector struct {
 	// changed is closed and replaced when the status changes.
 	changed chan struct{}
 }
-
-// membershipHolder makes the embedded field of Elector private.
-type membershipHolder = membership.Holder
 
 // withDefaults returns o with the default of each option that is not set, except for Identity.
 func (o Options) withDefaults() Options {
@@ -169,7 +163,6 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 		times:   o.times(),
 		changed: make(chan struct{}),
 	}
-	e.membershipHolder = membership.Hold(e.join, o.DivideCache)
 	for i := range o.Shards {
 		e.shards = append(e.shards, newShard(e, i))
 	}
@@ -264,3 +257,6 @@ const (
 
 // unreadyDelay is how long a process leaves a free Lease to others if only some of its members are ready.
 const unreadyDelay = 5 * time.Second
+
+// DividesCache returns Options.DivideCache.
+func (e *Elector) DividesCache() bool { return e.options.DivideCache }

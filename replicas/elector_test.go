@@ -113,7 +113,7 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 		Namespace: "default", Name: "x", Identity: name, Shards: f.shards, Logger: cmp.Or(f.logger, rig.Quiet),
 	})
 	rig.Must(f.t, err)
-	r.Member = membership.Join(r.Elector, func(ctx context.Context, term *membership.Term) { f.lead(ctx, term, r, run) })
+	r.Member = r.Elector.Join(func(ctx context.Context, term *membership.Term) { f.lead(ctx, term, r, run) })
 	r.SetReady(f.problem)
 	r.stop = rig.Start(f.t, r)
 	return r
@@ -576,7 +576,7 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 		client := rig.Connect(t, f.server.Config())
 		r, err := replicas.New(client, replicas.Options{Name: "x", Shards: shards, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 		rig.Must(t, err)
-		membership.Join(r, func(context.Context, *membership.Term) {}).SetReady(nil)
+		r.Join(func(context.Context, *membership.Term) {}).SetReady(nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(ctx) }()

@@ -17,7 +17,7 @@ import (
 // The process tries to acquire the Leases at once, so call Lead when the caches of work are synced. Lead returns after
 // ctx has ended and all calls of work have returned. The error is that of Run.
 func (e *Elector) Lead(ctx context.Context, work func(ctx context.Context, shard int)) error {
-	m := e.join(func(termCtx context.Context, t *membership.Term) {
+	m := e.Join(func(termCtx context.Context, t *membership.Term) {
 		workCtx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		go func() {

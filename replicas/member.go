@@ -31,8 +31,12 @@ var (
 	errNoMember = errors.New("no controller or other member is running")
 )
 
-// join is what membership.Join calls.
-func (e *Elector) join(lead func(context.Context, *membership.Term)) membership.Member {
+// Join adds a member, which is not ready at first. Unstable: it is for Hark's controller; other programs use Lead.
+//
+// lead is called for each term, in a goroutine of its own. A member gets the terms of the Leases that the process holds
+// as soon as it is ready. The context ends with the cause ErrLeaseLost when the right to work ends. In a hand-over the
+// Lease is renewed until the lead calls of all members have returned. The next term of a shard also waits for them.
+func (e *Elector) Join(lead func(context.Context, *membership.Term)) membership.Member {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	m := &member{elector: e, lead: lead, problem: errStarting, terms: make([]*memberTerm, len(e.shards))}

@@ -22,7 +22,7 @@ type guest struct {
 func (f *fleet) join(r *replica, run time.Duration) guest {
 	as := &replica{Elector: r.Elector, name: r.name}
 	g := guest{name: r.name + "'s guest"}
-	g.Member = membership.Join(r.Elector, func(ctx context.Context, term *membership.Term) {
+	g.Member = r.Elector.Join(func(ctx context.Context, term *membership.Term) {
 		f.mu.Lock()
 		f.terms[g.name] = append(f.terms[g.name], term)
 		f.mu.Unlock()
@@ -183,7 +183,7 @@ func TestLetExpire_outlastsItsMember(t *testing.T) {
 			f := newFleet(t)
 			a := f.add("a", nil)
 			var finished func()
-			m := membership.Join(a.Elector, func(_ context.Context, term *membership.Term) {
+			m := a.Elector.Join(func(_ context.Context, term *membership.Term) {
 				<-term.Ending()
 				finished = term.LetExpire()
 			})

@@ -27,7 +27,7 @@ func TestTerm_isInvalidRightAfterAPause(t *testing.T) {
 			t.Fatal(err)
 		}
 		terms, causes := make(chan *membership.Term, 1), make(chan error, 1)
-		e.join(func(ctx context.Context, term *membership.Term) {
+		e.Join(func(ctx context.Context, term *membership.Term) {
 			terms <- term
 			select {
 			case <-ctx.Done():

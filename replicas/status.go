@@ -37,12 +37,25 @@ type LeaseStatus struct {
 	// Changed is when Working or Vacant has last changed, by the clock of this process.
 	Changed time.Time
 	// Reason says in one word why there is no leader, why this process is about to stop leading, or why it could not take
-	// over: NotStarted, Forbidden, RequestFailed, Stopping, ShardsDiffer, Moving, NotRenewed, NotSynced or NoHolder. It is
-	// "" if one process leads and the others stand by. docs/troubleshooting.md explains each reason.
+	// over: see ReasonNotStarted. It is "" if one process leads and the others stand by.
 	Reason string
 	// Message explains the Reason.
 	Message string
 }
+
+// The values of LeaseStatus.Reason.
+const (
+	ReasonNotStarted    = "NotStarted"    // Run has not been called, or nothing has joined
+	ReasonForbidden     = "Forbidden"     // the server refuses requests for the Lease
+	ReasonRequestFailed = "RequestFailed" // a request for the Lease has failed
+	ReasonStopping      = "Stopping"      // this process stops
+	ReasonShardsDiffer  = "ShardsDiffer"  // other processes have another number of shards
+	ReasonMoving        = "Moving"        // the Lease is being handed over
+	ReasonNotRenewed    = "NotRenewed"    // the holder has not renewed the Lease in time
+	ReasonNotSynced     = "NotSynced"     // caches do not follow the server
+	ReasonNoHolder      = "NoHolder"      // nobody holds the Lease
+	ReasonCatchingUp    = "CatchingUp"    // the new leader makes its caches current
+)
 
 const notSynced = "the caches of this process are not synced"
 
@@ -101,42 +114,42 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 	}
 	switch {
 	case s.election == nil:
-		return "NotStarted", "Elector.Run has not been called"
+		return ReasonNotStarted, "Elector.Run has not been called"
 	case apierrors.IsForbidden(s.err), apierrors.IsUnauthorized(s.err):
-		return "Forbidden", s.err.Error()
+		return ReasonForbidden, s.err.Error()
 	case s.err != nil:
-		return "RequestFailed", s.err.Error()
+		return ReasonRequestFailed, s.err.Error()
 	case s.machine.Draining() && s.stopping:
-		return "Stopping", "this process is stopping"
+		return ReasonStopping, "this process is stopping"
 	case first.Layout == lease.Changing:
-		return "ShardsDiffer", "the number of shards changes: work begins when all processes with another number have stopped"
+		return ReasonShardsDiffer, "the number of shards changes: work begins when all processes with another number have stopped"
 	case s.layoutDiffers() && firstInUse:
-		return "ShardsDiffer", fmt.Sprintf("the number of shards is %s in other processes and %s in this one, which waits until they have stopped",
+		return ReasonShardsDiffer, fmt.Sprintf("the number of shards is %s in other processes and %s in this one, which waits until they have stopped",
 			cmp.Or(first.Layout, "1"), cmp.Or(s.options.shardLayout(), "1"))
 	case s.machine.Draining() && record.Wanted != "":
-		return "Moving", "the lease is given to " + record.Wanted + " when the last run has ended"
+		return ReasonMoving, "the lease is given to " + record.Wanted + " when the last run has ended"
 	case len(s.members) == 0:
-		return "NotStarted", errNoMember.Error()
+		return ReasonNotStarted, errNoMember.Error()
 	case s.notReadyReason() != nil:
-		return "NotSynced", notSynced
+		return ReasonNotSynced, notSynced
 	case s.term != nil:
 		return "", ""
 	case record.Holder == s.options.Identity && !s.machine.IsRecordedHolder():
-		return "NoHolder", "another client wrote this process into the lease; work begins when the lease has expired"
+		return ReasonNoHolder, "another client wrote this process into the lease; work begins when the lease has expired"
 	case s.mayWork(now):
-		return "NotRenewed", "the lease was lost for a while; work continues when the interrupted runs have ended"
+		return ReasonNotRenewed, "the lease was lost for a while; work continues when the interrupted runs have ended"
 	case s.machine.IsRecordedHolder():
-		return "NotRenewed", "this process has not renewed the lease in time"
+		return ReasonNotRenewed, "this process has not renewed the lease in time"
 	case record.Holder != "" && s.machine.Expired(now):
-		return "NotRenewed", "the holder has not renewed the lease in time"
+		return ReasonNotRenewed, "the holder has not renewed the lease in time"
 	case record.Holder != "" && record.State == lease.NotReady:
-		return "NotSynced", "the caches of the holder are not synced"
+		return ReasonNotSynced, "the caches of the holder are not synced"
 	case record.Holder != "":
 		return "", ""
 	case record == lease.Record{}:
-		return "NoHolder", "waiting for the server to return the lease"
+		return ReasonNoHolder, "waiting for the server to return the lease"
 	}
-	return "NoHolder", "nobody holds the lease"
+	return ReasonNoHolder, "nobody holds the lease"
 }
 
 // log queues a line about the Lease. The caller holds mu.

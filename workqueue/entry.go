@@ -2,8 +2,6 @@ package workqueue
 
 import (
 	"time"
-
-	"github.com/gocampus/hark/internal/queueing"
 )
 
 // instant is a time on the monotonic clock, since Queue.start. 0 means none.
@@ -21,9 +19,9 @@ type entry[T comparable] struct {
 	processing bool
 	// ownChange is the Author of the item's own changes since the last Get: PerhapsSelf if any has that, and Other if
 	// there was none. While the item is being processed, they wait for Done.
-	ownChange queueing.Author
+	ownChange Author
 	// previousOwnChange is what ownChange was at the last Get.
-	previousOwnChange queueing.Author
+	previousOwnChange Author
 	// isWaiting is set from a run with the outcome Waiting until its delivery is handed out or dropped. Only
 	// Queue.setWaiting changes it.
 	isWaiting bool

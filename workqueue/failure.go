@@ -148,8 +148,9 @@ func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 	return a
 }
 
-// currentAttempt is what queueing.Attempt calls.
-func (q *Queue[T]) currentAttempt(item T) (Attempt[T], bool) {
+// Attempt returns the beginning of an item's current run, for workers that use no Pool: Item, Started, Class, Lane, Waited
+// and Loop. It returns false if the item is not being processed, or if no option makes the queue keep times, as Fair does.
+func (q *Queue[T]) Attempt(item T) (Attempt[T], bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[item]

@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -132,7 +131,7 @@ func (m *windowModel) step(random *rand.Rand) error {
 		m.add(item, workqueue.AddOptions{Class: class})
 	case 2:
 		o := workqueue.AddOptions{Class: class}
-		queueing.OriginOf(&o).Batch = fmt.Sprint(random.IntN(2))
+		o.Batch = fmt.Sprint(random.IntN(2))
 		m.add(item, o)
 	case 3:
 		m.add(item, workqueue.AddOptions{Class: class, After: delay})
@@ -190,7 +189,7 @@ func TestQueue_losesNoItemWithAnyOptions(t *testing.T) {
 	forSeeds(t, 300, func(random *rand.Rand) error {
 		o := controllerOptions(namespaceOf)
 		o.Backoff.Max = 2 * time.Second
-		queueing.PaceOf(&o).Burst = random.IntN(3)
+		o.Pace.Burst = random.IntN(3)
 		o.Debounce = time.Duration(random.IntN(2)) * 100 * time.Millisecond
 		if random.IntN(2) == 0 {
 			o.RetryLimit = rate.NewLimiter(1, 2)

@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-
-	"github.com/gocampus/hark/internal/queueing"
 )
 
 // Options of a queue. With the zero value the queue is first in, first out, and its pauses are exact.
@@ -31,18 +29,12 @@ type Options[T comparable] struct {
 	// before. Queues may share a limiter. Nil means no limit.
 	RetryLimit *rate.Limiter
 
-	paceHolder //nolint:unused // only Hark's controller sets a Pace
+	// Pace slows down an item that keeps waking itself. It needs AddOptions.Author. The zero value slows down none.
+	Pace Pace
 	// timed records when items are queued and handed out. Reading the clock takes as long as the rest of Add and
 	// Get, so normalize sets it only for the options that need it.
 	timed bool
 }
-
-// These aliases make embedded fields private.
-type (
-	paceHolder                   = queueing.PaceHolder   //nolint:unused // Options embeds it
-	originHolder                 = queueing.OriginHolder //nolint:unused // AddOptions embeds it
-	attemptsHolder[T comparable] = queueing.AttemptsHolder[T, Attempt[T]]
-)
 
 // normalize turns on what other options imply. It panics for a limiter that would never allow a retry.
 func (o Options[T]) normalize() Options[T] {
@@ -55,21 +47,19 @@ func (o Options[T]) normalize() Options[T] {
 	if o.Lane != nil {
 		o.Fair = true
 	}
-	pace := queueing.PaceOf(&o)
-	if pace.Burst <= 0 || pace.Rest <= 0 {
-		*pace = queueing.Pace{}
+	if o.Pace.Burst <= 0 || o.Pace.Rest <= 0 {
+		o.Pace = Pace{}
 	}
-	delaysChanges := pace.Burst > 0 || o.Debounce > 0
+	delaysChanges := o.Pace.Burst > 0 || o.Debounce > 0
 	if o.Fair || delaysChanges {
 		o.timed = true
 	}
 	o.Debounce = min(o.Debounce, forever/maxDebounces)
-	pace.Rest = min(pace.Rest, forever)
+	o.Pace.Rest = min(o.Pace.Rest, forever)
 	return o
 }
 
-// Pace slows down a hot loop, in which each run of an item makes a change that triggers its next run. It is the type of
-// hark.QueueOptions.Pace. Other queues have no Pace, because only a controller knows who has made a change.
+// Pace slows down a hot loop, in which each run of an item makes a change that triggers its next run.
 //
 // The queue counts the runs in a row that only the item's own changes have triggered, during the previous run or less
 // than Rest after it. After Burst such runs, each further one waits until Rest has passed since the previous run.
@@ -133,5 +123,25 @@ type AddOptions struct {
 	// time wins.
 	Replace bool
 
-	originHolder //nolint:unused // only Hark's controller sets it
+	// Author says who has made the change. Unless it is Other, the request has no delay, and of the other options only
+	// Lane and Batch count. Unstable: it is for Hark's controller.
+	Author Author
+	// Batch names a lane for this delivery alone. The many items that one event concerns share a batch, so that they do not
+	// fill their own lanes. A change without a Batch moves the item back. Unstable: it is for Hark's controller.
+	Batch string
 }
+
+// Author says whether an item's own run has made the change that asks for a further one. After a success every change
+// runs the item again, and only the Pace tells them apart. After a failure they differ.
+type Author int8
+
+const (
+	// Other is the default. Its change ends a backoff, and wakes a parked item.
+	Other Author = iota
+	// PerhapsSelf is for a change that may also be another writer's, so it is never dropped. It runs a failed item
+	// at once, unless the run before had such a change too. Then the item waits for its backoff. A parked item
+	// waits for at least a minute, and twice as long each further time, up to 1000 s.
+	PerhapsSelf
+	// Self is for a change that is certain to be the item's own. It ends no backoff, and wakes no parked item.
+	Self
+)

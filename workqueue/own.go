@@ -2,19 +2,17 @@ package workqueue
 
 import (
 	"time"
-
-	"github.com/gocampus/hark/internal/queueing"
 )
 
-// This file decides when an item runs for a change that it has made itself: see queueing.Author and Pace.
+// This file decides when an item runs for a change that it has made itself: see Author and Pace.
 
 // parkedPauses lie between the runs of a parked item that keeps waking itself. Such a run is needed only in the rare case
 // that the change was another writer's. So the pauses are long from the start, whatever Options.Backoff is.
 var parkedPauses = Backoff{Base: time.Minute}
 
 // addOwnChange handles a request with the Author Self or PerhapsSelf.
-func (q *Queue[T]) addOwnChange(e *entry[T], author queueing.Author, now instant) {
-	if e.ownChange != queueing.PerhapsSelf {
+func (q *Queue[T]) addOwnChange(e *entry[T], author Author, now instant) {
+	if e.ownChange != PerhapsSelf {
 		e.ownChange = author
 	}
 	if !e.processing { // otherwise Done follows, and knows whether the run has failed
@@ -23,16 +21,16 @@ func (q *Queue[T]) addOwnChange(e *entry[T], author queueing.Author, now instant
 }
 
 // requestOwnChange asks for the run that an own change needs, if any. The item's last run has ended.
-func (q *Queue[T]) requestOwnChange(e *entry[T], author queueing.Author, now instant) {
+func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 	r := request{class: Change, isOwn: true}
 	switch {
 	case e.isWaiting:
 		return
 	case !e.awaitsRetryOrChange():
 		r.restEnd = q.applyPace(e, now)
-	case author == queueing.Self:
+	case author == Self:
 		return
-	case e.previousOwnChange != queueing.PerhapsSelf:
+	case e.previousOwnChange != PerhapsSelf:
 	case e.next.state != none: // the retry will see the change
 		return
 	default: // the item is parked
@@ -49,7 +47,7 @@ func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
 	if h == nil || !q.isResting(h, now) {
 		return 0
 	}
-	restEnd := h.ended + q.pace.Rest
+	restEnd := h.ended + q.options.Pace.Rest
 	hasShortDelay := e.next.state != none && e.next.cause == noChange && e.next.at < restEnd
 	if hasShortDelay || e.next.cause == otherChange {
 		return 0
@@ -57,7 +55,7 @@ func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
 	if e.next.cause == noChange {
 		h.nextIsQuick = true
 	}
-	if !h.nextIsQuick || h.loopRuns < q.pace.Burst {
+	if !h.nextIsQuick || h.loopRuns < q.options.Pace.Burst {
 		return 0
 	}
 	if e.next.state == delayed {
@@ -68,7 +66,7 @@ func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
 
 // isResting reports whether an item has run less than Pace.Rest before a time.
 func (q *Queue[T]) isResting(h *history[T], at instant) bool {
-	return h.ended > 0 && q.pace.Rest > 0 && at < h.ended+q.pace.Rest
+	return h.ended > 0 && q.options.Pace.Rest > 0 && at < h.ended+q.options.Pace.Rest
 }
 
 // nextContinuesLoop reports whether the Pace counts the pending delivery. The entry must have a history.

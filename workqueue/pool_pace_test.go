@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -37,7 +36,7 @@ func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(
 
 func TestPool_slowsOnlyALoopOfOwnChanges(t *testing.T) {
 	const quick, slowed = 6000, 1 + 1000 + 49 // runs of 10 ms in a minute
-	own := changeBy(queueing.PerhapsSelf)
+	own := changeBy(workqueue.PerhapsSelf)
 	for name, c := range map[string]struct {
 		add    *workqueue.AddOptions
 		result workqueue.Result
@@ -108,7 +107,7 @@ func TestPool_keepsTheBackoffOfAnItemThatPerhapsWakesItself(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var b *bench
 				b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
-					time.AfterFunc(lag, func() { b.queue.AddWith("a", changeBy(queueing.PerhapsSelf)) })
+					time.AfterFunc(lag, func() { b.queue.AddWith("a", changeBy(workqueue.PerhapsSelf)) })
 					time.Sleep(time.Microsecond)
 					return workqueue.Result{}, c.err
 				}, workqueue.PoolOptions[string]{MaxTries: c.maxTries})
@@ -127,7 +126,7 @@ func TestPool_endsTheLongPauseOfAParkedItemForAnotherWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *bench
 		b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
-			b.queue.AddWith("a", changeBy(queueing.PerhapsSelf))
+			b.queue.AddWith("a", changeBy(workqueue.PerhapsSelf))
 			return workqueue.Result{}, workqueue.Permanent(errors.New("no"))
 		}, workqueue.PoolOptions[string]{})
 		for round, wantAtOnce := range []int{2, 1} { // the pauses begin anew after another writer's change
@@ -190,7 +189,7 @@ func TestPool_isNotWokenByOwnChangesAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *bench
 		b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
-			own := func() { b.queue.AddWith("a", changeBy(queueing.Self)) }
+			own := func() { b.queue.AddWith("a", changeBy(workqueue.Self)) }
 			own()
 			time.AfterFunc(time.Millisecond, own)
 			return workqueue.Result{}, errors.New("no")

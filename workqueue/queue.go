@@ -9,8 +9,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/gocampus/hark/internal/queueing"
 )
 
 // ErrShutDown is returned by GetContext when the queue is shut down and empty, and
@@ -20,11 +18,9 @@ var ErrShutDown = errors.New("workqueue: the queue is shut down")
 // Queue hands out items that need work. Use New. All methods are safe for
 // concurrent use. Only Get, GetContext, ShutDownWithDrain and Drain block.
 type Queue[T comparable] struct {
-	attemptsHolder[T]
 	options Options[T]
-	pace    queueing.Pace // that of options
-	start   time.Time     // instant 0, which is before any other
-	seed    maphash.Seed  // for AddOptions.Spread
+	start   time.Time    // instant 0, which is before any other
+	seed    maphash.Seed // for AddOptions.Spread
 
 	mu sync.Mutex // guards the fields below, and all entries
 	// timed is set by Options.timed or by a Pool, and stays set. Then each entry has a history.
@@ -69,13 +65,11 @@ func New[T comparable](o Options[T]) *Queue[T] {
 	o = o.normalize()
 	q := &Queue[T]{
 		options: o,
-		pace:    *queueing.PaceOf(&o),
 		start:   time.Now().Add(-1),
 		seed:    maphash.MakeSeed(),
 		timed:   o.timed,
 		entries: map[T]*entry[T]{},
 	}
-	q.attemptsHolder = queueing.HoldAttempts(q.currentAttempt)
 	q.queued.fair = o.Fair
 	q.limited.fair = o.Fair
 	q.ready.L = &q.mu
@@ -129,12 +123,11 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 	if o.Lane != "" && q.options.Fair {
 		e.history.laneName = o.Lane
 	}
-	origin := queueing.OriginOf(&o)
-	if origin.Author == queueing.PerhapsSelf && origin.Batch != "" && q.options.Fair {
-		q.chooseBatch(e, origin.Batch)
+	if o.Author == PerhapsSelf && o.Batch != "" && q.options.Fair {
+		q.chooseBatch(e, o.Batch)
 	}
-	if origin.Author != queueing.Other {
-		q.addOwnChange(e, origin.Author, now)
+	if o.Author != Other {
+		q.addOwnChange(e, o.Author, now)
 		return
 	}
 	q.request(e, q.newRequest(e, &o), now)
@@ -201,7 +194,7 @@ func (q *Queue[T]) dropDelivery(e *entry[T]) {
 // clearDelivery resets all that belongs to the pending delivery of an entry.
 func (q *Queue[T]) clearDelivery(e *entry[T]) {
 	e.next = delivery{}
-	e.ownChange = queueing.Other
+	e.ownChange = Other
 	q.setWaiting(e, false)
 	if h := e.history; h != nil {
 		h.nextIsQuick = false
@@ -318,7 +311,7 @@ func (q *Queue[T]) Done(item T) {
 		h.changed = h.followUpStart(now)
 		h.runsChange = false
 	}
-	if e.ownChange != queueing.Other {
+	if e.ownChange != Other {
 		q.requestOwnChange(e, e.ownChange, now)
 	}
 	e.processing = false
@@ -347,7 +340,7 @@ func (q *Queue[T]) retire(e *entry[T]) {
 		if q.failed.len > maxFailed {
 			q.dropEntry(q.failed.first.value)
 		}
-	case q.pace.Burst > 0 && !q.closed:
+	case q.options.Pace.Burst > 0 && !q.closed:
 		q.resting.push(&e.link, e)
 		q.setTimer()
 	default:

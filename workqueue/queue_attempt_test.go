@@ -5,7 +5,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -13,7 +12,7 @@ func TestAttempt_describesOnlyTheCurrentRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{Lane: func(string) string { return "team" }})
 		q.AddWith("a", workqueue.AddOptions{Class: workqueue.Routine})
-		if a, ok := queueing.Attempt(q, "a"); ok {
+		if a, ok := q.Attempt("a"); ok {
 			t.Errorf("a queued item has the run %+v", a)
 		}
 		time.Sleep(time.Second)
@@ -22,7 +21,7 @@ func TestAttempt_describesOnlyTheCurrentRun(t *testing.T) {
 		time.Sleep(time.Minute)
 		q.Add("a") // the next run is a change
 		want := workqueue.Attempt[string]{Item: "a", Started: started, Class: workqueue.Routine, Lane: "team", Waited: time.Second}
-		if a, ok := queueing.Attempt(q, "a"); !ok || a != want {
+		if a, ok := q.Attempt("a"); !ok || a != want {
 			t.Errorf("Attempt = %+v, %v; want %+v", a, ok, want)
 		}
 	})

@@ -19,7 +19,6 @@ import (
 	"golang.org/x/time/rate"
 	clientgo "k8s.io/client-go/util/workqueue"
 
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -220,7 +219,7 @@ func (s *scenario) make(args []string) {
 		case "debounce":
 			options.Debounce = duration(value)
 		case "pace":
-			*queueing.PaceOf(&options) = queueing.Pace{Burst: number(value), Rest: time.Second}
+			options.Pace = workqueue.Pace{Burst: number(value), Rest: time.Second}
 		case "limit":
 			options.RetryLimit = rate.NewLimiter(rate.Every(duration(value)), 1)
 		case "base":
@@ -336,11 +335,11 @@ func addOptions(args []string) workqueue.AddOptions {
 		case "urgent":
 			options.Class = workqueue.Urgent
 		case "own":
-			queueing.OriginOf(&options).Author = queueing.Self
+			options.Author = workqueue.Self
 		case "perhaps-own":
-			queueing.OriginOf(&options).Author = queueing.PerhapsSelf
+			options.Author = workqueue.PerhapsSelf
 		case "batch":
-			queueing.OriginOf(&options).Batch = value
+			options.Batch = value
 		case "lane":
 			options.Lane = value
 		case "replace":

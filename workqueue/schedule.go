@@ -6,8 +6,6 @@ import (
 	"hash/maphash"
 	"math/rand/v2"
 	"time"
-
-	"github.com/gocampus/hark/internal/queueing"
 )
 
 // This file decides when an item is due. order.go decides which due item is next.
@@ -48,7 +46,7 @@ func (r *request) cause() cause {
 
 // newRequest returns the request for a call of AddWith. It counts the failure of a retry.
 func (q *Queue[T]) newRequest(e *entry[T], o *AddOptions) request {
-	r := request{class: max(Routine, min(o.Class, Urgent)), isRetry: o.RateLimited, replace: o.Replace, batch: queueing.OriginOf(o).Batch}
+	r := request{class: max(Routine, min(o.Class, Urgent)), isRetry: o.RateLimited, replace: o.Replace, batch: o.Batch}
 	if o.After <= 0 && o.Spread <= 0 && !o.RateLimited {
 		return r
 	}
@@ -309,7 +307,7 @@ func (q *Queue[T]) nextTimerDue() instant {
 		due = min(due, max(q.token.due, 1))
 	}
 	if first := q.resting.first; first != nil { // twice the rest, so that one call drops many
-		due = min(due, first.value.history.ended+2*q.pace.Rest)
+		due = min(due, first.value.history.ended+2*q.options.Pace.Rest)
 	}
 	if due == never {
 		return 0

@@ -172,7 +172,7 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 // loopOf returns the Loop that the current or the next run of an entry belongs to.
 func (q *Queue[T]) loopOf(e *entry[T]) Loop {
 	h := e.history
-	pace := q.pace
+	pace := q.options.Pace
 	continues := e.processing || e.nextContinuesLoop()
 	if h.loopRuns == 0 || !continues {
 		return Loop{}

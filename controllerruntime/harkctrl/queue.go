@@ -13,7 +13,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -119,7 +118,7 @@ func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
 	if shutdown {
 		return item, 0, true
 	}
-	run, _ := queueing.Attempt(q.inner, item) // the item is being processed
+	run, _ := q.inner.Attempt(item) // the item is being processed
 	q.metrics.begin(run)
 	if run.Class == workqueue.Routine {
 		priority = handler.LowPriority

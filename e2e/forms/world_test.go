@@ -132,7 +132,7 @@ func (w *world) newElector() *replicas.Elector {
 // createLeases lets an earlier process hold all shards for a moment.
 func (w *world) createLeases() {
 	elector := w.newElector()
-	membership.Join(elector, func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
+	elector.Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*leasePeriod)
 	defer cancel()
 	rig.Must(w.t, elector.Run(ctx))

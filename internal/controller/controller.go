@@ -12,7 +12,6 @@ import (
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/membership"
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -37,7 +36,7 @@ type Options struct {
 	Reconcile Func
 	// AuthorOf returns who has made a change that concerns a key. If it returns false, it does not know that yet, and
 	// calls EnqueueChange itself before the key's running reconcile ends. Nil means that all are changes of others.
-	AuthorOf func(Key, observe.Cause) (author queueing.Author, isDecided bool)
+	AuthorOf func(Key, observe.Cause) (author workqueue.Author, isDecided bool)
 	// OnEnd is called after each call of Reconcile, before the key can run again and its term can end.
 	OnEnd func(*Reconcile)
 	// AfterEnd follows OnEnd. The term does not wait for it, so a blocked log delays no release of a Lease.
@@ -54,7 +53,7 @@ type Options struct {
 	OnAllBusy func([]workqueue.Running[Key])
 
 	// Queue has the options of the work queue: see QueueOptions.
-	Queue Queue
+	Queue workqueue.Options[Key]
 	// Lane returns the lane of a key, or "" for that of Queue.Lane. Unlike that, it is called without a lock.
 	// It may be nil.
 	Lane func(Key) string
@@ -71,17 +70,10 @@ type Options struct {
 	Replicas *replicas.Elector
 }
 
-// Queue has the options of a controller's work queue.
-type Queue struct {
-	workqueue.Options[Key]
-	// Pace slows down a key that keeps waking itself. The zero value slows down none.
-	Pace workqueue.Pace
-}
-
 // QueueOptions returns the default of Options.Queue. Each namespace is a lane.
-func QueueOptions() Queue {
+func QueueOptions() workqueue.Options[Key] {
 	namespaceOf := func(k Key) string { return k.Namespace }
-	return Queue{Options: workqueue.Options[Key]{Lane: namespaceOf, Jitter: true, Fair: true}, Pace: workqueue.DefaultPace()}
+	return workqueue.Options[Key]{Lane: namespaceOf, Jitter: true, Fair: true, Pace: workqueue.DefaultPace()}
 }
 
 // Controller reconciles the keys of its sources. It is safe for concurrent use.
@@ -136,8 +128,7 @@ func New(o Options) *Controller {
 	}
 	c.observers.init()
 	c.requeueAll.init()
-	*queueing.PaceOf(&o.Queue.Options) = queueing.Pace(o.Queue.Pace)
-	c.queue = workqueue.New(o.Queue.Options)
+	c.queue = workqueue.New(o.Queue)
 	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
 		Workers:      o.Workers,
 		Timeout:      o.Timeout,
@@ -195,7 +186,7 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 
 	var member membership.Member
 	if c.options.Replicas != nil {
-		member = membership.Join(c.options.Replicas, c.lead)
+		member = c.options.Replicas.Join(c.lead)
 		c.background.Go(func() {
 			select {
 			case <-c.stopping:

@@ -9,9 +9,9 @@ import (
 
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/display/diff"
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // A fight is a key that makes the very same change to an object again and again, so another writer must be undoing it.
@@ -53,7 +53,7 @@ type contest struct {
 var fightSeed = maphash.MakeSeed()
 
 // DetectFight looks at a change that concerns a key, and may call Options.OnFight. The caller must hold no lock.
-func (c *Controller) DetectFight(k Key, cause observe.Cause, author queueing.Author) {
+func (c *Controller) DetectFight(k Key, cause observe.Cause, author workqueue.Author) {
 	if cause.Reason != observe.ReasonWatch || cause.Kind == nil {
 		return
 	}
@@ -63,14 +63,14 @@ func (c *Controller) DetectFight(k Key, cause observe.Cause, author queueing.Aut
 }
 
 // note records a change. isNew is true for the one that makes a fight certain.
-func (f *fights) note(k Key, cause *observe.Cause, author queueing.Author) (fight Fight, isNew bool) {
+func (f *fights) note(k Key, cause *observe.Cause, author workqueue.Author) (fight Fight, isNew bool) {
 	id := maphash.Comparable(fightSeed, [2]Key{k, {cause.Kind.GVR.Resource, cause.Key}})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	state, _ := f.objects.Get(id)
 	const reported = uncheckedChanges + fightRepeats
 	isChecked := state.changes >= uncheckedChanges
-	if author == queueing.Other {
+	if author == workqueue.Other {
 		if isChecked {
 			state.writer = writerOf(cause)
 			f.objects.Set(id, state)

@@ -12,6 +12,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -173,7 +174,7 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 		if l.Working && c.terms[shard] == nil { // only other members work
 			return true, true
 		}
-		if l.Reason == "NotSynced" && !l.Working {
+		if l.Reason == replicas.ReasonNotSynced && !l.Working {
 			blocked = true
 		}
 		if l.Vacant {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -369,7 +368,7 @@ func (c *Controller) forgetPart(p Part) {
 
 // ShardsOf returns the shards of an Elector for a scope, or nil unless it divides the cache. e may be nil.
 func ShardsOf(e *replicas.Elector) informer.Shards {
-	if e == nil || !membership.DividesCache(e) {
+	if e == nil || !e.DividesCache() {
 		return nil
 	}
 	return electorShards{e}

@@ -14,7 +14,6 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -143,7 +142,7 @@ func (c *Controller) enqueueLocked(k Key, cause observe.Cause, o workqueue.AddOp
 		return ErrNotWorking
 	}
 	c.observers.noteCause(k, cause)
-	if queueing.OriginOf(&o).Author != queueing.Other {
+	if o.Author != workqueue.Other {
 		c.loops.noteCause(k, cause)
 	}
 	waits := t.state == catchingUp || t.state == suspended
@@ -160,8 +159,7 @@ func (c *Controller) enqueueLocked(k Key, cause observe.Cause, o workqueue.AddOp
 
 // isDueNow reports whether options have no more than a class, a lane and a batch.
 func isDueNow(o workqueue.AddOptions) bool {
-	queueing.OriginOf(&o).Batch = ""
-	return o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane}
+	return o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane, Batch: o.Batch}
 }
 
 // enqueue is like Enqueue. A key without a term is left to the next term.
@@ -169,18 +167,16 @@ func (c *Controller) enqueue(k Key, cause observe.Cause, o workqueue.AddOptions)
 	_ = c.Enqueue(k, cause, o)
 }
 
-// EnqueueChange makes a key dirty for a change of an object. batch is that of queueing.Origin.
-func (c *Controller) EnqueueChange(k Key, cause observe.Cause, author queueing.Author, batch string) {
-	var o workqueue.AddOptions
-	*queueing.OriginOf(&o) = queueing.Origin{Author: author, Batch: batch}
-	c.enqueue(k, cause, o)
+// EnqueueChange makes a key dirty for a change of an object. batch is that of workqueue.AddOptions.
+func (c *Controller) EnqueueChange(k Key, cause observe.Cause, author workqueue.Author, batch string) {
+	c.enqueue(k, cause, workqueue.AddOptions{Author: author, Batch: batch})
 	c.DetectFight(k, cause, author)
 }
 
 // maxDirectKeys is the most keys of one event that wait in their own lanes.
 const maxDirectKeys = 8
 
-// BatchOf returns the queueing.Origin.Batch for the keys of one event. Many of them share one lane, so that a
+// BatchOf returns the workqueue.AddOptions.Batch for the keys of one event. Many of them share one lane, so that a
 // change of a single object does not wait behind them. Each namespace has its own batches.
 func BatchOf(cause observe.Cause, keys int) string {
 	if keys <= maxDirectKeys || cause.Kind == nil {
@@ -284,9 +280,9 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	c.handleMappingError(s, e, err)
 }
 
-func (c *Controller) authorOf(k Key, cause observe.Cause) (author queueing.Author, isDecided bool) {
+func (c *Controller) authorOf(k Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
 	if c.options.AuthorOf == nil {
-		return queueing.Other, true
+		return workqueue.Other, true
 	}
 	return c.options.AuthorOf(k, cause)
 }

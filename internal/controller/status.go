@@ -106,9 +106,9 @@ func (c *Controller) replicasStatus() replicas.Status {
 			l.Changed = c.termChanged[shard]
 		}
 		// The process still leads, so a failed renewal is not why this controller does not work yet.
-		reasonApplies := l.Reason == "NotSynced" || hasHandedOver && l.Reason != ""
+		reasonApplies := l.Reason == replicas.ReasonNotSynced || hasHandedOver && l.Reason != ""
 		if !reasonApplies {
-			l.Reason = "CatchingUp"
+			l.Reason = replicas.ReasonCatchingUp
 			l.Message = "this process has the lease, and makes its caches current before it works"
 		}
 	}

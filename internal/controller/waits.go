@@ -13,7 +13,6 @@ import (
 
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -85,7 +84,7 @@ func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
 		return err
 	}
 	o := workqueue.AddOptions{Lane: r.Lane}
-	queueing.OriginOf(&o).Author = queueing.PerhapsSelf // a reconcile that ignores a refusal must not escape its backoff
+	o.Author = workqueue.PerhapsSelf // a reconcile that ignores a refusal must not escape its backoff
 	switch {
 	case err != nil && isOnlyDueTo(err, refusals):
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}

@@ -182,15 +182,3 @@ func (l *failureLog) recovered() {
 		l.log.Info("watch recovered", "watch", l.watch)
 	}
 }
-
-// Wrapper is embedded by the public factory. It lets other packages of this module reach the Factory,
-// and adds no method that users can call.
-type Wrapper struct{ factory *Factory }
-
-// Wrap returns the Wrapper of a factory.
-func Wrap(f *Factory) Wrapper { return Wrapper{f} }
-
-func (w Wrapper) unwrap() *Factory { return w.factory }
-
-// Of returns the Factory of a type that embeds Wrapper.
-func Of(public interface{ unwrap() *Factory }) *Factory { return public.unwrap() }

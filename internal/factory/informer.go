@@ -384,17 +384,3 @@ func isExpectedFailure(s watch.Status) bool {
 	transient := s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests
 	return transient && s.Failures < 3
 }
-
-// InformerWrapper is embedded by the public informer, as Wrapper is by the public factory.
-type InformerWrapper struct{ informer *Informer }
-
-// WrapInformer returns the InformerWrapper of an informer.
-func WrapInformer(i *Informer) InformerWrapper { return InformerWrapper{i} }
-
-func (w InformerWrapper) unwrapInformer() *Informer { return w.informer }
-
-// Typed is a type that embeds InformerWrapper.
-type Typed interface{ unwrapInformer() *Informer }
-
-// InformerOf returns the Informer of a type that embeds InformerWrapper.
-func InformerOf(t Typed) *Informer { return t.unwrapInformer() }

@@ -150,14 +150,3 @@ func (f *Factory) releaseScope(r Rule) {
 
 // Namespaces returns the informer of the Namespaces that Rule.Selector selects, or nil. It runs as long as i does.
 func (i *Informer) Namespaces() *Informer { return i.scope.selected }
-
-// RuleWrapper is embedded by the public choice of namespaces, as Wrapper is by the public factory.
-type RuleWrapper struct{ rule Rule }
-
-// WrapRule returns the RuleWrapper of a rule.
-func WrapRule(r Rule) RuleWrapper { return RuleWrapper{r} }
-
-func (w RuleWrapper) unwrapRule() Rule { return w.rule }
-
-// RuleOf returns the rule of a type that embeds RuleWrapper.
-func RuleOf(public interface{ unwrapRule() Rule }) Rule { return public.unwrapRule() }

@@ -12,7 +12,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/encoding/view"
 	"github.com/gocampus/hark/kube"
@@ -32,17 +31,17 @@ const schemaTimeout = 10 * time.Second
 // CheckView returns an error if the options have a view of another kind. For a kind without a Go type, it
 // checks the fields by the server's schema. If the server has no schema, CheckView logs that. The options must be valid.
 func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOptions) error {
-	if view.Of(o) == nil {
+	if o.View == nil {
 		return nil
 	}
-	plan, err := view.New(view.Of(o))
+	plan, err := view.New(o.View)
 	if err != nil {
 		return err
 	}
 	if !plan.NeedsSchema {
-		viewed, unknown := f.client.GVKFor(reflect.New(view.Of(o)).Interface())
+		viewed, unknown := f.client.GVKFor(reflect.New(o.View).Interface())
 		if unknown == nil && viewed != kind.GVK && viewed.Kind != "PartialObjectMetadata" {
-			return fmt.Errorf("%s is a view of %s, but is used for %s", view.Of(o), viewed, kind.GVK)
+			return fmt.Errorf("%s is a view of %s, but is used for %s", o.View, viewed, kind.GVK)
 		}
 		return nil
 	}
@@ -54,7 +53,7 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOp
 		}
 		reason = errors.New("the OpenAPI document lacks the kind")
 	}
-	f.log.Warn("cannot check the fields of a view", "view", view.Of(o).String(), "kind", kind.GVK.GroupKind().String(), "reason", reason)
+	f.log.Warn("cannot check the fields of a view", "view", o.View.String(), "kind", kind.GVK.GroupKind().String(), "reason", reason)
 	return nil
 }
 
@@ -66,7 +65,7 @@ func (f *Factory) fetchSchemas(ctx context.Context, kind kube.Kind) (*view.Docum
 	if kind.GVK.Group == "" {
 		group = "api"
 	}
-	c := connection.Of(f.client)
+	c := f.client.Internal()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Base.JoinPath("openapi/v3", group, kind.GVK.Version).String(), nil)
 	if err != nil {
 		return nil, err

@@ -2,8 +2,6 @@
 // Elector.Lead, which hides readiness and the steps of a hand-over.
 package membership
 
-import "context"
-
 // Member is a part of a process that works under its Leases, such as a controller.
 type Member interface {
 	// SetReady sets why the member cannot work. nil means that its caches are synced and follow
@@ -45,29 +43,3 @@ type Lease interface {
 	// member has left long before. LetExpire has no effect on a shard that moves while the Elector runs.
 	LetExpire() (finished func())
 }
-
-// Holder is embedded by replicas.Elector. It adds no method that users can call.
-type Holder struct {
-	join         func(lead func(context.Context, *Term)) Member
-	dividesCache bool
-}
-
-// Hold returns the Holder of an Elector.
-func Hold(join func(lead func(context.Context, *Term)) Member, dividesCache bool) Holder {
-	return Holder{join, dividesCache}
-}
-
-func (h *Holder) held() *Holder { return h }
-
-// Join adds a Member to a *replicas.Elector. The member is not ready at first. Join may be called at any time.
-//
-// lead is called for each Term, in a goroutine of its own. A member gets the terms of the Leases that
-// the process holds as soon as it is ready. The context ends with the cause replicas.ErrLeaseLost when the right
-// to work ends. After Term.Ending, the Lease is renewed until the lead calls of all members have
-// returned. The next term of a shard also waits for these calls.
-func Join(elector interface{ held() *Holder }, lead func(ctx context.Context, t *Term)) Member {
-	return elector.held().join(lead)
-}
-
-// DividesCache returns Options.DivideCache of a *replicas.Elector.
-func DividesCache(elector interface{ held() *Holder }) bool { return elector.held().dividesCache }

@@ -8,7 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/writes"
@@ -57,7 +56,7 @@ func (r *recorder) subscribeToWrites() {
 	}
 	for _, kind := range kinds {
 		if !slices.ContainsFunc(kind.selectors, labels.Selector.Empty) {
-			r.subscriptions = append(r.subscriptions, connection.Of(client).Writes.Subscribe(kind.resource.Group, kind))
+			r.subscriptions = append(r.subscriptions, client.Internal().Writes.Subscribe(kind.resource.Group, kind))
 		}
 	}
 }

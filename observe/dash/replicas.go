@@ -47,7 +47,7 @@ func addReplicas(c *dashapi.Controller, s replicas.Status, now time.Time) {
 // leaseCode returns the code of the problem or notice that a Lease has, or "". The Reason is that of this process, so it says
 // nothing about another one that holds the Lease.
 func leaseCode(l dashapi.Lease, now time.Time) string {
-	hasFailed := l.Reason == "Forbidden" || l.Reason == "RequestFailed" || l.Reason == "NotRenewed"
+	hasFailed := l.Reason == replicas.ReasonForbidden || l.Reason == replicas.ReasonRequestFailed || l.Reason == replicas.ReasonNotRenewed
 	switch {
 	case l.Working:
 		return ""
@@ -55,7 +55,7 @@ func leaseCode(l dashapi.Lease, now time.Time) string {
 		return noWorker
 	case l.Vacant:
 		return takingOver
-	case l.Reason == "Forbidden":
+	case l.Reason == replicas.ReasonForbidden:
 		return leaseUnusable
 	}
 	return ""
@@ -67,7 +67,7 @@ func leaseFindings(controllers []dashapi.Controller, hasFailingInformer bool, no
 	for _, c := range controllers {
 		for _, l := range c.Leases {
 			code := leaseCode(l, now)
-			waitsForCaches := l.Reason == "NotSynced" || l.Reason == "NotStarted" || l.Reason == "CatchingUp"
+			waitsForCaches := l.Reason == replicas.ReasonNotSynced || l.Reason == replicas.ReasonNotStarted || l.Reason == replicas.ReasonCatchingUp
 			followsFromCaches := waitsForCaches && (c.State == notStarted || hasFailingInformer)
 			if code == "" || c.State == stopped || followsFromCaches {
 				continue

@@ -4,7 +4,7 @@
 //	shown := standalone.Options{Name: "pods", Informers: []standalone.Informer{pods}, Observers: observers}
 //	return standalone.NewPool(queue, work, workqueue.PoolOptions[watch.Key]{}, shown).Run(ctx)
 //
-// A pool needs no informer, and its items may be of any type. For informers without a pool, use RunInformers.
+// A pool needs no informer, and its items may be of any type. Unstable: do not implement it. For informers without a pool, use RunInformers.
 //
 // This package is not stable: its API may change in any minor release. See docs/compatibility.md.
 package standalone
@@ -22,14 +22,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Informer is an *informer.Informer of any type.
+// Informer is an *informer.Informer of any type. Unstable: do not implement it.
 type Informer interface {
 	Status() watch.InformerStatus
-	typed
+	// Internal is that of informer.Informer.
+	Internal() *factory.Informer
 }
-
-// typed makes the embedded interface of Informer private.
-type typed = factory.Typed
 
 // Options say what is shown, and to whom.
 type Options struct {
@@ -70,7 +68,7 @@ type informers struct {
 func newInformers(o Options) *informers {
 	i := &informers{name: cmp.Or(o.Name, "workqueue")}
 	for _, informer := range o.Informers {
-		i.all = append(i.all, factory.InformerOf(informer))
+		i.all = append(i.all, informer.Internal())
 	}
 	return i
 }

@@ -506,7 +506,7 @@ func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 		var seen lines
 		elector := dividingElector(t, w, 2)
 		rig.Start(t, hark.New(w.ManagerWith(hark.ManagerOptions{Replicas: elector}), notingValues(&seen)))
-		membership.Join(elector, func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
+		elector.Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
 		rig.Settle(time.Minute)
 		seen.want(t, "a")
 	})

@@ -103,13 +103,13 @@ var bugs = []bug{
 
 	// The work queue.
 	{"requeue-after-has-jitter", "workqueue/failure.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
-	{"pace-counts-other-writers", "workqueue/queue.go", "q.request(e, q.newRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, queueing.Self, now); return }\nRIGHT"},
-	{"parked-key-drops-own-patch", "workqueue/own.go", "case author == queueing.Self:", "case author == queueing.Self, BUG && e.isParked():"},
+	{"pace-counts-other-writers", "workqueue/queue.go", "q.request(e, q.newRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
+	{"parked-key-drops-own-patch", "workqueue/own.go", "case author == Self:", "case author == Self, BUG && e.isParked():"},
 	{"batch-ignored", core + "source.go", "keys <= maxDirectKeys", always},
 	{"timer-not-moved", "workqueue/schedule.go", "q.timerDue <= due", always},
 	{"add-while-running-lost", "workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},
 	{"limit-has-no-timer", "workqueue/schedule.go", "due = min(due, max(q.token.due, 1))", omit},
-	{"pace-forgets-idle-key", "workqueue/queue.go", "q.pace.Burst > 0 && !q.closed", never},
+	{"pace-forgets-idle-key", "workqueue/queue.go", "q.options.Pace.Burst > 0 && !q.closed", never},
 	{"routine-work-starves", "workqueue/order.go", "routine > 0 && changeLead >= changeBurst", never},
 
 	// Leases.

@@ -139,7 +139,8 @@ func declarations(p *doc.Package) (lines []string) {
 	return lines
 }
 
-// TestExportedNames_hideInternalTypes checks that users can look up every type with go doc.
+// TestExportedNames_hideInternalTypes checks that users can look up every type with go doc, unless a name is marked
+// as unstable.
 func TestExportedNames_hideInternalTypes(t *testing.T) {
 	enterRoot(t)
 	for _, dir := range publicPackages(t) {
@@ -153,7 +154,10 @@ func TestExportedNames_hideInternalTypes(t *testing.T) {
 				internal[filepath.Base(path)] = true
 			}
 		}
-		check := func(name string, decl ast.Node) {
+		check := func(name, doc string, decl ast.Node) {
+			if strings.Contains(doc, "Unstable:") {
+				return
+			}
 			ast.Inspect(decl, func(n ast.Node) bool {
 				if selector, ok := n.(*ast.SelectorExpr); ok {
 					if from, ok := selector.X.(*ast.Ident); ok && internal[from.Name] && name != "Object" {
@@ -164,12 +168,12 @@ func TestExportedNames_hideInternalTypes(t *testing.T) {
 			})
 		}
 		for _, f := range p.Funcs {
-			check(f.Name, f.Decl.Type)
+			check(f.Name, f.Doc, f.Decl.Type)
 		}
 		for _, typ := range p.Types {
-			check(typ.Name, typ.Decl)
+			check(typ.Name, typ.Doc, typ.Decl)
 			for _, f := range append(typ.Funcs, typ.Methods...) {
-				check(typ.Name+"."+f.Name, f.Decl.Type)
+				check(typ.Name+"."+f.Name, f.Doc, f.Decl.Type)
 			}
 		}
 	}

@@ -14,7 +14,7 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"internal/outcome", "internal/queueing", "internal/membership", "internal/chans", "internal/logs", "internal/informer/reflector/restore", "internal/informer/encoding/dedup", "internal/informer/scope/placement", "internal/controller/expiring"},
+	{"internal/outcome", "internal/membership", "internal/chans", "internal/logs", "internal/informer/reflector/restore", "internal/informer/encoding/dedup", "internal/informer/scope/placement", "internal/controller/expiring"},
 	{"internal/stuck"},
 	{"workqueue", "internal/key", "replicas/internal/lease", "kube/internal/bounded", "internal/display/diff",
 		"internal/display/podstatus", "internal/probes", "internal/display/redact", "internal/client/renew", "internal/sleep", "internal/display/dashapi"},

@@ -54,15 +54,3 @@ type Discovery interface {
 	// IsGone reports whether a recent discovery shows that the server has a kind in no version.
 	IsGone(context.Context, schema.GroupVersionResource, schema.GroupVersionKind) bool
 }
-
-// Owner is embedded by kube.Client. It lets other packages of this module reach the Connection,
-// and adds no method that users can call.
-type Owner struct{ connection *Connection }
-
-// Own returns the Owner of a connection.
-func Own(c *Connection) Owner { return Owner{c} }
-
-func (o Owner) owned() *Connection { return o.connection }
-
-// Of returns the Connection of a type that embeds Owner.
-func Of(owner interface{ owned() *Connection }) *Connection { return owner.owned() }

@@ -3,7 +3,7 @@
 // The context of a reconcile carries a writes.Recorder. So each response tells the key, the object and the version
 // of a write. An event with that version is the key's own if the write is certain to have changed the object. The server
 // also answers a write that changes nothing with the newest version, which another writer has made. So for a patch the
-// event is only perhaps the key's own, which never does more than delay a reconcile: see queueing.Author.
+// event is only perhaps the key's own, which never does more than delay a reconcile: see workqueue.Author.
 //
 // The package reads no patch, compares no objects and sends no request.
 package authorship
@@ -20,7 +20,6 @@ import (
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/writes"
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -31,11 +30,11 @@ const maxUndecided = 1024
 
 // Tracker has the recent writes of all reconciles. It is safe for concurrent use.
 type Tracker struct {
-	decided func(controller.Key, observe.Cause, queueing.Author)
+	decided func(controller.Key, observe.Cause, workqueue.Author)
 	seed    maphash.Seed
 	// expected has the hash of each change that a write has made or may have. An event that comes after its entry has
 	// expired counts as another writer's, and so wakes the key once.
-	expected expiring.Map[uint64, queueing.Author]
+	expected expiring.Map[uint64, workqueue.Author]
 
 	mu sync.Mutex
 	// writing has the running reconciles that wait for a response.
@@ -76,7 +75,7 @@ type reconcile struct {
 
 // New returns a tracker. It calls decided, without a lock, for each change that AuthorOf has left open. It does
 // so before the key's reconcile ends.
-func New(decided func(controller.Key, observe.Cause, queueing.Author)) *Tracker {
+func New(decided func(controller.Key, observe.Cause, workqueue.Author)) *Tracker {
 	return &Tracker{decided: decided, seed: maphash.MakeSeed(), writing: map[controller.Key]*reconcile{}}
 }
 
@@ -137,18 +136,18 @@ func (t *Tracker) expect(writer controller.Key, w *writes.Write) {
 	switch {
 	case w.Effect == writes.Lost:
 	case w.Effect == writes.Removed:
-		t.set(written.atStep(begin, w.UID), queueing.Self) // if another writer has begun it, that is over too
-		t.set(written.atStep(removal, w.UID), queueing.Self)
+		t.set(written.atStep(begin, w.UID), workqueue.Self) // if another writer has begun it, that is over too
+		t.set(written.atStep(removal, w.UID), workqueue.Self)
 	case w.Deletes():
-		t.set(written.atStep(begin, w.UID), queueing.PerhapsSelf)
+		t.set(written.atStep(begin, w.UID), workqueue.PerhapsSelf)
 		for _, item := range w.Items {
 			written.object = item.Key()
-			t.set(written.atStep(begin, item.UID()), queueing.PerhapsSelf)
+			t.set(written.atStep(begin, item.UID()), workqueue.PerhapsSelf)
 		}
 	case w.IsChange:
-		t.set(written.atVersion(w.Version), queueing.Self)
+		t.set(written.atVersion(w.Version), workqueue.Self)
 	case w.Version != 0 && !w.IsNoOp:
-		t.set(written.atVersion(w.Version), queueing.PerhapsSelf)
+		t.set(written.atVersion(w.Version), workqueue.PerhapsSelf)
 	}
 }
 
@@ -163,45 +162,45 @@ func (c change) atStep(step deletionStep, uid string) change {
 	return c
 }
 
-func (t *Tracker) set(c change, author queueing.Author) {
+func (t *Tracker) set(c change, author workqueue.Author) {
 	t.expected.Set(maphash.Comparable(t.seed, c), author)
 }
 
-func (t *Tracker) get(c change) queueing.Author {
+func (t *Tracker) get(c change) workqueue.Author {
 	author, _ := t.expected.Get(maphash.Comparable(t.seed, c))
 	return author
 }
 
 // AuthorOf returns who has made a change that concerns a key. If that depends on a response that has not come yet,
 // isDecided is false, and the tracker passes the change on later: see New.
-func (t *Tracker) AuthorOf(k controller.Key, cause observe.Cause) (author queueing.Author, isDecided bool) {
+func (t *Tracker) AuthorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
 	if cause.Reason != observe.ReasonWatch || cause.Merged > 0 { // such an event may also stand for changes of others
-		return queueing.Other, true
+		return workqueue.Other, true
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if author := t.lookUp(k, &cause); author != queueing.Other {
+	if author := t.lookUp(k, &cause); author != workqueue.Other {
 		return author, true
 	}
 	r := t.writing[k]
 	if r == nil || len(r.undecided) == maxUndecided {
-		return queueing.Other, true
+		return workqueue.Other, true
 	}
 	if !slices.ContainsFunc(r.sending, func(request *writes.Request) bool { return mayCause(request, &cause) }) {
-		return queueing.Other, true
+		return workqueue.Other, true
 	}
 	r.undecided = append(r.undecided, cause)
-	return queueing.Other, false
+	return workqueue.Other, false
 }
 
 // lookUp returns the author that expect has recorded for an event, or Other.
-func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) queueing.Author {
+func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) workqueue.Author {
 	object := cause.New
 	if object == nil {
 		object = cause.Old
 	}
 	if object == nil {
-		return queueing.Other
+		return workqueue.Other
 	}
 	seen := change{writer: k, resource: cause.Kind.GVR.GroupResource(), object: cause.Key}
 	author := t.get(seen.atVersion((*wire.Object)(object).Version().Number()))
@@ -215,7 +214,7 @@ func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) queueing.Author
 		return author
 	}
 	deleter := max(t.get(seen.atStep(begin, object.UID())), t.get(seen.atStep(begin, "")))
-	if deleter != queueing.Other && writes.IsBeingRemoved(object) { // the server removes a Pod in two steps
+	if deleter != workqueue.Other && writes.IsBeingRemoved(object) { // the server removes a Pod in two steps
 		t.set(seen.atStep(removal, object.UID()), deleter)
 	}
 	return max(author, deleter)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
@@ -13,7 +12,7 @@ import (
 // ReportBypass returns a function that calls next. It calls report once, after the first reconcile that has written
 // to the server of a client without being seen by that client's informers.
 func ReportBypass(client *kube.Client, next controller.Func, report func(controller.Key)) controller.Func {
-	hub := connection.Of(client).Writes
+	hub := client.Internal().Writes
 	var isReported atomic.Bool
 	return func(ctx context.Context, call *controller.Reconcile) (workqueue.Result, error) {
 		if isReported.Load() {

@@ -8,7 +8,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/encoding/view"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
@@ -181,7 +180,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 	}
 	watched := p.informer.Content
 	o := listwatch.Narrow(watched.Options(), p.target, p.labelSelector)
-	view.SetIdentityOnly(&o, false)
+	o.IdentityOnly = false
 	o.MetadataOnly = k.options.MetadataOnly
 	version, err := listwatch.New(watched.Client(), watched.Kind(), o).Fetch(ctx, func(object *watch.Object) {
 		if _, isWanted := objects[object.Key()]; isWanted {
@@ -196,7 +195,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 		return nil, err
 	}
 
-	if !view.IsIdentityOnly(watched.Options()) { // that store takes no identities
+	if !watched.Options().IdentityOnly { // that store takes no identities
 		return objects, nil
 	}
 	for _, asked := range p.wanted {

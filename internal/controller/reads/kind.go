@@ -11,7 +11,6 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/encoding/view"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -37,7 +36,7 @@ func OptionsFor(kind *kube.Kind, informers []*factory.Informer, metadataOnly boo
 	o := KindOptions{Kind: kind, Stores: factoryStores(informers), MetadataOnly: metadataOnly}
 	for _, i := range informers {
 		added := &Informer{Informer: i.Informer}
-		if view.IsIdentityOnly(i.Source.Options()) {
+		if i.Source.Options().IdentityOnly {
 			added.Content = i.Source
 		}
 		o.Informers = append(o.Informers, added)

@@ -14,7 +14,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// IdentityOf returns the part of an object that view.SetIdentityOnly keeps. It shares no memory with the
+// IdentityOf returns the part of an object that kube.SourceOptions.IdentityOnly keeps. It shares no memory with the
 // object. The error is a *watch.Error of the type ErrorBadObject.
 func IdentityOf(object *watch.Object) (*watch.Object, error) {
 	whole, err := kube.As[metav1.PartialObjectMetadata](object)

@@ -21,14 +21,14 @@ func OptionsFor(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 }
 
 func optionsForWhole(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
-	view.Set(&o, nil)
+	o.View = nil
 	o.JSON = o.JSON || !view.HasOwnUnmarshal(t)
-	o.MetadataOnly = o.MetadataOnly || view.IsIdentityOnly(o) || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
+	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
 	return o
 }
 
 func optionsForView(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
-	view.Set(&o, t)
+	o.View = t
 	if plan, err := view.New(t); err == nil { // Validate returns the error
 		o.JSON = o.JSON || !plan.ReadsProtobuf
 		o.MetadataOnly = o.MetadataOnly || plan.MetadataOnly

@@ -36,10 +36,10 @@ type Selection struct {
 
 // NewSelection returns the Selection of a kind.
 func NewSelection(kind kube.Kind, o kube.SourceOptions) *Selection {
-	o.MetadataOnly = o.MetadataOnly || view.IsIdentityOnly(o)
+	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly
 	s := &Selection{kind: new(atomic.Pointer[kube.Kind]), options: o, selection: parseSelection(o)}
 	s.kind.Store(&kind)
-	if t := view.Of(o); t != nil && !view.IsIdentityOnly(o) {
+	if t := o.View; t != nil && !o.IdentityOnly {
 		s.view, _ = view.New(t) // kube.SourceOptions.Validate returns the error, and so does each read
 	}
 	return s
@@ -135,10 +135,10 @@ func (s *Selection) Name() string {
 // DescribeContent says which part of each object a Source keeps: "metadata only". It returns "" for whole objects.
 func DescribeContent(o kube.SourceOptions) string {
 	switch {
-	case view.IsIdentityOnly(o):
+	case o.IdentityOnly:
 		return "identity only"
-	case view.Of(o) != nil:
-		return "view " + view.Of(o).String()
+	case o.View != nil:
+		return "view " + o.View.String()
 	case o.MetadataOnly:
 		return "metadata only"
 	}

@@ -42,7 +42,7 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 	s := &Source{
 		Selection:  NewSelection(kind, o),
 		client:     c,
-		connection: *connection.Of(c),
+		connection: *c.Internal(),
 		secrets:    kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
 		configMaps: kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
 		reading:    wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},

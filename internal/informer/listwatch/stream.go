@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/client/connection"
-	"github.com/gocampus/hark/internal/informer/encoding/view"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
@@ -87,7 +86,7 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 // acceptObject notes that an object was read, and returns what is kept of it. It marks Secrets and ConfigMaps.
 func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	s.readable.Store(true)
-	if view.IsIdentityOnly(s.options) {
+	if s.options.IdentityOnly {
 		identity, err := IdentityOf((*watch.Object)(object))
 		if err != nil {
 			return nil, err

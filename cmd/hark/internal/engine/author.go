@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Author says who made a change. It is a guess from managedFields.
@@ -56,11 +56,11 @@ const ownWriteWindow = 250 * time.Millisecond
 
 // queueAuthor returns the author of a change for the work queue. It is never certain that a change is a key's own, because
 // all runs and all replicas share the field manager.
-func (b *mailbox) queueAuthor(cause *observe.Cause, author Author) queueing.Author {
+func (b *mailbox) queueAuthor(cause *observe.Cause, author Author) workqueue.Author {
 	if author == Own || author == Unknown && b.lastRun.mayHaveCaused(cause) {
-		return queueing.PerhapsSelf
+		return workqueue.PerhapsSelf
 	}
-	return queueing.Other
+	return workqueue.Other
 }
 
 // span is the time of a run. ended is zero while it runs.

@@ -13,7 +13,6 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -164,7 +163,7 @@ func (b *mailbox) isReturning(object *watch.Object) bool {
 	return inst.is(object)
 }
 
-// post adds a cause for the present object, and makes the key dirty. batch is that of queueing.Origin. post reports
+// post adds a cause for the present object, and makes the key dirty. batch is that of workqueue.AddOptions. post reports
 // whether it has queued the key, so that the key waits for no earlier failure. The caller holds mu, as for all functions below.
 func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, author Author, batch string) (isQueued bool) {
 	inst := box.present
@@ -183,15 +182,14 @@ func (e *Engine) post(k controller.Key, box *mailbox, cause observe.Cause, autho
 	}
 	o := e.addOptionsFor(&cause)
 	o.Lane = e.laneOf(inst.object)
-	origin := queueing.OriginOf(&o)
-	origin.Batch = batch
+	o.Batch = batch
 	if box.hasRemovals() && box.removed[0].removal == tried { // the failing removal comes first
 		o.After = time.Until(inst.causes[0].Queued.Add(newObjectPatience))
 	} else {
-		origin.Author = box.queueAuthor(&cause, author)
+		o.Author = box.queueAuthor(&cause, author)
 	}
 	e.enqueue(k, cause, o)
-	return o.After <= 0 && origin.Author == queueing.Other
+	return o.After <= 0 && o.Author == workqueue.Other
 }
 
 // addOptionsFor returns the class of the run for a cause, and the spread of a resync.

@@ -153,7 +153,7 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 }
 
 // queueOptions returns the controller's default, as the flags change it.
-func (f *Flags) queueOptions() (controller.Queue, error) {
+func (f *Flags) queueOptions() (workqueue.Options[controller.Key], error) {
 	o := controller.QueueOptions()
 	o.Debounce = f.debounce
 	if f.fairBy == "none" {

@@ -134,7 +134,7 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 func startWholePipeline(f *callRecorder, client *kube.Client) {
 	ctx, shared := context.Background(), informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
 	kind := input.Must(client.KindFor(ctx, f.job.Set.Kind.GVK))
-	objects, q := factory.Of(shared).Acquire(kind, kube.SourceOptions{}, factory.Rule{}), workqueue.New(workqueue.Options[watch.Key]{})
+	objects, q := shared.Internal().Acquire(kind, kube.SourceOptions{}, factory.Rule{}), workqueue.New(workqueue.Options[watch.Key]{})
 	input.Must(objects.Handle(func(e untyped.Event) { q.Add(e.Key) }, untyped.HandlerOptions{}))
 	if f.job.ReadFor > 0 {
 		pods := input.Must(informer.For[corev1.Pod](ctx, shared))

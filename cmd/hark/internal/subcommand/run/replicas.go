@@ -236,7 +236,7 @@ func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 	leases := c.elector.Status().Leases
 	none := runs == 0 && len(c.unworked) == len(leases)
 	for _, l := range leases {
-		if reason := c.unworked[l.Lease]; none || reason == "Forbidden" || reason == "RequestFailed" {
+		if reason := c.unworked[l.Lease]; none || reason == replicas.ReasonForbidden || reason == replicas.ReasonRequestFailed {
 			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease), c.env.Say(text.TryLease), nil)
 		}
 	}

@@ -4,19 +4,18 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/internal/queueing"
 	"github.com/gocampus/hark/workqueue"
 )
 
 // controllerOptions returns the options of a controller's queue.
 func controllerOptions[T comparable](lane func(T) string) workqueue.Options[T] {
 	o := workqueue.Options[T]{Fair: true, Lane: lane, Jitter: true}
-	*queueing.PaceOf(&o) = queueing.Pace(workqueue.DefaultPace())
+	o.Pace = workqueue.DefaultPace()
 	return o
 }
 
-func changeBy(author queueing.Author) (o workqueue.AddOptions) {
-	queueing.OriginOf(&o).Author = author
+func changeBy(author workqueue.Author) (o workqueue.AddOptions) {
+	o.Author = author
 	return o
 }
 
@@ -33,7 +32,7 @@ func TestAddWith_allocatesNothingForAQueuedItem(t *testing.T) {
 	defer q.ShutDown()
 	add := func() {
 		var o workqueue.AddOptions
-		queueing.OriginOf(&o).Batch = "many"
+		o.Batch = "many"
 		q.AddWith("a", o)
 	}
 	if allocations := testing.AllocsPerRun(100, add); allocations > 0 {
