@@ -79,8 +79,8 @@ type cachedKind struct {
 	indexes  []*reads.Index
 
 	// Set before Cache.connected is closed.
-	kind      kube.Kind           // only its GVK is certain if the kind is optional
-	informers []*factory.Informer // their selections may overlap
+	kind      kube.Kind         // only its GVK is certain if the kind is optional
+	informers []*factory.Shared // their selections may overlap
 	objects   objectReader
 }
 
@@ -206,7 +206,7 @@ func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
 	if err != nil {
 		return nil, err
 	}
-	isListing := func(i *factory.Informer) bool { return !chans.IsClosed(i.Synced()) }
+	isListing := func(i *factory.Shared) bool { return !chans.IsClosed(i.Synced()) }
 	if !chans.IsClosed(c.connected) || slices.ContainsFunc(k.informers, isListing) {
 		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
 	}

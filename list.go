@@ -210,7 +210,7 @@ func (k *cachedKind) indexNamed(name string) *reads.Index {
 }
 
 // addIndexes adds the indexes of a kind to one of its informers, until disconnect.
-func (c *Cache) addIndexes(k *cachedKind, to *factory.Informer) error {
+func (c *Cache) addIndexes(k *cachedKind, to *factory.Shared) error {
 	for _, index := range k.indexes {
 		remove, err := cached.UseIndex(to, index)
 		if err != nil {

@@ -47,7 +47,7 @@ func (r *untypedController) endReconcile(ended *controller.Reconcile) {
 }
 
 // connectReads lets the changes in all informers of a kind reconcile their readers. own has the informer of each Watch.
-func (r *untypedController) connectReads(k *cachedKind, own []*factory.Informer) *reads.Kind {
+func (r *untypedController) connectReads(k *cachedKind, own []*factory.Shared) *reads.Kind {
 	metadataOnly := listwatch.OptionsFor(kube.SourceOptions{}, k.goType).MetadataOnly
 	tracked := r.tracker.AddKind(reads.OptionsFor(&k.kind, k.informers, metadataOnly))
 	for _, shared := range k.informers {

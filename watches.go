@@ -157,7 +157,7 @@ func (w *Watch) sourceOptions() kube.SourceOptions {
 
 // connectKind gives a kind its informers, and adds their sources to the core.
 func (r *untypedController) connectKind(k *cachedKind) error {
-	own := make([]*factory.Informer, len(k.watches)) // the informer of each Watch
+	own := make([]*factory.Shared, len(k.watches)) // the informer of each Watch
 	for i, w := range k.watches {
 		own[i] = r.cache.acquire(r.factory, k.kind, w.sourceOptions(), r.ruleFor(w))
 		if slices.Contains(k.informers, own[i]) {
@@ -197,7 +197,7 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 	return nil
 }
 
-func (r *untypedController) connectFinalizer(kind kube.Kind, primary *factory.Informer) error {
+func (r *untypedController) connectFinalizer(kind kube.Kind, primary *factory.Shared) error {
 	return r.finalizer.AddSource(primary.Source, func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
 		shared := r.cache.acquire(r.factory, kind, o, primary.Rule())
 		return shared.Source, shared.Informer
@@ -205,7 +205,7 @@ func (r *untypedController) connectFinalizer(kind kube.Kind, primary *factory.In
 }
 
 // acquire returns a running informer, which the controller uses until disconnect.
-func (c *Cache) acquire(f *factory.Factory, kind kube.Kind, o kube.SourceOptions, rule factory.Rule) *factory.Informer {
+func (c *Cache) acquire(f *factory.Factory, kind kube.Kind, o kube.SourceOptions, rule factory.Rule) *factory.Shared {
 	i := f.Acquire(kind, o, rule)
 	c.undo = append(c.undo, i.Release)
 	i.Start()
@@ -252,7 +252,7 @@ func (r *untypedController) mapPrimary(w Watch) controller.MapFunc {
 }
 
 // mapRelated returns the mapping of a Watch, or nil. It ignores objects outside of only, unless that is nil.
-func (r *untypedController) mapRelated(k *cachedKind, w Watch, only *factory.Informer) controller.MapFunc {
+func (r *untypedController) mapRelated(k *cachedKind, w Watch, only *factory.Shared) controller.MapFunc {
 	if w.keys == nil {
 		return nil
 	}
@@ -279,7 +279,7 @@ func (r *untypedController) mapRelated(k *cachedKind, w Watch, only *factory.Inf
 }
 
 // keepsItsKeys reports whether an update changes neither a view, nor the keys that the Watch maps its object to.
-func keepsItsKeys(w Watch, e informer.Event, only *factory.Informer) bool {
+func keepsItsKeys(w Watch, e informer.Event, only *factory.Shared) bool {
 	if !keepsView(e) || isSelected(e.Old, only) != isSelected(e.New, only) {
 		return false
 	}
@@ -287,7 +287,7 @@ func keepsItsKeys(w Watch, e informer.Event, only *factory.Informer) bool {
 }
 
 // isSelected reports whether an informer may select an object. Nil selects all.
-func isSelected(object *watch.Object, i *factory.Informer) bool {
+func isSelected(object *watch.Object, i *factory.Shared) bool {
 	if i == nil {
 		return true
 	}

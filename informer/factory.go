@@ -39,15 +39,15 @@ type Factory struct {
 	stopped chan struct{}
 
 	mu        sync.Mutex
-	started   bool                           // Run was called
-	informers []*factory.Informer            // the factory is one user of each
-	handlers  map[*untyped.Registration]bool // of AddHandler, until Close
+	started   bool                      // Run was called
+	informers []*factory.Shared         // the factory is one user of each
+	handlers  map[*untyped.Handler]bool // of AddHandler, until Close
 	indexes   []addedIndex
 }
 
 // addedIndex is an index of Informer.AddIndex.
 type addedIndex struct {
-	informer *factory.Informer
+	informer *factory.Shared
 	name     string
 }
 
@@ -58,7 +58,7 @@ func NewFactory(client *kube.Client, o Options) *Factory {
 		shared:   factory.New(client, o.Logger),
 		options:  o,
 		stopped:  make(chan struct{}),
-		handlers: map[*untyped.Registration]bool{},
+		handlers: map[*untyped.Handler]bool{},
 	}
 }
 
@@ -118,7 +118,7 @@ func (f *Factory) isStopped() bool {
 }
 
 // acquire returns a shared informer, which the factory uses until the end of Run.
-func (f *Factory) acquire(kind kube.Kind, o kube.SourceOptions, rule factory.Rule) (*factory.Informer, error) {
+func (f *Factory) acquire(kind kube.Kind, o kube.SourceOptions, rule factory.Rule) (*factory.Shared, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.isStopped() {

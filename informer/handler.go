@@ -120,7 +120,7 @@ func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
 // Registration is a handler that was added. Its methods are safe for concurrent use.
 type Registration struct {
 	factory *Factory
-	untyped *untyped.Registration
+	untyped *untyped.Handler
 }
 
 // Close removes the handler and drops its waiting events. It does not wait for a running call: see Done.

@@ -38,7 +38,7 @@ var (
 
 // Informer is a shared informer for objects of the Go type T. It is safe for concurrent use.
 type Informer[T any] struct {
-	shared  *factory.Informer
+	shared  *factory.Shared
 	factory *Factory
 	decodes decoded.Cache
 }
@@ -287,4 +287,4 @@ func (x *Index[T]) list(ctx context.Context, value string, decode decodeFunc[T])
 }
 
 // Internal returns the untyped informer. Unstable: it is for Hark's own packages.
-func (i *Informer[T]) Internal() *factory.Informer { return i.shared }
+func (i *Informer[T]) Internal() *factory.Shared { return i.shared }

@@ -77,7 +77,7 @@ type harkCache struct {
 	isStarted atomic.Bool
 
 	mu        sync.Mutex
-	informers []*dropin.Informer // until their Run returns
+	informers []*dropin.SharedIndexInformer // until their Run returns
 	failed    map[schema.GroupVersionKind]failedKind
 }
 
@@ -118,7 +118,7 @@ func (c *harkCache) newInformer(lw toolscache.ListerWatcher, example runtime.Obj
 	}
 	direct := dropin.Direct{ListerWatcherWithContext: toolscache.ToListerWatcherWithContext(lw), Kind: c.kindOf(example)}
 	made := newInformer(direct, example, resync, indexers)
-	i, isHarks := made.(*dropin.Informer)
+	i, isHarks := made.(*dropin.SharedIndexInformer)
 	if !isHarks {
 		log.Log.WithName("harkctrl").Info("Cache.NewInformer has not returned Hark's informer, so this kind is cached as before; "+
 			"return the result of clientgo.NewSharedIndexInformer", "kind", direct.Kind.GVK.String())
@@ -148,17 +148,17 @@ func (c *harkCache) kindOf(example runtime.Object) kube.Kind {
 
 // cachedInformer is an informer as the stock cache has it.
 type cachedInformer struct {
-	*dropin.Informer
+	*dropin.SharedIndexInformer
 	cache *harkCache
 }
 
 // RunWithContext implements toolscache.SharedInformer.
 func (i *cachedInformer) RunWithContext(ctx context.Context) {
-	i.Informer.RunWithContext(ctx)
+	i.SharedIndexInformer.RunWithContext(ctx)
 	c := i.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.informers = slices.DeleteFunc(c.informers, (*dropin.Informer).IsStopped)
+	c.informers = slices.DeleteFunc(c.informers, (*dropin.SharedIndexInformer).IsStopped)
 }
 
 // NeedLeaderElection makes a manager treat this cache like the stock one.

@@ -39,7 +39,7 @@ func metadataOf(gvk schema.GroupVersionKind) *metav1.PartialObjectMetadata {
 }
 
 // contentOptions ask for the objects of an informer in JSON, which suits each Go type.
-func contentOptions(i *dropin.Informer) kube.SourceOptions {
+func contentOptions(i *dropin.SharedIndexInformer) kube.SourceOptions {
 	o := i.Selection().Options()
 	o.JSON = true
 	return o

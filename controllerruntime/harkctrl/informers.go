@@ -75,7 +75,7 @@ func (c *harkCache) describeInformers() (all []observe.Informer) {
 	return all
 }
 
-func describeInformer(i *dropin.Informer) observe.Informer {
+func describeInformer(i *dropin.SharedIndexInformer) observe.Informer {
 	options := i.Selection().Options()
 	options.AllowStale = true
 	return observe.Informer{Name: i.Name(), Kind: i.Kind(), Options: options, InformerStatus: i.Status(), All: i.Core().Store().All()}

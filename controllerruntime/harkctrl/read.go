@@ -42,7 +42,7 @@ func (c *harkCache) Get(ctx context.Context, key client.ObjectKey, into client.O
 	return nil
 }
 
-func (c *harkCache) get(r *run, i *dropin.Informer, key client.ObjectKey, into client.Object, o *client.GetOptions) (isDone bool) {
+func (c *harkCache) get(r *run, i *dropin.SharedIndexInformer, key client.ObjectKey, into client.Object, o *client.GetOptions) (isDone bool) {
 	object := i.Get(watch.Key(key))
 	if object == nil {
 		return false
@@ -58,7 +58,7 @@ func (c *harkCache) get(r *run, i *dropin.Informer, key client.ObjectKey, into c
 }
 
 // valueOf returns what a read gets for an object, or nil if a transform has made that no runtime.Object.
-func valueOf(i *dropin.Informer, gvk schema.GroupVersionKind, object *watch.Object, isShared bool) runtime.Object {
+func valueOf(i *dropin.SharedIndexInformer, gvk schema.GroupVersionKind, object *watch.Object, isShared bool) runtime.Object {
 	if isShared {
 		value, _ := i.Read(object).(runtime.Object)
 		return value
@@ -104,7 +104,7 @@ func setItems(into client.ObjectList, items []runtime.Object) error {
 	return nil
 }
 
-func (c *harkCache) list(r *run, informers []*dropin.Informer, gvk schema.GroupVersionKind, terms []informer.Term, o *client.ListOptions) (items []runtime.Object, isDone bool) {
+func (c *harkCache) list(r *run, informers []*dropin.SharedIndexInformer, gvk schema.GroupVersionKind, terms []informer.Term, o *client.ListOptions) (items []runtime.Object, isDone bool) {
 	for _, i := range informers {
 		left := max(int(o.Limit)-len(items), 0)
 		if o.Limit > 0 && left == 0 {

@@ -251,7 +251,7 @@ func (o *observedController) forgetIfGone(k watch.Key) {
 	}
 }
 
-func (o *observedController) reportChange(i *dropin.Informer, e informer.Event) {
+func (o *observedController) reportChange(i *dropin.SharedIndexInformer, e informer.Event) {
 	if o == nil {
 		return
 	}
@@ -264,7 +264,7 @@ func (o *observedController) reportChange(i *dropin.Informer, e informer.Event) 
 }
 
 // noteReaders must be followed by a request for each reader.
-func (o *observedController) noteReaders(i *dropin.Informer, e informer.Event, readers []controller.Key) {
+func (o *observedController) noteReaders(i *dropin.SharedIndexInformer, e informer.Event, readers []controller.Key) {
 	if o == nil || o.versions == nil {
 		return
 	}

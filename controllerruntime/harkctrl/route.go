@@ -26,13 +26,13 @@ import (
 
 const routeName = "%route"
 
-type routeError struct{ informer *dropin.Informer }
+type routeError struct{ informer *dropin.SharedIndexInformer }
 
 func (routeError) Error() string { return "harkctrl: " + routeName + " is no name of an object" }
 
 // informerFor returns the synced informer of a kind in a namespace, or nil if the cache lacks the namespace or the
 // informer is not Hark's. The errors are those of the stock cache's Get.
-func (c *harkCache) informerFor(ctx context.Context, example client.Object, namespace string) (*dropin.Informer, error) {
+func (c *harkCache) informerFor(ctx context.Context, example client.Object, namespace string) (*dropin.SharedIndexInformer, error) {
 	err := c.Cache.Get(ctx, client.ObjectKey{Namespace: namespace, Name: routeName}, example)
 	if route, isFound := errors.AsType[routeError](err); isFound {
 		return route.informer, nil
@@ -47,12 +47,12 @@ func (c *harkCache) informerFor(ctx context.Context, example client.Object, name
 
 // GetIndexer implements toolscache.SharedIndexInformer.
 func (i *cachedInformer) GetIndexer() toolscache.Indexer {
-	return routingIndexer{i.Informer.GetIndexer(), i.Informer}
+	return routingIndexer{i.SharedIndexInformer.GetIndexer(), i.Informer}
 }
 
 type routingIndexer struct {
 	toolscache.Indexer
-	informer *dropin.Informer
+	informer *dropin.SharedIndexInformer
 }
 
 func (x routingIndexer) GetByKey(key string) (item any, exists bool, err error) {
@@ -63,7 +63,7 @@ func (x routingIndexer) GetByKey(key string) (item any, exists bool, err error) 
 }
 
 // informersFor is like informerFor for a list, for which "" means all namespaces. It returns none if one is not Hark's.
-func (c *harkCache) informersFor(ctx context.Context, gvk schema.GroupVersionKind, example client.Object, namespace string) (all []*dropin.Informer, err error) {
+func (c *harkCache) informersFor(ctx context.Context, gvk schema.GroupVersionKind, example client.Object, namespace string) (all []*dropin.SharedIndexInformer, err error) {
 	namespaces := []string{namespace}
 	if named := c.namespacesOf(gvk); namespace == "" && len(named) > 0 {
 		namespaces = slices.Collect(maps.Keys(named))
@@ -113,9 +113,9 @@ func (c *harkCache) sharesObjects(gvk schema.GroupVersionKind, namespace string)
 
 // partsOf returns Hark's informers behind a result of GetInformer, which may have one for each namespace. That passes
 // indexers on to each of them, and they answer routeName by calling its function with themselves.
-func partsOf(all cache.Informer) (parts []*dropin.Informer) {
+func partsOf(all cache.Informer) (parts []*dropin.SharedIndexInformer) {
 	_ = all.AddIndexers(toolscache.Indexers{routeName: func(part any) ([]string, error) { // only a foreign informer fails
-		if i, isHarks := part.(*dropin.Informer); isHarks {
+		if i, isHarks := part.(*dropin.SharedIndexInformer); isHarks {
 			parts = append(parts, i)
 		}
 		return nil, nil
@@ -126,8 +126,8 @@ func partsOf(all cache.Informer) (parts []*dropin.Informer) {
 // AddIndexers implements toolscache.SharedIndexInformer.
 func (i *cachedInformer) AddIndexers(indexers toolscache.Indexers) error {
 	if report := indexers[routeName]; report != nil {
-		_, err := report(i.Informer)
+		_, err := report(i.SharedIndexInformer)
 		return err
 	}
-	return i.Informer.AddIndexers(indexers)
+	return i.SharedIndexInformer.AddIndexers(indexers)
 }

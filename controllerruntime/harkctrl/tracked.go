@@ -35,14 +35,14 @@ func runOf(ctx context.Context) *run {
 }
 
 // noteRead lets the run hide the values of objects in its error, if they are Secrets.
-func (r *run) noteRead(i *dropin.Informer, objects ...*watch.Object) {
+func (r *run) noteRead(i *dropin.SharedIndexInformer, objects ...*watch.Object) {
 	if r != nil && r.secrets != nil {
 		r.secrets.Add(new(i.Kind()), objects...)
 	}
 }
 
 // recordGet and recordList must come before the read, so that no change is lost. The informer may be nil.
-func (r *run) recordGet(c *harkCache, i *dropin.Informer, key client.ObjectKey) reads.Record {
+func (r *run) recordGet(c *harkCache, i *dropin.SharedIndexInformer, key client.ObjectKey) reads.Record {
 	tracked := r.track(c, i)
 	if tracked == nil {
 		return reads.Record{}
@@ -54,7 +54,7 @@ func (r *run) recordGet(c *harkCache, i *dropin.Informer, key client.ObjectKey) 
 	return tracked.reads.RecordGet(r.reads, name)
 }
 
-func (r *run) recordList(c *harkCache, i *dropin.Informer, o *client.ListOptions) reads.Record {
+func (r *run) recordList(c *harkCache, i *dropin.SharedIndexInformer, o *client.ListOptions) reads.Record {
 	tracked := r.track(c, i)
 	if tracked == nil {
 		return reads.Record{}
@@ -63,7 +63,7 @@ func (r *run) recordList(c *harkCache, i *dropin.Informer, o *client.ListOptions
 }
 
 // nameIn drops the namespace for a kind that has none, as the stock cache does.
-func nameIn(i *dropin.Informer, key client.ObjectKey) watch.Key {
+func nameIn(i *dropin.SharedIndexInformer, key client.ObjectKey) watch.Key {
 	if !i.Selection().Namespaced() {
 		key.Namespace = ""
 	}
@@ -71,7 +71,7 @@ func nameIn(i *dropin.Informer, key client.ObjectKey) watch.Key {
 }
 
 // track returns nil unless the reads of an informer's kind are tracked.
-func (r *run) track(c *harkCache, i *dropin.Informer) *trackedInformer {
+func (r *run) track(c *harkCache, i *dropin.SharedIndexInformer) *trackedInformer {
 	if r == nil || i == nil {
 		return nil
 	}
@@ -100,16 +100,16 @@ func (w *Wrapper) forgetStoppedInformers() {
 
 // trackedInformer is an informer whose changes reconcile their readers. It implements reads.Stores.
 type trackedInformer struct {
-	informer      *dropin.Informer
+	informer      *dropin.SharedIndexInformer
 	reads         *reads.Kind
 	indexes       sync.Map // the *reads.Index of each field
 	removeHandler func()
 }
 
-func (w *Wrapper) follow(c *harkCache, i *dropin.Informer) *trackedInformer {
+func (w *Wrapper) follow(c *harkCache, i *dropin.SharedIndexInformer) *trackedInformer {
 	t := &trackedInformer{informer: i}
 	content := listwatch.New(c.client, i.Kind(), contentOptions(i))
-	t.reads = w.tracker.AddKind(reads.KindOptions{Kind: new(i.Kind()), Stores: t, Informers: []*reads.Informer{{Informer: i.Core(), Content: content}}})
+	t.reads = w.tracker.AddKind(reads.KindOptions{Kind: new(i.Kind()), Stores: t, Informers: []*reads.Source{{Informer: i.Core(), Content: content}}})
 	queue := w.started.Load().queue
 	t.removeHandler = w.handle(i, func(e informer.Event) {
 		if e.Cause == watch.CauseInitial { // it is no change

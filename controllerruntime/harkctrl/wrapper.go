@@ -63,7 +63,7 @@ type Wrapper struct {
 	// started is set once, when the controller starts its sources.
 	started atomic.Pointer[startedSource]
 	// primary has the informers of For. It is set once, and stays nil while the server lacks the kind.
-	primary atomic.Pointer[[]*dropin.Informer]
+	primary atomic.Pointer[[]*dropin.SharedIndexInformer]
 
 	// stopped is closed when the controller stops.
 	stopped chan struct{}
@@ -72,7 +72,7 @@ type Wrapper struct {
 	attaching sync.Once
 
 	mu       sync.Mutex
-	followed map[*dropin.Informer]*trackedInformer
+	followed map[*dropin.SharedIndexInformer]*trackedInformer
 }
 
 type requestQueue = clientqueue.TypedRateLimitingInterface[reconcile.Request]
@@ -97,7 +97,7 @@ func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper,
 	o.Name = cmp.Or(o.Name, strings.ToLower(kind.Kind))
 	w := &Wrapper{
 		reconciler: r, manager: mgr, options: o, kind: kind, isOnDemand: map[schema.GroupKind]bool{},
-		tracker: reads.New(nil), followed: map[*dropin.Informer]*trackedInformer{}, stopped: make(chan struct{}),
+		tracker: reads.New(nil), followed: map[*dropin.SharedIndexInformer]*trackedInformer{}, stopped: make(chan struct{}),
 	}
 	for at, example := range slices.Concat(o.Reads, o.OnDemand) {
 		gvk, err := apiutil.GVKForObject(example, mgr.GetScheme())
@@ -200,7 +200,7 @@ func (w *Wrapper) findPrimary(ctx context.Context) error {
 }
 
 // handle adds a handler to an informer until the controller stops, or remove is called.
-func (w *Wrapper) handle(i *dropin.Informer, handler func(informer.Event)) (remove func()) {
+func (w *Wrapper) handle(i *dropin.SharedIndexInformer, handler func(informer.Event)) (remove func()) {
 	added, err := i.Core().Handle(handler, informer.HandlerOptions{Name: w.options.Name, MaxPending: delta.Unbounded})
 	if err != nil { // the informer has stopped, and has no further events
 		return func() {}
@@ -212,10 +212,12 @@ func (w *Wrapper) handle(i *dropin.Informer, handler func(informer.Event)) (remo
 	}
 }
 
-func (w *Wrapper) primaryInformers() []*dropin.Informer { return ptr.Deref(w.primary.Load(), nil) }
+func (w *Wrapper) primaryInformers() []*dropin.SharedIndexInformer {
+	return ptr.Deref(w.primary.Load(), nil)
+}
 
 func (w *Wrapper) forgetIfGone(name watch.Key) {
-	mayHave := func(i *dropin.Informer) bool {
+	mayHave := func(i *dropin.SharedIndexInformer) bool {
 		isSynced := i.HasSynced()
 		_, exists := i.Core().Store().Get(name)
 		return exists || !isSynced

@@ -33,8 +33,8 @@ type Source struct {
 	// Read is a note for observers: see observe.Cause.
 	Read bool
 
-	resource string                 // of the keys of its objects
-	handler  *informer.Registration // nil without Map, and before the sync; set before any goroutine reads it
+	resource string            // of the keys of its objects
+	handler  *informer.Handler // nil without Map, and before the sync; set before any goroutine reads it
 	// stopNotifying ends the additions to partTable.changes.
 	stopNotifying func()
 	references    references

@@ -46,7 +46,7 @@ var (
 
 // accept returns what the store keeps of a value that has arrived: the result of the transform, with the UID and the
 // version of the server.
-func (i *Informer) accept(value any) (object *watch.Object, err error) {
+func (i *SharedIndexInformer) accept(value any) (object *watch.Object, err error) {
 	i.callbacks.lock()
 	defer i.callbacks.unlock()
 	defer utilruntime.HandleCrash()
@@ -55,7 +55,7 @@ func (i *Informer) accept(value any) (object *watch.Object, err error) {
 	return object, err
 }
 
-func (i *Informer) transformAndEncode(value any) (*watch.Object, error) {
+func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, error) {
 	sent, err := meta.Accessor(value)
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (i *Informer) transformAndEncode(value any) (*watch.Object, error) {
 }
 
 // encode returns the stored form of a value. Its indexes and handlers get the value itself, if they come soon.
-func (i *Informer) encode(header metav1.ObjectMeta, value any) *watch.Object {
+func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch.Object {
 	e := &i.encoder
 	var encoded *wire.Object
 	if e.canEncode(value) {
@@ -118,7 +118,7 @@ func (e *encoder) canEncode(value any) bool {
 	return e.codec != nil && reflect.TypeOf(value) == e.pointer
 }
 
-func (i *Informer) logDecoded(reason string) {
+func (i *SharedIndexInformer) logDecoded(reason string) {
 	if !i.encoder.hasLogged {
 		i.encoder.hasLogged = true
 		i.logger().Info("An object stays decoded as in client-go, so it saves no memory; further ones are not logged", "reason", reason)

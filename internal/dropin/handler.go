@@ -17,17 +17,17 @@ import (
 )
 
 // AddEventHandler implements cache.SharedInformer.
-func (i *Informer) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEventHandlerRegistration, error) {
+func (i *SharedIndexInformer) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEventHandlerRegistration, error) {
 	return i.AddEventHandlerWithOptions(h, cache.HandlerOptions{})
 }
 
 // AddEventHandlerWithResyncPeriod implements cache.SharedInformer.
-func (i *Informer) AddEventHandlerWithResyncPeriod(h cache.ResourceEventHandler, period time.Duration) (cache.ResourceEventHandlerRegistration, error) {
+func (i *SharedIndexInformer) AddEventHandlerWithResyncPeriod(h cache.ResourceEventHandler, period time.Duration) (cache.ResourceEventHandlerRegistration, error) {
 	return i.AddEventHandlerWithOptions(h, cache.HandlerOptions{ResyncPeriod: &period})
 }
 
 // AddEventHandlerWithOptions implements cache.SharedInformer.
-func (i *Informer) AddEventHandlerWithOptions(h cache.ResourceEventHandler, o cache.HandlerOptions) (cache.ResourceEventHandlerRegistration, error) {
+func (i *SharedIndexInformer) AddEventHandlerWithOptions(h cache.ResourceEventHandler, o cache.HandlerOptions) (cache.ResourceEventHandlerRegistration, error) {
 	log := ptr.Deref(o.Logger, klog.Background())
 	handle := func(e informer.Event) {
 		defer utilruntime.HandleCrashWithLogger(log)
@@ -41,7 +41,7 @@ func (i *Informer) AddEventHandlerWithOptions(h cache.ResourceEventHandler, o ca
 }
 
 // resyncFor returns a handler's period of resyncs by client-go's rules, or 0 for none.
-func (i *Informer) resyncFor(o cache.HandlerOptions) time.Duration {
+func (i *SharedIndexInformer) resyncFor(o cache.HandlerOptions) time.Duration {
 	period := ptr.Deref(o.ResyncPeriod, i.resync)
 	if period <= 0 || i.resync <= 0 {
 		return 0
@@ -49,7 +49,7 @@ func (i *Informer) resyncFor(o cache.HandlerOptions) time.Duration {
 	return max(period, time.Second)
 }
 
-func (i *Informer) deliver(h cache.ResourceEventHandler, e informer.Event) {
+func (i *SharedIndexInformer) deliver(h cache.ResourceEventHandler, e informer.Event) {
 	object := i.Share(e.Object())
 	switch {
 	case e.Type == watch.EventAdded:
@@ -72,7 +72,7 @@ func crash(p *informer.PanicError) {
 }
 
 // RemoveEventHandler implements cache.SharedInformer.
-func (i *Informer) RemoveEventHandler(handle cache.ResourceEventHandlerRegistration) error {
+func (i *SharedIndexInformer) RemoveEventHandler(handle cache.ResourceEventHandlerRegistration) error {
 	r, ok := handle.(*registration)
 	if !ok {
 		return fmt.Errorf("%T is no registration of this informer", handle)
@@ -85,8 +85,8 @@ func (i *Informer) RemoveEventHandler(handle cache.ResourceEventHandlerRegistrat
 
 // registration implements cache.ResourceEventHandlerRegistration.
 type registration struct {
-	informer *Informer
-	handler  *informer.Registration
+	informer *SharedIndexInformer
+	handler  *informer.Handler
 }
 
 func (r *registration) HasSynced() bool { return chans.IsClosed(r.handler.Synced()) }

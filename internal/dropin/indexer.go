@@ -17,20 +17,20 @@ import (
 )
 
 // GetStore implements cache.SharedInformer.
-func (i *Informer) GetStore() cache.Store { return indexer{i} }
+func (i *SharedIndexInformer) GetStore() cache.Store { return indexer{i} }
 
 // GetIndexer implements cache.SharedIndexInformer.
-func (i *Informer) GetIndexer() cache.Indexer { return indexer{i} }
+func (i *SharedIndexInformer) GetIndexer() cache.Indexer { return indexer{i} }
 
 // AddIndexers implements cache.SharedIndexInformer.
-func (i *Informer) AddIndexers(indexers cache.Indexers) error {
+func (i *SharedIndexInformer) AddIndexers(indexers cache.Indexers) error {
 	if i.IsStopped() {
 		return errors.New("indexer was not added because it has stopped already")
 	}
 	return indexer{i}.AddIndexers(indexers)
 }
 
-func (i *Informer) indexFunc(name string) (cache.IndexFunc, error) {
+func (i *SharedIndexInformer) indexFunc(name string) (cache.IndexFunc, error) {
 	if f := (indexer{i}).GetIndexers()[name]; f != nil {
 		return f, nil
 	}
@@ -39,7 +39,7 @@ func (i *Informer) indexFunc(name string) (cache.IndexFunc, error) {
 
 // IndexValues calls the function of an index for an object. The error says that there is no such index, or that the
 // function has failed or panicked.
-func (i *Informer) IndexValues(name string, object *watch.Object) ([]string, error) {
+func (i *SharedIndexInformer) IndexValues(name string, object *watch.Object) ([]string, error) {
 	f, err := i.indexFunc(name)
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (i *Informer) IndexValues(name string, object *watch.Object) ([]string, err
 	return i.callIndexFunc(f, i.Share(object))
 }
 
-func (i *Informer) callIndexFunc(f cache.IndexFunc, value any) (values []string, err error) {
+func (i *SharedIndexInformer) callIndexFunc(f cache.IndexFunc, value any) (values []string, err error) {
 	i.callbacks.lock()
 	defer i.callbacks.unlock()
 	defer func() {
@@ -59,7 +59,7 @@ func (i *Informer) callIndexFunc(f cache.IndexFunc, value any) (values []string,
 }
 
 // indexer implements cache.Indexer.
-type indexer struct{ informer *Informer }
+type indexer struct{ informer *SharedIndexInformer }
 
 func (x indexer) GetIndexers() cache.Indexers {
 	x.informer.mu.Lock()

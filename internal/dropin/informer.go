@@ -23,8 +23,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Informer implements cache.SharedIndexInformer. It is safe for concurrent use.
-type Informer struct {
+// SharedIndexInformer implements cache.SharedIndexInformer. It is safe for concurrent use.
+type SharedIndexInformer struct {
 	core      *informer.Informer
 	source    *source
 	example   runtime.Object
@@ -51,11 +51,11 @@ type Informer struct {
 	bookmark     bookmark
 }
 
-var _ cache.SharedIndexInformer = (*Informer)(nil)
+var _ cache.SharedIndexInformer = (*SharedIndexInformer)(nil)
 
 // New is like cache.NewSharedIndexInformer. The informer shows the writes of the process only if lw is a Direct.
-func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers) *Informer {
-	i := &Informer{
+func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers) *SharedIndexInformer {
+	i := &SharedIndexInformer{
 		example: example, resync: resync, values: new(decoded.Values), log: klog.Background(), indexers: cache.Indexers{},
 		mutations: cache.NewCacheMutationDetector(fmt.Sprintf("%T", example)),
 	}
@@ -79,13 +79,15 @@ func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, i
 }
 
 // RequireNamespace treats an object of another namespace like one that cannot be decoded. "" allows all. Call it before Run.
-func (i *Informer) RequireNamespace(namespace string) { i.namespace = namespace }
+func (i *SharedIndexInformer) RequireNamespace(namespace string) { i.namespace = namespace }
 
 // Run implements cache.SharedInformer.
-func (i *Informer) Run(stop <-chan struct{}) { i.RunWithContext(wait.ContextForChannel(stop)) }
+func (i *SharedIndexInformer) Run(stop <-chan struct{}) {
+	i.RunWithContext(wait.ContextForChannel(stop))
+}
 
 // RunWithContext implements cache.SharedInformer.
-func (i *Informer) RunWithContext(ctx context.Context) {
+func (i *SharedIndexInformer) RunWithContext(ctx context.Context) {
 	log := klog.FromContext(ctx)
 	err := i.beforeStart(func() {
 		i.isStarted = true
@@ -103,7 +105,7 @@ func (i *Informer) RunWithContext(ctx context.Context) {
 }
 
 // beforeStart calls set under the lock, or returns an error if the informer has started.
-func (i *Informer) beforeStart(set func()) error {
+func (i *SharedIndexInformer) beforeStart(set func()) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.isStarted {
@@ -114,25 +116,25 @@ func (i *Informer) beforeStart(set func()) error {
 }
 
 // SetTransform implements cache.SharedInformer.
-func (i *Informer) SetTransform(transform cache.TransformFunc) error {
+func (i *SharedIndexInformer) SetTransform(transform cache.TransformFunc) error {
 	return i.beforeStart(func() { i.transform = transform })
 }
 
 // SetWatchErrorHandler implements cache.SharedInformer.
-func (i *Informer) SetWatchErrorHandler(handler cache.WatchErrorHandler) error {
+func (i *SharedIndexInformer) SetWatchErrorHandler(handler cache.WatchErrorHandler) error {
 	return i.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) { handler(r, err) })
 }
 
 // SetWatchErrorHandlerWithContext implements cache.SharedInformer.
-func (i *Informer) SetWatchErrorHandlerWithContext(handler cache.WatchErrorHandlerWithContext) error {
+func (i *SharedIndexInformer) SetWatchErrorHandlerWithContext(handler cache.WatchErrorHandlerWithContext) error {
 	return i.beforeStart(func() { i.onWatchError = handler })
 }
 
 // HasSynced implements cache.SharedInformer.
-func (i *Informer) HasSynced() bool { return chans.IsClosed(i.core.Synced()) }
+func (i *SharedIndexInformer) HasSynced() bool { return chans.IsClosed(i.core.Synced()) }
 
 // HasSyncedChecker implements cache.SharedInformer.
-func (i *Informer) HasSyncedChecker() cache.DoneChecker {
+func (i *SharedIndexInformer) HasSyncedChecker() cache.DoneChecker {
 	return doneChecker{fmt.Sprintf("SharedIndexInformer %T", i.example), i.core.Synced()}
 }
 
@@ -145,31 +147,31 @@ func (c doneChecker) Name() string          { return c.name }
 func (c doneChecker) Done() <-chan struct{} { return c.done }
 
 // LastSyncResourceVersion implements cache.SharedInformer.
-func (i *Informer) LastSyncResourceVersion() string { return i.core.Version() }
+func (i *SharedIndexInformer) LastSyncResourceVersion() string { return i.core.Version() }
 
 // IsStopped implements cache.SharedInformer.
-func (i *Informer) IsStopped() bool { return chans.IsClosed(i.core.Stopped()) }
+func (i *SharedIndexInformer) IsStopped() bool { return chans.IsClosed(i.core.Stopped()) }
 
 // GetController implements cache.SharedInformer.
-func (i *Informer) GetController() cache.Controller { return idleController{i} }
+func (i *SharedIndexInformer) GetController() cache.Controller { return idleController{i} }
 
 // idleController cannot run its informer, like that of client-go.
-type idleController struct{ *Informer }
+type idleController struct{ *SharedIndexInformer }
 
 func (idleController) Run(<-chan struct{})            {}
 func (idleController) RunWithContext(context.Context) {}
 
 // Core returns the informer below, whose objects Share decodes. Do not run it.
-func (i *Informer) Core() *informer.Informer { return i.core }
+func (i *SharedIndexInformer) Core() *informer.Informer { return i.core }
 
 // Selection returns what the informer watches, as far as that is known.
-func (i *Informer) Selection() *listwatch.Selection { return i.selection.Load() }
+func (i *SharedIndexInformer) Selection() *listwatch.Selection { return i.selection.Load() }
 
 // Kind returns the kind of the Selection.
-func (i *Informer) Kind() kube.Kind { return i.Selection().Kind() }
+func (i *SharedIndexInformer) Kind() kube.Kind { return i.Selection().Kind() }
 
 // Name returns the name of the Selection, or else that of the Go type.
-func (i *Informer) Name() string {
+func (i *SharedIndexInformer) Name() string {
 	if i.Kind().GVR.Empty() {
 		return fmt.Sprintf("%T", i.example)
 	}
@@ -177,7 +179,7 @@ func (i *Informer) Name() string {
 }
 
 // Status returns the current state. Objects of a kind or version that the server no longer has count as stale.
-func (i *Informer) Status() watch.InformerStatus {
+func (i *SharedIndexInformer) Status() watch.InformerStatus {
 	s := i.core.Status()
 	isMissing := s.Reflector.Reason != nil && s.Reflector.Reason.Type == watch.ErrorNotFound
 	if isMissing && s.Objects > 0 {
@@ -186,7 +188,7 @@ func (i *Informer) Status() watch.InformerStatus {
 	return s
 }
 
-func (i *Informer) logger() klog.Logger {
+func (i *SharedIndexInformer) logger() klog.Logger {
 	i.mu.Lock()
 	log := i.log
 	i.mu.Unlock()
@@ -194,7 +196,7 @@ func (i *Informer) logger() klog.Logger {
 }
 
 // logStale logs when the cache has become stale, or is no longer.
-func (i *Informer) logStale() {
+func (i *SharedIndexInformer) logStale() {
 	status := i.Status().Reflector
 	if wasStale := i.isStale.Swap(status.Stale); wasStale == status.Stale {
 		return

@@ -13,7 +13,7 @@ import (
 )
 
 // Get returns the object of a key, or nil.
-func (i *Informer) Get(k watch.Key) *watch.Object {
+func (i *SharedIndexInformer) Get(k watch.Key) *watch.Object {
 	i.ownWrites.await(k)
 	object, _ := i.core.Store().Get(k)
 	return object
@@ -21,7 +21,7 @@ func (i *Informer) Get(k watch.Key) *watch.Object {
 
 // Select returns the objects that match all terms and a selector, in no particular order. The selector may be nil, and
 // the limit 0 means none. Select returns an error if the index of a term does not exist.
-func (i *Informer) Select(terms []informer.Term, selector labels.Selector, limit int) ([]*watch.Object, error) {
+func (i *SharedIndexInformer) Select(terms []informer.Term, selector labels.Selector, limit int) ([]*watch.Object, error) {
 	for _, t := range terms {
 		if _, err := i.indexFunc(t.Index); err != nil {
 			return nil, err
@@ -46,7 +46,7 @@ func (i *Informer) Select(terms []informer.Term, selector labels.Selector, limit
 }
 
 // Read returns the shared value of an object for a read without a copy. It stays decoded while such reads go on.
-func (i *Informer) Read(object *watch.Object) any {
+func (i *SharedIndexInformer) Read(object *watch.Object) any {
 	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
 		return value
 	}
@@ -55,7 +55,7 @@ func (i *Informer) Read(object *watch.Object) any {
 }
 
 // Share returns the shared value of an object for a handler or an index.
-func (i *Informer) Share(object *watch.Object) any {
+func (i *SharedIndexInformer) Share(object *watch.Object) any {
 	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
 		return value
 	}
@@ -64,14 +64,14 @@ func (i *Informer) Share(object *watch.Object) any {
 }
 
 // decodeShared is a decoded.DecodeFunc that never fails.
-func (i *Informer) decodeShared(object *watch.Object) (any, error) {
+func (i *SharedIndexInformer) decodeShared(object *watch.Object) (any, error) {
 	value := flat.Value((*wire.Object)(object))
 	i.mutations.AddObject(value)
 	return value, nil
 }
 
 // Copy returns a value that the caller may modify, unless a transform has made it no runtime.Object.
-func (i *Informer) Copy(object *watch.Object) any {
+func (i *SharedIndexInformer) Copy(object *watch.Object) any {
 	shared := flat.Unwrap((*wire.Object)(object))
 	if shared == nil {
 		shared = i.values.Peek(object)

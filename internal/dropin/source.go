@@ -50,7 +50,7 @@ func (d Direct) Watch(o metav1.ListOptions) (apiwatch.Interface, error) {
 
 // source implements protocol.Source. Only the reflector's goroutine calls its methods.
 type source struct {
-	informer  *Informer
+	informer  *SharedIndexInformer
 	lw        cache.ListerWatcherWithContext
 	kind      kube.Kind // as far as it is known without a request
 	isDirect  bool
@@ -62,7 +62,7 @@ type source struct {
 	standIn *cache.Reflector
 }
 
-func newSource(i *Informer, lw cache.ListerWatcher) *source {
+func newSource(i *SharedIndexInformer, lw cache.ListerWatcher) *source {
 	direct, isDirect := lw.(Direct)
 	s := &source{informer: i, lw: cache.ToListerWatcherWithContext(lw), kind: direct.Kind, isDirect: isDirect}
 	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) && !watchlist.DoesClientNotSupportWatchListSemantics(lw)

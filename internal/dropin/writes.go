@@ -18,7 +18,7 @@ import (
 // writer only queues it for a goroutine of the informer, and a reader waits for that unless it is blocked. A response
 // that lacks the new state is left to the watch.
 type ownWrites struct {
-	informer *Informer
+	informer *SharedIndexInformer
 	added    chan struct{} // has a value after queue has grown
 	logOnce  sync.Once
 

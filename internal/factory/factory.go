@@ -28,8 +28,8 @@ type Factory struct {
 	log    *slog.Logger
 
 	mu        sync.Mutex
-	informers map[identity]*Informer // each has at least one user
-	scopes    map[Rule]*sharedScope  // each has at least one user
+	informers map[identity]*Shared  // each has at least one user
+	scopes    map[Rule]*sharedScope // each has at least one user
 }
 
 // identity is equal for users that can share an informer.
@@ -41,7 +41,7 @@ type identity struct {
 
 // New returns a factory. It logs the failures of watches and handlers.
 func New(client *kube.Client, log *slog.Logger) *Factory {
-	return &Factory{client: client, log: log, informers: map[identity]*Informer{}, scopes: map[Rule]*sharedScope{}}
+	return &Factory{client: client, log: log, informers: map[identity]*Shared{}, scopes: map[Rule]*sharedScope{}}
 }
 
 // Client returns the client of all informers.
@@ -49,17 +49,17 @@ func (f *Factory) Client() *kube.Client { return f.client }
 
 // Acquire returns the informer of a kind and selection, and counts one more user. The user must call Release once. A
 // cluster-scoped kind ignores the rule.
-func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions, r Rule) *Informer {
+func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions, r Rule) *Shared {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.acquire(identityOf(kind, o, r))
 }
 
 // acquire counts one more user of an informer. The caller holds mu.
-func (f *Factory) acquire(id identity) *Informer {
+func (f *Factory) acquire(id identity) *Shared {
 	i := f.informers[id]
 	if i == nil {
-		i = newInformer(f, id)
+		i = newShared(f, id)
 		f.informers[id] = i
 	}
 	i.users++

@@ -84,7 +84,7 @@ func (r Rule) currentNames() (names []string, isNamed bool) {
 // sharedScope is the scope of one Rule. It runs from the Start of its first informer until the Release of its last.
 type sharedScope struct {
 	informer.Scope
-	selected *Informer // of the Namespaces, or nil without Rule.Selector; the scope is one of its users
+	selected *Shared // of the Namespaces, or nil without Rule.Selector; the scope is one of its users
 	running  sync.WaitGroup
 
 	// Factory.mu guards these fields.
@@ -148,5 +148,5 @@ func (f *Factory) releaseScope(r Rule) {
 	}
 }
 
-// Namespaces returns the informer of the Namespaces that Rule.Selector selects, or nil. It runs as long as i does.
-func (i *Informer) Namespaces() *Informer { return i.scope.selected }
+// Namespaces returns the informer of the Namespaces that Rule.Selector selects, or nil. It runs as long as s does.
+func (s *Shared) Namespaces() *Shared { return s.scope.selected }

@@ -12,13 +12,13 @@ import (
 
 // Candidates iterates over the objects of a namespace that match some terms. It leaves out most of those that lack a
 // controlling owner or the labels of some selectors, so the caller must check these. "" selects all.
-func (i *Informer) Candidates(namespace, ownerUID string, terms []informer.Term, selectors ...labels.Selector) iter.Seq[*watch.Object] {
+func (s *Shared) Candidates(namespace, ownerUID string, terms []informer.Term, selectors ...labels.Selector) iter.Seq[*watch.Object] {
 	if namespace != "" {
 		terms = append(slices.Clip(terms), informer.Term{Index: informer.NamespaceIndex, Values: []string{namespace}})
 	}
 	return func(yield func(*watch.Object) bool) {
-		narrow := i.selectorIndexes.Narrow(i.Informer, namespace, slices.Clip(terms), ownerUID, selectors...)
-		slices.Values(new(i.Store().Near(namespace)).Select(narrow, 0))(yield)
+		narrow := s.selectorIndexes.Narrow(s.Informer, namespace, slices.Clip(terms), ownerUID, selectors...)
+		slices.Values(new(s.Store().ForNamespace(namespace)).Select(narrow, 0))(yield)
 	}
 }
 

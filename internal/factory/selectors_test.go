@@ -43,7 +43,7 @@ func drawMap(random *rand.Rand, n int) *corev1.ConfigMap {
 }
 
 // withMaps runs a test with a synced informer of 1,200 ConfigMaps, without and with a scope.
-func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Informer, *rand.Rand)) {
+func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Shared, *rand.Rand)) {
 	set := informer.NewNamespaceSet("of the test")
 	set.Set(testNamespaces)
 	for _, rule := range []Rule{{}, {Set: set}} {
@@ -67,7 +67,7 @@ func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Informer, *
 }
 
 func TestCandidates_haveEachMatchOnce(t *testing.T) {
-	withMaps(t, func(t *testing.T, server *harktest.Server, i *Informer, random *rand.Rand) {
+	withMaps(t, func(t *testing.T, server *harktest.Server, i *Shared, random *rand.Rand) {
 		for range 300 {
 			must(0, server.Put(drawMap(random, random.IntN(1300))))
 			synctest.Wait()
@@ -99,7 +99,7 @@ func TestCandidates_haveEachMatchOnce(t *testing.T) {
 }
 
 func TestCandidates_comeFromTheSmallestIndex(t *testing.T) {
-	withMaps(t, func(t *testing.T, _ *harktest.Server, i *Informer, _ *rand.Rand) {
+	withMaps(t, func(t *testing.T, _ *harktest.Server, i *Shared, _ *rand.Rand) {
 		for _, c := range []struct {
 			namespace, owner, selector string
 			most, indexes              int

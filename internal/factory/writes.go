@@ -18,7 +18,7 @@ import (
 //   - The response shows the new state. The store gets it at once.
 //   - The watch is certain to bring it. Its readers wait for that.
 //   - Only the server knows it. Its readers wait for a small list: see confirm.go.
-type subscriber struct{ *Informer }
+type subscriber struct{ *Shared }
 
 // Resource implements writes.Subscriber.
 func (s subscriber) Resource() string { return s.Source.Kind().GVR.Resource }
@@ -126,7 +126,7 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 		version := (*wire.Object)(item).Version().Number()
 		selected, certain := s.Source.SelectsResponse(w, item)
 		changesGracePeriod := item.Deleting() && w.SetsGracePeriod
-		_, unreadable := s.Informer.Informer.Get(item.Key())
+		_, unreadable := s.Informer.Get(item.Key())
 		mayEnterLater := unreadable != nil && s.covers(item.Key()) // the lack of the item would prove nothing
 		switch {
 		case version == 0, !certain, changesGracePeriod, mayEnterLater:
@@ -171,8 +171,8 @@ func (s subscriber) askServer(w *writes.Write, described informer.Write, delay t
 	}
 	s.confirmations.start(doubt, id, delay, func(ctx context.Context) error {
 		if k.Name == "" && created != nil {
-			return s.Source.ReadCreated(ctx, s.Informer.Informer, k.Namespace, created.Labels)
+			return s.Source.ReadCreated(ctx, s.Informer, k.Namespace, created.Labels)
 		}
-		return s.Source.ReadThrough(ctx, s.Informer.Informer, k, deleted...)
+		return s.Source.ReadThrough(ctx, s.Informer, k, deleted...)
 	})
 }

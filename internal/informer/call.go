@@ -11,29 +11,29 @@ import (
 
 // run calls the handler for the events in its queue, until ctx ends or the handler is closed. If
 // the handler ends the goroutine by runtime.Goexit, as t.FailNow does, run starts another one.
-func (r *Registration) run(ctx context.Context) {
+func (h *Handler) run(ctx context.Context) {
 	returned := false
 	defer func() {
 		if !returned {
-			r.informer.running.Go(func() { r.run(ctx) })
+			h.informer.running.Go(func() { h.run(ctx) })
 		}
 	}()
 	for {
-		event, err := r.queue.Pop(ctx)
+		event, err := h.fifo.Pop(ctx)
 		switch {
 		case err != nil:
 			returned = true
 			return
 		case event.Type == "": // a mark
-			if event.Overflow && r.options.OnMissedChanges != nil && r.beginCall() {
-				r.options.OnMissedChanges()
-				r.endCall()
+			if event.Overflow && h.options.OnMissedChanges != nil && h.beginCall() {
+				h.options.OnMissedChanges()
+				h.endCall()
 			}
 			if event.Reached != nil {
 				close(event.Reached)
 			}
 		default:
-			r.callHandler(ctx, event)
+			h.callHandler(ctx, event)
 		}
 	}
 }
@@ -42,11 +42,11 @@ func (r *Registration) run(ctx context.Context) {
 var ErrGoexit = errors.New("runtime.Goexit was called")
 
 // callHandler calls the handler once, unless it is closed or ctx has ended. It reports a panic.
-func (r *Registration) callHandler(ctx context.Context, change delta.Event) {
-	if ctx.Err() != nil || !r.beginCall() {
+func (h *Handler) callHandler(ctx context.Context, change delta.Event) {
+	if ctx.Err() != nil || !h.beginCall() {
 		return
 	}
-	defer r.endCall()
+	defer h.endCall()
 	event := Event{
 		Type: change.Type, Key: change.Key, Old: (*watch.Object)(change.Old), New: (*watch.Object)(change.New),
 		Cause: change.Cause, FinalStateUnknown: change.FinalStateUnknown, Merged: change.Merged, Received: change.Received,
@@ -57,39 +57,39 @@ func (r *Registration) callHandler(ctx context.Context, change delta.Event) {
 			value = v
 		}
 		if value != nil {
-			r.reportPanic(event, value)
+			h.reportPanic(event, value)
 		}
 	}()
-	r.delivered.Add(1)
-	r.handle(event)
+	h.delivered.Add(1)
+	h.handle(event)
 	value = nil
 }
 
 // beginCall starts a call unless the handler is closed.
-func (r *Registration) beginCall() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.calling = !r.closed.Load()
-	return r.calling
+func (h *Handler) beginCall() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.calling = !h.closed.Load()
+	return h.calling
 }
 
 // endCall ends a call.
-func (r *Registration) endCall() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.calling = false
-	if r.closed.Load() {
-		close(r.done)
+func (h *Handler) endCall() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.calling = false
+	if h.closed.Load() {
+		close(h.done)
 	}
 }
 
 // reportPanic counts and reports a panic.
-func (r *Registration) reportPanic(event Event, value any) {
-	p := &PanicError{Handler: r.options.Name, Event: event, Value: value, Stack: debug.Stack()}
-	r.mu.Lock()
-	r.panics++
-	r.mu.Unlock()
-	if r.informer.options.OnPanic != nil {
-		r.informer.options.OnPanic(p)
+func (h *Handler) reportPanic(event Event, value any) {
+	p := &PanicError{Handler: h.options.Name, Event: event, Value: value, Stack: debug.Stack()}
+	h.mu.Lock()
+	h.panics++
+	h.mu.Unlock()
+	if h.informer.options.OnPanic != nil {
+		h.informer.options.OnPanic(p)
 	}
 }

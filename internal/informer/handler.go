@@ -35,13 +35,13 @@ type HandlerOptions struct {
 	Resync time.Duration
 }
 
-// Registration is a registered handler. Its methods are safe for concurrent use, also from within
+// Handler is a registered handler. Its methods are safe for concurrent use, also from within
 // the handler.
-type Registration struct {
+type Handler struct {
 	informer *Informer
 	handle   func(Event)
 	options  HandlerOptions
-	queue    *delta.Queue
+	fifo     *delta.FIFO
 	closing  chan struct{} // closed by Close
 	done     chan struct{} // closed after Close and the last call
 	synced   chan struct{}
@@ -74,11 +74,11 @@ var errClosed = errors.New("informer: the handler is closed")
 // Handle registers a handler, before or during Run. The handler gets an Added event for each
 // existing object, then every change, one at a time. Handle returns ErrStopped after Run has
 // returned. It panics if handle is nil.
-func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, error) {
+func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error) {
 	if handle == nil {
 		panic("informer: a handler is missing")
 	}
-	r := &Registration{
+	h := &Handler{
 		informer: i, handle: handle, options: o,
 		closing: make(chan struct{}), done: make(chan struct{}), synced: make(chan struct{}),
 	}
@@ -87,71 +87,71 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Registration, 
 	if i.state == stopped {
 		return nil, ErrStopped
 	}
-	i.handlers = append(i.handlers, r)
+	i.handlers = append(i.handlers, h)
 	objects, synced := i.store.allStored(), chans.IsClosed(i.synced)
-	r.queue = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
+	h.fifo = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
 	if i.state == notStarted { // they are from Overwrite
 		objects = nil
 	}
 	now := time.Now()
 	for _, object := range objects {
-		r.queue.Push(delta.Change{Key: object.Key(), New: object, Cause: watch.CauseInitial, Received: now})
+		h.fifo.Push(delta.Change{Key: object.Key(), New: object, Cause: watch.CauseInitial, Received: now})
 	}
 	if synced {
-		r.queue.Mark(r.synced)
+		h.fifo.Mark(h.synced)
 	}
 	if i.state == started {
-		i.startHandler(r)
+		i.startHandler(h)
 	}
-	return r, nil
+	return h, nil
 }
 
 // Close removes the handler and drops its waiting events. It does not wait for a running call: see
 // Done. It may be called more than once.
-func (r *Registration) Close() {
-	r.informer.removeHandler(r)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.closed.Swap(true) {
+func (h *Handler) Close() {
+	h.informer.removeHandler(h)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.closed.Swap(true) {
 		return
 	}
-	close(r.closing)
-	if !r.calling {
-		close(r.done)
+	close(h.closing)
+	if !h.calling {
+		close(h.done)
 	}
 }
 
 // Done is closed after Close, when the last call of the handler has returned. Do not wait for it in
 // the handler.
-func (r *Registration) Done() <-chan struct{} { return r.done }
+func (h *Handler) Done() <-chan struct{} { return h.done }
 
 // removeHandler removes a handler.
-func (i *Informer) removeHandler(r *Registration) {
+func (i *Informer) removeHandler(h *Handler) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.handlers = slices.DeleteFunc(slices.Clone(i.handlers), func(other *Registration) bool { return other == r })
-	r.queue.Close()
+	i.handlers = slices.DeleteFunc(slices.Clone(i.handlers), func(other *Handler) bool { return other == h })
+	h.fifo.Close()
 }
 
 // Synced is closed when the handler has handled all objects that existed when it was registered, or
 // when the Store was synced if that was later.
-func (r *Registration) Synced() <-chan struct{} { return r.synced }
+func (h *Handler) Synced() <-chan struct{} { return h.synced }
 
 // WaitSync waits until Synced. If ctx ends first, the error says what is missing. It returns
 // ErrStopped if the informer stopped, and another error if the handler was closed.
-func (r *Registration) WaitSync(ctx context.Context) error {
+func (h *Handler) WaitSync(ctx context.Context) error {
 	var err error
 	select {
-	case <-r.synced:
+	case <-h.synced:
 		return nil
-	case <-r.closing:
+	case <-h.closing:
 		err = errClosed
-	case <-r.informer.ended:
+	case <-h.informer.ended:
 		err = ErrStopped
 	case <-ctx.Done():
-		err = r.notSyncedError(ctx)
+		err = h.notSyncedError(ctx)
 	}
-	if r.Status().Synced { // at the same time
+	if h.Status().Synced { // at the same time
 		return nil
 	}
 	return err
@@ -159,18 +159,18 @@ func (r *Registration) WaitSync(ctx context.Context) error {
 
 // Flush waits until the handler has handled all changes that are in the Store. It returns the cause
 // of ctx, ErrStopped, or another error if the handler is closed. Do not call it in the handler.
-func (r *Registration) Flush(ctx context.Context) error {
+func (h *Handler) Flush(ctx context.Context) error {
 	reached := make(chan struct{})
-	r.informer.mu.Lock() // a change is stored and queued in one step
-	r.queue.Mark(reached)
-	r.informer.mu.Unlock()
-	r.queue.Wake()
+	h.informer.mu.Lock() // a change is stored and queued in one step
+	h.fifo.Mark(reached)
+	h.informer.mu.Unlock()
+	h.fifo.Wake()
 	select {
 	case <-reached:
 		return nil
-	case <-r.closing:
+	case <-h.closing:
 		return errClosed
-	case <-r.informer.ended:
+	case <-h.informer.ended:
 		return ErrStopped
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -178,28 +178,28 @@ func (r *Registration) Flush(ctx context.Context) error {
 }
 
 // notSyncedError returns the reason why a handler is not synced when ctx ends.
-func (r *Registration) notSyncedError(ctx context.Context) error {
-	if err := r.informer.WaitSync(ctx); err != nil {
+func (h *Handler) notSyncedError(ctx context.Context) error {
+	if err := h.informer.WaitSync(ctx); err != nil {
 		return err
 	}
-	return fmt.Errorf("informer: handler %q is still handling initial events, %d wait: %w", r.options.Name, r.pendingEvents(), context.Cause(ctx))
+	return fmt.Errorf("informer: handler %q is still handling initial events, %d wait: %w", h.options.Name, h.pendingEvents(), context.Cause(ctx))
 }
 
 // pendingEvents returns the number of waiting events.
-func (r *Registration) pendingEvents() int {
-	return r.queue.Len()
+func (h *Handler) pendingEvents() int {
+	return h.fifo.Len()
 }
 
 // Status returns the current state.
-func (r *Registration) Status() watch.HandlerStatus {
+func (h *Handler) Status() watch.HandlerStatus {
 	synced := false
 	select {
-	case <-r.synced:
+	case <-h.synced:
 		synced = true
 	default:
 	}
-	pending := r.pendingEvents()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return watch.HandlerStatus{Name: r.options.Name, Synced: synced, Pending: pending, Delivered: r.delivered.Load(), Panics: r.panics}
+	pending := h.pendingEvents()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return watch.HandlerStatus{Name: h.options.Name, Synced: synced, Pending: pending, Delivered: h.delivered.Load(), Panics: h.panics}
 }

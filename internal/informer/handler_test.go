@@ -26,7 +26,7 @@ func TestHandlers_allGetTheSameEvents(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b/1@2"},
 			at(watchtest.Modified("a@6"), more), watchtest.Added("b/2@7"), watchtest.Added("c@8"), watchtest.Deleted("c@9"))), Options{})
 		recorders := make([]recorder, 2)
-		var registrations []*Registration
+		var registrations []*Handler
 		for n, o := range []HandlerOptions{{}, {MaxPending: 100}} {
 			registrations = append(registrations, handle(t, i, recorders[n].handle, o))
 		}
@@ -94,7 +94,7 @@ type member struct {
 	calls  uint64
 	failed uint64
 	closed bool
-	r      *Registration
+	r      *Handler
 }
 
 func (c *crew) act() {

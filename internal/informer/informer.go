@@ -77,8 +77,8 @@ type Informer struct {
 	// mu is held while a change is stored and passed to the handlers. So a new handler gets
 	// each change exactly once: with the store's objects, or as an event.
 	mu          sync.Mutex
-	handlers    []*Registration // copied before a removal, so that it can be read without mu
-	nextCatchUp *sharedCatchUp  // nil unless a call of CatchUpTogether waits for further ones
+	handlers    []*Handler     // copied before a removal, so that it can be read without mu
+	nextCatchUp *sharedCatchUp // nil unless a call of CatchUpTogether waits for further ones
 	state       lifeCycle
 	ended       chan struct{}   // closed when state becomes stopped
 	run         context.Context // of Run, while it runs
@@ -123,7 +123,7 @@ func (i *Informer) Store() *Store { return &i.store }
 // namespace. The Store then keeps its objects, because that is no deletion. Readers must not use it.
 func (i *Informer) Unavailable(namespace string) (reason *watch.Error) {
 	if i.options.Optional {
-		i.parts.eachWatcherNear(namespace, func(w *watcher) { reason = cmp.Or(reason, w.sink.unavailable.Load()) })
+		i.parts.eachWatcherOf(namespace, func(w *watcher) { reason = cmp.Or(reason, w.sink.unavailable.Load()) })
 	}
 	return reason
 }
@@ -261,8 +261,8 @@ func (i *Informer) start(ctx context.Context) error {
 	}
 	i.state = started
 	i.run = ctx
-	for _, r := range i.handlers {
-		i.startHandler(r)
+	for _, h := range i.handlers {
+		i.startHandler(h)
 	}
 	return nil
 }
@@ -276,11 +276,11 @@ func (i *Informer) stop() {
 }
 
 // startHandler starts the goroutines of a handler. The caller holds mu.
-func (i *Informer) startHandler(r *Registration) {
+func (i *Informer) startHandler(h *Handler) {
 	ctx := i.run
-	i.running.Go(func() { r.run(ctx) })
-	if r.options.Resync > 0 {
-		i.running.Go(func() { r.resyncLoop(ctx) })
+	i.running.Go(func() { h.run(ctx) })
+	if h.options.Resync > 0 {
+		i.running.Go(func() { h.resyncLoop(ctx) })
 	}
 }
 
@@ -295,7 +295,7 @@ func (i *Informer) isStopping() bool {
 }
 
 // Synced is closed when the Store has all objects, except those of namespaces that cannot be listed: see package
-// placement. For handlers see Registration.Synced.
+// placement. For handlers see Handler.Synced.
 func (i *Informer) Synced() <-chan struct{} { return i.synced }
 
 // WaitSync waits until Synced. If ctx ends first, the error has the reason, such as a missing

@@ -64,7 +64,7 @@ func run(t *testing.T, i *Informer) (stop func()) {
 	return stop
 }
 
-func handle(t *testing.T, i *Informer, f func(Event), o HandlerOptions) *Registration {
+func handle(t *testing.T, i *Informer, f func(Event), o HandlerOptions) *Handler {
 	t.Helper()
 	r, err := i.Handle(f, o)
 	if err != nil {
@@ -160,7 +160,7 @@ func TestClose_doesNotDeadlockWithinTheHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"})), Options{})
 		var l recorder
-		var r *Registration
+		var r *Handler
 		ready := make(chan struct{})
 		r = handle(t, i, func(e Event) { <-ready; l.handle(e); r.Close() }, HandlerOptions{})
 		close(ready)
@@ -175,7 +175,7 @@ func TestClose_doesNotDeadlockWithinTheHandler(t *testing.T) {
 func TestClose_ofTwoHandlersByEachOtherDoesNotDeadlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"})), Options{})
-		var one, two *Registration
+		var one, two *Handler
 		var both sync.WaitGroup
 		both.Add(2)
 		one = handle(t, i, func(Event) { both.Done(); both.Wait(); two.Close() }, HandlerOptions{})

@@ -9,14 +9,14 @@ import (
 )
 
 // resyncLoop calls resync at each interval, until ctx ends or the handler is closed.
-func (r *Registration) resyncLoop(ctx context.Context) {
-	ticker := time.NewTicker(r.options.Resync)
+func (h *Handler) resyncLoop(ctx context.Context) {
+	ticker := time.NewTicker(h.options.Resync)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
-			r.resync()
-		case <-r.closing:
+			h.resync()
+		case <-h.closing:
 			return
 		case <-ctx.Done():
 			return
@@ -29,26 +29,26 @@ const resyncBatch = 256
 
 // resync adds all objects to the handler's queue. It holds the informer's lock meanwhile, so that it
 // never adds an outdated version.
-func (r *Registration) resync() {
+func (h *Handler) resync() {
 	var keys []watch.Key
-	for _, object := range r.informer.store.allStored() {
+	for _, object := range h.informer.store.allStored() {
 		keys = append(keys, object.Key())
 	}
 	for len(keys) > 0 {
 		n := min(len(keys), resyncBatch)
-		r.resyncKeys(keys[:n])
+		h.resyncKeys(keys[:n])
 		keys = keys[n:]
 	}
 }
 
-func (r *Registration) resyncKeys(keys []watch.Key) {
-	i := r.informer
+func (h *Handler) resyncKeys(keys []watch.Key) {
+	i := h.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, k := range keys {
 		if object := i.store.GetStored(k); object != nil {
-			r.queue.Push(delta.Change{Key: k, Old: object, New: object, Cause: watch.CauseResync, Received: time.Now()})
+			h.fifo.Push(delta.Change{Key: k, Old: object, New: object, Cause: watch.CauseResync, Received: time.Now()})
 		}
 	}
-	r.queue.Wake()
+	h.fifo.Wake()
 }

@@ -15,7 +15,7 @@ import (
 type storeSink struct {
 	informer *Informer
 	writer   *store.Writer
-	stale    staleItems
+	deferred deferredItems
 	synced   bool // it has had one list
 	// unavailable is set from a call of suspend until the end of the next list.
 	unavailable atomic.Pointer[watch.Error]
@@ -35,7 +35,7 @@ func (s *storeSink) begin(newest bool) {
 	s.isConsistent = newest
 	s.hasReturned = false
 	s.hasOlder = false
-	s.stale.beginList(s.writer.Version())
+	s.deferred.beginList(s.writer.Version())
 	s.writer.BeginList(newest)
 }
 
@@ -44,12 +44,12 @@ func (s *storeSink) put(object *wire.Object) (stale bool) {
 		s.hasReturned = true
 	}
 	plan := s.writer.Prepare(object, true)
-	isDeferred := plan.Outcome == store.Stored && s.stale.deferIfStale(plan.Old, plan.New)
+	isDeferred := plan.Outcome == store.Stored && s.deferred.deferIfStale(plan.Old, plan.New)
 	switch {
 	case isDeferred:
 		s.hasOlder = s.hasOlder || plan.Old != nil
 	case plan.Outcome == store.Stored && s.defersChanges():
-		s.stale.add(plan.New)
+		s.deferred.add(plan.New)
 	default:
 		s.storeAndNotify(plan, s.listCause())
 	}
@@ -67,7 +67,7 @@ func (s *storeSink) listCause() watch.Cause {
 }
 
 func (s *storeSink) apply(t watch.EventType, object *wire.Object) (follows bool) {
-	if s.informer.options.TrustsWatch && !s.stale.listing {
+	if s.informer.options.TrustsWatch && !s.deferred.listing {
 		s.applyUnchecked(t, object)
 		return true
 	}
@@ -83,12 +83,12 @@ func (s *storeSink) apply(t watch.EventType, object *wire.Object) (follows bool)
 // applyAddOrUpdate handles an ADDED or MODIFIED event. If the object is unknown and older than the store,
 // it may have been deleted. Then a list decides.
 func (s *storeSink) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
-	plan := s.writer.Prepare(object, s.stale.listing && s.stale.has(object.Key()))
+	plan := s.writer.Prepare(object, s.deferred.listing && s.deferred.has(object.Key()))
 	switch {
 	case plan.Outcome != store.Stored:
-	case s.stale.listing && s.stale.deferIfStale(plan.Old, plan.New):
+	case s.deferred.listing && s.deferred.deferIfStale(plan.Old, plan.New):
 		return true
-	case !s.stale.listing && plan.Old == nil && object.Version().Older(s.writer.Version()) && !s.writer.HasFixedVersion(object):
+	case !s.deferred.listing && plan.Old == nil && object.Version().Older(s.writer.Version()) && !s.writer.HasFixedVersion(object):
 		plan.Outcome = store.Stale
 	}
 	s.storeAndNotify(plan, watch.CauseWatch)
@@ -112,7 +112,7 @@ func (s *storeSink) applyDelete(final *wire.Object) (follows bool) {
 	i := s.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	s.stale.recordDeletion(final)
+	s.deferred.recordDeletion(final)
 	current := s.writer.GetStored(final.Key())
 	if current == nil || current.UID() != final.UID() && final.Version().Older(current.Version()) {
 		return false
@@ -132,7 +132,7 @@ func (s *storeSink) commit(version wire.Version, keep bool) {
 	defer s.informer.writing.RUnlock()
 	cause := s.listCause()
 	s.writer.AnnounceVersion(version)
-	deferred := s.stale.endList()
+	deferred := s.deferred.endList()
 	for _, k := range s.writer.Unlisted() {
 		if !keep && deferred[k] == nil {
 			s.deleteUnlisted(k, version, cause)
@@ -186,17 +186,17 @@ func (s *storeSink) flush() {
 
 // wakeHandlers delivers the changes that wait. The caller holds mu, as for the functions below.
 func (i *Informer) wakeHandlers() {
-	for _, r := range i.handlers {
-		r.queue.Wake()
+	for _, h := range i.handlers {
+		h.fifo.Wake()
 	}
 }
 
 // markMissedChanges has the handlers' OnMissedChanges called.
 func (i *Informer) markMissedChanges() {
-	for _, r := range i.handlers {
-		if r.options.OnMissedChanges != nil {
-			r.queue.MarkMissedChanges()
-			r.queue.Wake()
+	for _, h := range i.handlers {
+		if h.options.OnMissedChanges != nil {
+			h.fifo.MarkMissedChanges()
+			h.fifo.Wake()
 		}
 	}
 }
@@ -215,7 +215,7 @@ func (i *Informer) isVisible(k watch.Key) bool {
 // pushChange adds a change for each handler.
 func (i *Informer) pushChange(change delta.Change) {
 	change.Received = time.Now()
-	for _, r := range i.handlers {
-		r.queue.Push(change)
+	for _, h := range i.handlers {
+		h.fifo.Push(change)
 	}
 }

@@ -25,8 +25,8 @@ func (i *Informer) Status() watch.InformerStatus {
 		s.LastIndexError = cmp.Or(stored.LastIndexError, s.LastIndexError)
 	}
 	s.Unconfirmed = len(i.doubts.all())
-	for _, r := range handlers {
-		s.Handlers = append(s.Handlers, r.Status())
+	for _, h := range handlers {
+		s.Handlers = append(s.Handlers, h.Status())
 	}
 	return s
 }

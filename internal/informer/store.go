@@ -11,26 +11,26 @@ import (
 // Store is an informer's local copy of the objects. Reads never wait for the network or for
 // handlers. It is safe for concurrent use. It may lack a namespace, or have it partly: see Informer.BeginRead.
 type Store struct {
-	informer *Informer
-	near     string // the argument of Near
+	informer  *Informer
+	namespace string // the argument of ForNamespace
 }
 
-// Near returns a Store that may lack the objects of other namespaces. It is faster if each has its own watch. ""
+// ForNamespace returns a Store that may lack the objects of other namespaces. It is faster if each has its own watch. ""
 // stands for all.
-func (s *Store) Near(namespace string) Store { return Store{s.informer, namespace} }
+func (s *Store) ForNamespace(namespace string) Store { return Store{s.informer, namespace} }
 
 // Term selects the objects that an index has under any of some values.
 type Term = store.Term
 
 // Count returns the number of objects that Select looks at.
 func (s *Store) Count(terms []Term) (count int) {
-	s.informer.parts.eachWatcherNear(s.near, func(w *watcher) { count += w.store.Count(terms) })
+	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) { count += w.store.Count(terms) })
 	return count
 }
 
 // Select is store.Store.Select. The limit is for each watch.
 func (s *Store) Select(terms []Term, limit int) []*watch.Object {
-	found := s.informer.parts.collect(s.near, func(w *watcher) []*wire.Object { return w.store.Select(terms, limit) })
+	found := s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object { return w.store.Select(terms, limit) })
 	objects := make([]*watch.Object, len(found))
 	for at, object := range found {
 		objects[at] = (*watch.Object)(object)
@@ -40,7 +40,7 @@ func (s *Store) Select(terms []Term, limit int) []*watch.Object {
 
 // IndexValues returns the values under which an index has objects, once for each watch.
 func (s *Store) IndexValues(index string) (values []string) {
-	s.informer.parts.eachWatcherNear(s.near, func(w *watcher) { values = append(values, w.store.IndexValues(index)...) })
+	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) { values = append(values, w.store.IndexValues(index)...) })
 	return values
 }
 
@@ -92,7 +92,7 @@ func (s *Store) lookUp(k watch.Key, read func(*watcher) *wire.Object) *wire.Obje
 // Len returns the number of objects.
 func (s *Store) Len() (n int) {
 	parts := s.informer.parts
-	parts.eachWatcherNear(s.near, func(w *watcher) {
+	parts.eachWatcherOf(s.namespace, func(w *watcher) {
 		if w.hasSeveralParts() {
 			n += len(parts.keepVisible(w, w.store.Snapshot()))
 		} else {
@@ -107,7 +107,7 @@ func (s *Store) InPart(name string) (objects []*watch.Object) {
 	parts := s.informer.parts
 	candidates := s.All()
 	if parts.hasNamespaceParts() {
-		candidates = new(s.Near(name)).Indexed(NamespaceIndex, name)
+		candidates = new(s.ForNamespace(name)).Indexed(NamespaceIndex, name)
 	}
 	for object := range candidates {
 		if parts.partOf(object.Key().Namespace) == name {
@@ -136,7 +136,7 @@ func (s *Store) Unindexed(index string) iter.Seq[*watch.Object] {
 
 func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Object] {
 	return func(yield func(*watch.Object) bool) {
-		for _, object := range s.informer.parts.collect(s.near, read) {
+		for _, object := range s.informer.parts.collect(s.namespace, read) {
 			if !yield((*watch.Object)(object)) {
 				return
 			}
@@ -146,7 +146,7 @@ func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Obje
 
 // allStored returns the objects that handlers know: those from the watch, without the states of Assume.
 func (s *Store) allStored() []*wire.Object {
-	return s.informer.parts.collect(s.near, func(w *watcher) []*wire.Object { return w.sink.writer.AllStored() })
+	return s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object { return w.sink.writer.AllStored() })
 }
 
 // GetStored returns the state of a key that handlers know, or nil.

@@ -60,6 +60,6 @@ func (i *Informer) Overwrite(k watch.Key, object *watch.Object) {
 
 // Version returns the resourceVersion up to which the Store has every change, or "" before the first list.
 func (i *Informer) Version() (version string) {
-	i.parts.eachWatcherNear("", func(w *watcher) { version = w.store.Version() })
+	i.parts.eachWatcherOf("", func(w *watcher) { version = w.store.Version() })
 	return version
 }

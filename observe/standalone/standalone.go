@@ -26,7 +26,7 @@ import (
 type Informer interface {
 	Status() watch.InformerStatus
 	// Internal is that of informer.Informer.
-	Internal() *factory.Informer
+	Internal() *factory.Shared
 }
 
 // Options say what is shown, and to whom.
@@ -62,7 +62,7 @@ func attach(observers []observe.Observer, to observe.Controller) []observe.Hooks
 // informers implements observe.Controller for informers without a queue.
 type informers struct {
 	name string
-	all  []*factory.Informer
+	all  []*factory.Shared
 }
 
 func newInformers(o Options) *informers {
@@ -117,7 +117,7 @@ func (i *informers) Object(k watch.Key) (*watch.Object, bool) {
 // deletions of the first informer.
 func (i *informers) startObservers(ctx context.Context, hooks []observe.Hooks, onDelete func(watch.Key)) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var handlers []*informer.Registration
+	var handlers []*informer.Handler
 	var running sync.WaitGroup
 	stop = func() {
 		for _, handler := range handlers {

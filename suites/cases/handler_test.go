@@ -183,15 +183,15 @@ func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 
 // Events wait for the handler when it is closed, or when the informer stops.
 func TestCase28_NoCallStartsAfterClose(t *testing.T) {
-	ends := map[string]func(stop func() error, r *informer.Registration){
-		"closed":                  func(_ func() error, r *informer.Registration) { r.Close(); <-r.Done() },
-		"stopped":                 func(stop func() error, _ *informer.Registration) { stop() },
-		"closed, then stopped":    func(stop func() error, r *informer.Registration) { r.Close(); stop() },
-		"both at once":            func(stop func() error, r *informer.Registration) { go r.Close(); stop() },
-		"closed twice at once":    func(_ func() error, r *informer.Registration) { go r.Close(); r.Close(); <-r.Done() },
-		"stopped, closed at last": func(stop func() error, r *informer.Registration) { stop(); r.Close() },
+	ends := map[string]func(stop func() error, r *informer.Handler){
+		"closed":                  func(_ func() error, r *informer.Handler) { r.Close(); <-r.Done() },
+		"stopped":                 func(stop func() error, _ *informer.Handler) { stop() },
+		"closed, then stopped":    func(stop func() error, r *informer.Handler) { r.Close(); stop() },
+		"both at once":            func(stop func() error, r *informer.Handler) { go r.Close(); stop() },
+		"closed twice at once":    func(_ func() error, r *informer.Handler) { go r.Close(); r.Close(); <-r.Done() },
+		"stopped, closed at last": func(stop func() error, r *informer.Handler) { stop(); r.Close() },
 	}
-	playAll(t, everyWay, ends, func(t *testing.T, w *world, end func(func() error, *informer.Registration)) {
+	playAll(t, everyWay, ends, func(t *testing.T, w *world, end func(func() error, *informer.Handler)) {
 		w.create("a=1")
 		i := w.newInformer(informer.Options{})
 		stop := rig.Start(t, i)
@@ -228,7 +228,7 @@ func TestCase28_HandlerClosesItself(t *testing.T) {
 		w.create("a=1", "b=1", "c=1")
 		i := w.newInformer(informer.Options{})
 		calls := 0
-		var r *informer.Registration
+		var r *informer.Handler
 		r = w.handle(i, func(informer.Event) { calls++; r.Close() }, informer.HandlerOptions{})
 		w.run(i)
 		rig.Settle(time.Second)

@@ -27,7 +27,7 @@ func (w *world) shared() *factory.Factory {
 }
 
 // acquire uses an informer of a factory until release is called, or the test ends.
-func (w *world) acquire(set *factory.Factory, kind kube.Kind) (i *factory.Informer, release func()) {
+func (w *world) acquire(set *factory.Factory, kind kube.Kind) (i *factory.Shared, release func()) {
 	i = set.Acquire(kind, kube.SourceOptions{}, factory.Rule{})
 	i.Start()
 	release = sync.OnceFunc(i.Release)
@@ -36,7 +36,7 @@ func (w *world) acquire(set *factory.Factory, kind kube.Kind) (i *factory.Inform
 }
 
 // use is acquire until the test ends.
-func (w *world) use(set *factory.Factory, kind kube.Kind) *factory.Informer {
+func (w *world) use(set *factory.Factory, kind kube.Kind) *factory.Shared {
 	i, _ := w.acquire(set, kind)
 	return i
 }

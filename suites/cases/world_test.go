@@ -197,7 +197,7 @@ func (w *world) run(i *informer.Informer) *informer.Informer {
 	return i
 }
 
-func (w *world) handle(i *informer.Informer, f func(informer.Event), o informer.HandlerOptions) *informer.Registration {
+func (w *world) handle(i *informer.Informer, f func(informer.Event), o informer.HandlerOptions) *informer.Handler {
 	w.t.Helper()
 	r, err := i.Handle(f, o)
 	rig.Must(w.t, err)

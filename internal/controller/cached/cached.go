@@ -22,7 +22,7 @@ import (
 // Kind has the informers of one kind. Its fields do not change, so it is safe for concurrent use.
 type Kind struct {
 	Kind      *kube.Kind
-	Informers []*factory.Informer // at least one; their selections may overlap
+	Informers []*factory.Shared // at least one; their selections may overlap
 	// Reads records the reads. It may be nil, unless OnDemand is set.
 	Reads *reads.Kind
 	// OnDemand says that an informer has only the identities of its objects.
@@ -52,7 +52,7 @@ func ReaderFor(r *controller.Reconcile, run reads.Run) Reader {
 // Namespaced asks an informer, because an optional kind is a guess.
 func (k *Kind) Namespaced() bool { return k.Informers[0].Source.Kind().Namespaced }
 
-// Get returns one object. The errors are those of factory.Informer.Get and AwaitKnown, or of a request on demand. The
+// Get returns one object. The errors are those of factory.Shared.Get and AwaitKnown, or of a request on demand. The
 // key of a cluster-scoped kind must have no namespace.
 func (k *Kind) Get(ctx context.Context, r Reader, name watch.Key) (*watch.Object, error) {
 	record := k.Reads.RecordGet(r.Run, name)
@@ -82,8 +82,8 @@ func (k *Kind) awaitKnown(ctx context.Context, r Reader, read informer.Read) err
 	return nil
 }
 
-// Newest returns the newest version of an object in any store. The errors are those of factory.Informer.Get.
-func Newest(informers []*factory.Informer, name watch.Key) (newest *watch.Object, failure error) {
+// Newest returns the newest version of an object in any store. The errors are those of factory.Shared.Get.
+func Newest(informers []*factory.Shared, name watch.Key) (newest *watch.Object, failure error) {
 	for _, i := range informers {
 		switch o, err := i.Get(name); {
 		case err == nil && isNewer(o, newest):

@@ -42,7 +42,7 @@ func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*watch.Obj
 
 // CoversNamespace reports whether the selection of an informer can have objects of a namespace.
 func (k *Kind) CoversNamespace(namespace string) bool {
-	return slices.ContainsFunc(k.Informers, func(i *factory.Informer) bool { return i.Source.CoversNamespace(namespace) })
+	return slices.ContainsFunc(k.Informers, func(i *factory.Shared) bool { return i.Source.CoversNamespace(namespace) })
 }
 
 // find returns the objects that match, each once, and the first error of an index.
@@ -128,7 +128,7 @@ func (k *Kind) beginRead(r Reader, namespace string) (end func(), err error) {
 
 // beginRead is Kind.beginRead for one informer. A reconcile must not take some namespaces for all. A mapping may, since
 // only the keys in these namespaces can run.
-func (r Reader) beginRead(i *factory.Informer, namespace string) (end func(), err error) {
+func (r Reader) beginRead(i *factory.Shared, namespace string) (end func(), err error) {
 	isForAll := namespace == "" && i.Source.Namespaced()
 	switch {
 	case !isForAll:
@@ -143,7 +143,7 @@ func (r Reader) beginRead(i *factory.Informer, namespace string) (end func(), er
 }
 
 // UseIndex adds an index to an informer until remove is called.
-func UseIndex(i *factory.Informer, index *reads.Index) (remove func(), err error) {
+func UseIndex(i *factory.Shared, index *reads.Index) (remove func(), err error) {
 	return i.UseIndex(index.ID, func(dst []string, object *watch.Object) ([]string, error) {
 		values, err := index.Values(object)
 		return append(dst, values...), err

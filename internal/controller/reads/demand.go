@@ -14,8 +14,8 @@ import (
 // An informer of metadata says which objects exist, and in which versions. Complete
 // fetches their content, and keeps it for the reads that have asked for it.
 
-// Informer is an informer of a kind that may be read on demand.
-type Informer struct {
+// Source is an informer of a kind that may be read on demand.
+type Source struct {
 	*informer.Informer
 	// Content has the informer's selection, and fetches its objects. It is nil if the informer has them whole.
 	Content *listwatch.Source
@@ -24,7 +24,7 @@ type Informer struct {
 // state is the newest state of an object in the informers of a kind.
 type state struct {
 	object   *watch.Object // nil if no informer has one
-	informer *Informer
+	informer *Source
 }
 
 // needsFetch goes by the informer, because its store may also have the whole response of a write.
@@ -33,7 +33,7 @@ func (s state) needsFetch() bool { return s.informer.Content != nil }
 func versionOf(o *watch.Object) wire.Version { return (*wire.Object)(o).Version() }
 
 // newestState prefers a whole object to an identity that is not newer.
-func newestState(informers []*Informer, name watch.Key) (newest state) {
+func newestState(informers []*Source, name watch.Key) (newest state) {
 	for _, i := range informers {
 		object, exists := i.Store().Get(name)
 		next := state{object, i}
@@ -77,9 +77,9 @@ func (k *Kind) Complete(ctx context.Context, record Record, names []watch.Key, q
 	return k.completeFrom(ctx, k.options.Informers, record, names, q)
 }
 
-func (k *Kind) completeFrom(ctx context.Context, informers []*Informer, record Record, names []watch.Key, q *Query) ([]*watch.Object, error) {
+func (k *Kind) completeFrom(ctx context.Context, informers []*Source, record Record, names []watch.Key, q *Query) ([]*watch.Object, error) {
 	var whole []*watch.Object
-	lacking := map[*Informer][]*watch.Object{}
+	lacking := map[*Source][]*watch.Object{}
 	for _, name := range names {
 		s := newestState(informers, name)
 		if s.object == nil {

@@ -16,7 +16,7 @@ import (
 
 // plan is one list request, for the content of some objects of an informer.
 type plan struct {
-	informer      *Informer
+	informer      *Source
 	target        watch.Key // see listwatch.Narrow
 	labelSelector string
 	wanted        []*watch.Object // as the informer has them
@@ -31,7 +31,7 @@ const (
 )
 
 // planFetches returns the requests for some objects of an informer. q is the query that has found them, or nil for one.
-func planFetches(i *Informer, wanted []*watch.Object, q *Query) (plans []plan) {
+func planFetches(i *Source, wanted []*watch.Object, q *Query) (plans []plan) {
 	if len(wanted) <= fewObjects || q.Namespace != "" || i.Scope().IsAll() {
 		return planFetchesIn(i, wanted, q)
 	}
@@ -49,7 +49,7 @@ func planFetches(i *Informer, wanted []*watch.Object, q *Query) (plans []plan) {
 }
 
 // planFetchesIn is like planFetches, but may list all namespaces of the query at once.
-func planFetchesIn(i *Informer, wanted []*watch.Object, q *Query) (plans []plan) {
+func planFetchesIn(i *Source, wanted []*watch.Object, q *Query) (plans []plan) {
 	if len(wanted) > fewObjects && countListed(i, q) <= maxListedPerWanted*len(wanted) {
 		var selectors []string
 		for _, selector := range q.Selectors {
@@ -66,7 +66,7 @@ func planFetchesIn(i *Informer, wanted []*watch.Object, q *Query) (plans []plan)
 }
 
 // countListed returns the number of objects that the server would send for a query.
-func countListed(i *Informer, q *Query) (count int) {
+func countListed(i *Source, q *Query) (count int) {
 	candidates := i.Store().All()
 	if q.Namespace != "" {
 		candidates = i.Store().Indexed(informer.NamespaceIndex, q.Namespace)
@@ -83,7 +83,7 @@ func countListed(i *Informer, q *Query) (count int) {
 // requestID is equal for plans that can share a request. It has the versions, because a request that is on its
 // way may bring a state that is older than one that the informer has got since.
 type requestID struct {
-	informer *Informer
+	informer *Source
 	wanted   hash
 }
 

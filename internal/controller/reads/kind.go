@@ -20,7 +20,7 @@ type KindOptions struct {
 	Kind   *kube.Kind
 	Stores Stores
 	// Informers are those of Complete.
-	Informers []*Informer
+	Informers []*Source
 	// MetadataOnly says that Complete needs to fetch no more than that.
 	MetadataOnly bool
 }
@@ -32,10 +32,10 @@ type Stores interface {
 }
 
 // OptionsFor returns the options for the informers of a factory.
-func OptionsFor(kind *kube.Kind, informers []*factory.Informer, metadataOnly bool) KindOptions {
+func OptionsFor(kind *kube.Kind, informers []*factory.Shared, metadataOnly bool) KindOptions {
 	o := KindOptions{Kind: kind, Stores: factoryStores(informers), MetadataOnly: metadataOnly}
 	for _, i := range informers {
-		added := &Informer{Informer: i.Informer}
+		added := &Source{Informer: i.Informer}
 		if i.Source.Options().IdentityOnly {
 			added.Content = i.Source
 		}
@@ -133,7 +133,7 @@ func (k *Kind) removeIndexEntry(a *indexEntry) {
 
 // Source returns the source by which the changes in one informer of the kind reconcile their readers. passes is asked only for
 // an event that has readers.
-func (k *Kind) Source(i *factory.Informer, passes func(*kube.Kind, informer.Event) bool) *controller.Source {
+func (k *Kind) Source(i *factory.Shared, passes func(*kube.Kind, informer.Event) bool) *controller.Source {
 	mapReaders := func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
 		if e.Cause == watch.CauseInitial { // it is no change
 			return nil, nil
@@ -227,7 +227,7 @@ func (k *Kind) listsWith(p *properties) []*read {
 }
 
 // factoryStores implements Stores.
-type factoryStores []*factory.Informer
+type factoryStores []*factory.Shared
 
 // Lacks reports whether no store has an object, and one knows that it is absent.
 func (s factoryStores) Lacks(name watch.Key) (isAbsent bool) {

@@ -69,7 +69,7 @@ func (q *Query) Matches(o *watch.Object) (bool, error) {
 }
 
 // Candidates returns the objects that the indexes of an informer find. They have the values of all fields.
-func (q *Query) Candidates(i *factory.Informer) iter.Seq[*watch.Object] {
+func (q *Query) Candidates(i *factory.Shared) iter.Seq[*watch.Object] {
 	var terms []informer.Term
 	for _, f := range q.Fields {
 		terms = append(terms, informer.Term{Index: f.Index.ID, Values: []string{f.Value}})

@@ -18,7 +18,7 @@ type Event struct {
 	Received          time.Time
 
 	// Of a mark.
-	Reached  chan<- struct{} // the argument of Queue.Mark, or nil
+	Reached  chan<- struct{} // the argument of FIFO.Mark, or nil
 	Overflow bool            // changes were merged since the last mark
 }
 

@@ -16,7 +16,7 @@ type entry struct {
 	seen     *wire.Object    // the state that the handler has seen before this event
 	now      *wire.Object    // the state after it
 	last     *wire.Object    // the last state of the object in seen, if it is deleted
-	mark     bool            // see Queue.Mark
+	mark     bool            // see FIFO.Mark
 	reached  chan<- struct{} // of a mark
 	received time.Time
 	merged   int

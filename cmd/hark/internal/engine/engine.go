@@ -130,8 +130,8 @@ type Engine struct {
 type source struct {
 	selection *listwatch.Source
 	informer  *informer.Informer
-	handler   *informer.Registration // nil for a related source
-	sorter    *listSorter            // nil for a related source
+	handler   *informer.Handler // nil for a related source
+	sorter    *listSorter       // nil for a related source
 	// optional is the name of an optional type in a request, or "".
 	optional string
 	// groupOf has one value for the objects that a run gets together. It reads only metadata.

@@ -241,7 +241,7 @@ func (s *stream) reportBadObject(bad *watch.Error) {
 
 // waitInitialPrinted waits until the existing objects have been printed. If a single named object does not
 // exist, it prints a message, or ends the Follower with NoWait.
-func (s *stream) waitInitialPrinted(ctx context.Context, i *informer.Informer, handler *informer.Registration) {
+func (s *stream) waitInitialPrinted(ctx context.Context, i *informer.Informer, handler *informer.Handler) {
 	if handler.WaitSync(ctx) != nil {
 		return // ctx has ended
 	}

@@ -93,7 +93,7 @@ func (t term) indexFunc() informer.IndexFunc {
 // of some selectors still do, so the caller must check these. "" stands for any owner, and for any namespace. Narrow may
 // first index the store.
 func (s *Indexes) Narrow(i *informer.Informer, namespace string, terms []informer.Term, ownerUID string, selectors ...labels.Selector) []informer.Term {
-	store := i.Store().Near(namespace)
+	store := i.Store().ForNamespace(namespace)
 	further := termsOf(ownerUID, selectors)
 	for _, mayAdd := range []bool{false, true} { // an existing index may make a further one unnecessary
 		var unused []term

@@ -344,8 +344,8 @@ func (s *partSet) markSyncedIfDue() {
 		}
 	}
 	close(i.synced)
-	for _, r := range i.handlers {
-		r.queue.Mark(r.synced)
+	for _, h := range i.handlers {
+		h.fifo.Mark(h.synced)
 	}
 }
 
@@ -377,9 +377,9 @@ func (s *partSet) watcherOf(name string) *watcher {
 	return nil
 }
 
-// eachWatcherNear calls f for the watchers that may have visible objects of a namespace. "" stands for all. It holds mu
+// eachWatcherOf calls f for the watchers that may have visible objects of a namespace. "" stands for all. It holds mu
 // meanwhile, so each part is complete, or left out.
-func (s *partSet) eachWatcherNear(namespace string, f func(*watcher)) {
+func (s *partSet) eachWatcherOf(namespace string, f func(*watcher)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if namespace != "" || !s.isDivided.Load() {
@@ -396,8 +396,8 @@ func (s *partSet) eachWatcherNear(namespace string, f func(*watcher)) {
 }
 
 // collect returns the visible objects among those that read returns for each watcher near a namespace.
-func (s *partSet) collect(near string, read func(*watcher) []*wire.Object) (all []*wire.Object) {
-	s.eachWatcherNear(near, func(w *watcher) {
+func (s *partSet) collect(namespace string, read func(*watcher) []*wire.Object) (all []*wire.Object) {
+	s.eachWatcherOf(namespace, func(w *watcher) {
 		objects := s.keepVisible(w, read(w))
 		if all == nil {
 			all = objects

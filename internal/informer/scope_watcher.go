@@ -312,7 +312,7 @@ func (w *watcher) drop(parts []string) {
 		w.sink.writer.Delete(object.Key())
 	}
 	w.sink.writer.Shrink()
-	maps.DeleteFunc(w.sink.stale.objects, func(k watch.Key, _ *wire.Object) bool {
+	maps.DeleteFunc(w.sink.deferred.objects, func(k watch.Key, _ *wire.Object) bool {
 		return slices.Contains(parts, w.set.partOf(k.Namespace))
 	})
 }

@@ -49,7 +49,7 @@ func evict(ctx context.Context, w rig.Rig, namespace, name string) error {
 }
 
 // The watch is very late, and the server refuses the list that follows an eviction for 20 s.
-func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
+func TestPendingWrite_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 	reads := map[string]func(context.Context, *hark.Cache) error{
 		"waits-for-get": func(ctx context.Context, c *hark.Cache) error { return errorOf(hark.Get[corev1.Pod](ctx, c, keyA)) },
 		"waits-for-list": func(ctx context.Context, c *hark.Cache) error {
@@ -117,7 +117,7 @@ func TestDoubt_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 	})
 }
 
-func TestDoubt_letsAReconcileReadItsOwnEviction(t *testing.T) {
+func TestPendingWrite_letsAReconcileReadItsOwnEviction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		createPod(t, w, "default", "a")
@@ -137,7 +137,7 @@ func TestDoubt_letsAReconcileReadItsOwnEviction(t *testing.T) {
 	})
 }
 
-func TestDoubt_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
+func TestPendingWrite_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		createPod(t, w, "default", "a")
@@ -157,7 +157,7 @@ func TestDoubt_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
 }
 
 // A tenant has taken the permission to list out of its Role.
-func TestDoubt_ofOneNamespaceDelaysNoOther(t *testing.T) {
+func TestPendingWrite_ofOneNamespaceDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		createPod(t, w, "default", "a")
@@ -182,7 +182,7 @@ func TestDoubt_ofOneNamespaceDelaysNoOther(t *testing.T) {
 	})
 }
 
-func TestDoubt_waitsForTheWatchWithoutARequest(t *testing.T) {
+func TestPendingWrite_waitsForTheWatchWithoutARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		api := w.Clientset().AppsV1().Deployments("default")
@@ -242,7 +242,7 @@ func TestOwnWrites_ofDeletionsCauseNoList(t *testing.T) {
 }
 
 // The server stores the second Secret, but its response is lost. The watch is late.
-func TestDoubt_coversAWriteWithALostResponse(t *testing.T) {
+func TestPendingWrite_coversAWriteWithALostResponse(t *testing.T) {
 	for name, lose := range map[string]func(*http.Response) (*http.Response, error){
 		"a timeout": func(r *http.Response) (*http.Response, error) {
 			return &http.Response{StatusCode: http.StatusGatewayTimeout, Body: http.NoBody, Request: r.Request}, nil
@@ -341,7 +341,7 @@ func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
 }
 
 // Another writer has taken the Secret out of the list, and the watch has not told that yet.
-func TestDoubt_hidesADeletedItemFromTheListThatItHasLeft(t *testing.T) {
+func TestPendingWrite_hidesADeletedItemFromTheListThatItHasLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), secret("default", "s", "a")))
@@ -378,7 +378,7 @@ func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
 	})
 }
 
-func TestDoubt_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
+func TestPendingWrite_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
@@ -399,7 +399,7 @@ func TestDoubt_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
 	})
 }
 
-func TestDoubt_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
+func TestPendingWrite_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		api := w.Clientset().AppsV1().Deployments("default")
@@ -419,7 +419,7 @@ func TestDoubt_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
 	})
 }
 
-func TestDoubt_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
+func TestPendingWrite_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
@@ -440,7 +440,7 @@ func TestDoubt_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
 	})
 }
 
-func TestDoubt_sharesOneListAmongTheWritesToAName(t *testing.T) {
+func TestPendingWrite_sharesOneListAmongTheWritesToAName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))

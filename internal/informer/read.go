@@ -79,7 +79,7 @@ func (i *Informer) isListed(namespace string) bool {
 
 // staleWatcher returns a stale watcher that has readable objects of a namespace, or nil. "" stands for any namespace.
 func (i *Informer) staleWatcher(namespace string) (stale *watcher) {
-	i.parts.eachWatcherNear(namespace, func(w *watcher) {
+	i.parts.eachWatcherOf(namespace, func(w *watcher) {
 		if w.isStale() {
 			stale = w
 		}
