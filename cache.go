@@ -28,18 +28,15 @@ import (
 var (
 	// ErrNotWatched means that the controller does not watch the type. Add Reads or Owns for it to Options.Watches.
 	ErrNotWatched = errors.New("the controller does not watch this type")
-	// ErrNotSynced means that the cache cannot answer yet. Return it from Reconcile: it is not counted as a failure, and the
-	// object is requeued as soon as the cache can answer.
-	//
-	// It occurs before the first list is complete, when the watch has been failing for 40 s (a stale cache), while the
-	// result of one of your writes to the objects is not known, and while a namespace or an optional kind cannot be listed.
-	ErrNotSynced = factory.ErrNotSynced
+	// ErrNotSynced means that the cache cannot answer yet: see watch.NotYetError for the reasons. Return it from Reconcile,
+	// as it is or wrapped with %w. It is then no failure, and the object is requeued as soon as the cache can answer.
+	ErrNotSynced = watch.ErrNotSynced
 	// ErrKindMissing means that the server does not have the kind of a Watch.Optional, as when its CRD is not installed.
-	ErrKindMissing = factory.ErrKindMissing
+	ErrKindMissing = informer.ErrKindMissing
 	// ErrStopped means that Run has returned, so the cache is no longer updated.
 	ErrStopped = informer.ErrStopped
 	// ErrOutsideSelection means that the object may exist, but not in the namespaces, shards or selectors that are watched.
-	ErrOutsideSelection = factory.ErrOutsideSelection
+	ErrOutsideSelection = informer.ErrOutsideSelection
 )
 
 // Cache holds the objects of all kinds that a controller watches. Get and List read it without a request to the API
@@ -51,21 +48,22 @@ type Cache struct {
 	reader cached.Reader
 
 	// Set only in a reconcile.
-	secrets  *controller.Secrets
-	refusals *controller.Refusals
-	key      *Key
+	secrets   *controller.Secrets
+	reconcile *controller.Reconcile
+	key       *Key
 }
 
 // stores is the part that all Caches of a controller share.
 type stores struct {
-	kinds     []*cachedKind   // the controller's own kind is the first
-	connected chan struct{}   // closed when the kinds have their informers
-	stopped   chan struct{}   // closed when the controller has stopped using them
-	undo      []func()        // releases the informers and indexes; only Run uses it
-	decodes   *decoded.Cache  // the decoded objects that readers share
-	running   context.Context // of Run, for mappings and lanes; set before connected is closed
-	rule      factory.Rule    // for the namespaces of the Watches that name none
-	loggers   atomic.Pointer[loggers]
+	kinds      []*cachedKind   // the controller's own kind is the first
+	connected  chan struct{}   // closed when the kinds have their informers
+	connecting chan struct{}   // closed after connected, or when connect has failed
+	stopped    chan struct{}   // closed when the controller has stopped using them
+	undo       []func()        // releases the informers and indexes; only Run uses it
+	decodes    *decoded.Cache  // the decoded objects that readers share
+	running    context.Context // of Run, for mappings and lanes; set before connected is closed
+	rule       factory.Rule    // for the namespaces of the Watches that name none
+	loggers    atomic.Pointer[loggers]
 	// given is set by NewCache, which sets no other field but decodes.
 	given *givenObjects
 }
@@ -97,8 +95,8 @@ func newCache[T any](o *Options[T], shared CacheOptions) *Cache {
 		own.filter = combineFilters(o.Filter)
 	}
 	c := &Cache{
-		stores: &stores{connected: make(chan struct{}), stopped: make(chan struct{}), decodes: new(decoded.Cache)},
-		reader: cached.Reader{Patience: &factory.ProgramPatience},
+		stores: &stores{connecting: make(chan struct{}), connected: make(chan struct{}), stopped: make(chan struct{}), decodes: new(decoded.Cache)},
+		reader: cached.Program,
 	}
 	for _, w := range append([]Watch{own}, o.Watches...) {
 		w.dropManagedFields = shared.DropManagedFields
@@ -166,12 +164,12 @@ func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 }
 
 // forHandlers returns the cache for mappings and lanes, whose reads never wait.
-func (c *Cache) forHandlers() *Cache { return &Cache{stores: c.stores} }
+func (c *Cache) forHandlers() *Cache { return &Cache{stores: c.stores, reader: cached.Mapping} }
 
 // findKind returns the kind with a Go type.
 func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
 	if !c.only.Empty() && !chans.IsClosed(c.connected) { // Run still sets the GVKs
-		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
+		return nil, c.notConnectedError(t)
 	}
 	for _, k := range c.kinds {
 		switch {
@@ -206,11 +204,14 @@ func (c *Cache) findSyncedKind(t reflect.Type) (*cachedKind, error) {
 	if err != nil {
 		return nil, err
 	}
-	isListing := func(i *factory.Shared) bool { return !chans.IsClosed(i.Synced()) }
-	if !chans.IsClosed(c.connected) || slices.ContainsFunc(k.informers, isListing) {
-		return nil, fmt.Errorf("hark: %s: %w", t, ErrNotSynced)
+	if !chans.IsClosed(c.connected) {
+		return nil, c.notConnectedError(t)
 	}
 	return k, nil
+}
+
+func (c *Cache) notConnectedError(t reflect.Type) error {
+	return fmt.Errorf("hark: %s: %w", t, &watch.NotYetError{Reason: watch.NotSynced, Done: c.connecting})
 }
 
 func (k *cachedKind) isOptional() bool {
@@ -300,7 +301,7 @@ func (c *Cache) getEncoded(ctx context.Context, t reflect.Type, k Key) (*cachedK
 		return nil, nil, err
 	}
 	raw, err := kind.objects.Get(ctx, c.reader, kind.normalizeKey(k))
-	c.refusals.Add(err)
+	c.reconcile.NoteRead(err)
 	return kind, raw, err
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/display/redact"
-	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer/encoding/decoded"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -228,14 +227,14 @@ func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconci
 
 // call decodes an object, which may be nil, and passes it to a function of the user.
 func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object) (Result, error) {
-	if r.Unknown != nil {
-		return Result{}, factory.NotSynced(*r.Kind, r.Unknown)
+	if r.NotYet != nil {
+		return Result{}, r.NotYet
 	}
 	var run reads.Run
 	if tracker := c.runner.tracker; tracker != nil {
 		run = tracker.Begin(r.Key)
 	}
-	cache := &Cache{stores: c.runner.cache.stores, reader: cached.ReaderFor(r, run), secrets: &r.Secrets, refusals: &r.Refusals, key: &r.Item}
+	cache := &Cache{stores: c.runner.cache.stores, reader: cached.ReaderFor(r, run), secrets: &r.Secrets, reconcile: r, key: &r.Item}
 	var object *T
 	if raw != nil {
 		var err error
@@ -274,7 +273,8 @@ func (c *Controller[T]) Name() string { return c.runner.name }
 // Cache returns the objects of all kinds that the controller watches, for use outside of Reconcile.
 func (c *Controller[T]) Cache() *Cache { return c.runner.cache }
 
-// Synced returns a channel that is closed when the first list of each watched kind is in the cache.
+// Synced returns a channel that is closed when the first list of each watched kind is in the cache, except for a kind of
+// Reads or Watch.Optional whose requests keep failing.
 func (c *Controller[T]) Synced() <-chan struct{} { return c.runner.core.Synced() }
 
 // ErrNotWorking is wrapped by the error of Enqueue if this process is not the leader for the object, or is stopping.

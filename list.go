@@ -96,7 +96,7 @@ func (c *Cache) listEncoded(ctx context.Context, t reflect.Type, options []ListO
 		return nil, nil, fmt.Errorf("hark: list %s: %w", kind.kind, q.err)
 	}
 	found, err := kind.objects.List(ctx, c.reader, &q.Query)
-	c.refusals.Add(err)
+	c.reconcile.NoteRead(err)
 	if chans.IsClosed(c.stopped) { // the end of Run may have removed an index meanwhile
 		return nil, nil, fmt.Errorf("hark: list %s: %w", kind.kind, ErrStopped)
 	}

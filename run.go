@@ -109,6 +109,7 @@ func (r *untypedController) run(ctx context.Context) error {
 
 // connect waits until the server has all kinds, and gives the core its sources.
 func (r *untypedController) connect(ctx context.Context) error {
+	defer close(r.cache.connecting)
 	errs := make([]error, len(r.cache.kinds))
 	var finding sync.WaitGroup
 	for i, k := range r.cache.kinds {
@@ -162,10 +163,10 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 	return r.core.Enqueue(key, controller.CauseWithoutObject(observe.ReasonProgram), o)
 }
 
-// authorOf is controller.Options.AuthorOf. The finalizer's work never waits for a backoff.
+// authorOf is controller.Options.AuthorOf. The finalizer's next step waits for no backoff.
 func (r *untypedController) authorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
 	isOfTheKey := r.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
-	if isOfTheKey && r.finalizer.Needs(informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}) {
+	if isOfTheKey && r.finalizer.IsProgress(informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}) {
 		return workqueue.Other, true
 	}
 	return r.authorship.AuthorOf(k, cause)

@@ -145,6 +145,9 @@ func mayBeFiltered(e informer.Event) bool {
 // keepsView reports whether an event is an update that the readers of a view cannot see.
 func keepsView(e informer.Event) bool { return mayBeFiltered(e) && factory.KeepsView(e) }
 
+// isDispensable reports whether the controller may start while the kind cannot be listed.
+func (w *Watch) isDispensable() bool { return w.reads || w.optional }
+
 // sourceOptions returns the options of its informer, without the namespaces.
 func (w *Watch) sourceOptions() kube.SourceOptions {
 	o := kube.SourceOptions{
@@ -172,7 +175,8 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 	k.objects = objects
 	for i, w := range k.watches {
 		for _, shared := range k.informers {
-			source := &controller.Source{Informer: shared.Informer, Selection: shared.Source}
+			source := &controller.Source{Informer: shared.Informer, Selection: shared.Source, Form: &k.kind}
+			source.IsDispensable = shared != own[i] || w.isDispensable()
 			switch isOwn := shared == own[i]; {
 			case isOwn && w.primary:
 				source.Primary = true
@@ -292,7 +296,7 @@ func isSelected(object *watch.Object, i *factory.Shared) bool {
 		return true
 	}
 	selected, _ := i.Source.Selects(object)
-	return selected && i.InScope(object.Key().Namespace)
+	return selected && i.Informer.InScope(object.Key().Namespace)
 }
 
 // watchOf returns a Watch of the type and kind of an example.
@@ -377,7 +381,7 @@ func (c *Cache) appendOwner(keys []Key, owned *watch.Object, owner metav1.OwnerR
 	if main.kind.Namespaced {
 		k.Namespace = owned.Key().Namespace
 	}
-	if _, err := cached.Newest(main.informers, k); errors.Is(err, ErrOutsideSelection) { // the owner may exist
+	if _, err := cached.Newest(c.running, main.informers, informer.Read{Key: k, AsIs: true}); errors.Is(err, ErrOutsideSelection) { // the owner may exist
 		return keys
 	}
 	return append(keys, k)

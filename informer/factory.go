@@ -101,7 +101,7 @@ func (f *Factory) stop() {
 		<-h.Done()
 	}
 	for _, x := range f.indexes {
-		x.informer.RemoveIndex(x.name)
+		x.informer.Informer.RemoveIndex(x.name)
 	}
 	for _, i := range f.informers {
 		i.Release()
@@ -155,10 +155,10 @@ func (f *Factory) WaitSync(ctx context.Context) error {
 	f.mu.Unlock()
 	var errs []error
 	for _, i := range informers {
-		if namespaces := i.Namespaces(); namespaces != nil && namespaces.WaitSync(ctx) != nil {
+		if namespaces := i.Namespaces(); namespaces != nil && namespaces.Informer.WaitSync(ctx) != nil {
 			i = namespaces // it has the reason
 		}
-		if err := i.WaitSync(ctx); err != nil {
+		if err := i.Informer.WaitSync(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", i.Source.Name(), err))
 		}
 	}

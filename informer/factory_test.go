@@ -230,7 +230,7 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 			t.Errorf("%d objects, %d additions, %d calls of OnMissedChanges; want one of each", len(found), added.Load(), missed.Load())
 		}
 
-		server.Inject(harktest.Fault{Resource: "gizmos", Code: 404})
+		server.Inject(harktest.Fault{Code: 404}) // also for discovery
 		server.CloseWatches()
 		time.Sleep(time.Minute)
 		wantMissing()

@@ -74,7 +74,7 @@ func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 	if f.isStopped() {
 		return nil, ErrStopped
 	}
-	registration, err := i.shared.Handle(func(e untyped.Event) { i.dispatch(&h, e) }, options)
+	registration, err := i.shared.Informer.Handle(func(e untyped.Event) { i.dispatch(&h, e) }, options)
 	if err != nil {
 		return nil, err
 	}

@@ -23,17 +23,16 @@ import (
 
 // Get and List return these errors if the informer cannot answer. None of them means that the object is absent.
 var (
-	// ErrNotSynced means that the informer cannot answer yet, so retry later. It occurs before Factory.Run has completed the
-	// first list, when the watch has been failing for 40 s unless SourceOptions.AllowStale is set, and when the result of
-	// one of your writes to the objects is still not known after 5 s.
-	ErrNotSynced = factory.ErrNotSynced
+	// ErrNotSynced means that the informer cannot answer yet. The error wraps a *watch.NotYetError, which has the reason,
+	// and a channel that is closed when the read is worth repeating.
+	ErrNotSynced = watch.ErrNotSynced
 	// ErrKindMissing means that the server does not have a kind that is watched with SourceOptions.Optional, as when its CRD
 	// is not installed.
-	ErrKindMissing = factory.ErrKindMissing
+	ErrKindMissing = untyped.ErrKindMissing
 	// ErrStopped means that the context of Factory.Run has ended, so the store is no longer updated.
 	ErrStopped = untyped.ErrStopped
 	// ErrOutsideSelection means that the object may exist, but not in the namespaces or selectors that are watched.
-	ErrOutsideSelection = factory.ErrOutsideSelection
+	ErrOutsideSelection = untyped.ErrOutsideSelection
 )
 
 // Informer is a shared informer for objects of the Go type T. It is safe for concurrent use.
@@ -91,7 +90,7 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 }
 
 // Status returns the state of the watch, the store and the handlers of all users.
-func (i *Informer[T]) Status() watch.InformerStatus { return i.shared.Status() }
+func (i *Informer[T]) Status() watch.InformerStatus { return i.shared.Informer.Status() }
 
 func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
 	if kept := view.Kept[T](raw); kept != nil {
@@ -115,9 +114,9 @@ func (i *Informer[T]) checkRunning() error {
 	return nil
 }
 
-// awaitKnown blocks while the store lacks a write that concerns a read. A key without a name stands for a list.
-func (i *Informer[T]) awaitKnown(ctx context.Context, k watch.Key) error {
-	return i.shared.AwaitKnown(ctx, untyped.Read{Key: k}, factory.ProgramPatience)
+// readOf returns the read of a key. A key without a name stands for a list.
+func readOf(k watch.Key) untyped.Read {
+	return untyped.Read{Key: k, Timeout: factory.ReadTimeout, Partial: true}
 }
 
 // Get returns a copy of one object, which the caller may modify. It blocks only after a write of this process to that
@@ -140,18 +139,11 @@ func (i *Informer[T]) get(ctx context.Context, k watch.Key, decode decodeFunc[T]
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
-	source := i.shared.Source
-	if !source.Kind().Namespaced {
-		k.Namespace = ""
-	}
-	if err := i.awaitKnown(ctx, k); err != nil {
-		return nil, err
-	}
-	raw, err := i.shared.Get(k)
+	raw, err := i.shared.Get(ctx, readOf(k))
 	if err != nil {
 		return nil, err
 	}
-	return decode(&i.decodes, source.Kind(), raw)
+	return decode(&i.decodes, i.shared.Source.Kind(), raw)
 }
 
 // List returns copies of the objects of a namespace that match a selector, sorted by namespace and name. "" and nil
@@ -183,10 +175,7 @@ func (i *Informer[T]) list(ctx context.Context, namespace string, selector label
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
-	if err := i.awaitKnown(ctx, watch.Key{Namespace: namespace}); err != nil {
-		return nil, err
-	}
-	end, err := i.shared.BeginRead(namespace)
+	end, err := i.shared.BeginRead(ctx, readOf(watch.Key{Namespace: namespace}))
 	if err != nil {
 		return nil, err
 	}
@@ -196,13 +185,15 @@ func (i *Informer[T]) list(ctx context.Context, namespace string, selector label
 
 // listAll is like decodeMatching for candidates of all namespaces.
 func (i *Informer[T]) listAll(ctx context.Context, candidates iter.Seq[*watch.Object], selector labels.Selector, decode decodeFunc[T]) ([]*T, error) {
-	if err := cmp.Or(i.checkRunning(), i.shared.CheckReadable()); err != nil {
+	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
-	if err := i.awaitKnown(ctx, watch.Key{}); err != nil {
+	end, err := i.shared.BeginRead(ctx, readOf(watch.Key{}))
+	if err != nil {
 		return nil, err
 	}
-	end, incomplete := i.shared.BeginReadAll()
+	end()
+	end, incomplete := i.shared.BeginRead(ctx, untyped.Read{AsIs: true})
 	if incomplete == nil {
 		defer end()
 	}
@@ -248,7 +239,7 @@ type Index[T any] struct {
 // found. They must depend on the object alone. AddIndex fails if the shared informer has an index of
 // that name. After Run it returns ErrStopped.
 func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T], error) {
-	err := i.shared.AddIndex(name, func(dst []string, raw *watch.Object) ([]string, error) {
+	err := i.shared.Informer.AddIndex(name, func(dst []string, raw *watch.Object) ([]string, error) {
 		object, err := i.decode(raw)
 		if err != nil {
 			return nil, err
@@ -259,7 +250,7 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 		return nil, err
 	}
 	if !i.factory.rememberIndex(addedIndex{i.shared, name}) {
-		i.shared.RemoveIndex(name)
+		i.shared.Informer.RemoveIndex(name)
 		return nil, ErrStopped
 	}
 	return &Index[T]{informer: i, name: name}, nil
@@ -279,9 +270,9 @@ func (x *Index[T]) ListReadOnly(ctx context.Context, value string) ([]*T, error)
 
 func (x *Index[T]) list(ctx context.Context, value string, decode decodeFunc[T]) ([]*T, error) {
 	shared := x.informer.shared
-	objects, err := x.informer.listAll(ctx, shared.Store().Indexed(x.name, value), nil, decode)
-	for raw := range shared.Store().Unindexed(x.name) {
-		return objects, fmt.Errorf("index %q lacks %s; the last failure was: %w", x.name, raw.Key(), shared.Status().LastIndexError)
+	objects, err := x.informer.listAll(ctx, shared.Informer.Store().Indexed(x.name, value), nil, decode)
+	for raw := range shared.Informer.Store().Unindexed(x.name) {
+		return objects, fmt.Errorf("index %q lacks %s; the last failure was: %w", x.name, raw.Key(), shared.Informer.Status().LastIndexError)
 	}
 	return objects, err
 }

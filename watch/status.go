@@ -24,8 +24,8 @@ type InformerStatus struct {
 	// Assumed is the number of objects that the store shows as this process has written them, because the watch has not
 	// delivered these versions yet.
 	Assumed int
-	// Unconfirmed is the number of writes of this process whose results the store does not have yet. Their readers wait.
-	Unconfirmed int
+	// PendingWrites is the number of writes whose results the store does not have yet. Their readers wait.
+	PendingWrites int
 	// IndexFailures counts the calls of index functions that failed or panicked.
 	IndexFailures uint64
 	// LastIndexError is the newest failure, or nil.
@@ -66,7 +66,8 @@ type Status struct {
 	// Failing is when the current failures began. It is zero without a Reason.
 	Failing time.Time
 	// Stale is set when requests have failed for 40 seconds without a success, so that the store may be far behind the
-	// server. It ends with the next complete list, or when a watch works again. A missing kind is not stale.
+	// server. It is set earlier if they keep a new leader from catching up. It ends with the next complete list, or when
+	// a watch works again. The empty store of a kind whose CRD is removed is not stale.
 	Stale bool
 	// Retry is the time of the next try, in PhaseWaiting.
 	Retry time.Time

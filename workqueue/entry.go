@@ -17,7 +17,7 @@ type entry[T comparable] struct {
 	next delivery
 	// processing is set from Get to Done. Then the entry is in Queue.processing.
 	processing bool
-	// ownChange is the Author of the item's own changes since the last Get: PerhapsSelf if any has that, and Other if
+	// ownChange is the Author of the item's own changes since the last Get: the one that runs it soonest, and Other if
 	// there was none. While the item is being processed, they wait for Done.
 	ownChange Author
 	// previousOwnChange is what ownChange was at the last Get.
@@ -58,7 +58,7 @@ type cause uint8
 
 const (
 	noChange    cause = iota // a delay, or routine work
-	ownChange                // a change with the Author Self or PerhapsSelf
+	ownChange                // a change whose Author is not Other
 	otherChange              // any other change
 )
 

@@ -144,4 +144,7 @@ const (
 	PerhapsSelf
 	// Self is for a change that is certain to be the item's own. It ends no backoff, and wakes no parked item.
 	Self
+	// SelfOnChild is for the item's own change of another object, such as a child. That is progress, so it ends a backoff
+	// as Other does. But the Pace counts it, and for a parked item it is like PerhapsSelf.
+	SelfOnChild
 )

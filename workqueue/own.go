@@ -10,9 +10,12 @@ import (
 // that the change was another writer's. So the pauses are long from the start, whatever Options.Backoff is.
 var parkedPauses = Backoff{Base: time.Minute}
 
-// addOwnChange handles a request with the Author Self or PerhapsSelf.
+// mayWake reports whether an own change can run an item that has failed.
+func (a Author) mayWake() bool { return a == PerhapsSelf || a == SelfOnChild }
+
+// addOwnChange handles a request whose Author is not Other.
 func (q *Queue[T]) addOwnChange(e *entry[T], author Author, now instant) {
-	if e.ownChange != PerhapsSelf {
+	if !e.ownChange.mayWake() || author == SelfOnChild {
 		e.ownChange = author
 	}
 	if !e.processing { // otherwise Done follows, and knows whether the run has failed
@@ -26,11 +29,11 @@ func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 	switch {
 	case e.isWaiting:
 		return
-	case !e.awaitsRetryOrChange():
+	case !e.awaitsRetryOrChange(), author == SelfOnChild && !e.isParked():
 		r.restEnd = q.applyPace(e, now)
 	case author == Self:
 		return
-	case e.previousOwnChange != PerhapsSelf:
+	case !e.previousOwnChange.mayWake():
 	case e.next.state != none: // the retry will see the change
 		return
 	default: // the item is parked
@@ -49,7 +52,8 @@ func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
 	}
 	restEnd := h.ended + q.options.Pace.Rest
 	hasShortDelay := e.next.state != none && e.next.cause == noChange && e.next.at < restEnd
-	if hasShortDelay || e.next.cause == otherChange {
+	asksForSpeed := hasShortDelay && !e.next.isRetry
+	if asksForSpeed || e.next.cause == otherChange {
 		return 0
 	}
 	if e.next.cause == noChange {

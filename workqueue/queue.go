@@ -123,7 +123,7 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 	if o.Lane != "" && q.options.Fair {
 		e.history.laneName = o.Lane
 	}
-	if o.Author == PerhapsSelf && o.Batch != "" && q.options.Fair {
+	if o.Author.mayWake() && o.Batch != "" && q.options.Fair {
 		q.chooseBatch(e, o.Batch)
 	}
 	if o.Author != Other {

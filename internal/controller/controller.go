@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/membership"
@@ -89,9 +90,8 @@ type Controller struct {
 	requeueAll     requeueAll
 	loops          loops
 	fights         fights
-	outages        outages
-	// waited has the keys whose last reconcile has waited for a read.
-	waited expiring.Map[Key, struct{}]
+	// waited counts the reconciles in a row of each key that had the outcome Waiting.
+	waited expiring.Map[Key, int]
 
 	// stopping is Done of the context of Run. If the Elector has that context too, stopping is closed before
 	// a stop ends any term. Otherwise a term may end first, and the last status lacks its keys.
@@ -107,6 +107,10 @@ type Controller struct {
 	running  map[Key]*Reconcile // from the choice of a worker until endReconcile
 	catchUps catchUpTimes
 	waits    waits
+	// expected has the events that the next reconcile of each key must see: see forms.go.
+	expected map[Key]map[formObject]informer.PendingWrite
+	// requestsFailReported is when RequestsFail was last reported, or zero.
+	requestsFailReported time.Time
 	// termChanged is when each element of terms was last set or cleared.
 	termChanged []time.Time
 	// unfinishedAbsent has the keys without an object whose last reconcile has left them delayed, parked or waiting.
@@ -125,6 +129,7 @@ func New(o Options) *Controller {
 		newTerms: make(chan struct{}, 1),
 		parts:    partTable{changes: informer.NewChanges(), flushes: make(chan chan struct{})},
 		running:  map[Key]*Reconcile{},
+		expected: map[Key]map[formObject]informer.PendingWrite{},
 	}
 	c.observers.init()
 	c.requeueAll.init()
@@ -167,7 +172,7 @@ func Unfinished(what string, keys []Key) error {
 // Options.Replicas with the same ctx, and the informers until Run has returned. The controller is a member
 // of the Elector until ctx ends.
 //
-// connect adds the sources. Work begins when it has returned, and all of these sources are synced.
+// connect adds the sources. Work begins when it has returned, and these sources are synced.
 // Run returns the error of connect, or says that ctx ended before the sync. If it has interrupted
 // reconciles, the error wraps ErrUnfinished. A reconcile that is stuck goes on after Run.
 func (c *Controller) Run(ctx context.Context, connect func(context.Context) error) error {
@@ -198,6 +203,9 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 	if err := c.start(ctx, connect); err != nil {
 		return err
 	}
+	for _, s := range c.allSources() {
+		c.requeueAtLateSync(background, s)
+	}
 	c.noteOpenParts()
 	c.background.Go(func() { c.followScope(background) })
 	c.background.Go(func() { c.runRequeueAll(background) })
@@ -223,20 +231,46 @@ func (c *Controller) Discard() {
 func (c *Controller) start(ctx context.Context, connect func(context.Context) error) error {
 	err := connect(ctx)
 	sources := c.allSources()
-	for _, s := range sources {
-		if err == nil {
-			err = s.Informer.WaitSync(ctx)
-		}
+	if err == nil {
+		err = waitForFirstLists(ctx, sources)
 	}
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w while %s", context.Cause(ctx), c.Status().Waiting)
 	}
 	for _, s := range sources {
+		s.otherForms = c.otherFormsOf(s)
 		if err == nil {
 			err = c.addHandler(s)
 		}
 	}
 	return err
+}
+
+// waitForFirstLists waits until the sources are synced, except for dispensable ones that keep failing.
+func waitForFirstLists(ctx context.Context, sources []*Source) error {
+	for _, s := range sources {
+		if s.IsDispensable {
+			continue
+		}
+		if err := s.Informer.WaitSync(ctx); err != nil {
+			return err
+		}
+	}
+	return forEachSource(sources, func(s *Source) error { return s.Informer.WaitSyncUnlessFailing(ctx) })
+}
+
+// requeueAtLateSync queues all keys when a source is synced that the controller has started without, because its initial
+// events queue none. The keys that only read it are waiting anyway.
+func (c *Controller) requeueAtLateSync(ctx context.Context, s *Source) {
+	mapsObjects := s.Map != nil && !s.Read
+	if !mapsObjects || chans.IsClosed(s.Informer.Synced()) {
+		return
+	}
+	c.background.Go(func() {
+		if s.Informer.WaitSync(ctx) == nil {
+			c.RequeueAll()
+		}
+	})
 }
 
 // work runs the workers and the terms until ctx ends, and then lets them end.

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"net/url"
-	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -40,15 +38,6 @@ func (e *RequestError) Error() string { return e.Err.Error() }
 // Unwrap returns Err.
 func (e *RequestError) Unwrap() error { return e.Err }
 
-// outages is the state of these waits.
-type outages struct {
-	// failures counts the failed requests of each key since its last reconcile that has not waited.
-	failures expiring.Map[Key, int]
-
-	mu       sync.Mutex
-	reported time.Time // when RequestsFail was last reported, or zero
-}
-
 // WaitForServer queues a key for another try of a layer's request, which has failed with err. It returns the error of
 // the reconcile.
 func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error) error {
@@ -56,10 +45,8 @@ func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error)
 	if isInterrupted {
 		return err
 	}
-	failures, _ := c.outages.failures.Get(r.Key)
-	failures++
-	c.outages.failures.Set(r.Key, failures)
-	if failures > quietFailures && c.outages.mayReport() {
+	failures := r.Waits + 1
+	if failures > quietFailures && c.mayReportOutage() {
 		c.options.OnProblem(RequestsFail, err)
 	}
 	pause := max(OutageBackoff.Delay(failures), retryAfterOf(err))
@@ -67,13 +54,13 @@ func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error)
 	return waitingError{err}
 }
 
-func (o *outages) mayReport() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if time.Since(o.reported) < outageReportInterval {
+func (c *Controller) mayReportOutage() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.requestsFailReported) < outageReportInterval {
 		return false
 	}
-	o.reported = time.Now()
+	c.requestsFailReported = time.Now()
 	return true
 }
 
@@ -98,11 +85,14 @@ func IsOutage(err error) bool {
 	return apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
 }
 
-// WaitIfOutage calls WaitForServer if the error of a reconcile is a RequestError for which IsOutage reports true. It returns
+// WaitIfOutage calls WaitForServer if the error of a reconcile is nothing but a RequestError for which IsOutage reports true. It returns
 // the error of the reconcile, which may be nil.
 func (c *Controller) WaitIfOutage(ctx context.Context, r *Reconcile, err error) error {
-	failed, ok := errors.AsType[*RequestError](err)
-	if !ok || !IsOutage(failed) || IsWait(err) {
+	isNoFailure := func(part error) bool {
+		_, isRequest := part.(*RequestError) //nolint:errorlint // consistsOf unwraps
+		return isRequest && IsOutage(part) || isNotYet(part)
+	}
+	if IsWait(err) || !consistsOf(err, isNoFailure) {
 		return err
 	}
 	return c.WaitForServer(ctx, r, err)

@@ -20,8 +20,6 @@ const (
 	// failingLimit is how long a holder's watch may fail, or its lists may stall, before it offers its
 	// Leases to others.
 	failingLimit = 15 * time.Second
-	// vacancyLimit is how long a process that can list but not watch leaves a free Lease to others.
-	vacancyLimit = 5 * time.Second
 	// shutOutMemory is how long a process stays unready after it has given up the namespaces that it cannot list.
 	shutOutMemory = time.Minute
 )
@@ -30,12 +28,12 @@ const (
 type catchUpTimes struct {
 	starts []time.Time   // of the running calls, the oldest first
 	last   time.Duration // of the last one that has ended
-	// completed is when a call last had all stores current. It then still waits for the handlers.
+	// completed is when a call last had its stores current or stale. It then still waits for the handlers.
 	completed time.Time
 }
 
-// catchUp makes all stores at least as new as this call, and then closes the channel. It goes on if its
-// term ends, so that a process whose requests hang stays unready.
+// catchUp calls catchUpSources for all sources, and then closes the channel. It goes on until the stale ones have caught
+// up too, even if its term ends, so that a process whose requests hang stays unready.
 func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 	start := time.Now()
 	c.mu.Lock()
@@ -43,7 +41,11 @@ func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 	c.mu.Unlock()
 	listed := make(chan struct{})
 	c.background.Go(func() {
-		err := refresh(ctx, c.distinctSources(), c.listForTerm)
+		catchUp := (*informer.Informer).CatchUp
+		if len(c.terms) > 1 { // further shards may follow, and share the proof or list
+			catchUp = (*informer.Informer).CatchUpTogether
+		}
+		err := c.catchUpSources(ctx, c.distinctSources(), catchUp)
 		c.mu.Lock()
 		c.catchUps.completed = time.Now()
 		c.mu.Unlock()
@@ -51,43 +53,49 @@ func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 			c.flushParts(ctx)
 			err = flushHandlers(ctx, c.primarySources())
 		}
+		duration := time.Since(start)
+		if err == nil {
+			close(listed)
+			_ = waitCaughtUp(ctx, c.distinctSources()) // it fails only at a stop
+		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		at := slices.Index(c.catchUps.starts, start)
 		c.catchUps.starts = slices.Delete(c.catchUps.starts, at, at+1)
-		c.catchUps.last = time.Since(start)
-		if err == nil {
-			close(listed)
-		}
+		c.catchUps.last = duration
 	})
 	return listed
 }
 
-// listForTerm makes one informer current. If further shards may follow, they share the proof or list.
-func (c *Controller) listForTerm(ctx context.Context, i *informer.Informer) error {
-	if len(c.terms) > 1 {
-		return i.CatchUpTogether(ctx)
+// catchUpSources makes the informers of some sources current. One that keeps failing becomes stale instead, so that only
+// its readers wait. But every key needs its primary source.
+func (c *Controller) catchUpSources(ctx context.Context, sources []*Source, catchUp func(*informer.Informer, context.Context) error) error {
+	if err := forEachSource(sources, func(s *Source) error { return catchUp(s.Informer, ctx) }); err != nil {
+		return err
 	}
-	return i.CatchUp(ctx)
+	return waitCaughtUp(ctx, c.primarySources())
 }
 
-// refresh makes the informers of some sources current, and waits for all.
-func refresh(ctx context.Context, sources []*Source, list func(context.Context, *informer.Informer) error) error {
+func waitCaughtUp(ctx context.Context, sources []*Source) error {
+	return forEachSource(sources, func(s *Source) error { return s.Informer.WaitCaughtUp(ctx) })
+}
+
+// forEachSource calls f for all sources at once, and waits for the calls.
+func forEachSource(sources []*Source, f func(*Source) error) error {
 	errs := make([]error, len(sources))
-	var lists sync.WaitGroup
+	var calls sync.WaitGroup
 	for i, s := range sources {
-		lists.Go(func() { errs[i] = list(ctx, s.Informer) })
+		calls.Go(func() { errs[i] = f(s) })
 	}
-	lists.Wait()
+	calls.Wait()
 	return errors.Join(errs...)
 }
 
-// startRefresh calls refresh in the background. The channel is closed after its success.
+// startRefresh calls catchUpSources in the background. The channel is closed after its success.
 func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
 	listed := make(chan struct{})
 	c.background.Go(func() {
-		now := func(ctx context.Context, i *informer.Informer) error { return i.CatchUp(ctx) }
-		if refresh(ctx, sources, now) == nil {
+		if c.catchUpSources(ctx, sources, (*informer.Informer).CatchUp) == nil {
 			close(listed)
 		}
 	})
@@ -109,14 +117,13 @@ func (c *Controller) distinctSources() []*Source {
 func (c *Controller) reportReadiness(ctx context.Context, member membership.Member) {
 	var (
 		wasBlocked bool
-		vacantFor  time.Duration
-		listed     <-chan struct{} // closed if the sources have caught up since vacantFor reached vacancyLimit
+		listed     <-chan struct{} // set while a Lease is vacant; closed when the sources have caught up since
 		shutOut    shutOut
 	)
 	for {
 		failing, problem := shutOut.prolong(c.failingSources())
 		if len(failing) > 0 && chans.IsClosed(listed) {
-			problem = nil // a cache that follows by lists alone is better than no work
+			problem = nil // no healthy process has taken the Lease, and some work is better than none
 		}
 		member.SetReady(problem)
 
@@ -124,17 +131,14 @@ func (c *Controller) reportReadiness(ctx context.Context, member membership.Memb
 		if len(failing) > 0 {
 			blocked, vacant = c.leasesNeedingReadiness()
 		}
-		if blocked && !wasBlocked { // the server answers for the Lease, so the pause of a watch may be too long
+		if blocked && !wasBlocked && !vacant { // the server answers for the Lease, so the pause of a watch may be too long
 			c.startRefresh(ctx, failing)
 		}
 		wasBlocked = blocked
 
-		vacantFor += time.Second
 		if !vacant {
-			vacantFor = 0
 			listed = nil
-		}
-		if vacantFor == vacancyLimit {
+		} else if listed == nil {
 			listed = c.startRefresh(ctx, failing)
 		}
 		if sleep.For(ctx, time.Second) != nil {
@@ -209,7 +213,7 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 		}
 	}
 	if problem == nil && stalled {
-		problem = errors.New("the caches do not catch up with the server for a new term")
+		return c.distinctSources(), errors.New("the caches do not catch up with the server for a new term")
 	}
 	return failing, problem
 }

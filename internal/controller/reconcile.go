@@ -26,12 +26,15 @@ type Reconcile struct {
 	Key Key
 	// Secrets has the Secrets that the reconcile has read. Observers do not get their values.
 	Secrets Secrets
-	// Unknown is set if the cache cannot vouch for Object. A layer returns it instead of calling the user's code.
-	Unknown *informer.UnknownError
-	// FollowsWait is set if the key's previous reconcile has waited for a read.
-	FollowsWait bool
-	// Refusals gets the errors of the reconcile's reads.
-	Refusals Refusals
+	// ID is equal for the reconciles of one key in one controller. It is their informer.Read.Reader.
+	ID any
+	// NotYet is a *watch.NotYetError if Object may be out of date. A layer returns it instead of calling the user's code.
+	NotYet error
+	// Waits counts the reconciles in a row before this one that had the outcome Waiting.
+	Waits int
+
+	// awaited has the channels of the reads that had no answer. Controller.mu guards it.
+	awaited []<-chan struct{}
 
 	source *Source // that has or would have the object
 	// unpin lets the namespace of the key leave the stores. endReconcile calls it.
@@ -76,7 +79,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 		}
 		return result, fmt.Errorf("%w: %w", outcome.ErrInterrupted, err)
 	}
-	return result, c.awaitRefusedReads(r, err)
+	return result, c.awaitReads(r, err)
 }
 
 // MayRunElsewhere reports whether a reconcile was interrupted because another process may take over its key.
@@ -102,9 +105,9 @@ func (c *Controller) stopWaitingForReconciles() {
 // newReconcile prepares the reconcile of a key. It returns nil if the gate is closed, or the stores lack its namespace.
 func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *Term) {
 	k := attempt.Item
-	r := &Reconcile{Key: k}
+	r := &Reconcile{Key: k, ID: [2]any{c, k}}
 	r.Attempt = withPlainKey(attempt)
-	_, r.FollowsWait = c.waited.Get(k)
+	r.Waits, _ = c.waited.Get(k)
 	r.source = c.primarySourceOf(k)
 	unpin, ok := c.pinNamespace(r.source, k)
 	if !ok {
@@ -123,9 +126,12 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 	c.waits.forget(k)
 	c.mu.Unlock()
 
+	c.awaitOtherForms(r)
 	if s := r.source; s != nil {
 		r.Kind = new(s.Selection.Kind())
-		r.Unknown = s.Informer.CheckKnown(informer.Read{Key: k.Key})
+		if err := s.Informer.Check(informer.Read{Key: k.Key, Reader: r.ID}); isNotYet(err) {
+			r.NotYet = fmt.Errorf("%s: %w", r.Kind, err)
+		}
 		r.Object, _ = s.Informer.Store().Get(k.Key)
 	}
 	if r.Object == nil {
@@ -162,7 +168,8 @@ func (c *Controller) keysWithState() []Key {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.AppendSeq(keys, maps.Keys(c.waits.ofKey))
+	keys = slices.AppendSeq(keys, maps.Keys(c.expected))
+	return slices.AppendSeq(keys, maps.Keys(c.waits.byKey))
 }
 
 // Forget makes a key idle: it is neither dirty nor failing any more.
@@ -178,6 +185,7 @@ func (c *Controller) forgetLocked(k Key) {
 	}
 	c.unfinishedAbsent.Delete(k)
 	c.dropped.Delete(k)
+	delete(c.expected, k)
 	c.queue.Remove(k)
 	c.observers.forget(k)
 	c.waits.forget(k)
@@ -207,8 +215,9 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		r.allowRelease()
 	}
 	r.Attempt = withPlainKey(attempt)
-	if attempt.Outcome != observe.OutcomeWaiting {
-		c.outages.failures.Delete(k)
+	if attempt.Outcome == observe.OutcomeWaiting {
+		c.waited.Set(k, r.Waits+1)
+	} else {
 		c.waited.Delete(k)
 	}
 	if attempt.Outcome == workqueue.Parked && isUnfinishedAbsent {

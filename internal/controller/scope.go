@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -60,7 +61,9 @@ func (c *Controller) neededInformers(primary *Source) []*informer.Informer {
 	}
 	needed := []*informer.Informer{primary.Informer}
 	for _, s := range c.allSources() {
-		if !s.Primary && s.Informer.Scope() == scope && !slices.Contains(needed, s.Informer) {
+		isAlike := !s.Primary && s.Informer.Scope() == scope
+		isLeftOut := s.IsDispensable && !chans.IsClosed(s.Informer.Synced())
+		if isAlike && !isLeftOut && !slices.Contains(needed, s.Informer) {
 			needed = append(needed, s.Informer)
 		}
 	}
@@ -341,8 +344,11 @@ func (c *Controller) canDoWithoutMapping(s *Source, object watch.Key) bool {
 
 // isIncompleteNamespace reports whether an error says that a namespace is not in the stores.
 func isIncompleteNamespace(namespace string, err error) bool {
-	unreadable, ok := errors.AsType[*informer.UnreadableError](err)
-	return ok && unreadable.Namespace == namespace
+	if outside, ok := errors.AsType[*informer.OutsideScopeError](err); ok {
+		return outside.Namespace == namespace
+	}
+	notYet, ok := errors.AsType[*watch.NotYetError](err)
+	return ok && notYet.Key.Namespace == namespace
 }
 
 // ForgetIfOutside is Forget for a key that is not in the scope. The owner of a primary source without a Map calls it

@@ -30,11 +30,17 @@ type Source struct {
 	Map MapFunc
 	// Resync is that of informer.HandlerOptions.
 	Resync time.Duration
+	// IsDispensable lets the controller start while the source keeps failing, unless another source needs its informer.
+	IsDispensable bool
+	// Form is equal for the sources of a kind that Reconcile reads as one cache: see forms.go. It is nil for a source
+	// that Reconcile does not read.
+	Form any
 	// Read is a note for observers: see observe.Cause.
 	Read bool
 
-	resource string            // of the keys of its objects
-	handler  *informer.Handler // nil without Map, and before the sync; set before any goroutine reads it
+	resource   string            // of the keys of its objects
+	handler    *informer.Handler // nil without Map, and before the sync; set before any goroutine reads it
+	otherForms []*Source         // set with handler
 	// stopNotifying ends the additions to partTable.changes.
 	stopNotifying func()
 	references    references
@@ -144,6 +150,9 @@ func (c *Controller) enqueueLocked(k Key, cause observe.Cause, o workqueue.AddOp
 	c.observers.noteCause(k, cause)
 	if o.Author != workqueue.Other {
 		c.loops.noteCause(k, cause)
+		if cause.Kind != nil && k != (Key{cause.Kind.String(), cause.Key}) {
+			o.Author = workqueue.SelfOnChild
+		}
 	}
 	waits := t.state == catchingUp || t.state == suspended
 	if waits && isDueNow(o) {
@@ -304,7 +313,9 @@ func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) ([]K
 		return err
 	})
 	c.noteReferences(s, e, keys)
-	return slices.DeleteFunc(keys, func(k Key) bool { return !c.Covers(k) }), err
+	keys = slices.DeleteFunc(keys, func(k Key) bool { return !c.Covers(k) })
+	c.expectInOtherForms(s, e, keys...)
+	return keys, err
 }
 
 // Protect calls a function of the user for an object. It returns a panic as an error. The error names the object.
@@ -354,7 +365,9 @@ func (c *Controller) enqueueListed(all []listedObject, reason observe.Reason) {
 		}
 		cause := CauseOf(kinds[l.source], InitialEvent(l.object))
 		cause.Reason = reason
-		c.enqueue(Key{l.source.resource, l.object.Key()}, cause, ListedOptions(l.object))
+		k := Key{l.source.resource, l.object.Key()}
+		c.expectInOtherForms(l.source, InitialEvent(l.object), k)
+		c.enqueue(k, cause, ListedOptions(l.object))
 	}
 }
 

@@ -40,7 +40,8 @@ func (c *Controller) Status() observe.Status {
 			All: source.Informer.Store().All(),
 		})
 	}
-	if s.Synced {
+	isUnlisted := func(i observe.Informer) bool { return !i.Reflector.Synced && !i.Options.Optional }
+	if s.Synced && !slices.ContainsFunc(s.Informers, isUnlisted) {
 		s.Waiting = describeStaleKind(s.Informers)
 	} else {
 		s.Waiting = WaitingFor(s.Informers)

@@ -4,65 +4,45 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"reflect"
 	"slices"
-	"strings"
-	"sync"
 
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
-// A cache may be unable to answer a read for a while: see informer.UnknownError. A reconcile that fails for that
-// reason has the outcome Waiting, which is no failure. Its key is queued when the wait ends. So is the key of a
-// reconcile that has gone on without the answer.
+// A cache may answer a read with "not yet": see watch.NotYetError. A reconcile that returns nothing but that has the outcome
+// Waiting, which is no failure. Its key is queued when the cache can answer. So is the key of a reconcile that has gone
+// on without the answer, or has also failed.
 
-// Refusals has the errors of the reads of one reconcile whose answers were not known. It is safe for concurrent use.
-type Refusals struct {
-	mu  sync.Mutex
-	all []*informer.UnknownError // no two are equal
-}
-
-// Add keeps the error of a read if that says what to wait for. The receiver and the error may be nil.
-func (r *Refusals) Add(err error) {
-	unknown, ok := errors.AsType[*informer.UnknownError](err)
-	if r == nil || !ok {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !slices.ContainsFunc(r.all, func(other *informer.UnknownError) bool { return *other == *unknown }) {
-		r.all = append(r.all, unknown)
-	}
-}
-
-func (r *Refusals) list() []*informer.UnknownError {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.all
-}
-
-// waits has the keys to queue when a wait ends. Controller.mu guards it.
+// waits has the keys to queue when the channel of a NotYetError is closed. Controller.mu guards it.
 type waits struct {
 	// ctx is that of Run's background. It is nil before and after Run.
 	ctx context.Context
-	// groups has each wait with at least one key. ofKey has the same pairs by their keys.
-	groups map[informer.Wait]*waitGroup
-	ofKey  map[Key][]informer.Wait
-}
-
-// waitGroup has the keys of one wait, with the options for queueing them. It has a goroutine until cancel is called.
-type waitGroup struct {
-	keys   map[Key]workqueue.AddOptions
-	cancel context.CancelFunc
+	// byChannel has each channel that a goroutine waits for, with its keys. byKey has the same pairs.
+	byChannel map[<-chan struct{}]map[Key]workqueue.AddOptions
+	byKey     map[Key][]<-chan struct{}
 }
 
 func (w *waits) init(ctx context.Context) {
-	*w = waits{ctx: ctx, groups: map[informer.Wait]*waitGroup{}, ofKey: map[Key][]informer.Wait{}}
+	*w = waits{ctx: ctx, byChannel: map[<-chan struct{}]map[Key]workqueue.AddOptions{}, byKey: map[Key][]<-chan struct{}{}}
+}
+
+// NoteRead gets the error of each read of a reconcile. The receiver and the error may be nil.
+func (r *Reconcile) NoteRead(err error) {
+	notYet, ok := errors.AsType[*watch.NotYetError](err)
+	if r == nil || !ok {
+		return
+	}
+	c := r.term.controller
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.Contains(r.awaited, notYet.Done) {
+		r.awaited = append(r.awaited, notYet.Done)
+	}
 }
 
 // waitingError marks the error of a reconcile as one that is no failure.
@@ -71,104 +51,90 @@ type waitingError struct{ error }
 func (e waitingError) Unwrap() []error { return []error{e.error, outcome.ErrWaiting} }
 
 // IsWait reports whether the error of a reconcile will lead to the outcome Waiting. A layer must not give up work for it.
-func IsWait(err error) bool {
-	_, isUnknown := errors.AsType[*informer.UnknownError](err)
-	return isUnknown || errors.Is(err, outcome.ErrWaiting)
+func IsWait(err error) bool { return errors.Is(err, outcome.ErrWaiting) || consistsOf(err, isNotYet) }
+
+func isNotYet(err error) bool {
+	_, ok := err.(*watch.NotYetError) //nolint:errorlint // consistsOf unwraps
+	return ok
 }
 
-// awaitRefusedReads lets the key of a reconcile wait for the reads that were refused. It returns the error for the pool.
-func (c *Controller) awaitRefusedReads(r *Reconcile, err error) error {
-	r.Refusals.Add(err)
-	refusals := r.Refusals.list()
-	if len(refusals) == 0 {
-		return err
+// consistsOf reports whether an error matches, or wraps only errors that do. It is false for nil.
+func consistsOf(err error, matches func(error) bool) bool {
+	if matches(err) {
+		return true
 	}
-	o := workqueue.AddOptions{Lane: r.Lane}
-	o.Author = workqueue.PerhapsSelf // a reconcile that ignores a refusal must not escape its backoff
+	var parts []error
+	switch wrapper := err.(type) { //nolint:errorlint // this is the unwrapping
+	case interface{ Unwrap() []error }:
+		parts = wrapper.Unwrap()
+	case utilerrors.Aggregate:
+		parts = wrapper.Errors()
+	case interface{ WrappedErrors() []error }: // go-multierror
+		parts = wrapper.WrappedErrors()
+	case interface{ Unwrap() error }:
+		parts = []error{wrapper.Unwrap()}
+	}
+	return len(parts) > 0 && !slices.ContainsFunc(parts, func(part error) bool { return !consistsOf(part, matches) })
+}
+
+// awaitReads lets the key of a reconcile wait for the reads that had no answer. It returns the error for the pool.
+func (c *Controller) awaitReads(r *Reconcile, err error) error {
+	r.NoteRead(err)
+	o := workqueue.AddOptions{Lane: r.Lane, Author: workqueue.PerhapsSelf} // so a key that fails does not escape its backoff
 	switch {
-	case err != nil && isOnlyDueTo(err, refusals):
+	case consistsOf(err, isNotYet):
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}
 		err = waitingError{err}
-		c.waited.Set(r.Key, struct{}{})
 	case r.Object == nil && r.Last == nil: // nothing would ever remove the key from a wait that does not end
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, unknown := range refusals {
-		c.addWait(r.Key, unknown.Wait, o)
+	for _, done := range r.awaited {
+		c.addWait(r.Key, done, o)
 	}
 	return err
 }
 
-var joinType = reflect.TypeOf(errors.Join(errors.ErrUnsupported))
-
-// isOnlyDueTo reports whether an error comes from refused reads alone. A real failure beside them must keep its backoff.
-func isOnlyDueTo(err error, refusals []*informer.UnknownError) bool {
-	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
-		var parts []error
-		switch several := cause.(type) { //nolint:errorlint // the loop unwraps
-		case utilerrors.Aggregate:
-			parts = several.Errors()
-		case interface{ Unwrap() []error }:
-			if reflect.TypeOf(cause) == joinType { // several %w describe one failure
-				parts = several.Unwrap()
-			}
-		}
-		if slices.ContainsFunc(parts, func(part error) bool { return !isOnlyDueTo(part, refusals) }) {
-			return false
-		}
-	}
-	return slices.ContainsFunc(refusals, func(unknown *informer.UnknownError) bool {
-		return errors.Is(err, unknown) || strings.Contains(err.Error(), unknown.Message) // it may be formatted with %v
-	})
-}
-
-// addWait queues a key when a wait ends. The caller holds mu.
-func (c *Controller) addWait(k Key, wait informer.Wait, o workqueue.AddOptions) {
+// addWait queues a key when a channel is closed. The caller holds mu.
+func (c *Controller) addWait(k Key, done <-chan struct{}, o workqueue.AddOptions) {
 	w := &c.waits
-	if w.ctx == nil {
+	ctx := w.ctx
+	if ctx == nil {
 		return
 	}
-	group := w.groups[wait]
-	if group == nil {
-		ctx, cancel := context.WithCancel(w.ctx)
-		group = &waitGroup{keys: map[Key]workqueue.AddOptions{}, cancel: cancel}
-		w.groups[wait] = group
+	if w.byChannel[done] == nil {
+		w.byChannel[done] = map[Key]workqueue.AddOptions{}
 		c.background.Go(func() {
-			wait.Await(ctx)
-			if ctx.Err() == nil {
-				c.endWait(group)
+			select {
+			case <-done:
+				c.endWait(done)
+			case <-ctx.Done():
 			}
 		})
 	}
-	if _, isWaiting := group.keys[k]; !isWaiting {
-		w.ofKey[k] = append(w.ofKey[k], wait)
-	}
-	group.keys[k] = o
+	w.byChannel[done][k] = o
+	w.byKey[k] = append(w.byKey[k], done)
 }
 
-// endWait queues the keys of a wait.
-func (c *Controller) endWait(group *waitGroup) {
+// endWait queues the keys of a channel.
+func (c *Controller) endWait(done <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, k := range slices.SortedFunc(maps.Keys(group.keys), CompareKeys) {
-		_ = c.enqueueLocked(k, observe.Cause{}, group.keys[k]) // the next term queues every key
+	keys := c.waits.byChannel[done]
+	for _, k := range slices.SortedFunc(maps.Keys(keys), CompareKeys) {
+		_ = c.enqueueLocked(k, observe.Cause{}, keys[k]) // the next term queues every key
 		c.waits.forget(k)
 	}
+	delete(c.waits.byChannel, done)
 }
 
 // forget removes a key from its waits.
 func (w *waits) forget(k Key) {
-	for _, wait := range w.ofKey[k] {
-		group := w.groups[wait]
-		delete(group.keys, k)
-		if len(group.keys) == 0 {
-			group.cancel()
-			delete(w.groups, wait)
-		}
+	for _, done := range w.byKey[k] {
+		delete(w.byChannel[done], k)
 	}
-	delete(w.ofKey, k)
+	delete(w.byKey, k)
 }
 
 // stopWaits keeps a reconcile that outlives Run from starting a goroutine.

@@ -106,9 +106,8 @@ const (
 
 func (s *source) reflectorOptions() reflector.Options {
 	o := reflector.Options{
-		NoStreaming:       !s.canStream,
-		PageSize:          20_000, // client-go gets most kinds in one response, and each further page delays the start
-		MaxMissingBackoff: 30 * time.Second,
+		NoStreaming: !s.canStream,
+		PageSize:    20_000, // client-go gets most kinds in one response, and each further page delays the start
 	}
 	if !s.isDirect { // a fake has no bookmarks, and its watch may not be opened twice
 		o.IdleTimeout = never

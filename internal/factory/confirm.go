@@ -16,7 +16,7 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// confirmations sends the small lists that end the doubts of an informer. Writes that need the same list share it, and
+// confirmations sends the small lists that end the pending writes of an informer. Writes that need the same list share it, and
 // it is sent once at a time. The retries of a namespace take turns, so a server that refuses them gets one at a time, and
 // other namespaces do not wait.
 type confirmations struct {
@@ -25,14 +25,14 @@ type confirmations struct {
 	mu sync.Mutex
 	// ctx is that of the informer, so the writer's context does not matter. It is nil unless the informer runs.
 	ctx context.Context
-	// pending has each list that a goroutine is sending, with the doubts that it has not taken yet.
-	pending map[listID][]*informer.Doubt
+	// pending has each list that a goroutine is sending, with the writes that it has not taken yet.
+	pending map[listID][]*informer.PendingWrite
 	// retries has the namespaces in which a list is being retried.
 	retries map[string]*retries
 	running sync.WaitGroup // grows only under mu, while ctx is set
 }
 
-// listID is equal for lists that answer the same doubts.
+// listID is equal for lists that answer the same writes.
 type listID struct {
 	key watch.Key
 	// labels are those of a creation without a name. collection is the deletion of one, which shares its list with no other.
@@ -55,8 +55,8 @@ const (
 	quietFailures = 2
 )
 
-// start has list called in the background, after a delay, until it succeeds or the doubt ends in another way.
-func (c *confirmations) start(doubt *informer.Doubt, id listID, delay time.Duration, list func(context.Context) error) {
+// start has list called in the background, after a time for the watch, until it succeeds or the wait ends in another way.
+func (c *confirmations) start(write *informer.PendingWrite, id listID, forWatch time.Duration, list func(context.Context) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ctx := c.ctx
@@ -64,61 +64,55 @@ func (c *confirmations) start(doubt *informer.Doubt, id listID, delay time.Durat
 		return
 	}
 	c.running.Go(func() {
-		if delay > 0 {
-			select {
-			case <-time.After(delay):
-			case <-doubt.Settled():
-			case <-ctx.Done():
-			}
-		}
-		if isFirst := c.add(id, doubt); isFirst {
+		write.AwaitWatch(ctx, forWatch)
+		if isFirst := c.add(id, write); isFirst {
 			c.send(ctx, id, list)
 		}
 	})
 }
 
 // add reports whether the caller must send the list.
-func (c *confirmations) add(id listID, doubt *informer.Doubt) (isFirst bool) {
+func (c *confirmations) add(id listID, write *informer.PendingWrite) (isFirst bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	doubts, isBeingSent := c.pending[id]
-	c.pending[id] = append(doubts, doubt)
+	waiting, isBeingSent := c.pending[id]
+	c.pending[id] = append(waiting, write)
 	return !isBeingSent
 }
 
-// take returns the open doubts that the next list answers: earlier ones, and those that have come since. If there are
+// take returns the pending writes that the next list answers: earlier ones, and those that have come since. If there are
 // none, the caller must send no further list.
-func (c *confirmations) take(id listID, earlier []*informer.Doubt) []*informer.Doubt {
+func (c *confirmations) take(id listID, earlier []*informer.PendingWrite) []*informer.PendingWrite {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	doubts := slices.DeleteFunc(append(earlier, c.pending[id]...), func(d *informer.Doubt) bool { return chans.IsClosed(d.Settled()) })
+	waiting := slices.DeleteFunc(append(earlier, c.pending[id]...), func(p *informer.PendingWrite) bool { return chans.IsClosed(p.Done()) })
 	c.pending[id] = nil
-	if len(doubts) == 0 {
+	if len(waiting) == 0 {
 		delete(c.pending, id)
 	}
-	return doubts
+	return waiting
 }
 
-// send lists until no doubt is left, or ctx ends.
+// send lists until no write is left, or ctx ends.
 func (c *confirmations) send(ctx context.Context, id listID, list func(context.Context) error) {
-	var doubts []*informer.Doubt
+	var waiting []*informer.PendingWrite
 	endTurn := func() {}
 	defer func() { endTurn() }()
 	failures := 0
 	for ctx.Err() == nil {
-		doubts = c.take(id, doubts)
-		if len(doubts) == 0 {
+		waiting = c.take(id, waiting)
+		if len(waiting) == 0 {
 			return
 		}
 		err := list(ctx)
 		if err == nil {
-			for _, doubt := range doubts {
-				doubt.Settle()
+			for _, write := range waiting {
+				write.Settle()
 			}
 			continue
 		}
-		for _, doubt := range doubts {
-			doubt.Fail()
+		for _, write := range waiting {
+			delayOrGiveUp(write, err)
 		}
 		failures++
 		if failures == quietFailures+1 && ctx.Err() == nil {
@@ -184,4 +178,19 @@ func (c *confirmations) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ctx = nil
+}
+
+// refusalLimit is how long a write stays pending while the server refuses its list. A watch that works is trusted to be
+// no later than that, as it is for all other changes.
+const refusalLimit = 40 * time.Second
+
+// delayOrGiveUp handles the failure of a write's list. Without a version the write may never have been stored, so no
+// event may come either.
+func delayOrGiveUp(write *informer.PendingWrite, err error) {
+	write.Delay()
+	failure, ok := errors.AsType[*watch.Error](err)
+	isRefusedTooLong := ok && failure.Code != 0 && write.Age() >= refusalLimit
+	if isRefusedTooLong && write.Version == 0 && !write.IsWatchFailing() {
+		write.Settle()
+	}
 }

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -93,9 +93,10 @@ func identityOf(kind kube.Kind, o kube.SourceOptions, r Rule) identity {
 func (f *Factory) WaitKind(ctx context.Context, gvk schema.GroupVersionKind, failed func(error)) (kube.Kind, error) {
 	pauses := workqueue.Backoff{Base: 800 * time.Millisecond, Max: 30 * time.Second}
 	log := failureLog{log: f.log, watch: gvk.GroupKind().String()}
+	find := f.client.KindFor
 	var reason error
 	for failures := 1; ; failures++ {
-		kind, err := f.client.KindFor(ctx, gvk)
+		kind, err := find(ctx, gvk)
 		if err == nil {
 			log.recovered()
 			return kind, nil
@@ -108,12 +109,7 @@ func (f *Factory) WaitKind(ctx context.Context, gvk schema.GroupVersionKind, fai
 			log.failed(err)
 		}
 		if missing, ok := errors.AsType[*kube.NoKindError](err); ok && missing.Version != "" {
-			kind, ended := listwatch.AwaitKind(ctx, f.client, gvk)
-			if ended != nil {
-				return kind, errors.Join(ended, reason)
-			}
-			log.recovered()
-			return kind, nil
+			find = f.client.DiscoverKind // it asks for one group, and not for all
 		}
 		if ended := sleep.For(ctx, pauses.Delay(failures)); ended != nil {
 			return kind, errors.Join(ended, reason)
@@ -170,8 +166,8 @@ func hintFor(err error) []any {
 
 // missing logs that the server lacks an optional kind, which is no failure.
 func (l *failureLog) missing() {
-	if l.reason != ErrKindMissing.Error() {
-		l.reason = ErrKindMissing.Error()
+	if l.reason != informer.ErrKindMissing.Error() {
+		l.reason = informer.ErrKindMissing.Error()
 		l.log.Info("optional kind is missing, going on without it", "watch", l.watch)
 	}
 }

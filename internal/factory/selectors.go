@@ -18,7 +18,7 @@ func (s *Shared) Candidates(namespace, ownerUID string, terms []informer.Term, s
 	}
 	return func(yield func(*watch.Object) bool) {
 		narrow := s.selectorIndexes.Narrow(s.Informer, namespace, slices.Clip(terms), ownerUID, selectors...)
-		slices.Values(new(s.Store().ForNamespace(namespace)).Select(narrow, 0))(yield)
+		slices.Values(new(s.Informer.Store().ForNamespace(namespace)).Select(narrow, 0))(yield)
 	}
 }
 

@@ -59,7 +59,7 @@ func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Shared, *ra
 			i := New(client, slog.New(slog.DiscardHandler)).Acquire(kind, kube.SourceOptions{}, rule)
 			defer i.Release()
 			i.Start()
-			must(0, i.WaitSync(t.Context()))
+			must(0, i.Informer.WaitSync(t.Context()))
 			synctest.Wait() // a read adds no index while the list is being committed
 			test(t, server, i, random)
 		})
@@ -83,7 +83,7 @@ func TestCandidates_haveEachMatchOnce(t *testing.T) {
 			for _, o := range candidates {
 				times[o.Key().String()]++
 			}
-			for o := range i.Store().All() {
+			for o := range i.Informer.Store().All() {
 				isThere := namespace == "" || o.Key().Namespace == namespace
 				isOwned := owner == "" || o.OwnerUID() == owner
 				matches := isThere && isOwned && selector.Matches((*wire.Object)(o).Labels())

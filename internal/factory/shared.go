@@ -1,7 +1,6 @@
 package factory
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,21 +14,13 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/store/selectors"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
-)
-
-// These errors say that a store does not know an answer. Package informer documents them.
-var (
-	ErrNotSynced        = errors.New("the cache is not synced")
-	ErrKindMissing      = errors.New("the server does not have this optional kind")
-	ErrOutsideSelection = errors.New("outside of the watched selection")
 )
 
 // Shared is an informer that several users share. They do not call its Run.
 type Shared struct {
-	*informer.Informer
-	Source *listwatch.Source
+	Informer *informer.Informer
+	Source   *listwatch.Source
 
 	factory       *Factory
 	id            identity
@@ -60,7 +51,7 @@ func newShared(f *Factory, id identity) *Shared {
 		indexUsers:    map[string]int{},
 	}
 	s.confirmations.log = f.log.With("watch", s.Source.Name())
-	s.confirmations.pending = map[listID][]*informer.Doubt{}
+	s.confirmations.pending = map[listID][]*informer.PendingWrite{}
 	s.confirmations.retries = map[string]*retries{}
 	logStatus := func() { chans.TrySignal(s.statusChanged) }
 	s.Informer = informer.New(s.Source, informer.Options{
@@ -98,7 +89,7 @@ func (s *Shared) start() {
 		s.confirmations.close()
 		stop()
 	}
-	s.goroutines.Go(func() { _ = s.Run(ctx) }) // it ends only with ctx
+	s.goroutines.Go(func() { _ = s.Informer.Run(ctx) }) // it ends only with ctx
 	s.goroutines.Go(func() { s.logProblems(ctx) })
 }
 
@@ -134,7 +125,7 @@ func (s *Shared) UseIndex(name string, values informer.IndexFunc) (remove func()
 	s.indexing.Lock()
 	defer s.indexing.Unlock()
 	if s.indexUsers[name] == 0 {
-		if err := s.AddIndex(name, values); err != nil {
+		if err := s.Informer.AddIndex(name, values); err != nil {
 			return nil, err
 		}
 	}
@@ -148,97 +139,28 @@ func (s *Shared) releaseIndex(name string) {
 	s.indexUsers[name]--
 	if s.indexUsers[name] == 0 {
 		delete(s.indexUsers, name)
-		s.RemoveIndex(name)
+		s.Informer.RemoveIndex(name)
 	}
 }
 
-// CheckReadable returns an error that wraps ErrNotSynced, ErrKindMissing or informer.ErrStopped, unless the store
-// follows the server. It does not check that all namespaces are readable.
-func (s *Shared) CheckReadable() error { return s.checkReadableIn("") }
+// ReadTimeout is the informer.Read.Timeout of a reader that nobody would repeat.
+const ReadTimeout = 5 * time.Second
 
-// BeginReadAll is like CheckReadable, and also checks all parts. They then stay in the store until end is called.
-func (s *Shared) BeginReadAll() (end func(), err error) {
-	if err := s.CheckReadable(); err != nil {
-		return nil, err
-	}
-	end, unreadable := s.Informer.BeginReadAll()
-	if unreadable != nil {
-		return nil, s.scopeError(unreadable, "")
-	}
-	return end, nil
-}
-
-// BeginRead is like CheckReadable for one namespace, which then stays in the store until end is called. The error
-// wraps ErrOutsideSelection for a namespace outside of the scope.
-func (s *Shared) BeginRead(namespace string) (end func(), err error) {
-	if !s.Source.Namespaced() {
-		namespace = ""
-	}
-	end, unreadable := s.Informer.BeginRead(namespace)
-	if unreadable != nil {
-		return nil, cmp.Or(s.checkRunning(), s.scopeError(unreadable, namespace))
-	}
-	if err := s.checkReadableIn(namespace); err != nil {
-		end()
-		return nil, err
-	}
-	return end, nil
-}
-
-// scopeError returns the error of a read of a namespace, or of all if that is "".
-func (s *Shared) scopeError(err *informer.UnreadableError, namespace string) error {
-	if err.IsOutside {
-		return fmt.Errorf("%s: %w: %w", s.Source.Kind(), ErrOutsideSelection, err)
-	}
-	return s.withWait(namespace, fmt.Errorf("%s: %w: %w", s.Source.Kind(), ErrNotSynced, err))
-}
-
-// waitError is an error with the wait after which a read can be repeated.
-type waitError struct {
-	error
-	unknown *informer.UnknownError
-}
-
-// Unwrap lets errors.As find both.
-func (e *waitError) Unwrap() []error { return []error{e.error, e.unknown} }
-
-// withWait adds the wait for a namespace to an error.
-func (s *Shared) withWait(namespace string, err error) error {
-	return &waitError{err, &informer.UnknownError{Message: err.Error(), Wait: s.WaitFor(namespace)}}
-}
-
-// The times for which reads block: see informer.Patience. A reconcile soon gives its worker to other keys, and is
-// repeated when the answer is known. Other readers have nobody who would repeat them.
-var (
-	ReconcilePatience = informer.Patience{ForWatch: 200 * time.Millisecond, ForRequest: time.Second, IsWorker: true}
-	// RepeatPatience is for the reconcile after that. Otherwise one that reads its own write would never get past the read.
-	RepeatPatience  = informer.Patience{ForWatch: 5 * time.Second, ForRequest: 5 * time.Second, IsWorker: true}
-	ProgramPatience = informer.Patience{ForWatch: 5 * time.Second, ForRequest: 5 * time.Second}
-)
-
-// AwaitKnown is that of informer.Informer, with an error that also wraps ErrNotSynced, and the cause of ctx if that has ended.
-// It ignores a read of objects that
-// the informer cannot have.
-func (s *Shared) AwaitKnown(ctx context.Context, r informer.Read, p informer.Patience) error {
+// BeginRead is informer.Informer.BeginRead, with an error that names the kind. If ctx has ended, it wraps its cause too.
+func (s *Shared) BeginRead(ctx context.Context, r informer.Read) (end func(), err error) {
 	if !s.Source.Namespaced() {
 		r.Key.Namespace = ""
 	}
-	if !s.selectionCovers(r.Key) {
-		return nil
-	}
-	switch unknown := s.Informer.AwaitKnown(ctx, r, p); {
-	case unknown == nil:
-		return nil
+	end, err = s.Informer.BeginRead(ctx, r)
+	switch {
+	case err == nil:
+		return end, nil
+	case errors.Is(err, informer.ErrKindMissing): // the name of its resource is only a guess
+		return nil, fmt.Errorf("%s: %w", s.id.kind.GVK.GroupKind(), err)
 	case ctx.Err() != nil:
-		return fmt.Errorf("%w: %w", NotSynced(s.Source.Kind(), unknown), context.Cause(ctx))
-	default:
-		return NotSynced(s.Source.Kind(), unknown)
+		err = fmt.Errorf("%w: %w", err, context.Cause(ctx))
 	}
-}
-
-// NotSynced returns the error of a read whose answer is not known.
-func NotSynced(kind kube.Kind, unknown *informer.UnknownError) error {
-	return fmt.Errorf("%s: %w: %w", kind, ErrNotSynced, unknown)
+	return nil, fmt.Errorf("%s: %w", s.Source.Kind(), err)
 }
 
 // selectionCovers reports whether the Source can have an object of a key. A key without a name stands for its namespace.
@@ -249,84 +171,46 @@ func (s *Shared) selectionCovers(k watch.Key) bool {
 	return k.Namespace == "" || s.Source.CoversNamespace(k.Namespace)
 }
 
-// IsOutsideScope reports whether an error is about a namespace outside of an informer's scope.
-func IsOutsideScope(err error) bool {
-	unreadable, ok := errors.AsType[*informer.UnreadableError](err)
-	return ok && unreadable.IsOutside
-}
-
 // IsSharded reports whether the informer has only the namespaces of some shards.
 func (s *Shared) IsSharded() bool { return s.id.rule.Shards != nil }
 
 // Rule returns the rule for the informer's namespaces.
 func (s *Shared) Rule() Rule { return s.id.rule }
 
-func (s *Shared) checkRunning() error {
-	select {
-	case <-s.Stopped():
-		return fmt.Errorf("%s: %w", s.Source.Name(), informer.ErrStopped)
-	default:
-		return nil
-	}
-}
-
-func (s *Shared) checkReadableIn(namespace string) error {
-	if err := s.checkRunning(); err != nil {
-		return err
-	}
-	if reason := s.Unavailable(namespace); reason != nil {
-		return s.unavailableError(reason, namespace)
-	}
-	select {
-	case <-s.Synced():
-		return nil
-	default:
-		return s.withWait(namespace, fmt.Errorf("%s: %w", s.Source.Name(), ErrNotSynced))
-	}
-}
-
-// unavailableError returns the error of a read of an optional kind. It does not wrap the reason, because
-// apierrors.IsNotFound must not report true for it.
-func (s *Shared) unavailableError(reason *watch.Error, namespace string) error {
-	if reason.Type == watch.ErrorNotFound {
-		return fmt.Errorf("%s: %w", s.id.kind.GVK.GroupKind(), ErrKindMissing)
-	}
-	return s.withWait(namespace, fmt.Errorf("%s: %w: %s", s.Source.Name(), ErrNotSynced, reason.Message))
-}
-
-// Get returns an object. If the object does not exist, apierrors.IsNotFound reports true for the error.
-// If a selector may leave it out, the error wraps ErrOutsideSelection too. For a key that is not watched, it wraps only that.
-// See also CheckReadable and AwaitKnown.
-func (s *Shared) Get(k watch.Key) (*watch.Object, error) {
+// Get returns the object of a read. The errors are those of BeginRead and AbsenceError.
+func (s *Shared) Get(ctx context.Context, r informer.Read) (*watch.Object, error) {
 	kind := s.Source.Kind()
 	if !kind.Namespaced {
-		k.Namespace = ""
+		r.Key.Namespace = ""
 	}
-	if kind.Namespaced && k.Namespace == "" {
-		return nil, cmp.Or(s.CheckReadable(), fmt.Errorf("get %s %s: the key has no namespace", kind, k))
+	lacksNamespace := kind.Namespaced && r.Key.Namespace == "" // an optional kind may turn out to need none
+	if lacksNamespace || !s.Source.Covers(r.Key) {             // waiting would not change the answer
+		r = informer.Read{Key: r.Key, AsIs: true, Partial: true}
 	}
-	object, unreadable := s.Informer.Get(k)
-	if unreadable != nil {
-		return nil, cmp.Or(s.checkRunning(), s.scopeError(unreadable, k.Namespace))
-	}
-	if err := s.checkReadableIn(k.Namespace); err != nil {
+	end, err := s.BeginRead(ctx, r)
+	if err != nil {
 		return nil, err
 	}
-	if object != nil {
+	defer end()
+	if lacksNamespace {
+		return nil, fmt.Errorf("get %s %s: the key has no namespace", kind, r.Key)
+	}
+	if object, exists := s.Informer.Store().Get(r.Key); exists {
 		return object, nil
 	}
-	return nil, s.AbsenceError(k)
+	return nil, s.AbsenceError(r.Key)
 }
 
-// AbsenceError returns the error of Get for an object that the store lacks.
+// AbsenceError returns the error of Get for an object that the store lacks: "not found", with ErrOutsideSelection if a
+// selector may leave it out. For a key that is not watched, it wraps only the latter.
 func (s *Shared) AbsenceError(k watch.Key) error {
 	kind := s.Source.Kind()
 	if !s.Source.Covers(k) {
-		return fmt.Errorf("get %s %s: %w", kind, k, ErrOutsideSelection)
+		return fmt.Errorf("get %s %s: %w", kind, k, informer.ErrOutsideSelection)
 	}
 	notFound := apierrors.NewNotFound(kind.GVR.GroupResource(), k.Name)
 	if s.Source.SelectsByContent() {
-		return fmt.Errorf("%w, or %w", notFound, ErrOutsideSelection)
+		return fmt.Errorf("%w, or %w", notFound, informer.ErrOutsideSelection)
 	}
 	return notFound
 }
@@ -344,7 +228,7 @@ func (s *Shared) logProblems(ctx context.Context) {
 		case <-s.statusChanged:
 		case <-ctx.Done():
 		case <-slow:
-			if status := s.Status().Reflector; !status.Synced && status.Reason == nil {
+			if status := s.Informer.Status().Reflector; !status.Synced && status.Reason == nil {
 				s.factory.log.Info("still waiting for the first list", "watch", s.Source.Name(), "phase", status.Phase)
 			}
 		}
@@ -354,7 +238,7 @@ func (s *Shared) logProblems(ctx context.Context) {
 // logWatches logs what is new about each watch. It returns the logs of the watches that have a problem.
 func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLog {
 	logs := map[string]*failureLog{}
-	for _, w := range s.Watches() {
+	for _, w := range s.Informer.Watches() {
 		log := before[w.Namespace]
 		if w.Reason == nil {
 			if log != nil {

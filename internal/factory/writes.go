@@ -2,6 +2,8 @@ package factory
 
 import (
 	"context"
+	"math"
+	"net/http"
 	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -16,8 +18,8 @@ import (
 // write it takes the first of three ways that works:
 //
 //   - The response shows the new state. The store gets it at once.
-//   - The watch is certain to bring it. Its readers wait for that.
-//   - Only the server knows it. Its readers wait for a small list: see confirm.go.
+//   - The watch is certain to bring it. Its readers wait for that, or for a small list if the watch fails.
+//   - Only the server knows it. Its readers wait for a small list (see confirm.go), or until the watch shows it.
 type subscriber struct{ *Shared }
 
 // Resource implements writes.Subscriber.
@@ -25,7 +27,7 @@ func (s subscriber) Resource() string { return s.Source.Kind().GVR.Resource }
 
 // Current implements writes.Subscriber.
 func (s subscriber) Current(k watch.Key) *watch.Object {
-	object, _ := s.Store().Get(k)
+	object, _ := s.Informer.Store().Get(k)
 	return object
 }
 
@@ -46,36 +48,21 @@ func (s subscriber) Apply(w *writes.Write, before *watch.Object) {
 		isHandled = s.awaitDeletions(w)
 	}
 	if !isHandled {
-		s.askServer(w, describe(w, before), 0)
+		s.awaitUnknown(w, before)
 	}
 }
 
 // covers reports whether the informer can have an object of a key. A key without a name stands for its namespace.
 func (s subscriber) covers(k watch.Key) bool {
-	return s.CanAssume(k.Namespace) && s.selectionCovers(k)
+	return s.Informer.CanAssume(k.Namespace) && s.selectionCovers(k)
 }
-
-// describe says which readers a write concerns.
-func describe(w *writes.Write, before *watch.Object) informer.Write {
-	described := informer.Write{Key: w.Key}
-	if w.Key.Name == "" && w.Sent != nil {
-		described.NamePrefix = w.Sent.GenerateName[:min(len(w.Sent.GenerateName), maxGeneratedPrefix)]
-	}
-	if w.Deletes() || w.Subresource == "scale" {
-		described.Metadata = before
-	}
-	return described
-}
-
-// maxGeneratedPrefix is the length to which the server cuts metadata.generateName.
-const maxGeneratedPrefix = 58
 
 // applyRemoval hides a removed object. Without any of its versions, the watch may still bring earlier objects of the name.
 func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
 	if w.Version == 0 {
 		return false
 	}
-	s.AssumeRemoval(w.Key, w.UID, w.Version)
+	s.Informer.AssumeRemoval(w.Key, w.UID, w.Version)
 	return true
 }
 
@@ -86,93 +73,117 @@ func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandle
 	selected, certain := s.Source.SelectsResponse(w, w.Object)
 	switch {
 	case certain && !selected:
-		s.AssumeAbsence(w.Key, w.Version)
+		s.Informer.AssumeAbsence(w.Key, w.Version)
 	case !certain || !s.Source.CanStore(w, w.Object):
 		return s.awaitVersion(w, before, certain)
 	case s.id.options.DropManagedFields:
-		s.Assume(s.Source.ApplyView((*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())))
+		s.Informer.Assume(s.Source.ApplyView((*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())))
 	default:
-		s.Assume(s.Source.ApplyView(w.Object))
+		s.Informer.Assume(s.Source.ApplyView(w.Object))
 	}
 	return true
 }
 
-// selectionTimeout is how long the watch has for the new state of an object that was selected before the write. If
-// the object has left the selection meanwhile, no event may ever come.
-const selectionTimeout = 5 * time.Second
+// The times that a watch gets to deliver the result of a write, before a list asks for it.
+const (
+	// unlessFailing is for a result that the watch is certain to bring.
+	unlessFailing = time.Duration(math.MaxInt64)
+	// watchGrace is for one that may cause no event.
+	watchGrace = 5 * time.Second
+)
 
 // awaitVersion lets readers wait until the watch has the version of a write. isSelected says that it will get it.
 func (s subscriber) awaitVersion(w *writes.Write, before *watch.Object, isSelected bool) (isHandled bool) {
-	described := describe(w, before)
-	described.Version = w.Version
+	pending := informer.PendingWrite{Key: w.Key, Version: w.Version}
 	wasSelected := before != nil && before.UID() == w.UID
 	switch {
 	case w.Version == 0:
 		return false
 	case isSelected:
-		s.AddDoubt(described)
-	case wasSelected:
-		s.askServer(w, described, selectionTimeout)
+		s.addPending(w, pending, unlessFailing)
+	case wasSelected: // the object may have left the selection meanwhile
+		s.addPending(w, pending, watchGrace)
 	default:
-		s.askServer(w, described, 0)
+		s.addPending(w, pending, 0)
 	}
 	return true
 }
 
 // awaitDeletions lets the readers of each item of a collection wait until the watch shows it as gone or terminating.
 func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
-	removesAtOnce := !w.IsOfNamespaces()
 	for _, item := range w.Items {
 		version := (*wire.Object)(item).Version().Number()
 		selected, certain := s.Source.SelectsResponse(w, item)
 		changesGracePeriod := item.Deleting() && w.SetsGracePeriod
-		_, unreadable := s.Informer.Get(item.Key())
-		mayEnterLater := unreadable != nil && s.covers(item.Key()) // the lack of the item would prove nothing
+		isListed := s.Informer.Check(informer.Read{Key: item.Key(), AsIs: true}) == nil
+		mayEnterLater := !isListed && s.covers(item.Key()) // the lack of the item would prove nothing
 		switch {
 		case version == 0, !certain, changesGracePeriod, mayEnterLater:
 			return false
-		case !selected:
-			if s.covers(item.Key()) {
-				s.AssumeAbsence(item.Key(), version)
-			}
-		default:
-			uid := item.UID()
-			isOutdated := func(o *watch.Object) bool {
-				if o.UID() != uid {
-					return false
-				}
-				return !o.Deleting() || removesAtOnce && writes.IsBeingRemoved(o)
-			}
-			s.AddDoubt(informer.Write{Key: item.Key(), Metadata: item, Version: version, IsOutdated: isOutdated})
+		case selected:
+			s.addPending(w, informer.PendingWrite{Key: item.Key(), Version: version, IsShownBy: showsDeletion(w, item)}, unlessFailing)
+		case s.covers(item.Key()):
+			s.Informer.AssumeAbsence(item.Key(), version)
 		}
 	}
 	return true
 }
 
-// askServer lets the readers of a write wait for a list of its objects, which is sent after a delay.
-func (s subscriber) askServer(w *writes.Write, described informer.Write, delay time.Duration) {
-	doubt := s.AddDoubt(described)
-	if doubt == nil {
+// showsDeletion returns a function that reports whether a state of a key follows the deletion of an object.
+func showsDeletion(w *writes.Write, deleted *watch.Object) func(*watch.Object) bool {
+	return func(o *watch.Object) bool {
+		if o == nil || o.UID() != deleted.UID() {
+			return true
+		}
+		removalFollows := !w.IsOfNamespaces() && writes.IsBeingRemoved(o)
+		return o.Deleting() && !removalFollows
+	}
+}
+
+// awaitUnknown lets readers wait for a write whose response has neither a state nor a version.
+func (s subscriber) awaitUnknown(w *writes.Write, before *watch.Object) {
+	pending := informer.PendingWrite{Key: w.Key}
+	isCreation := w.Method == http.MethodPost && w.Subresource == ""
+	switch {
+	case w.Key.Name == "":
+	case isCreation:
+		pending.IsShownBy = func(o *watch.Object) bool { return o != nil }
+	case !w.Deletes(), before == nil:
+	case before.Deleting(): // its grace period may have become shorter
+		pending.IsShownBy = func(o *watch.Object) bool { return o == nil || o.UID() != before.UID() }
+	default:
+		pending.IsShownBy = showsDeletion(w, before)
+	}
+	s.addPending(w, pending, 0)
+}
+
+// addPending lets the readers of a write wait. After a time for the watch, it asks the server by a list.
+func (s subscriber) addPending(w *writes.Write, pending informer.PendingWrite, forWatch time.Duration) {
+	pending.Writer = w.Writer
+	p := s.Informer.AddPendingWrite(pending)
+	if p == nil {
 		return
 	}
 	k := w.Key
-	created := w.Sent
-	var deleted []watch.Key
-	for _, item := range w.Items {
-		deleted = append(deleted, item.Key().Clone())
-	}
-	id := listID{key: k}
 	switch {
 	case k.Name != "":
-	case created != nil:
-		id.labels = labels.Set(created.Labels).String()
+		s.confirmations.start(p, listID{key: k}, forWatch, func(ctx context.Context) error {
+			return s.Source.ReadThrough(ctx, s.Informer, k)
+		})
+	case w.Sent != nil && len(w.Sent.Labels) > 0:
+		s.confirmations.start(p, listID{key: k, labels: labels.Set(w.Sent.Labels).String()}, forWatch, func(ctx context.Context) error {
+			return s.Source.ReadCreated(ctx, s.Informer, k.Namespace, w.Sent.Labels)
+		})
+	case w.Effect == writes.Lost: // only a list of the namespace could tell, and a server that fails must not get that
+		p.Delay()
+		time.AfterFunc(watchGrace, p.Settle)
 	default:
-		id.collection = w
+		s.confirmations.start(p, listID{key: k, collection: w}, forWatch, func(ctx context.Context) error {
+			var deleted []watch.Key
+			for _, item := range w.Items {
+				deleted = append(deleted, item.Key())
+			}
+			return s.Source.ReadThrough(ctx, s.Informer, k, deleted...)
+		})
 	}
-	s.confirmations.start(doubt, id, delay, func(ctx context.Context) error {
-		if k.Name == "" && created != nil {
-			return s.Source.ReadCreated(ctx, s.Informer, k.Namespace, created.Labels)
-		}
-		return s.Source.ReadThrough(ctx, s.Informer, k, deleted...)
-	})
 }

@@ -2,25 +2,34 @@ package informer
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 
-// CatchUp waits until the Store is at least as new as the server was at the call, and has the parts that were in the scope
-// then. Each watch proves that it is current, or else lists: see reflector.Reflector.CatchUp. It does not wait for a
-// namespace with a watch of its own that cannot be listed: CheckKnown refuses its reads instead.
-// The error wraps the cause of ctx, or is ErrStopped.
+// CatchUp makes sure that no later read is older than the server was at the call. Each watch proves that it is current,
+// or else lists: see reflector.Reflector.CatchUp. CatchUp does not wait for a watch whose requests keep failing or hang.
+// That one is stale until it has caught up, so only its readers wait. The error wraps the cause of ctx, or is ErrStopped.
 func (i *Informer) CatchUp(ctx context.Context) error {
-	if err := i.WaitSync(ctx); err != nil { // before that, a list may come from the server's cache
-		return err
-	}
 	return i.catchUpSince(ctx, i.parts.nextLists())
+}
+
+// WaitCaughtUp waits until the watch of all namespaces, if there is one, has caught up for each earlier CatchUp.
+func (i *Informer) WaitCaughtUp(ctx context.Context) error {
+	isBehind := func(w *watcher) bool { return w.staleMarks.Load() > 0 }
+	return waitError(i.await(ctx, func() bool { return !slices.ContainsFunc(i.parts.watchersFor(placement.Shared), isBehind) }))
+}
+
+// WaitSyncUnlessFailing is like WaitSync, but also returns nil when the requests keep failing or hang.
+func (i *Informer) WaitSyncUnlessFailing(ctx context.Context) error {
+	return waitUnlessFailing(ctx, i.synced, func() watch.Status {
+		status, _ := i.parts.status()
+		return status
+	})
 }
 
 // sharedCatchUp has the calls of CatchUpTogether that share their requests.
@@ -34,9 +43,6 @@ type sharedCatchUp struct {
 // CatchUpTogether is like CatchUp, but first waits a moment for further calls. It is for shards, which move one after
 // the other.
 func (i *Informer) CatchUpTogether(ctx context.Context) error {
-	if err := i.WaitSync(ctx); err != nil {
-		return err
-	}
 	shared := i.joinCatchUp()
 	if shared == nil {
 		return ErrStopped
@@ -80,11 +86,11 @@ func (i *Informer) runCatchUp(ctx context.Context, shared *sharedCatchUp) {
 	}
 }
 
-// nextLists returns the number of each watcher's next consistent list: see storeSink.listsBegun.
+// nextLists returns the number of each watcher's next consistent list: see watcher.listsBegun.
 func (s *partSet) nextLists() map[*watcher]uint64 {
 	numbers := map[*watcher]uint64{}
 	for _, w := range s.allWatchers() {
-		numbers[w] = w.sink.listsBegun.Load() + 1
+		numbers[w] = w.listsBegun.Load() + 1
 	}
 	return numbers
 }
@@ -95,7 +101,9 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 	var pending []string
 	s.step(func() []placement.Effect {
 		effects := s.followScope()
-		pending = s.machine.Pending()
+		if s.machine.IsSynced() { // otherwise nobody can read
+			pending = s.machine.Pending()
+		}
 		return effects
 	})
 	if err := i.await(ctx, func() bool { return !s.isAnyPending(pending) }); err != nil {
@@ -105,7 +113,7 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 	errs := make(chan error, len(nextLists))
 	var running sync.WaitGroup
 	for w, list := range nextLists {
-		if w.sink.listsEnded.Load() < list {
+		if w.listsEnded.Load() < list {
 			running.Go(func() { errs <- w.catchUp(ctx) })
 		}
 	}
@@ -115,7 +123,7 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 		return ErrStopped
 	}
 	for err := range errs {
-		if err != nil && !errors.Is(err, reflector.ErrStopped) { // else its parts have left
+		if err != nil {
 			return waitError(err)
 		}
 	}
@@ -128,39 +136,53 @@ func (s *partSet) isAnyPending(parts []string) bool {
 	return slices.ContainsFunc(parts, s.machine.IsPending)
 }
 
-// catchUp is CatchUp for one watcher. A namespace whose requests keep failing must not stop the others. So only its
-// readers wait, for a list that begins later.
+// catchUp is CatchUp for one watcher.
 func (w *watcher) catchUp(ctx context.Context) error {
-	if w.name == placement.Shared {
-		return w.reflector.CatchUp(ctx)
-	}
-	i := w.set.informer
-	attempt, giveUp := context.WithCancelCause(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		if i.await(attempt, w.keepsFailing) == nil {
-			giveUp(errKeepsFailing)
-		}
+	caughtUp := make(chan struct{})
+	w.informer.spawn(func(ctx context.Context) {
+		defer close(caughtUp)
+		w.awaitCurrent(ctx, w.reflector.CatchUp)
 	})
-	err := w.reflector.CatchUp(attempt)
-	giveUp(nil)
-	watching.Wait()
-	if !errors.Is(err, errKeepsFailing) {
+	err := waitUnlessFailing(ctx, caughtUp, w.reflector.Status)
+	if err != nil || chans.IsClosed(caughtUp) {
 		return err
 	}
-	i.doubtAll(w, reasonFailing)
+	unmark := w.markStale()
+	w.informer.spawn(func(context.Context) {
+		defer unmark()
+		<-caughtUp
+	})
 	return nil
 }
 
-var errKeepsFailing = errors.New("the requests of the namespace keep failing")
+const (
+	// silenceLimit is how long a request may deliver nothing before it counts as hanging. A proof needs less.
+	silenceLimit = 5 * time.Second
+	// statusInterval is the time between two looks at the status.
+	statusInterval = 100 * time.Millisecond
+)
 
-// keepsFailing reports whether the watcher pauses after several failures in a row. A kind that is missing is no failure.
-func (w *watcher) keepsFailing() bool {
-	status := w.reflector.Status()
-	if status.Reason == nil || status.Reason.Type == watch.ErrorNotFound {
-		return false
+// waitUnlessFailing returns nil when done is closed, or when the requests of a watch keep failing or hang.
+func waitUnlessFailing(ctx context.Context, done <-chan struct{}, status func() watch.Status) error {
+	start := time.Now()
+	for {
+		select {
+		case <-done:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(statusInterval):
+		}
+		s := status()
+		if keepsFailing(s) || min(time.Since(start), time.Since(s.LastEvent)) >= silenceLimit {
+			return nil
+		}
 	}
-	return status.Phase == watch.PhaseWaiting && status.Failures >= repeatedFailures
+}
+
+// keepsFailing reports whether a watch pauses after several failures in a row.
+func keepsFailing(s watch.Status) bool {
+	return s.Phase == watch.PhaseWaiting && s.Failures >= repeatedFailures
 }
 
 // hasFailed reports whether the informer goes on without the lists of the watcher.

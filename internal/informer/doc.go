@@ -41,7 +41,7 @@
 // Handlers and the Store return a watch.Object, which is not decoded. Use kube.As to decode it.
 //
 // Informer.Assume shows a write to the readers of the Store before the watch delivers it. Package factory calls
-// it for the writes of the process. If the result of a write is not known, it adds a Doubt instead. Informer.CheckKnown
+// it for the writes of the process. If the result of a write is not known, it adds a Doubt instead. Informer.BeginRead
 // tells a reader whether a doubt or a failing watch concerns it, and what to wait for.
 //
 // The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/tools/cache#SharedInformer.

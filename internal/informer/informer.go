@@ -1,12 +1,12 @@
 package informer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -25,9 +25,9 @@ type Options struct {
 	Scope Scope
 	// Reflector says how to list and watch. Its functions are called for all watches, also concurrently.
 	Reflector reflector.Options
-	// Optional is that of kube.SourceOptions: see Informer.Unavailable.
+	// Optional is that of kube.SourceOptions: see Informer.BeginRead.
 	Optional bool
-	// AllowStale is that of kube.SourceOptions: see Informer.CheckKnown.
+	// AllowStale is that of kube.SourceOptions: see Informer.BeginRead.
 	AllowStale bool
 	// TrustsWatch stores each event of the watch as it comes, as client-go does. Otherwise one that contradicts the Store
 	// causes a list. It is for sources whose versions may mean nothing, such as a fake clientset.
@@ -36,7 +36,7 @@ type Options struct {
 	// objects by an address or the like rely on that order.
 	DefersRelist bool
 	// ReplaysAssumed gives the handlers each state of Assume that the watch does not deliver. It is for users that neither
-	// call CheckKnown nor have OnMissedChanges.
+	// call BeginRead nor have OnMissedChanges.
 	ReplaysAssumed bool
 	// Restores is told when the server has gone back, and makes the informer list when another one reports that. It may be nil.
 	Restores *restore.Notifier
@@ -65,9 +65,12 @@ type Informer struct {
 	parts   *partSet
 	synced  chan struct{} // closed under mu
 
-	doubts doubts
-	// waiters has the calls of await. They are woken after each step, and when the status of a watch changes.
-	waiters listeners[chan struct{}]
+	// waitMu guards what readers wait for. It is taken after writing, and before partSet.mu.
+	waitMu       sync.Mutex
+	changed      chan struct{}          // closed and replaced by notifyChange
+	waitingReads map[Read]chan struct{} // the open channels of whenCurrent
+	// pending has the oldest write first. The slice is replaced, never modified, so readers take no lock.
+	pending atomic.Pointer[[]*PendingWrite]
 
 	// writing is shared by all that change a store. AddIndex and the steps of the parts hold it alone. The order of
 	// the locks is writing, mu, partSet.mu.
@@ -82,7 +85,7 @@ type Informer struct {
 	state       lifeCycle
 	ended       chan struct{}   // closed when state becomes stopped
 	run         context.Context // of Run, while it runs
-	running     sync.WaitGroup  // handler goroutines
+	running     sync.WaitGroup  // the goroutines of handlers and of spawn
 }
 
 type lifeCycle uint8
@@ -98,13 +101,16 @@ const (
 func New(source protocol.Source, o Options) *Informer {
 	i := &Informer{options: o, indexes: map[string]IndexFunc{}, synced: make(chan struct{}), ended: make(chan struct{})}
 	i.store.informer = i
+	i.changed = make(chan struct{})
+	i.waitingReads = map[Read]chan struct{}{}
+	i.pending.Store(new([]*PendingWrite))
 	maps.Copy(i.indexes, o.Indexes)
 	if o.Scope.Namespaces != nil {
 		i.indexes[NamespaceIndex] = IndexByNamespace
 	}
 	i.options.Reflector.Consistent = !o.AllowStale
 	i.options.Reflector.OnStale = func() {
-		i.wakeWaiters()
+		i.notifyChange()
 		if o.Reflector.OnStale != nil {
 			o.Reflector.OnStale()
 		}
@@ -119,15 +125,6 @@ func (i *Informer) CanAssume(namespace string) bool { return len(i.parts.watcher
 // Store returns the local copy of the objects.
 func (i *Informer) Store() *Store { return &i.store }
 
-// Unavailable returns why the Store does not follow an optional kind in a namespace, or nil. "" stands for any
-// namespace. The Store then keeps its objects, because that is no deletion. Readers must not use it.
-func (i *Informer) Unavailable(namespace string) (reason *watch.Error) {
-	if i.options.Optional {
-		i.parts.eachWatcherOf(namespace, func(w *watcher) { reason = cmp.Or(reason, w.sink.unavailable.Load()) })
-	}
-	return reason
-}
-
 // Availability says which answers the watches of an optional kind have got. There may be several watches.
 type Availability struct{ Listed, Missing, Refused bool }
 
@@ -137,7 +134,7 @@ func (i *Informer) Availability() (a Availability) {
 		return a
 	}
 	for _, w := range i.parts.allWatchers() {
-		switch reason := w.sink.unavailable.Load(); {
+		switch reason := w.unavailable.Load(); {
 		case reason == nil:
 			a.Listed = true
 		case reason.Type == watch.ErrorNotFound:
@@ -176,16 +173,14 @@ func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews boo
 	i.writing.RLock()
 	defer i.writing.RUnlock()
 	for _, w := range i.parts.watchersFor(k.Namespace) {
-		if i.options.ReplaysAssumed && w.sink.writer.OverlayIsFull() {
+		if i.options.ReplaysAssumed && w.writer.OverlayIsFull() {
 			continue
 		}
-		if add(w.sink.writer) {
+		if add(w.writer) {
 			isNews = true
 		}
-		if !i.options.ReplaysAssumed && w.sink.writer.OverlayIsFull() {
-			i.doubtAll(w, reasonBehind)
-			w.sink.writer.DropOverlay()
-			i.doubtAll(w, reasonBehind) // a list that has begun in between would lack what was dropped
+		if !i.options.ReplaysAssumed && w.writer.OverlayIsFull() {
+			w.relist(w.writer.DropOverlay)
 		}
 	}
 	return isNews
@@ -214,7 +209,7 @@ func (i *Informer) addIndex(name string, values IndexFunc) error {
 		return fmt.Errorf("there is an index %q already", name)
 	}
 	for _, w := range i.parts.allWatchers() {
-		if err := w.sink.writer.AddIndex(name, values.indexWireObject); err != nil {
+		if err := w.writer.AddIndex(name, values.indexWireObject); err != nil {
 			return err
 		}
 	}
@@ -228,7 +223,7 @@ func (i *Informer) RemoveIndex(name string) {
 	defer i.writing.Unlock()
 	delete(i.indexes, name)
 	for _, w := range i.parts.allWatchers() {
-		w.sink.writer.RemoveIndex(name)
+		w.writer.RemoveIndex(name)
 	}
 }
 
@@ -243,6 +238,8 @@ func (i *Informer) Run(ctx context.Context) error {
 	}
 	i.parts.run(ctx)
 	i.stop()
+	i.settleDelivered()
+	i.notifyChange()
 	i.running.Wait()
 	return nil
 }
@@ -281,6 +278,15 @@ func (i *Informer) startHandler(h *Handler) {
 	i.running.Go(func() { h.run(ctx) })
 	if h.options.Resync > 0 {
 		i.running.Go(func() { h.resyncLoop(ctx) })
+	}
+}
+
+// spawn calls f in a goroutine, with the context of Run. It does nothing unless the informer runs.
+func (i *Informer) spawn(f func(context.Context)) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if ctx := i.run; i.state == started {
+		i.running.Go(func() { f(ctx) })
 	}
 }
 

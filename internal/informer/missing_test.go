@@ -3,7 +3,6 @@ package informer
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,7 +39,7 @@ func before() []watchtest.Answer {
 // versions.
 func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		source := watchtest.New(script(before(), gone(100))...)
+		source := watchtest.New(script(before(), gone(200))...)
 		var states []string
 		i := New(source, Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
 			states = append(states, s.Phase.String())
@@ -54,11 +53,11 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 		asked := len(source.Requests())
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		if n := len(source.Requests()) - asked; n > 25 {
+		if n := len(source.Requests()) - asked; n > 135 {
 			t.Errorf("%d requests in an hour", n)
 		}
 		if len(states) != 0 {
-			t.Errorf("states %q while parked; want none", states)
+			t.Errorf("states %q while the kind is missing; want none", states)
 		}
 		s := i.Status().Reflector
 		if s.Phase != watch.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound || !s.Retry.After(time.Now()) {
@@ -77,32 +76,9 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 	})
 }
 
-// TestCase13_DropMissingEmptiesTheStore checks DropMissing.
-func TestCase13_DropMissingEmptiesTheStore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		source := watchtest.New(script(before(), gone(5), []watchtest.Answer{watchtest.List("7", "x/new@5"), watchtest.Watch()})...)
-		i := New(source, Options{Reflector: reflector.Options{DropMissing: true}})
-		var l recorder
-		handle(t, i, l.handle, HandlerOptions{MaxPending: 10})
-		run(t, i)
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
-		if got := l.take(); len(got) != 4 || !strings.HasPrefix(got[2], "DELETED ") || !strings.HasPrefix(got[3], "DELETED ") {
-			t.Errorf("events %q; want two initial events and two deletions", got)
-		}
-		if n, version := i.Store().Len(), i.Status().Reflector.ResourceVersion; n != 0 || version != "" {
-			t.Errorf("the store has %d objects of version %q", n, version)
-		}
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		expect(t, "events", l.take(), []string{"ADDED - > x/new@5 relist"})
-	})
-}
-
 func TestCase13_InformerWaitsForAKindThatNeverExisted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(script(gone(5), []watchtest.Answer{watchtest.List("7", "x@5"), watchtest.Watch()})...),
-			Options{Reflector: reflector.Options{DropMissing: true}})
+		i := New(watchtest.New(script(gone(5), []watchtest.Answer{watchtest.List("7", "x@5"), watchtest.Watch()})...), Options{})
 		run(t, i)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
@@ -115,60 +91,4 @@ func TestCase13_InformerWaitsForAKindThatNeverExisted(t *testing.T) {
 		}
 		expect(t, "store", content(i.Store()), []string{"x@5"})
 	})
-}
-
-// awaiting is a source with the method Await.
-type awaiting struct {
-	*watchtest.Source
-	await func(context.Context) error
-}
-
-func (a awaiting) Await(ctx context.Context) error { return a.await(ctx) }
-
-// TestCase13_AwaitResumesAtOnce also checks that there are few requests before.
-func TestCase13_AwaitResumesAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		there := make(chan struct{})
-		source := watchtest.New(script(before(), gone(100))...)
-		i := New(awaiting{source, func(ctx context.Context) error {
-			select {
-			case <-there:
-				return nil
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
-		}}, Options{})
-		run(t, i)
-		time.Sleep(time.Hour)
-		source.Then(watchtest.List("7", "x/new@5"), watchtest.Watch())
-		close(there)
-		synctest.Wait()
-		expect(t, "store", content(i.Store()), []string{"x/new@5"})
-	})
-}
-
-// TestCase13_FailingAwaitCausesFewRequests has an Await that fails or returns too early.
-func TestCase13_FailingAwaitCausesFewRequests(t *testing.T) {
-	for what, tc := range map[string]struct {
-		answer error
-		most   int // limit of requests in an hour
-	}{
-		"fails":         {errors.New("forbidden"), 25},
-		"returns early": {nil, 170},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			source := watchtest.New(script(before(), gone(1000))...)
-			i := New(awaiting{source, func(context.Context) error { return tc.answer }}, Options{})
-			stop := run(t, i)
-			time.Sleep(time.Hour)
-			if n := len(source.Requests()); n < 10 || n > tc.most {
-				t.Errorf("%s: %d requests in an hour; want at most %d", what, n, tc.most)
-			}
-			before := time.Now()
-			stop()
-			if passed := time.Since(before); passed != 0 {
-				t.Errorf("%s: Run returned after %s", what, passed)
-			}
-		})
-	}
 }

@@ -43,17 +43,17 @@ func (c *Changes) add(names ...string) {
 	chans.TrySignal(c.ready)
 }
 
-// listeners is a set that is safe for concurrent use.
-type listeners[L comparable] struct {
+// listeners passes names on to some Changes. It is safe for concurrent use.
+type listeners struct {
 	mu     sync.Mutex
-	counts map[L]int // the calls of add without one of remove
+	counts map[*Changes]int // the calls of add without one of remove
 }
 
-func (s *listeners[L]) add(l L) (remove func()) {
+func (s *listeners) add(l *Changes) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.counts == nil {
-		s.counts = map[L]int{}
+		s.counts = map[*Changes]int{}
 	}
 	s.counts[l]++
 	return func() {
@@ -66,33 +66,12 @@ func (s *listeners[L]) add(l L) (remove func()) {
 	}
 }
 
-func (s *listeners[L]) each(f func(L)) {
+func (s *listeners) announce(names ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for l := range s.counts {
-		f(l)
+		l.add(names...)
 	}
-}
-
-// wakeWaiters makes each call of await check its condition.
-func (i *Informer) wakeWaiters() {
-	i.waiters.each(func(changed chan struct{}) { chans.TrySignal(changed) })
-}
-
-// await returns nil when a condition on the parts and watches holds. The error is the cause of ctx, or ErrStopped.
-func (i *Informer) await(ctx context.Context, holds func() bool) error {
-	changed := make(chan struct{}, 1)
-	defer i.waiters.add(changed)()
-	for !holds() {
-		select {
-		case <-changed:
-		case <-i.ended:
-			return ErrStopped
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	return nil
 }
 
 // debounce waits until no further request has come for a pause, but no longer than debounceLimit. The pause is

@@ -2,185 +2,228 @@ package informer
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/watch"
 )
 
-// This file answers two questions of a reader: does the Store know the answer now, and when will it?
+// This file is the one place that decides whether the Store can answer a read. If it cannot yet, there are three reasons:
+//
+//	not synced     the kind or namespace is not listed yet
+//	stale          its requests have been failing, or it must catch up with the server: see stale.go
+//	pending write  the Store lacks the result of a write: see writes_pending.go
+//
+// The first two return at once. For a pending write the read first blocks, up to Read.Timeout.
 
 // Read is a read of the Store.
 type Read struct {
 	// Key without a name stands for a list of its namespace, and the zero key for a list of all.
 	Key watch.Key
-	// Matches reports whether the labels and owners of an object let it be in the list. The list then does not wait
-	// for a write that keeps both, to an object that is not in it. That misses an object which another writer has just
-	// moved into the list, until its event. Nil waits for all writes.
-	Matches func(*watch.Object) bool
+	// Reader is the PendingWrite.Writer that a reconcile has. Its lists wait only for its own writes, and it blocks only
+	// for those that are likely to arrive soon. It is nil for other readers, which wait for all writes.
+	Reader any
+	// Timeout limits how long the read blocks for a pending write. The time starts at the write, so all its readers
+	// share one deadline.
+	Timeout time.Duration
+	// AsIs accepts a Store that is stale, or lacks a write. It is for handlers, which get an event for all that is missing.
+	AsIs bool
+	// Partial lets a list of all namespaces go without those that are not listed yet.
+	Partial bool
 }
 
-// UnknownError says that the Store cannot answer a read now, and will later.
-type UnknownError struct {
-	Message string
-	Wait    Wait
-}
+// These errors say that waiting will not bring an answer. Package informer documents them.
+var (
+	ErrKindMissing      = errors.New("the server does not have this optional kind")
+	ErrOutsideSelection = errors.New("outside of the watched selection")
+)
+
+// OutsideScopeError is ErrOutsideSelection for a namespace that is not in the Scope.
+type OutsideScopeError struct{ Namespace string }
 
 // Error implements error.
-func (e *UnknownError) Error() string { return e.Message }
-
-// Wait is the wait for an answer. Equal values end together.
-type Wait struct {
-	informer *Informer
-	// Without a doubt the wait is for a namespace, or for all if that is "".
-	doubt     *Doubt
-	namespace string
+func (e *OutsideScopeError) Error() string {
+	return fmt.Sprintf("%s: the namespace %q is not watched by this process", ErrOutsideSelection, e.Namespace)
 }
 
-// WaitFor returns the wait until a namespace is listed, available and not stale. "" stands for all namespaces.
-func (i *Informer) WaitFor(namespace string) Wait { return Wait{informer: i, namespace: namespace} }
+// Unwrap returns ErrOutsideSelection.
+func (e *OutsideScopeError) Unwrap() error { return ErrOutsideSelection }
 
-// Await returns when the wait or ctx has ended, or the informer has stopped.
-func (w Wait) Await(ctx context.Context) {
-	i := w.informer
-	if w.doubt != nil {
-		select {
-		case <-w.doubt.settled:
-		case <-i.ended:
-		case <-ctx.Done():
-		}
-		return
+// BeginRead returns no error if the Store can answer a read. The namespaces of the read then stay in the Store until end
+// is called. The error is a *watch.NotYetError, an *OutsideScopeError, ErrKindMissing or ErrStopped.
+func (i *Informer) BeginRead(ctx context.Context, r Read) (end func(), err error) {
+	pending := i.awaitPendingWrites(ctx, r)
+	end, err = i.pinIfCurrent(r)
+	if notYet, ok := errors.AsType[*watch.NotYetError](err); ok {
+		notYet.Done = i.whenCurrent(r)
 	}
-	if i.WaitSync(ctx) == nil {
-		_ = i.await(ctx, func() bool { return !i.isAwaited(w.namespace) })
+	if err != nil || pending == nil {
+		return end, err
 	}
+	end()
+	return nil, &watch.NotYetError{Reason: watch.PendingWrite, Key: pending.Key, Done: pending.done}
 }
 
-// isAwaited reports whether the wait for a namespace goes on.
-func (i *Informer) isAwaited(namespace string) bool {
-	if !i.InScope(namespace) {
-		return false
+// Check returns the error of BeginRead for a read without a Timeout.
+func (i *Informer) Check(r Read) error {
+	end, err := i.BeginRead(context.Background(), r)
+	if err == nil {
+		end()
 	}
-	isStale := !i.options.AllowStale && i.staleWatcher(namespace) != nil
-	return !i.isListed(namespace) || isStale || i.Unavailable(namespace) != nil
+	return err
 }
 
-// isListed reports whether a namespace is readable. "" stands for all.
-func (i *Informer) isListed(namespace string) bool {
-	if namespace == "" {
-		return len(i.Unlisted()) == 0
-	}
-	i.parts.mu.RLock()
-	defer i.parts.mu.RUnlock()
-	return i.parts.checkReadable(namespace) == nil
-}
-
-// staleWatcher returns a stale watcher that has readable objects of a namespace, or nil. "" stands for any namespace.
-func (i *Informer) staleWatcher(namespace string) (stale *watcher) {
-	i.parts.eachWatcherOf(namespace, func(w *watcher) {
-		if w.isStale() {
-			stale = w
-		}
-	})
-	return stale
-}
-
-// CheckKnown returns nil if the Store can answer a read now. It cannot while the watch is stale, unless
-// Options.AllowStale is set, and while a Doubt concerns the read. Call it before the read, for a namespace that is listed.
-func (i *Informer) CheckKnown(r Read) *UnknownError {
-	doubts, stale := i.findObstacles(r)
-	if len(doubts) > 0 {
-		return doubts[0].unknownError()
-	}
-	return stale
-}
-
-// Patience says how long AwaitKnown blocks. Its times count from the write, so each doubt blocks all readers together
-// for no longer.
-type Patience struct {
-	// ForWatch is for a write whose result the watch will bring, and ForRequest for the others.
-	ForWatch, ForRequest time.Duration
-	// IsWorker is for a reader that others wait behind. It does not block for a request that has failed, or for a
-	// watch that is already late with another write.
-	IsWorker bool
-}
-
-// AwaitKnown is like CheckKnown, but first blocks for a moment, because most doubts end within milliseconds. Doubts that
-// begin during the call do not count.
-func (i *Informer) AwaitKnown(ctx context.Context, r Read, p Patience) *UnknownError {
-	doubts, stale := i.findObstacles(r)
-	for _, d := range doubts {
-		if !d.endsSoon(ctx, p) {
-			return d.unknownError()
-		}
-	}
-	return stale
-}
-
-// findObstacles returns the error of a stale watch, or else the doubts that concern a read.
-func (i *Informer) findObstacles(r Read) (doubts []*Doubt, stale *UnknownError) {
-	if w := i.staleWatcher(r.Key.Namespace); w != nil {
-		if i.options.AllowStale {
-			return nil, nil
-		}
-		message := "it is stale, because its watch keeps failing"
-		if reason := w.reflector.Status().Reason; reason != nil {
-			message += ": " + reason.Error()
-		}
-		return nil, &UnknownError{Message: message, Wait: i.WaitFor(r.Key.Namespace)}
-	}
-	for _, d := range i.doubts.all() {
-		if d.concerns(r) && !d.isOver() {
-			doubts = append(doubts, d)
-		}
-	}
-	return doubts, nil
-}
-
-// endsSoon blocks until the doubt has ended, and reports false if the patience ends first.
-func (d *Doubt) endsSoon(ctx context.Context, p Patience) bool {
-	deadline := d.since.Add(p.ForRequest)
-	if d.write.Version != 0 {
-		deadline = d.since.Add(p.ForWatch)
-	}
-	var failed <-chan struct{}
-	if p.IsWorker {
-		failed = d.failed
-		if oldest := d.oldestForSameWatch(); oldest != nil {
-			deadline = oldest.since.Add(p.ForWatch)
-		}
-	}
-	timer := time.NewTimer(time.Until(deadline))
-	defer timer.Stop()
-	select {
-	case <-d.settled:
-	case <-failed:
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return chans.IsClosed(d.settled) || d.isOver()
-}
-
-// oldestForSameWatch returns the oldest doubt that waits for the same watch as d, or nil if d waits for a request.
-func (d *Doubt) oldestForSameWatch() *Doubt {
-	all := d.informer.doubts.all()
-	at := slices.IndexFunc(all, func(other *Doubt) bool { return other.watcher == d.watcher && other.write.Version != 0 })
-	if at < 0 || d.write.Version == 0 {
+// awaitPendingWrites blocks for the writes that concern a read. It returns one that is still pending then, or nil.
+func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite {
+	if r.AsIs {
 		return nil
 	}
-	return all[at]
+	for _, p := range i.pendingWrites() {
+		if p.concerns(r) && !p.watcher.isAllowedToBeStale() && !p.await(ctx, r) {
+			return p
+		}
+	}
+	return nil
 }
 
-func (d *Doubt) unknownError() *UnknownError {
-	message := d.reason
-	if message == "" {
-		written := d.write.Key
-		if written.Name == "" {
-			written.Name = d.write.NamePrefix + "*"
-		}
-		message = fmt.Sprintf("it does not have the result of a write to %s yet", written)
+// concerns reports whether a read waits for the write. A read of the written object always does.
+func (p *PendingWrite) concerns(r Read) bool {
+	bothHaveNamespaces := p.Key.Namespace != "" && r.Key.Namespace != ""
+	switch {
+	case bothHaveNamespaces && p.Key.Namespace != r.Key.Namespace:
+		return false
+	case p.Key.Name != "" && r.Key.Name != "":
+		return p.Key.Name == r.Key.Name
 	}
-	return &UnknownError{Message: message, Wait: Wait{informer: d.informer, doubt: d}}
+	return r.Reader == nil || r.Reader == p.Writer
+}
+
+// pinIfCurrent is BeginRead without the pending writes. A NotYetError lacks Done.
+func (i *Informer) pinIfCurrent(r Read) (unpin func(), err error) {
+	if chans.IsClosed(i.ended) {
+		return nil, ErrStopped
+	}
+	s := i.parts
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	parts := []string{s.partOf(r.Key.Namespace)}
+	if r.Key.Namespace == "" && s.isDivided.Load() {
+		parts = nil
+		if !r.Partial {
+			parts, _ = s.wantedParts()
+		}
+	}
+	if err := s.checkSynced(r.Key.Namespace, parts); err != nil {
+		return nil, err
+	}
+	s.eachWatcherOfLocked(r.Key.Namespace, func(w *watcher) {
+		if err == nil {
+			err = w.checkCurrent(r)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.pin(parts), nil
+}
+
+// checkSynced returns an error unless the parts for the read of a namespace are listed. The caller holds mu.
+func (s *partSet) checkSynced(namespace string, parts []string) error {
+	for _, name := range parts {
+		switch {
+		case s.machine.Part(name).State.IsReadable():
+		case s.machine.IsSynced() && !s.inScope(namespace):
+			return &OutsideScopeError{namespace}
+		case s.hasNamespaceParts():
+			return &watch.NotYetError{Reason: watch.NotSynced, Key: watch.Key{Namespace: name}, Failure: s.failureOf(name)}
+		default:
+			return &watch.NotYetError{Reason: watch.NotSynced, Key: watch.Key{Namespace: namespace}, Failure: s.failureOf(name)}
+		}
+	}
+	if !chans.IsClosed(s.informer.synced) {
+		return &watch.NotYetError{Reason: watch.NotSynced}
+	}
+	return nil
+}
+
+// checkCurrent returns an error unless a watcher that has listed still follows the server.
+func (w *watcher) checkCurrent(r Read) error {
+	refusesStale := !r.AsIs && !w.isAllowedToBeStale()
+	switch unavailable := w.unavailable.Load(); {
+	case refusesStale && w.isStale(r.Key):
+		return &watch.NotYetError{Reason: watch.Stale, Key: watch.Key{Namespace: w.name}, Failure: w.reflector.Status().Reason}
+	case unavailable == nil:
+		return nil
+	case unavailable.Type == watch.ErrorNotFound:
+		return ErrKindMissing
+	default:
+		return &watch.NotYetError{Reason: watch.NotSynced, Failure: unavailable}
+	}
+}
+
+// whenCurrent returns a channel that is closed when the namespace of a read is neither stale nor unlisted.
+func (i *Informer) whenCurrent(r Read) <-chan struct{} {
+	r = Read{Key: watch.Key{Namespace: r.Key.Namespace}, AsIs: r.AsIs, Partial: r.Partial}
+	if !i.parts.isDivided.Load() {
+		r.Key.Namespace = ""
+	}
+	i.waitMu.Lock()
+	defer i.waitMu.Unlock()
+	done := i.waitingReads[r]
+	if done == nil {
+		done = make(chan struct{})
+		r.Key = r.Key.Clone()
+		i.waitingReads[r] = done
+		i.endWaitIfCurrent(r) // notifyChange may have come in between
+	}
+	return done
+}
+
+// endWaitIfCurrent closes the channel of whenCurrent if it is time. The caller holds waitMu.
+func (i *Informer) endWaitIfCurrent(r Read) {
+	unpin, err := i.pinIfCurrent(r)
+	if err == nil {
+		unpin()
+	}
+	if !errors.Is(err, watch.ErrNotSynced) {
+		close(i.waitingReads[r])
+		delete(i.waitingReads, r)
+	}
+}
+
+// notifyChange is called after each change of the parts, or of the status of a watch.
+func (i *Informer) notifyChange() {
+	i.waitMu.Lock()
+	defer i.waitMu.Unlock()
+	close(i.changed)
+	i.changed = make(chan struct{})
+	for r := range i.waitingReads {
+		i.endWaitIfCurrent(r)
+	}
+}
+
+// nextChange returns a channel that notifyChange closes.
+func (i *Informer) nextChange() <-chan struct{} {
+	i.waitMu.Lock()
+	defer i.waitMu.Unlock()
+	return i.changed
+}
+
+// await returns nil when a condition on the parts and watches holds. The error is the cause of ctx, or ErrStopped.
+func (i *Informer) await(ctx context.Context, holds func() bool) error {
+	for {
+		changed := i.nextChange()
+		if holds() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-i.ended:
+			return ErrStopped
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }

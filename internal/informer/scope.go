@@ -49,7 +49,7 @@ func (s Scope) String() string {
 type NamespaceSet struct {
 	description string
 	isFixed     bool // its user may have rights in these namespaces only, so no request is for all
-	listeners   listeners[*Changes]
+	listeners   listeners
 
 	mu      sync.RWMutex
 	names   map[string]bool
@@ -89,7 +89,7 @@ func (s *NamespaceSet) Set(names []string) {
 	}
 	s.names = next
 	s.isKnown = true
-	s.announce(changed...)
+	s.listeners.announce(changed...)
 }
 
 // Follow keeps the set equal to the objects of an informer of Namespaces, until ctx ends. The caller runs that informer.
@@ -113,10 +113,10 @@ func (s *NamespaceSet) handleNamespace(e Event) {
 	switch e.Type {
 	case watch.EventAdded:
 		s.names[name] = true
-		s.announce(name)
+		s.listeners.announce(name)
 	case watch.EventDeleted:
 		delete(s.names, name)
-		s.announce(name)
+		s.listeners.announce(name)
 	}
 }
 
@@ -124,11 +124,7 @@ func (s *NamespaceSet) markKnown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.isKnown = true
-	s.announce()
-}
-
-func (s *NamespaceSet) announce(names ...string) {
-	s.listeners.each(func(c *Changes) { c.add(names...) })
+	s.listeners.announce()
 }
 
 // Names returns the namespaces, sorted. isKnown is false while they are incomplete.

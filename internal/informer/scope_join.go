@@ -62,11 +62,11 @@ func (w *watcher) startJoin(namespace string) {
 
 // storeJoined stores listed objects, unless the part has left or the watcher lists. Nobody sees them before finishJoin.
 func (w *watcher) storeJoined(namespace string, j *join, objects []*wire.Object) {
-	w.set.informer.writing.Lock()
-	defer w.set.informer.writing.Unlock()
+	w.informer.writing.Lock()
+	defer w.informer.writing.Unlock()
 	if w.joins[namespace] == j {
 		for _, object := range objects {
-			w.sink.writer.Put(object, false)
+			w.writer.Put(object, false)
 		}
 	}
 }
@@ -83,9 +83,9 @@ func (w *watcher) finishJoin(namespace string, j *join, isListed bool) {
 	for _, e := range j.backlog {
 		switch e.eventType {
 		case watch.EventAdded, watch.EventModified:
-			w.sink.writer.Put(e.object, false)
+			w.writer.Put(e.object, false)
 		case watch.EventDeleted:
-			w.sink.writer.Delete(e.object.Key())
+			w.writer.Delete(e.object.Key())
 		}
 	}
 	s.stepLocked(func() []placement.Effect { return s.machine.JoinEnded(namespace, isListed) })

@@ -67,7 +67,8 @@ func (s *sharing) setScope(names []string) {
 // has reports whether the informer has an object. Its namespace must be readable.
 func (s *sharing) has(k watch.Key) bool {
 	s.t.Helper()
-	object, unreadable := s.Get(k)
+	unreadable := s.Check(informer.Read{Key: k, AsIs: true})
+	object, _ := s.Store().Get(k)
 	if unreadable != nil {
 		s.t.Fatal(unreadable)
 	}
@@ -101,10 +102,10 @@ func TestScope_showsNoDeletedItemOfANamespaceThatReturnsToALateWatch(t *testing.
 		s.freezeSharedWatch()
 		k := watch.Key{Namespace: s.names[0], Name: "first"}
 		rig.Must(t, s.server.Delete(t.Context(), configMap(k)))
-		s.AddDoubt(informer.Write{Key: k, Version: 1, IsOutdated: func(*watch.Object) bool { return true }})
+		s.AddPendingWrite(informer.PendingWrite{Key: k, Version: 1, IsShownBy: func(o *watch.Object) bool { return o == nil }})
 		s.setScope(s.names[1:])
 		s.setScope(s.names)
-		if s.has(k) && s.CheckKnown(informer.Read{Key: k}) == nil {
+		if s.has(k) && s.Check(informer.Read{Key: k}) == nil {
 			t.Errorf("%s is back with its namespace", k)
 		}
 	})

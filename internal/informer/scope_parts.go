@@ -19,7 +19,7 @@ import (
 )
 
 // This file passes the changes of the scope to the state machine of package placement, and carries out its effects.
-// watcher.go has the other inputs, and pin.go the reads.
+// scope_watcher.go has the other inputs, and scope_pins.go the reads.
 
 // wholeKind is the name of the only part if the objects are not divided.
 const wholeKind = ""
@@ -35,8 +35,7 @@ type partSet struct {
 	shards atomic.Pointer[[]int]
 	// scopeChanges has the namespaces that the machine has not got yet. It also wakes run for a part without pins.
 	scopeChanges *Changes
-	listeners    listeners[*Changes] // of NotifyParts
-	missingKind  *sharedAwait
+	listeners    listeners       // of NotifyParts
 	goroutines   sync.WaitGroup  // grows only while ctx is set
 	ctx          context.Context // nil unless run runs; Informer.writing guards it
 
@@ -52,7 +51,7 @@ type partSet struct {
 
 func newPartSet(i *Informer, source protocol.Source, scope Scope) *partSet {
 	s := &partSet{
-		informer: i, source: source, scope: scope, scopeChanges: NewChanges(), missingKind: newSharedAwait(),
+		informer: i, source: source, scope: scope, scopeChanges: NewChanges(),
 		watchers: map[string]*watcher{}, pins: map[string]*pins{},
 	}
 	s.isDivided.Store(!scope.IsAll() && s.divisibleSource().Namespaced())
@@ -231,8 +230,8 @@ func (s *partSet) step(input func() []placement.Effect) {
 // the same objects before and after the effects.
 func (s *partSet) stepLocked(input func() []placement.Effect) {
 	i := s.informer
-	defer i.wakeWaiters()
-	defer i.settleDoubts()
+	defer i.notifyChange()
+	defer i.settleDelivered()
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
@@ -273,7 +272,7 @@ func (s *partSet) updateTables(e placement.Effect) *watcher {
 		}
 	}
 	if e.Kind == placement.Open || e.Kind == placement.Drop { // under mu, so that a reader of the new state also finds the notice
-		s.listeners.each(func(c *Changes) { c.add(e.Parts...) })
+		s.listeners.announce(e.Parts...)
 	}
 	return w
 }
@@ -324,11 +323,16 @@ func (s *partSet) stop(w *watcher) {
 	if shared := s.watchers[placement.Shared]; shared != nil && w.name != placement.Shared {
 		shared.setFloor(w.name, w.reached)
 	}
-	isUnavailable := func(w *watcher) bool { return w.sink.unavailable.Load() != nil }
+	isUnavailable := func(w *watcher) bool { return w.unavailable.Load() != nil }
 	isReplaced := w.name == placement.Shared || !s.isDivided.Load()
 	if isReplaced && isUnavailable(w) && !slices.ContainsFunc(slices.Collect(maps.Values(s.watchers)), isUnavailable) {
 		s.informer.markMissedChanges()
 	}
+}
+
+// updateSynced is called when a watch reports its first list, which the machine knows of already.
+func (s *partSet) updateSynced() {
+	s.step(func() []placement.Effect { return nil })
 }
 
 // markSyncedIfDue closes Informer.synced when the machine is synced, and the status of each watch says so too.
@@ -382,6 +386,10 @@ func (s *partSet) watcherOf(name string) *watcher {
 func (s *partSet) eachWatcherOf(namespace string, f func(*watcher)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+	s.eachWatcherOfLocked(namespace, f)
+}
+
+func (s *partSet) eachWatcherOfLocked(namespace string, f func(*watcher)) {
 	if namespace != "" || !s.isDivided.Load() {
 		if w := s.watcherOf(s.partOf(namespace)); w != nil {
 			f(w)
@@ -395,7 +403,7 @@ func (s *partSet) eachWatcherOf(namespace string, f func(*watcher)) {
 	}
 }
 
-// collect returns the visible objects among those that read returns for each watcher near a namespace.
+// collect returns the visible objects among those that read returns for each watcher of a namespace.
 func (s *partSet) collect(namespace string, read func(*watcher) []*wire.Object) (all []*wire.Object) {
 	s.eachWatcherOf(namespace, func(w *watcher) {
 		objects := s.keepVisible(w, read(w))

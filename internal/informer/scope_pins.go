@@ -1,7 +1,6 @@
 package informer
 
 import (
-	"fmt"
 	"sync/atomic"
 
 	"github.com/gocampus/hark/internal/informer/scope/placement"
@@ -39,52 +38,29 @@ func (p *pins) awaitZero() bool {
 	return p.count.Load() == 0
 }
 
-// UnreadableError says that the Store lacks a namespace.
-type UnreadableError struct {
-	// Namespace is "" for an informer whose first list of all is not complete.
-	Namespace string
-	// IsOutside is set if the namespace is not in the scope. Otherwise it is not listed yet.
-	IsOutside bool
-	// Reason is the failure of its list, or nil.
-	Reason *watch.Error
+// pin keeps some readable parts until unpin is called. The caller holds mu.
+func (s *partSet) pin(names []string) (unpin func()) {
+	if len(names) == 1 {
+		return s.pins[names[0]].add()
+	}
+	unpins := make([]func(), len(names))
+	for at, name := range names {
+		unpins[at] = s.pins[name].add()
+	}
+	return func() {
+		for _, unpin := range unpins {
+			unpin()
+		}
+	}
 }
 
-// Error implements error.
-func (e *UnreadableError) Error() string {
-	subject := fmt.Sprintf("the namespace %q", e.Namespace)
-	if e.Namespace == "" {
-		subject = "the kind"
-	}
-	switch {
-	case e.IsOutside:
-		return subject + " is not watched by this process"
-	case e.Reason != nil:
-		return fmt.Sprintf("%s cannot be listed: %s", subject, e.Reason)
-	}
-	return subject + " is being listed"
-}
-
-// checkReadable returns why a namespace is not readable, or nil. The caller holds mu.
-func (s *partSet) checkReadable(namespace string) *UnreadableError {
-	err := s.checkPart(s.partOf(namespace))
-	if err != nil {
-		err.Namespace = namespace
-		err.IsOutside = s.isScopeKnown && !s.inScope(namespace)
-	}
-	return err
-}
-
-// checkPart is like checkReadable for a part in the scope.
-func (s *partSet) checkPart(name string) *UnreadableError {
+// failureOf returns why the watch of a part fails, or nil. The caller holds mu.
+func (s *partSet) failureOf(name string) *watch.Error {
 	p := s.machine.Part(name)
-	if p.State.IsReadable() {
+	if p.State == placement.Absent {
 		return nil
 	}
-	err := &UnreadableError{Namespace: name}
-	if p.State != placement.Absent {
-		err.Reason = s.watchers[p.Watch].reflector.Status().Reason
-	}
-	return err
+	return s.watchers[p.Watch].reflector.Status().Reason
 }
 
 // Scope returns Options.Scope.
@@ -106,68 +82,19 @@ func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
 	return s.pins[name].add(), true
 }
 
-// BeginRead is like Pin, but it also succeeds for a namespace that has left and is still pinned. Until end is called,
-// the Store has all objects of the namespace.
-func (i *Informer) BeginRead(namespace string) (end func(), err *UnreadableError) {
+// Unlisted returns the parts of the scope that are not listed yet, each with the failure of its list, or nil.
+func (i *Informer) Unlisted() map[string]*watch.Error {
 	s := i.parts
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if err := s.checkReadable(namespace); err != nil {
-		return nil, err
-	}
-	return s.pins[s.partOf(namespace)].add(), nil
-}
-
-// Get is Store.Get between BeginRead and its end. The object is nil if it does not exist.
-func (i *Informer) Get(k watch.Key) (*watch.Object, *UnreadableError) {
-	s := i.parts
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	p := s.machine.Part(s.partOf(k.Namespace))
-	if !p.State.IsReadable() {
-		return nil, s.checkReadable(k.Namespace)
-	}
-	object, _ := s.watchers[p.Watch].store.Get(k)
-	return (*watch.Object)(object), nil
-}
-
-// BeginReadAll is like BeginRead for all parts of the scope. The Namespace of the error is the name of a part.
-func (i *Informer) BeginReadAll() (end func(), err *UnreadableError) {
-	s := i.parts
-	if !s.isDivided.Load() {
-		return i.BeginRead("")
-	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	unlisted := map[string]*watch.Error{}
 	names, _ := s.wantedParts()
 	for _, name := range names {
-		if err := s.checkPart(name); err != nil {
-			return nil, err
+		if !s.machine.Part(name).State.IsReadable() {
+			unlisted[name] = s.failureOf(name)
 		}
 	}
-	unpins := make([]func(), len(names))
-	for at, name := range names {
-		unpins[at] = s.pins[name].add()
-	}
-	return func() {
-		for _, unpin := range unpins {
-			unpin()
-		}
-	}, nil
-}
-
-// Unlisted returns an error for each part of the scope that is not readable, like that of BeginReadAll.
-func (i *Informer) Unlisted() (errs []*UnreadableError) {
-	s := i.parts
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	names, _ := s.wantedParts()
-	for _, name := range names {
-		if err := s.checkPart(name); err != nil {
-			errs = append(errs, err)
-		}
-	}
-	return errs
+	return unlisted
 }
 
 // PartOf returns the name of the part that has a namespace.

@@ -58,20 +58,20 @@ func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 		synctest.Wait()
 		shards.take(1)
 		time.Sleep(time.Minute)
-		if _, err := i.BeginRead("b"); err != nil || !chans.IsClosed(i.Synced()) {
+		if _, err := i.BeginRead(t.Context(), Read{Key: watch.Key{Namespace: "b"}}); err != nil || !chans.IsClosed(i.Synced()) {
 			t.Errorf("BeginRead: %v, synced: %t; want a synced informer with the shard", err, chans.IsClosed(i.Synced()))
 		}
 	})
 }
 
-func TestBeginReadAll_keepsThePartsUntilItsEnd(t *testing.T) {
+func TestBeginRead_keepsThePartsUntilItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		scope := NewNamespaceSet("of the test")
 		scope.Set([]string{"a"})
 		i := New(slowSource{watchtest.New(watchtest.Stream("5", nil))}, Options{Scope: Scope{Namespaces: scope}})
 		run(t, i)
 		time.Sleep(time.Minute)
-		end, err := i.BeginReadAll()
+		end, err := i.BeginRead(t.Context(), Read{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -136,13 +136,13 @@ func TestOnMissedChanges_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing
 		time.Sleep(time.Minute)
 		scope.Set([]string{"a"})
 		time.Sleep(time.Minute)
-		if i.Unavailable("") == nil || overflows.Load() != 0 {
-			t.Fatalf("Unavailable = %v after %d calls; want a missing kind, and no call", i.Unavailable(""), overflows.Load())
+		if i.Check(Read{Partial: true}) == nil || overflows.Load() != 0 {
+			t.Fatalf("Check = %v after %d calls; want a missing kind, and no call", i.Check(Read{Partial: true}), overflows.Load())
 		}
 		source.isConfirmed.Store(true)
 		time.Sleep(time.Hour)
-		if i.Unavailable("") != nil || overflows.Load() != 1 {
-			t.Errorf("Unavailable = %v after %d calls; want the kind, and one call", i.Unavailable(""), overflows.Load())
+		if i.Check(Read{Partial: true}) != nil || overflows.Load() != 1 {
+			t.Errorf("Check = %v after %d calls; want the kind, and one call", i.Check(Read{Partial: true}), overflows.Load())
 		}
 	})
 }

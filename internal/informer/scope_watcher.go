@@ -3,7 +3,6 @@ package informer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -19,22 +18,37 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// watcher is one list and watch with its store. It is the source and the sink of its reflector: it tells the machine
-// of each list, and stores the objects of the parts that the machine has given it.
+// watcher is one Reflector with its Store. An informer has just one, unless its Scope needs a watch for each namespace.
+// As the reflector's Sink, it stores each change and passes it on to the handlers.
 type watcher struct {
-	set       *partSet
-	name      string // its namespace, or placement.Shared
-	store     *store.Store
-	sink      *storeSink
+	informer  *Informer
 	reflector *reflector.Reflector
+	store     *store.Store
+	writer    *store.Writer // of store
+
+	// Lists: see list.go. Only the reflector's goroutine changes these fields.
+	deferred deferredItems
+	synced   bool // it has had one list
+	// listsBegun counts the consistent lists. listsEnded is the number of the last one that was complete, or has found
+	// an optional kind unavailable.
+	listsBegun, listsEnded atomic.Uint64
+	// These describe the running list. hasReturned: it has an object that this process has removed. hasOlder: it has an
+	// older version of a stored object.
+	isConsistent, hasReturned, hasOlder bool
+	// unavailable is why an optional kind cannot be listed. It is set from suspend until the end of the next list.
+	unavailable atomic.Pointer[watch.Error]
+	// staleMarks counts the calls of markStale that have not been undone. Any goroutine may change it.
+	staleMarks atomic.Int32
+
+	// The scope: see scope_watcher.go.
+	set  *partSet
+	name string // its namespace, or placement.Shared
 	// all is the source of all its objects. source is what the reflector reads, and only its goroutine uses it. It
 	// selects nothing while the watcher has no part, so a process without shards receives no objects.
 	all, source protocol.Source
-	wasRevoked  bool // at the last call of handleStatus
 	// isRetired is set when other watchers get its namespaces from now on: it has stopped, or is the forbidden shared one.
 	isRetired atomic.Bool
-
-	// These fields change in a step, or in the reflector's goroutine while that shares Informer.writing.
+	// These fields change in partSet.step, or in the reflector's goroutine while that shares Informer.writing.
 	ctx          context.Context // nil before start
 	cancel       context.CancelFunc
 	isStopped    bool
@@ -59,8 +73,7 @@ const (
 func newWatcher(s *partSet, name string) *watcher {
 	i := s.informer
 	objects, writer := store.New(i.storeOptions())
-	w := &watcher{set: s, name: name, store: objects, all: s.source, joins: map[string]*join{}, floors: map[string]uint64{}}
-	w.sink = &storeSink{informer: i, writer: writer}
+	w := &watcher{informer: i, set: s, name: name, store: objects, writer: writer, all: s.source, joins: map[string]*join{}, floors: map[string]uint64{}}
 	o := i.options.Reflector
 	o.OnStatus = w.handleStatus
 	if i.options.Optional || !s.machine.IsRequired(name) {
@@ -140,15 +153,6 @@ func (w *watcher) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.
 	return w.source.Watch(ctx, o)
 }
 
-// Await implements reflector.Awaiter.
-func (w *watcher) Await(ctx context.Context) error {
-	awaiter, ok := w.all.(reflector.Awaiter)
-	if !ok {
-		return errors.ErrUnsupported
-	}
-	return w.set.missingKind.await(ctx, awaiter)
-}
-
 // Begin implements reflector.Sink.
 func (w *watcher) Begin(newest bool) {
 	w.step(func(m *placement.Machine) []placement.Effect {
@@ -163,29 +167,29 @@ func (w *watcher) Begin(newest bool) {
 		if m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts() {
 			w.source = w.set.divisibleSource().Empty()
 		}
-		w.sink.begin(newest)
+		w.begin(newest)
 		return effects
 	})
 }
 
 // Put implements reflector.Sink.
 func (w *watcher) Put(object *wire.Object) (stale bool) {
-	w.set.informer.writing.RLock()
-	defer w.set.informer.writing.RUnlock()
-	return w.stateOf(object.Key().Namespace).IsStored() && w.sink.put(object)
+	w.informer.writing.RLock()
+	defer w.informer.writing.RUnlock()
+	return w.stateOf(object.Key().Namespace).IsStored() && w.put(object)
 }
 
 // Apply implements reflector.Sink.
 func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
-	w.set.informer.writing.RLock()
-	defer w.set.informer.writing.RUnlock()
+	w.informer.writing.RLock()
+	defer w.informer.writing.RUnlock()
 	if !w.isListing {
 		w.reached = max(w.reached, object.Version().Number())
 	}
 	namespace := object.Key().Namespace
 	switch state := w.stateOf(namespace); {
 	case state.IsStored():
-		return w.sink.apply(t, object)
+		return w.apply(t, object)
 	case state == placement.Joining:
 		w.joins[namespace].keep(t, object)
 	}
@@ -197,7 +201,7 @@ func (w *watcher) Commit(version wire.Version, keep bool) {
 	if w.set.hasLostNamespaces() {
 		w.set.step(w.set.followScope)
 	}
-	w.sink.commit(version, keep)
+	w.commit(version, keep)
 	w.step(func(m *placement.Machine) []placement.Effect {
 		w.isListing = false
 		w.reached = version.Number()
@@ -208,18 +212,15 @@ func (w *watcher) Commit(version wire.Version, keep bool) {
 
 // Advance implements reflector.Sink.
 func (w *watcher) Advance(version wire.Version) {
-	w.set.informer.writing.RLock()
-	defer w.set.informer.writing.RUnlock()
+	w.informer.writing.RLock()
+	defer w.informer.writing.RUnlock()
 	w.reached = max(w.reached, version.Number())
-	w.sink.writer.Advance(version)
-	if w.sink.writer.NoteProgress(time.Now()) {
-		w.set.informer.doubtAll(w, reasonBehind)
+	w.writer.Advance(version)
+	if w.writer.NoteProgress(time.Now()) {
+		w.relist(nil)
 	}
-	w.sink.replayWithdrawn()
+	w.replayWithdrawn()
 }
-
-// Flush implements reflector.Sink.
-func (w *watcher) Flush() { w.sink.flush() }
 
 // handleUnavailable handles a list that is forbidden, a failed first list of a namespace, and an optional kind that is
 // unavailable.
@@ -231,8 +232,8 @@ func (w *watcher) handleUnavailable(reason *watch.Error) {
 		switch {
 		case w.needsOwnWatches(reason):
 			w.isRetired.Store(true)
-		case w.set.informer.options.Optional:
-			w.sink.suspend(reason)
+		case w.informer.options.Optional:
+			w.suspend(reason)
 			return m.KindUnavailable(w.name)
 		case reason.Type != watch.ErrorForbidden:
 			return m.ListFailed(w.name, placement.Failing, time.Now())
@@ -254,46 +255,28 @@ func (w *watcher) isReplaced(status watch.Status) bool {
 
 // handleStatus is the reflector's OnStatus.
 func (w *watcher) handleStatus(status watch.Status) {
-	i := w.set.informer
-	keepsFailing := !status.Synced && status.Phase == watch.PhaseWaiting && status.Failures >= repeatedFailures
+	i := w.informer
 	switch {
-	case keepsFailing && w.name != placement.Shared:
+	case !status.Synced && keepsFailing(status) && w.name != placement.Shared:
 		w.step(func(m *placement.Machine) []placement.Effect {
 			return m.ListFailed(w.name, placement.Failing, time.Now())
 		})
 	case status.Synced && !chans.IsClosed(i.synced):
-		w.step(func(*placement.Machine) []placement.Effect { return nil }) // for markSyncedIfDue
+		w.set.updateSynced()
 	default:
-		i.wakeWaiters()
-	}
-	if isRevoked := w.isRevoked(); isRevoked != w.wasRevoked {
-		w.wasRevoked = isRevoked
-		i.options.Reflector.OnStale()
+		i.notifyChange()
 	}
 	if onStatus := i.options.Reflector.OnStatus; onStatus != nil && !w.isReplaced(status) {
 		onStatus(status)
 	}
 }
 
-// isStale reports whether the objects of a running watcher may be out of date. A namespace that has become forbidden
-// is so at once, because CatchUp does not wait for it. The caller holds partSet.mu.
-func (w *watcher) isStale() bool {
-	m := w.set.machine
-	return m.IsRevoked(w.name) || w.reflector.IsStale() && m.HasReadableParts(w.name)
-}
-
-func (w *watcher) isRevoked() bool {
-	w.set.mu.RLock()
-	defer w.set.mu.RUnlock()
-	return w.set.watchers[w.name] == w && w.set.machine.IsRevoked(w.name)
-}
-
 // objectsOf returns the stored objects of some parts of the watcher. The names are sorted.
 func (w *watcher) objectsOf(parts []string) []*wire.Object {
 	if w.hasSeveralParts() && w.set.hasNamespaceParts() {
-		return w.sink.writer.IndexedStored(NamespaceIndex, parts...)
+		return w.writer.IndexedStored(NamespaceIndex, parts...)
 	}
-	return slices.DeleteFunc(w.sink.writer.AllStored(), func(object *wire.Object) bool {
+	return slices.DeleteFunc(w.writer.AllStored(), func(object *wire.Object) bool {
 		_, isInParts := slices.BinarySearch(parts, w.set.partOf(object.Key().Namespace))
 		return !isInParts
 	})
@@ -302,17 +285,17 @@ func (w *watcher) objectsOf(parts []string) []*wire.Object {
 // drop frees the objects of some parts.
 func (w *watcher) drop(parts []string) {
 	w.endJoins(parts)
-	for _, d := range w.set.informer.doubts.all() {
-		// The deletion has no known version, so no later state of this watch is certain to have it.
-		if d.watcher == w && d.write.IsOutdated != nil && slices.Contains(parts, d.write.Key.Namespace) {
-			w.setFloor(d.write.Key.Namespace, math.MaxUint64)
+	for _, p := range w.informer.pendingWrites() {
+		// The write has no known version, so no later state of this watch is certain to have it.
+		if p.watcher == w && p.IsShownBy != nil && slices.Contains(parts, p.Key.Namespace) {
+			w.setFloor(p.Key.Namespace, math.MaxUint64)
 		}
 	}
 	for _, object := range w.objectsOf(parts) {
-		w.sink.writer.Delete(object.Key())
+		w.writer.Delete(object.Key())
 	}
-	w.sink.writer.Shrink()
-	maps.DeleteFunc(w.sink.deferred.objects, func(k watch.Key, _ *wire.Object) bool {
+	w.writer.Shrink()
+	maps.DeleteFunc(w.deferred.objects, func(k watch.Key, _ *wire.Object) bool {
 		return slices.Contains(parts, w.set.partOf(k.Namespace))
 	})
 }

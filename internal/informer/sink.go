@@ -1,7 +1,6 @@
 package informer
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/delta"
@@ -10,178 +9,161 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// storeSink changes the store of a watcher and passes the change to the handlers, both under Informer.mu. Its methods are
-// those of reflector.Sink. The caller of begin, put and apply holds Informer.writing.
-type storeSink struct {
-	informer *Informer
-	writer   *store.Writer
-	deferred deferredItems
-	synced   bool // it has had one list
-	// unavailable is set from a call of suspend until the end of the next list.
-	unavailable atomic.Pointer[watch.Error]
-
-	// listsBegun counts the consistent lists. listsEnded is the number of the last one that was complete, or has found
-	// an optional kind unavailable.
-	listsBegun, listsEnded atomic.Uint64
-	// These describe the running list. hasReturned: it has an object that this process has removed. hasOlder: it has an
-	// older version of a stored object.
-	isConsistent, hasReturned, hasOlder bool
-}
-
-func (s *storeSink) begin(newest bool) {
+func (w *watcher) begin(newest bool) {
 	if newest {
-		s.listsBegun.Add(1)
+		w.listsBegun.Add(1)
 	}
-	s.isConsistent = newest
-	s.hasReturned = false
-	s.hasOlder = false
-	s.deferred.beginList(s.writer.Version())
-	s.writer.BeginList(newest)
+	w.isConsistent = newest
+	w.hasReturned = false
+	w.hasOlder = false
+	w.deferred.beginList(w.writer.Version())
+	w.writer.BeginList(newest)
 }
 
-func (s *storeSink) put(object *wire.Object) (stale bool) {
-	if s.writer.IsRemoved(object) {
-		s.hasReturned = true
+func (w *watcher) put(object *wire.Object) (stale bool) {
+	if w.writer.IsRemoved(object) {
+		w.hasReturned = true
 	}
-	plan := s.writer.Prepare(object, true)
-	isDeferred := plan.Outcome == store.Stored && s.deferred.deferIfStale(plan.Old, plan.New)
+	plan := w.writer.Prepare(object, true)
+	isDeferred := plan.Outcome == store.Stored && w.deferred.deferIfStale(plan.Old, plan.New)
 	switch {
 	case isDeferred:
-		s.hasOlder = s.hasOlder || plan.Old != nil
-	case plan.Outcome == store.Stored && s.defersChanges():
-		s.deferred.add(plan.New)
+		w.hasOlder = w.hasOlder || plan.Old != nil
+	case plan.Outcome == store.Stored && w.defersChanges():
+		w.deferred.add(plan.New)
 	default:
-		s.storeAndNotify(plan, s.listCause())
+		w.storeAndNotify(plan, w.listCause())
 	}
-	return s.hasReturned || s.hasOlder
+	return w.hasReturned || w.hasOlder
 }
 
-func (s *storeSink) defersChanges() bool { return s.synced && s.informer.options.DefersRelist }
+func (w *watcher) defersChanges() bool { return w.synced && w.informer.options.DefersRelist }
 
 // listCause returns the cause of changes in a list.
-func (s *storeSink) listCause() watch.Cause {
-	if s.synced && s.unavailable.Load() == nil {
+func (w *watcher) listCause() watch.Cause {
+	if w.synced && w.unavailable.Load() == nil {
 		return watch.CauseRelist
 	}
 	return watch.CauseInitial
 }
 
-func (s *storeSink) apply(t watch.EventType, object *wire.Object) (follows bool) {
-	if s.informer.options.TrustsWatch && !s.deferred.listing {
-		s.applyUnchecked(t, object)
+func (w *watcher) apply(t watch.EventType, object *wire.Object) (follows bool) {
+	if w.informer.options.TrustsWatch && !w.deferred.listing {
+		w.applyUnchecked(t, object)
 		return true
 	}
 	switch t {
 	case watch.EventAdded, watch.EventModified:
-		return s.applyAddOrUpdate(t, object)
+		return w.applyAddOrUpdate(t, object)
 	case watch.EventDeleted:
-		return s.applyDelete(object)
+		return w.applyDelete(object)
 	}
 	return true
 }
 
 // applyAddOrUpdate handles an ADDED or MODIFIED event. If the object is unknown and older than the store,
 // it may have been deleted. Then a list decides.
-func (s *storeSink) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
-	plan := s.writer.Prepare(object, s.deferred.listing && s.deferred.has(object.Key()))
+func (w *watcher) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
+	plan := w.writer.Prepare(object, w.deferred.listing && w.deferred.has(object.Key()))
 	switch {
 	case plan.Outcome != store.Stored:
-	case s.deferred.listing && s.deferred.deferIfStale(plan.Old, plan.New):
+	case w.deferred.listing && w.deferred.deferIfStale(plan.Old, plan.New):
 		return true
-	case !s.deferred.listing && plan.Old == nil && object.Version().Older(s.writer.Version()) && !s.writer.HasFixedVersion(object):
+	case !w.deferred.listing && plan.Old == nil && object.Version().Older(w.writer.Version()) && !w.writer.HasFixedVersion(object):
 		plan.Outcome = store.Stale
 	}
-	s.storeAndNotify(plan, watch.CauseWatch)
+	w.storeAndNotify(plan, watch.CauseWatch)
 	return plan.Outcome == store.Stored && (t == watch.EventAdded) == (plan.Old == nil)
 }
 
 // storeAndNotify carries out a plan and passes the change to the handlers.
-func (s *storeSink) storeAndNotify(plan store.Plan, cause watch.Cause) {
+func (w *watcher) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	if plan.Outcome != store.Stored {
 		return
 	}
-	i := s.informer
+	i := w.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	s.writer.Store(plan)
-	s.notify(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause}, plan.New.Version())
+	w.writer.Store(plan)
+	w.notify(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause}, plan.New.Version())
 }
 
 // applyDelete handles a DELETED event. It ignores an event for an earlier object of the same key.
-func (s *storeSink) applyDelete(final *wire.Object) (follows bool) {
-	i := s.informer
+func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
+	i := w.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	s.deferred.recordDeletion(final)
-	current := s.writer.GetStored(final.Key())
+	w.deferred.recordDeletion(final)
+	current := w.writer.GetStored(final.Key())
 	if current == nil || current.UID() != final.UID() && final.Version().Older(current.Version()) {
 		return false
 	}
-	s.writer.AnnounceVersion(final.Version())
-	s.writer.Delete(current.Key())
-	s.notify(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch}, final.Version())
+	w.writer.AnnounceVersion(final.Version())
+	w.writer.Delete(current.Key())
+	w.notify(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch}, final.Version())
 	return current.UID() == final.UID()
 }
 
-func (s *storeSink) commit(version wire.Version, keep bool) {
-	wentBack := s.hasReturned || s.hasOlder || version.Older(s.writer.Version())
-	if restores := s.informer.options.Restores; restores != nil && s.isConsistent && wentBack {
+func (w *watcher) commit(version wire.Version, keep bool) {
+	wentBack := w.hasReturned || w.hasOlder || version.Older(w.writer.Version())
+	if restores := w.informer.options.Restores; restores != nil && w.isConsistent && wentBack {
 		restores.Report()
 	}
-	s.informer.writing.RLock()
-	defer s.informer.writing.RUnlock()
-	cause := s.listCause()
-	s.writer.AnnounceVersion(version)
-	deferred := s.deferred.endList()
-	for _, k := range s.writer.Unlisted() {
+	w.informer.writing.RLock()
+	defer w.informer.writing.RUnlock()
+	cause := w.listCause()
+	w.writer.AnnounceVersion(version)
+	deferred := w.deferred.endList()
+	for _, k := range w.writer.Unlisted() {
 		if !keep && deferred[k] == nil {
-			s.deleteUnlisted(k, version, cause)
+			w.deleteUnlisted(k, version, cause)
 		}
 	}
 	for _, object := range deferred {
-		s.storeAndNotify(s.writer.Prepare(object, true), cause)
+		w.storeAndNotify(w.writer.Prepare(object, true), cause)
 	}
-	assumed := s.writer.ShowsUndelivered() // no event may follow for these
-	s.writer.EndList(version)
-	s.writer.Advance(version)
-	s.replayWithdrawn()
-	wasUnavailable := s.unavailable.Swap(nil) != nil
-	s.synced = true
-	if assumed || wasUnavailable || s.hasReturned { // reads have changed without an event
-		s.informer.mu.Lock()
-		s.informer.markMissedChanges()
-		s.informer.mu.Unlock()
+	assumed := w.writer.ShowsUndelivered() // no event may follow for these
+	w.writer.EndList(version)
+	w.writer.Advance(version)
+	w.replayWithdrawn()
+	wasUnavailable := w.unavailable.Swap(nil) != nil
+	w.synced = true
+	if assumed || wasUnavailable || w.hasReturned { // reads have changed without an event
+		w.informer.mu.Lock()
+		w.informer.markMissedChanges()
+		w.informer.mu.Unlock()
 	}
-	if s.isConsistent {
-		s.listsEnded.Store(s.listsBegun.Load())
+	if w.isConsistent {
+		w.listsEnded.Store(w.listsBegun.Load())
 	}
 }
 
 // suspend handles a list that has found an optional kind unavailable. It is called in a step.
-func (s *storeSink) suspend(reason *watch.Error) {
-	before := s.unavailable.Swap(reason)
+func (w *watcher) suspend(reason *watch.Error) {
+	before := w.unavailable.Swap(reason)
 	isNews := before == nil || before.Type != reason.Type
-	s.writer.DropOverlay() // nobody reads it, and the next list is consistent
-	s.listsEnded.Store(s.listsBegun.Load())
-	if isNews && s.synced {
-		s.informer.markMissedChanges()
+	w.writer.DropOverlay() // nobody reads it, and the next list is consistent
+	w.listsEnded.Store(w.listsBegun.Load())
+	if isNews && w.synced {
+		w.informer.markMissedChanges()
 	}
-	s.synced = true
+	w.synced = true
 }
 
-func (s *storeSink) deleteUnlisted(k watch.Key, version wire.Version, cause watch.Cause) {
-	i := s.informer
+func (w *watcher) deleteUnlisted(k watch.Key, version wire.Version, cause watch.Cause) {
+	i := w.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	old := s.writer.Delete(k)
-	s.notify(delta.Change{Key: k, Old: old, Cause: cause}, version)
+	old := w.writer.Delete(k)
+	w.notify(delta.Change{Key: k, Old: old, Cause: cause}, version)
 }
 
-func (s *storeSink) flush() {
-	s.informer.settleDoubts()
-	s.informer.mu.Lock()
-	defer s.informer.mu.Unlock()
-	s.informer.wakeHandlers()
+// Flush implements reflector.Sink. It wakes the handlers once for all changes that have arrived together.
+func (w *watcher) Flush() {
+	w.informer.settleDelivered()
+	w.informer.mu.Lock()
+	defer w.informer.mu.Unlock()
+	w.informer.wakeHandlers()
 }
 
 // wakeHandlers delivers the changes that wait. The caller holds mu, as for the functions below.

@@ -24,7 +24,7 @@ func (i *Informer) Status() watch.InformerStatus {
 		s.IndexFailures += stored.IndexFailures
 		s.LastIndexError = cmp.Or(stored.LastIndexError, s.LastIndexError)
 	}
-	s.Unconfirmed = len(i.doubts.all())
+	s.PendingWrites = len(i.pendingWrites())
 	for _, h := range handlers {
 		s.Handlers = append(s.Handlers, h.Status())
 	}
@@ -67,8 +67,8 @@ func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 		if w.isReplaced(status) {
 			continue
 		}
-		status.Stale = status.Stale || w.isStale()
-		isUnavailable := s.machine.FailureOf(w.name) != placement.NoFailure || w.sink.unavailable.Load() != nil
+		status.Stale = status.Reason != nil && w.isStale(watch.Key{})
+		isUnavailable := s.machine.FailureOf(w.name) != placement.NoFailure || w.unavailable.Load() != nil
 		watches = append(watches, watch.PartStatus{Namespace: w.name, Unavailable: isUnavailable, Status: status})
 	}
 	slices.SortFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(a.Namespace, b.Namespace) })

@@ -146,10 +146,10 @@ func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Obje
 
 // allStored returns the objects that handlers know: those from the watch, without the states of Assume.
 func (s *Store) allStored() []*wire.Object {
-	return s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object { return w.sink.writer.AllStored() })
+	return s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object { return w.writer.AllStored() })
 }
 
 // GetStored returns the state of a key that handlers know, or nil.
 func (s *Store) GetStored(k watch.Key) *wire.Object {
-	return s.lookUp(k, func(w *watcher) *wire.Object { return w.sink.writer.GetStored(k) })
+	return s.lookUp(k, func(w *watcher) *wire.Object { return w.writer.GetStored(k) })
 }

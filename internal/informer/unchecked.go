@@ -12,30 +12,30 @@ import (
 // This file changes the Store without comparing versions, as client-go does. It is for informers without a Scope.
 
 // applyUnchecked handles an event under Options.TrustsWatch.
-func (s *storeSink) applyUnchecked(t watch.EventType, object *wire.Object) {
-	i := s.informer
+func (w *watcher) applyUnchecked(t watch.EventType, object *wire.Object) {
+	i := w.informer
 	change := delta.Change{Key: object.Key(), Cause: watch.CauseWatch}
 	switch t {
 	case watch.EventAdded, watch.EventModified:
-		plan := s.writer.PrepareOverwrite(object)
+		plan := w.writer.PrepareOverwrite(object)
 		i.mu.Lock()
 		defer i.mu.Unlock()
-		s.writer.Store(plan)
+		w.writer.Store(plan)
 		change.Old = plan.Old
 		change.New = plan.New
 	case watch.EventDeleted:
 		i.mu.Lock()
 		defer i.mu.Unlock()
-		s.writer.AnnounceVersion(object.Version())
-		change.Old = s.writer.Delete(object.Key())
+		w.writer.AnnounceVersion(object.Version())
+		change.Old = w.writer.Delete(object.Key())
 		change.Final = object.Clone()
 	default:
 		return
 	}
-	change = s.replaySkipped(change, object.Version())
+	change = w.replaySkipped(change, object.Version())
 	change.Old = cmp.Or(change.Old, change.Final)   // client-go also reports the deletion of an unknown object
-	if s.writer.Version().Older(object.Version()) { // a handler may ask for the Version
-		s.writer.Advance(object.Version())
+	if w.writer.Version().Older(object.Version()) { // a handler may ask for the Version
+		w.writer.Advance(object.Version())
 	}
 	i.notifyHandlers(change)
 }
@@ -50,7 +50,7 @@ func (i *Informer) Overwrite(k watch.Key, object *watch.Object) {
 		s.stepLocked(s.followScope)
 		s.stepLocked(func() []placement.Effect { return s.machine.ListBegan(placement.Shared, true) })
 	}
-	writer := s.watchers[placement.Shared].sink.writer
+	writer := s.watchers[placement.Shared].writer
 	if object == nil {
 		writer.Delete(k)
 	} else {

@@ -74,7 +74,7 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 	}
 	defer stop()
 	for _, informer := range p.informers.all {
-		if err := informer.WaitSync(ctx); err != nil {
+		if err := informer.Informer.WaitSync(ctx); err != nil {
 			return fmt.Errorf("%s: %w", informer.Source.Name(), err)
 		}
 	}

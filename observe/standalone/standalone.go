@@ -76,9 +76,9 @@ func newInformers(o Options) *informers {
 func (i *informers) Status() observe.Status {
 	s := observe.Status{Name: i.name, Synced: true, InformersOnly: true}
 	for _, informer := range i.all {
-		source, status := informer.Source, informer.Status()
+		source, status := informer.Source, informer.Informer.Status()
 		s.Informers = append(s.Informers, observe.Informer{
-			Name: source.NameUnder(status.Scope), Kind: source.Kind(), Options: source.Options(), InformerStatus: status, All: informer.Store().All(),
+			Name: source.NameUnder(status.Scope), Kind: source.Kind(), Options: source.Options(), InformerStatus: status, All: informer.Informer.Store().All(),
 		})
 		s.Synced = s.Synced && status.Reflector.Synced
 	}
@@ -99,7 +99,7 @@ func (i *informers) Objects(yield func(watch.Key) bool) {
 	if len(i.all) == 0 {
 		return
 	}
-	for object := range i.all[0].Store().All() {
+	for object := range i.all[0].Informer.Store().All() {
 		if !yield(object.Key()) {
 			return
 		}
@@ -110,7 +110,7 @@ func (i *informers) Object(k watch.Key) (*watch.Object, bool) {
 	if len(i.all) == 0 {
 		return nil, false
 	}
-	return i.all[0].Store().Get(k)
+	return i.all[0].Informer.Store().Get(k)
 }
 
 // startObservers runs the observers, and tells them of the changes, until stop is called. onDelete gets the
@@ -128,7 +128,7 @@ func (i *informers) startObservers(ctx context.Context, hooks []observe.Hooks, o
 		running.Wait()
 	}
 	for _, shared := range i.all {
-		handler, err := shared.Handle(func(e informer.Event) {
+		handler, err := shared.Informer.Handle(func(e informer.Event) {
 			if shared == i.all[0] && e.Type == watch.EventDeleted {
 				onDelete(e.Key)
 			}

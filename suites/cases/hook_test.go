@@ -148,13 +148,13 @@ func TestCase45_MonitorIsLostAndMadeAgain(t *testing.T) {
 			w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
 			shared, stop := w.acquire(set, w.resolve("configmaps"))
 			var events recorder
-			_, err := shared.Handle(func(e informer.Event) { events.add(e.Key.Name + "=" + number(e.New)) }, informer.HandlerOptions{})
+			_, err := shared.Informer.Handle(func(e informer.Event) { events.add(e.Key.Name + "=" + number(e.New)) }, informer.HandlerOptions{})
 			rig.Must(t, err)
 			rig.Settle(5 * time.Second)
-			if shared.Store().Len() != 0 {
+			if shared.Informer.Store().Len() != 0 {
 				t.Error("the store is not empty before the list")
 			}
-			rig.Must(t, shared.WaitSync(t.Context()))
+			rig.Must(t, shared.Informer.WaitSync(t.Context()))
 			rig.Settle(time.Second)
 			expect(t, "objects", slices.Sorted(slices.Values(events.take())), fmt.Sprintf("b=%d, c=1", n+1))
 			stop()

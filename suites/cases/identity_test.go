@@ -24,23 +24,23 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 		w.create("a=1")
 		set := w.shared()
 		first, releaseFirst := w.acquire(set, w.kind)
-		rig.Must(t, first.WaitSync(within(t, time.Second)))
+		rig.Must(t, first.Informer.WaitSync(within(t, time.Second)))
 		second, releaseSecond := w.acquire(set, w.kind)
 		releaseFirst()
 		w.set("a=2")
 		synctest.Wait()
-		if second != first || second.Status().Reflector.ResourceVersion != w.rv() {
-			t.Errorf("the second user's store is at %s; want %s", second.Status().Reflector.ResourceVersion, w.rv())
+		if second != first || second.Informer.Status().Reflector.ResourceVersion != w.rv() {
+			t.Errorf("the second user's store is at %s; want %s", second.Informer.Status().Reflector.ResourceVersion, w.rv())
 		}
 		releaseSecond()
-		if err := first.CheckReadable(); !errors.Is(err, informer.ErrStopped) {
+		if err := first.Informer.Check(informer.Read{}); !errors.Is(err, informer.ErrStopped) {
 			t.Errorf("CheckReadable = %v; want ErrStopped", err)
 		}
 		w.set("a=3")
 		third, _ := w.acquire(set, w.kind)
-		rig.Must(t, third.WaitSync(within(t, time.Second)))
-		if third.Status().Reflector.ResourceVersion != w.rv() {
-			t.Errorf("the third user's store is at %s; want %s", third.Status().Reflector.ResourceVersion, w.rv())
+		rig.Must(t, third.Informer.WaitSync(within(t, time.Second)))
+		if third.Informer.Status().Reflector.ResourceVersion != w.rv() {
+			t.Errorf("the third user's store is at %s; want %s", third.Informer.Status().Reflector.ResourceVersion, w.rv())
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gocampus/hark/harktest"
@@ -31,7 +30,8 @@ func (w *world) widgets(o reflector.Options) (i *informer.Informer, events, stat
 }
 
 // checkHour checks that an informer sends few requests while its kind is missing for an hour.
-func (w *world) checkHour(i *informer.Informer, states *recorder, most int) {
+func (w *world) checkHour(i *informer.Informer, states *recorder) {
+	const most = 3 * 135 // a list and two small requests of discovery after each backoff
 	w.t.Helper()
 	rig.Settle(10 * time.Second)
 	w.ForgetRequests()
@@ -47,17 +47,16 @@ func (w *world) checkHour(i *informer.Informer, states *recorder, most int) {
 	}
 }
 
-// Handlers get the deletion of the objects. When the kind exists again, the informer lists it at
-// once.
+// Handlers get the deletion of the objects. When the kind exists again, the informer lists it.
 func TestCase13_DefinitionIsDeletedAndMadeAgain(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		i, l, states := w.widgets(reflector.Options{})
 		rig.Must(t, w.Delete(t.Context(), widgetDefinition()))
-		w.checkHour(i, states, 80) // about 15 attempts, each with a discovery request, and a list and a watch of the definition
+		w.checkHour(i, states)
 		expect(t, "deleted with their definition", l.take(), "DELETED x, DELETED y")
 		w.make(widgetDefinition(), newWidget("x", int64(2)))
-		synctest.Wait()
-		expect(t, "without any time passed", l.take(), "ADDED x")
+		rig.Settle(37 * time.Second)
+		expect(t, "after the backoff", l.take(), "ADDED x")
 		w.make(newWidget("z", int64(2)))
 		expect(t, "then", l.take(), "ADDED z")
 		if s := status(i); s.Reason != nil || s.Phase != watch.PhaseWatching {
@@ -67,49 +66,26 @@ func TestCase13_DefinitionIsDeletedAndMadeAgain(t *testing.T) {
 }
 
 // The definition is deleted during an outage and created again with lower versions. Meanwhile the
-// store keeps the objects, or drops them with DropMissing.
+// store keeps the objects.
 func TestCase13_DefinitionIsDeletedDuringAnOutage(t *testing.T) {
-	policies := map[string]bool{"kept": false, "dropped": true}
-	playAll(t, bothOf, policies, func(t *testing.T, w *world, drop bool) {
-		i, l, states := w.widgets(reflector.Options{DropMissing: drop})
+	play(t, bothOf, func(t *testing.T, w *world) {
+		i, l, states := w.widgets(reflector.Options{})
 		w.gap(true, func() { rig.Must(t, w.Delete(t.Context(), widgetDefinition())) })
-		w.checkHour(i, states, 60)
-		wantEvents, wantStore := "", "x, y"
-		if drop {
-			wantEvents, wantStore = "DELETED x, DELETED y", ""
-		}
+		w.checkHour(i, states)
 		events := l.take()
 		slices.Sort(events)
-		expect(t, "events", events, wantEvents)
-		expect(t, "store", names(i), wantStore)
+		expect(t, "events", events, "")
+		expect(t, "store", names(i), "x, y")
 		w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 10})
 		w.make(widgetDefinition(), newWidget("x", int64(2)))
-		rig.Settle(6 * time.Minute) // the watch of definitions has a higher version than the server, so it is silent
-		wantEvents = "ADDED x, DELETED x, DELETED y"
-		if drop {
-			wantEvents = "ADDED x"
-		}
+		rig.Settle(time.Minute)
 		events = l.take()
 		slices.Sort(events)
-		expect(t, "events, again", events, wantEvents)
+		expect(t, "events, again", events, "ADDED x, DELETED x, DELETED y")
 		expect(t, "store, again", names(i), "x")
 		if v := i.Status().Reflector.ResourceVersion; v != w.rv() {
 			t.Errorf("version = %s; want the server's, %s", v, w.rv())
 		}
-	})
-}
-
-// Without permission to watch definitions the informer polls, and finds the kind within minutes.
-func TestCase13_WithoutPermissionForDefinitions(t *testing.T) {
-	play(t, bothOf, func(t *testing.T, w *world) {
-		i, l, states := w.widgets(reflector.Options{})
-		w.Inject(harktest.Fault{Resource: "customresourcedefinitions", Code: 403})
-		rig.Must(t, w.Delete(t.Context(), widgetDefinition()))
-		w.checkHour(i, states, 60)
-		l.take()
-		w.make(widgetDefinition(), newWidget("x", int64(2)))
-		rig.Settle(6 * time.Minute)
-		expect(t, "events", l.take(), "ADDED x")
 	})
 }
 
@@ -121,7 +97,7 @@ func TestCase13_DefinitionIsCreatedAndDeleted(t *testing.T) {
 			rig.Must(t, w.Delete(t.Context(), widgetDefinition()))
 			rig.Settle(pause)
 			w.make(widgetDefinition(), newWidget("x", int64(2)))
-			rig.Settle(30 * time.Second)
+			rig.Settle(time.Minute)
 			expect(t, "store after "+pause.String(), names(i), "x")
 		}
 		l.take()

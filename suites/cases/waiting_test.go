@@ -61,16 +61,16 @@ func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 		w.Inject(fault)
 		set := w.shared()
 		refused, fine := w.use(set, w.kind), w.use(set, w.resolve("secrets"))
-		rig.Must(t, fine.WaitSync(within(t, time.Second)))
-		err := refused.WaitSync(within(t, 30*time.Second))
+		rig.Must(t, fine.Informer.WaitSync(within(t, time.Second)))
+		err := refused.Informer.WaitSync(within(t, 30*time.Second))
 		known, ok := errors.AsType[*watch.Error](err)
 		if !ok || known.Code != fault.Code || !errors.Is(err, context.DeadlineExceeded) ||
 			!strings.Contains(err.Error(), fault.Message) {
 			t.Errorf("WaitSync = %v; want the deadline and the reason", err)
 		}
-		rig.Must(t, refused.WaitSync(within(t, 20*36*time.Second)))
+		rig.Must(t, refused.Informer.WaitSync(within(t, 20*36*time.Second)))
 		rig.Settle(time.Second)
-		if s := refused.Status().Reflector; s.Reason != nil || s.Phase != watch.PhaseWatching || refused.Store().Len() == 0 {
+		if s := refused.Informer.Status().Reflector; s.Reason != nil || s.Phase != watch.PhaseWatching || refused.Informer.Store().Len() == 0 {
 			t.Errorf("status %+v; want no failure", s)
 		}
 		checkPauses(t, w, 30*time.Second)
@@ -174,18 +174,18 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 		w.Inject(fault)
 		set := w.shared()
 		maps, bad, pods := w.use(set, w.kind), w.use(set, w.resolve("secrets")), w.use(set, w.resolve("pods"))
-		rig.Must(t, maps.WaitSync(within(t, time.Second)))
-		rig.Must(t, pods.WaitSync(within(t, time.Second)))
+		rig.Must(t, maps.Informer.WaitSync(within(t, time.Second)))
+		rig.Must(t, pods.Informer.WaitSync(within(t, time.Second)))
 		w.set("a=2")
 		synctest.Wait()
-		if maps.Status().Reflector.ResourceVersion != w.rv() {
-			t.Errorf("the good informer is at %s; want %s", maps.Status().Reflector.ResourceVersion, w.rv())
+		if maps.Informer.Status().Reflector.ResourceVersion != w.rv() {
+			t.Errorf("the good informer is at %s; want %s", maps.Informer.Status().Reflector.ResourceVersion, w.rv())
 		}
-		rig.Must(t, pods.WaitSync(within(t, time.Minute)))
-		if bad.WaitSync(within(t, time.Minute)) == nil {
+		rig.Must(t, pods.Informer.WaitSync(within(t, time.Minute)))
+		if bad.Informer.WaitSync(within(t, time.Minute)) == nil {
 			t.Error("WaitSync of the bad kind = nil")
 		}
-		if bad.Status().Reflector.Synced {
+		if bad.Informer.Status().Reflector.Synced {
 			t.Error("the bad informer is synced")
 		}
 	})
@@ -195,8 +195,8 @@ func TestCase29_UnknownKindDoesNotBlockItsSiblings(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		set := w.shared()
 		bad, good := w.use(set, widgetKind), w.use(set, w.kind)
-		rig.Must(t, good.WaitSync(within(t, time.Second)))
-		known, ok := errors.AsType[*watch.Error](bad.WaitSync(within(t, time.Minute)))
+		rig.Must(t, good.Informer.WaitSync(within(t, time.Second)))
+		known, ok := errors.AsType[*watch.Error](bad.Informer.WaitSync(within(t, time.Minute)))
 		if !ok || known.Type != watch.ErrorNotFound {
 			t.Errorf("WaitSync of the unknown kind = %v; want NotFound", known)
 		}

@@ -68,7 +68,7 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 				seen.want(t, "")
 				definition := widgetDefinition(scope)
 				rig.Must(t, w.Create(t.Context(), definition))
-				rig.Settle(2 * time.Second)
+				rig.Settle(longestBackoff)
 				seen.want(t, "not found")
 
 				object := newWidget("a", int64(1))
@@ -113,8 +113,6 @@ func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		w.Inject(harktest.Fault{Verb: "list", Resource: "customresourcedefinitions", Code: 403})
-		w.Inject(harktest.Fault{Verb: "watch", Resource: "customresourcedefinitions", Code: 403})
 		grant := w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
 		var seen lines
 		rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
@@ -123,7 +121,7 @@ func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 
 		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
 		rig.Must(t, w.Create(t.Context(), newWidget("a", int64(1))))
-		rig.Settle(16 * time.Second)
+		rig.Settle(longestBackoff)
 		seen.want(t, "unknown")
 		grant()
 		rig.Settle(time.Minute)
@@ -187,7 +185,7 @@ func TestWatches_beginsSoonAfterTheDefinitionOfARequiredKind(t *testing.T) {
 		rig.Settle(time.Hour)
 		seen.want(t, "")
 		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		rig.Settle(time.Second)
+		rig.Settle(longestBackoff)
 		seen.want(t, "not found")
 	})
 }

@@ -196,7 +196,11 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 		"a child on demand":     {runDeployments[appsv1.Deployment], []hark.Watch{pods.OnDemand()}, patchChild},
 		"a collection":          {runDeployments[appsv1.Deployment], []hark.Watch{pods}, replacePods},
 	} {
-		for _, failure := range []error{errors.New("retried"), hark.Permanent(errors.New("parked"))} {
+		failures := []error{hark.Permanent(errors.New("parked"))}
+		if c.watches == nil { // the change of a child ends a backoff
+			failures = append(failures, errors.New("retried"))
+		}
+		for _, failure := range failures {
 			for _, lateEvents := range []bool{true, false} {
 				t.Run(fmt.Sprintf("%s, %v, late events %t", name, failure, lateEvents), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -21,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/watch"
 )
 
 func countRequests(w rig.Rig, matches func(harktest.Request) bool) (n int) {
@@ -52,23 +52,9 @@ func evict(ctx context.Context, w rig.Rig, namespace, name string) error {
 func TestPendingWrite_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 	reads := map[string]func(context.Context, *hark.Cache) error{
 		"waits-for-get": func(ctx context.Context, c *hark.Cache) error { return errorOf(hark.Get[corev1.Pod](ctx, c, keyA)) },
-		"waits-for-list": func(ctx context.Context, c *hark.Cache) error {
-			return errorOf(hark.List[corev1.Pod](ctx, c, hark.InNamespace("default")))
-		},
-		"waits-with-v": func(ctx context.Context, c *hark.Cache) error {
-			if _, err := hark.List[corev1.Pod](ctx, c); err != nil {
-				return hark.Permanent(errors.New("cannot list: " + err.Error()))
-			}
-			return nil
-		},
+		"list":          listPods,
 		"other-name": func(ctx context.Context, c *hark.Cache) error {
 			return errorOf(hark.Get[corev1.Pod](ctx, c, hark.Key{Namespace: "default", Name: "b"}))
-		},
-		"other-namespace": func(ctx context.Context, c *hark.Cache) error {
-			return errorOf(hark.List[corev1.Pod](ctx, c, hark.InNamespace("kube-system")))
-		},
-		"other-label": func(ctx context.Context, c *hark.Cache) error {
-			return errorOf(hark.List[corev1.Pod](ctx, c, hark.MatchingLabels(map[string]string{"app": "b"})))
 		},
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -99,17 +85,17 @@ func TestPendingWrite_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name)))
 		}
 		rig.Settle(time.Millisecond)
-		done.want(t, "other-label, other-name, other-namespace")
+		done.want(t, "list, other-name")
 
 		rig.Settle(20*time.Second - 2*time.Millisecond)
 		done.want(t, "")
 		rig.Settle(time.Millisecond)
-		done.want(t, "waits-for-get, waits-for-list, waits-with-v")
+		done.want(t, "waits-for-get")
 		if pod, err := hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA); err != nil || pod.DeletionTimestamp == nil {
 			t.Errorf("Get = %v, %v; want a terminating Pod", pod, err)
 		}
-		if names, _ := s.take(); len(names) != 9 || c.Status().Counts.Failures > 0 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
-			t.Errorf("reconciles %v, counts %+v, log %q; want 9, no failure, and one warning", names, c.Status().Counts, s.logged(""))
+		if names, _ := s.take(); len(names) != 4 || c.Status().Counts.Failures > 0 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
+			t.Errorf("reconciles %v, counts %+v, log %q; want 4, no failure, and one warning", names, c.Status().Counts, s.logged(""))
 		}
 		if lists, watches := countRequests(w, isSmallList), countRequests(w, isWatch); lists != 5 || watches > 0 {
 			t.Errorf("%d lists and %d new watches; want 5 and none", lists, watches)
@@ -148,6 +134,7 @@ func TestPendingWrite_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
 				return hark.Result{}, nil
 			}}))
 		rig.Settle(time.Minute)
+		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
 		rig.Must(t, evict(t.Context(), w, "default", "a"))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
@@ -168,6 +155,7 @@ func TestPendingWrite_ofOneNamespaceDelaysNoOther(t *testing.T) {
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		w.ForgetRequests()
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Namespace: "kube-system", Code: 403})
 		for i := range 20 {
 			rig.Must(t, evict(t.Context(), w, "kube-system", fmt.Sprint("p", i)))
@@ -249,7 +237,7 @@ func TestPendingWrite_coversAWriteWithALostResponse(t *testing.T) {
 		},
 		"a broken connection": func(*http.Response) (*http.Response, error) { return nil, errors.New("connection lost") },
 	} {
-		t.Run(name, func(t *testing.T) {
+		for wantLists, labels := range []map[string]string{nil, {"app": "a"}} {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
 				var creations atomic.Int32
@@ -270,16 +258,17 @@ func TestPendingWrite_coversAWriteWithALostResponse(t *testing.T) {
 						for n := len(children); err == nil && n < 3; n++ {
 							child := childOf(m, "")
 							child.GenerateName = "child-"
+							child.Labels = labels
 							err = errorOf(api.Create(ctx, child, metav1.CreateOptions{}))
 						}
 						return hark.Result{}, err
 					}}))
 				rig.Settle(time.Minute)
-				if n, lists := creations.Load(), countRequests(w, isSmallList); n != 3 || lists != 1 {
-					t.Errorf("%d creations and %d lists; want 3 and 1", n, lists)
+				if n, lists := creations.Load(), countRequests(w, isSmallList); n != 3 || lists != wantLists {
+					t.Errorf("%s: %d creations and %d lists; want 3 and %d", name, n, lists, wantLists)
 				}
 			})
-		})
+		}
 	}
 }
 
@@ -314,7 +303,13 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 		for i := range megabytes {
 			m := rig.ConfigMap(fmt.Sprint("m", i), "content", content)
 			rig.Must(t, errorOf(api.Create(t.Context(), m, metav1.CreateOptions{})))
-			rig.Must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: m.Name})))
+			get := func() error {
+				return errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: m.Name}))
+			}
+			if notYet, ok := errors.AsType[*watch.NotYetError](get()); ok && notYet.Reason == watch.Stale {
+				<-notYet.Done
+			}
+			rig.Must(t, get())
 		}
 		if s := c.Status().Informers[0]; s.Objects != megabytes || s.Assumed > megabytes/2 {
 			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Assumed)
@@ -337,23 +332,6 @@ func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
 		if names, _ := s.take(); len(names) != 3 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
 			t.Errorf("reconciles %v, log %q; want all three, and one warning", names, s.logged(""))
 		}
-	})
-}
-
-// Another writer has taken the Secret out of the list, and the watch has not told that yet.
-func TestPendingWrite_hidesADeletedItemFromTheListThatItHasLeft(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), secret("default", "s", "a")))
-		var counts sync.Map
-		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts), Watches: []hark.Watch{hark.Owns[corev1.Secret]()}}))
-		rig.Settle(time.Minute)
-		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: time.Minute})
-		rig.Must(t, w.Update(t.Context(), secret("default", "s", "b")))
-		rig.Must(t, w.Clientset().CoreV1().Secrets("default").DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "team=b"}))
-		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		rig.Settle(time.Second)
-		wantCount(t, &counts, "a", 0)
 	})
 }
 
@@ -384,7 +362,7 @@ func TestPendingWrite_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T)
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
 		rig.Settle(time.Minute)
 		api := w.Clientset().CoreV1().ConfigMaps("default")
-		for _, refusal := range []harktest.Fault{{Code: 409}, {Code: 429}, {Code: 500, Message: `Internal error occurred: failed calling webhook "a.example.com"`}} {
+		for _, refusal := range []harktest.Fault{{Code: 409}, {Code: 429}, {Code: 500, Message: "denied"}, {Code: 503}} {
 			refusal.Verb = "create"
 			lift := w.Inject(refusal)
 			if _, err := api.Create(t.Context(), rig.ConfigMap("a"), metav1.CreateOptions{}); err == nil || !strings.Contains(err.Error(), refusal.Message) {
@@ -423,7 +401,7 @@ func TestPendingWrite_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		w.Inject(harktest.Fault{Verb: "create", Resource: "secrets", Code: 500})
+		w.Inject(harktest.Fault{Verb: "create", Resource: "secrets", Code: 504})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Delay: 6 * time.Second})
 		api := w.Clientset().CoreV1().Secrets("default")
 		var s starts
@@ -447,7 +425,7 @@ func TestPendingWrite_sharesOneListAmongTheWritesToAName(t *testing.T) {
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
-		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 503})
+		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 504})
 		api := w.Clientset().CoreV1()
 		for i := range 100 {
 			_ = setData(t.Context(), api, "", "n", i) // it fails

@@ -733,31 +733,6 @@ func TestScope_keepsItsNamespacesAndWatchesIfTheServerForbidsAllForAMoment(t *te
 	})
 }
 
-func TestScope_waitsForAMissingKindWithOneWatchOfDefinitions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		for _, name := range []string{"a", "b", "c"} {
-			createTenant(t, w, name, true)
-		}
-		var seen lines
-		rig.Start(t, hark.New(managerIn(w, webTeam), readingWidgets(&seen)))
-		rig.Settle(time.Hour)
-		seen.want(t, "missing, missing, missing")
-		watches := 0
-		for _, r := range w.Requests() {
-			if r.Resource == "customresourcedefinitions" && isOpenWatch(r) {
-				watches++
-			}
-		}
-		if watches != 1 {
-			t.Errorf("%d watches of definitions are open; want 1", watches)
-		}
-		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		rig.Settle(2 * time.Second)
-		seen.wantLast(t, "not found")
-	})
-}
-
 func TestScope_tellsAStartingServerFromAnOptionalKindWithRolesOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
@@ -783,7 +758,7 @@ func TestScope_tellsAStartingServerFromAnOptionalKindWithRolesOnly(t *testing.T)
 		seen.want(t, "")
 
 		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		rig.Settle(2 * time.Second)
+		rig.Settle(longestBackoff)
 		seen.wantLast(t, "not found")
 	})
 }

@@ -59,7 +59,7 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 		"named ones":     func() informer.Namespaces { return informer.NamedNamespaces("default") },
 		"a set":          inSet,
 	} {
-		for _, code := range []int{401, 429, 500, 403} {
+		for _, code := range []int{401, 403, 404, 429, 500} {
 			t.Run(fmt.Sprint(name, ", ", code), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					w := rig.New(t)
@@ -138,19 +138,29 @@ func TestStaleCache_ofTheOwnKindKeepsItsKeysFromRunning(t *testing.T) {
 }
 
 func TestStaleCache_isNotOneThatFollowsByLists(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		w.Inject(harktest.Fault{Verb: "watch", Code: 403})
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
-		rig.Start(t, c)
-		for i := range 600 {
-			rig.Settle(time.Second)
-			list[corev1.ConfigMap](t, c.Cache())
-			if i > 300 {
-				rig.Must(t, w.Put(rig.ConfigMap("a", "n", fmt.Sprint(i))))
-			}
-		}
-	})
+	for _, fault := range []harktest.Fault{{Code: 401}, {Code: 403}, {Code: 404}, {Code: 429, RetryAfter: time.Second}, {Code: 500}} {
+		t.Run(fmt.Sprint(fault.Code), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := rig.New(t)
+				c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+				rig.Start(t, c)
+				rig.Settle(time.Minute)
+				fault.Verb = "watch"
+				w.Inject(fault)
+				w.CloseWatches()
+				for i := range 600 {
+					rig.Settle(time.Second)
+					rig.Must(t, errorOf(hark.List[corev1.ConfigMap](t.Context(), c.Cache())))
+					if i == 200 {
+						w.Inject(harktest.Fault{Verb: "list", Delay: 10 * time.Second})
+					}
+					if i > 300 {
+						rig.Must(t, w.Put(rig.ConfigMap("a", "n", fmt.Sprint(i))))
+					}
+				}
+			})
+		})
+	}
 }
 
 // newRigWithoutEtcd returns a rig that can list only from the server's cache, which may be old.

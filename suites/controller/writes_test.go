@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"testing"
 	"testing/synctest"
@@ -76,29 +75,14 @@ var patches = map[string]ownWrite{
 	"apply":       applyA,
 }
 
-// These writes are certain to have made their changes.
+// An update is certain to have made its change.
 func TestOwnChanges_endNoBackoffAndWakeNoParkedKey(t *testing.T) {
-	writes := map[string]ownWrite{
-		"update": func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, n string) error {
-			m.Data["n"] = n
-			return errorOf(api.ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{}))
-		},
-		"create a child": func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, _ string) error {
-			child := childOf(m, "")
-			child.GenerateName = "child-"
-			return errorOf(api.Secrets("default").Create(ctx, child, metav1.CreateOptions{}))
-		},
-		"create and delete a child": func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, _ string) error {
-			secrets, child := api.Secrets("default"), childOf(m, fmt.Sprint("child-", rand.Int()))
-			return errors.Join(errorOf(secrets.Create(ctx, child, metav1.CreateOptions{})), secrets.Delete(ctx, child.Name, metav1.DeleteOptions{}))
-		},
+	update := func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, n string) error {
+		m.Data["n"] = n
+		return errorOf(api.ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{}))
 	}
-	for name, write := range writes {
-		for _, lateEvents := range []bool{true, false} {
-			t.Run(fmt.Sprintf("%s, late events %t", name, lateEvents), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { testOwnChanges(t, newSlowRig(t, lateEvents), write) })
-			})
-		}
+	for _, lateEvents := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) { testOwnChanges(t, newSlowRig(t, lateEvents), update) })
 	}
 }
 

@@ -207,6 +207,11 @@ func (h *history) mayBeStale() bool {
 	return h.happened(h.now()-recoveryTime, forever, watchFault, linkFault) && h.happened(0, h.now()-staleAfter, watchFault, linkFault)
 }
 
+// mayStartWithoutKind reports whether a controller or a term may have begun although the requests for a kind fail.
+func (h *history) mayStartWithoutKind() bool {
+	return (h.Tracked || h.Shards > 0) && h.happened(h.now()-recoveryTime, forever, watchFault, linkFault)
+}
+
 // checkCache checks the cache of a replica at rest.
 func (h *history) checkCache(v violations, replica string, got []state) {
 	want := h.currentOf(replica, h.selects)

@@ -25,6 +25,7 @@
 //   - No reconcile reads an older state than an earlier one has handled, on any replica. So a standby whose watch
 //     is late catches up before it works.
 //   - No read goes back behind a write of its process, of any sort, also if the response is lost (write_test.go).
+//     A list may lack the pending write of another key.
 //   - An optional kind that is missing or forbidden stops no key, and its objects are never read as gone.
 //   - Reconcile gets nil only if the object was deleted, unselected or not created yet.
 //   - A term that has reconciled an object also reconciles its removal, unless it ends or the namespace leaves first.
@@ -52,6 +53,7 @@
 //   - RequeueAfter is exact.
 //   - The pace slows down a key that keeps waking itself, but neither its first steps nor another writer's changes.
 //   - A key that fails and patches its object runs at most twice as often as its backoff says. A parked one pauses for a minute.
+//   - A key that fails and changes a child runs again at once.
 //   - A write causes no list of a kind, and ends no watch. Only a lost response costs a small list, which is
 //     repeated after Retry-After. Other keys do not wait for that.
 //   - A stale cache refuses reads, unless AllowStale is set.

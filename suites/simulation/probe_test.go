@@ -16,6 +16,7 @@ var (
 
 	probes = []func(*probe){
 		(*probe).requeue, (*probe).loop, (*probe).flap, (*probe).failAndWrite, (*probe).loseResponse, (*probe).failWatch,
+		(*probe).stepByChild, (*probe).loseResponseOfChild,
 	}
 )
 
@@ -26,8 +27,9 @@ const paceRest = time.Second
 type script struct {
 	runs    int // that are left
 	outcome string
-	// write is the sort by which each of them changes the parent, or "".
+	// write is the sort by which each of them changes the parent, or with writesChild a child. It may be "".
 	write         string
+	writesChild   bool
 	losesResponse bool
 
 	calls []*reconcile // that have followed the script
@@ -43,11 +45,15 @@ func (s *script) outcomeOf(call *reconcile) string {
 	return s.outcome
 }
 
-func (s *script) writesOf(call *reconcile) []*ownWrite {
+func (s *script) writesOf(call *reconcile, related []state) []*ownWrite {
 	if s.write == "" || !slices.Contains(s.calls, call) {
 		return nil
 	}
-	w := &ownWrite{sort: s.write, from: call.parent, to: call.parent, losesResponse: s.losesResponse}
+	object := call.parent
+	if s.writesChild {
+		object = related[slices.IndexFunc(related, isManaged)]
+	}
+	w := &ownWrite{sort: s.write, from: object, to: object, losesResponse: s.losesResponse}
 	flip(&w.to)
 	return []*ownWrite{w}
 }
@@ -63,10 +69,11 @@ type probe struct {
 	smallRequests int
 }
 
-// probe runs one of the probes, unless resyncs or moving shards would disturb it.
+// probe runs one of the probes, unless requeues of all keys or moving shards would disturb it.
 func (s *scenario) probe() {
 	sharesShards := s.Shards > 1 && s.Replicas > 1
-	if s.Resync > 0 || sharesShards || !s.inScope(probed.namespace) {
+	mayRequeueAll := s.Resync > 0 || s.FailingMapping && s.Writes
+	if mayRequeueAll || sharesShards || !s.inScope(probed.namespace) {
 		return
 	}
 	for _, i := range []id{probed, bystander} {
@@ -234,7 +241,7 @@ func (p *probe) loseResponse() {
 	}
 	known := calls[0].ended + refusals*flaky.RetryAfter
 	time.Sleep(flaky.RetryAfter + flaky.RetryAfter/2) // the probed key no longer needs the worker
-	p.expectPromptChange(bystander, "doubt holds up another key")
+	p.expectPromptChange(bystander, "pending write holds up another key")
 	time.Sleep(known - p.now())
 	p.expectReconcile(probed, known, "late end of a wait")
 }
@@ -272,4 +279,32 @@ func (p *probe) failWatch() {
 		time.Sleep(250 * time.Millisecond)
 	}
 	p.expectReconcile(probed, asked, "late end of a wait")
+}
+
+// hasPlainChild reports whether the probed key has created a child, whose events take no time to reach it.
+func (p *probe) hasPlainChild() bool { return p.Writes && p.Owns && p.MappingTime == 0 }
+
+// stepByChild demands that a key that changes a child and fails runs again at once.
+func (p *probe) stepByChild() {
+	if !p.hasPlainChild() || p.MaxTries > 0 {
+		return
+	}
+	p.smallRequests = -1
+	pauses := pausesOf(p.play(script{runs: p.PaceBurst, outcome: failed, write: mergePatch, writesChild: true}))
+	if len(pauses) > 0 && slices.Max(pauses) > p.latency {
+		p.fail("honest steps are slowed", "the pauses are %v", pauses)
+	}
+}
+
+// loseResponseOfChild demands that another key can list the children while the result of a write to one is not known.
+func (p *probe) loseResponseOfChild() {
+	if !p.hasPlainChild() || p.OnDemand {
+		return
+	}
+	p.smallRequests = -1
+	p.worker.link.inject(throttled, "", 3*flaky.RetryAfter+p.latency)
+	p.play(script{runs: 1, outcome: failed, write: mergePatch, writesChild: true, losesResponse: true})
+	time.Sleep(flaky.RetryAfter)
+	p.expectPromptChange(bystander, "pending write holds up another key")
+	time.Sleep(4 * flaky.RetryAfter)
 }

@@ -24,9 +24,9 @@ type replica struct {
 	// history.mu guards these fields.
 	random      random
 	calls       int
-	written     map[id]int    // the serial of its last successful write of each object
-	delay       time.Duration // is added to the next reconcile
-	hang        time.Duration // is how long the next reconcile ignores the end of its context
+	written     map[written]int // the serial of its last successful write of each object
+	delay       time.Duration   // is added to the next reconcile
+	hang        time.Duration   // is how long the next reconcile ignores the end of its context
 	pausedUntil time.Duration
 	stopping    *incident
 	givenUp     []time.Duration // when it has logged that a clean-up is lost
@@ -162,7 +162,7 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 func (r *replica) outcomeAfter(readErr error, call *reconcile, drawn string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	mayWait := r.Writes || r.Optional || r.mayBeStale() && !r.AllowStale || r.mayLeaveOutNamespace()
+	mayWait := r.Writes || r.Optional || r.mayBeStale() && !r.AllowStale || r.mayLeaveOutNamespace() || r.mayStartWithoutKind()
 	switch {
 	case r.dead:
 	case isNotSynced(readErr) && mayWait:

@@ -297,7 +297,7 @@ func (s *scenario) enqueueAt(r *replica, i id, after time.Duration) {
 func (s *scenario) startReplica(l *link) *replica {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &replica{history: s.history, name: fmt.Sprint("r", len(s.all)+1), link: l,
-		started: s.now(), cancel: cancel, done: make(chan struct{}), written: map[id]int{}, random: newRandom(s.random.Uint64(), 1)}
+		started: s.now(), cancel: cancel, done: make(chan struct{}), written: map[written]int{}, random: newRandom(s.random.Uint64(), 1)}
 	config := s.server.Config()
 	config.Wrap(flaky.Intercept(r.storeWrite))
 	config.Wrap(flaky.Intercept(s.gate.admit))

@@ -64,6 +64,9 @@ type ownWrite struct {
 	losesResponse bool
 }
 
+// written is an object that a process has written. If the response lacked its state, only the lists of the writer must show it.
+type written struct{ object, onlyFor id }
+
 type ownWriteKey struct{}
 
 // anySerial stands for the serial in the body of a request. Only the recordingTransport knows that.
@@ -77,7 +80,7 @@ func (r *replica) drawWrites(call *reconcile, related []state) (writes []*ownWri
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if call.script != nil {
-		return call.script.writesOf(call)
+		return call.script.writesOf(call, related)
 	}
 	parent := call.parent
 	if r.Owns && !slices.ContainsFunc(related, isManaged) {
@@ -99,8 +102,13 @@ func (r *replica) write(ctx context.Context, parent state, writes []*ownWrite) (
 	for _, w := range writes {
 		err := w.send(context.WithValue(ctx, ownWriteKey{}, w), r.controller.writer)
 		r.locked(func() { // also after a lost response, no read may go back
-			if w.stored.serial > 0 {
-				r.written[w.stored.id] = max(r.written[w.stored.id], w.stored.serial)
+			cannotBeAskedFor := err != nil && w.sort == collectionDeletion
+			if w.stored.serial > 0 && !cannotBeAskedFor {
+				k := written{object: w.stored.id}
+				if err != nil || !slices.Contains([]string{creation, update, mergePatch, apply}, w.sort) {
+					k.onlyFor = parent.id
+				}
+				r.written[k] = max(r.written[k], w.stored.serial)
 			}
 		})
 		if err != nil {
@@ -262,7 +270,7 @@ func (h *history) checkFirstChild(child state) {
 func (h *history) mayIgnoreWrites() bool { return h.AllowStale && h.mayBeStale() }
 
 // confirmedWrites returns the serials of the stored writes of the process, by object.
-func (r *replica) confirmedWrites() map[id]int {
+func (r *replica) confirmedWrites() map[written]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.written)
@@ -270,8 +278,12 @@ func (r *replica) confirmedWrites() map[id]int {
 
 // checkOwnWrites checks that what a reconcile has read is not older than the writes that its process had made before.
 // kinds are those that it has read. The caller holds mu.
-func (h *history) checkOwnWrites(parent state, read []state, written map[id]int, kinds ...string) {
-	for i, floor := range written {
+func (h *history) checkOwnWrites(parent state, read []state, floors map[written]int, kinds ...string) {
+	for w, floor := range floors {
+		i := w.object
+		if w.onlyFor != (id{}) && w.onlyFor != parent.id {
+			continue
+		}
 		if !slices.Contains(kinds, i.kind) || i.kind == parents && i != parent.id {
 			continue
 		}

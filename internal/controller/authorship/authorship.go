@@ -65,6 +65,7 @@ const (
 type reconcile struct {
 	tracker *Tracker
 	key     controller.Key
+	id      any // controller.Reconcile.ID
 	// hasEnded is set when Reconcile has returned. Later writes with its context are not its own.
 	hasEnded bool
 	// sending has the requests without a response.
@@ -82,7 +83,7 @@ func New(decided func(controller.Key, observe.Cause, workqueue.Author)) *Tracker
 // Wrap returns a function that calls next, and records the writes that are made with its context.
 func (t *Tracker) Wrap(next controller.Func) controller.Func {
 	return func(ctx context.Context, call *controller.Reconcile) (workqueue.Result, error) {
-		r := &reconcile{tracker: t, key: call.Key}
+		r := &reconcile{tracker: t, key: call.Key, id: call.ID}
 		defer r.removeRequests(func() { // also after a panic
 			r.hasEnded = true
 			r.sending = nil
@@ -90,6 +91,9 @@ func (t *Tracker) Wrap(next controller.Func) controller.Func {
 		return next(writes.WithRecorder(ctx, r), call)
 	}
 }
+
+// Writer implements writes.Recorder.
+func (r *reconcile) Writer() any { return r.id }
 
 // Begin implements writes.Recorder.
 func (r *reconcile) Begin(request *writes.Request) (end func(*writes.Write)) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -29,22 +30,33 @@ type Kind struct {
 	OnDemand bool
 }
 
-// Reader says who reads. The zero Reader takes what the stores have, and never waits. That suits a mapping, which must
-// not block the events: each change that the stores lack will have an event of its own.
+// Reader says who reads.
 type Reader struct {
-	// Patience says how long a read waits for the result of a write. If it is set, a read of a stale cache fails too.
-	Patience *informer.Patience
+	// Read has the options of its reads, without a key.
+	Read informer.Read
 	// Run records the reads of a reconcile.
 	Run reads.Run
 }
 
-func (r Reader) isReconcile() bool { return r.Patience != nil && r.Patience.IsWorker }
+// The readers outside of a reconcile. A mapping must not hold up the events.
+var (
+	Program = Reader{Read: informer.Read{Timeout: factory.ReadTimeout, Partial: true}}
+	Mapping = Reader{Read: informer.Read{AsIs: true, Partial: true}}
+)
+
+func (r Reader) readOf(k watch.Key) informer.Read {
+	r.Read.Key = k
+	return r.Read
+}
+
+// reconcileTimeout is short, because other keys wait for the worker. The reconcile is repeated when the answer is known.
+const reconcileTimeout = 200 * time.Millisecond
 
 // ReaderFor returns the Reader of a reconcile.
 func ReaderFor(r *controller.Reconcile, run reads.Run) Reader {
-	reader := Reader{Patience: &factory.ReconcilePatience, Run: run}
-	if r.FollowsWait {
-		reader.Patience = &factory.RepeatPatience
+	reader := Reader{Read: informer.Read{Reader: r.ID, Timeout: reconcileTimeout}, Run: run}
+	if r.Waits > 0 { // otherwise a reconcile that reads each of its writes back might never get past the read
+		reader.Read.Timeout = factory.ReadTimeout
 	}
 	return reader
 }
@@ -52,40 +64,23 @@ func ReaderFor(r *controller.Reconcile, run reads.Run) Reader {
 // Namespaced asks an informer, because an optional kind is a guess.
 func (k *Kind) Namespaced() bool { return k.Informers[0].Source.Kind().Namespaced }
 
-// Get returns one object. The errors are those of factory.Shared.Get and AwaitKnown, or of a request on demand. The
+// Get returns one object. The errors are those of factory.Shared.Get, or of a request on demand. The
 // key of a cluster-scoped kind must have no namespace.
 func (k *Kind) Get(ctx context.Context, r Reader, name watch.Key) (*watch.Object, error) {
 	record := k.Reads.RecordGet(r.Run, name)
-	if err := k.awaitKnown(ctx, r, informer.Read{Key: name}); err != nil {
-		return nil, err
-	}
-	object, err := Newest(k.Informers, name)
+	object, err := Newest(ctx, k.Informers, r.readOf(name))
 	if err == nil && k.OnDemand {
 		return k.getOnDemand(ctx, r, record, name)
 	}
 	return object, err
 }
 
-// awaitKnown returns an error if an informer cannot answer a read. It may block for a moment.
-func (k *Kind) awaitKnown(ctx context.Context, r Reader, read informer.Read) error {
-	if r.Patience == nil {
-		return nil
-	}
-	if !r.Patience.IsWorker {
-		read.Matches = nil // no event would repeat this read
-	}
-	for _, i := range k.Informers {
-		if err := i.AwaitKnown(ctx, read, *r.Patience); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // Newest returns the newest version of an object in any store. The errors are those of factory.Shared.Get.
-func Newest(informers []*factory.Shared, name watch.Key) (newest *watch.Object, failure error) {
+func Newest(ctx context.Context, informers []*factory.Shared, r informer.Read) (newest *watch.Object, failure error) {
 	for _, i := range informers {
-		switch o, err := i.Get(name); {
+		switch o, err := i.Get(ctx, r); {
+		case mayHaveNewer(err):
+			return nil, err
 		case err == nil && isNewer(o, newest):
 			newest = o
 		case err != nil:
@@ -98,11 +93,17 @@ func Newest(informers []*factory.Shared, name watch.Key) (newest *watch.Object, 
 	return nil, failure
 }
 
+// mayHaveNewer reports whether an informer cannot answer, although it has answered before. Another one may be older.
+func mayHaveNewer(err error) bool {
+	notYet, ok := errors.AsType[*watch.NotYetError](err)
+	return ok && notYet.Reason != watch.NotSynced
+}
+
 // moreTelling returns the error of Get that says more about an object. a may be nil.
 func moreTelling(a, b error) error {
 	rank := func(err error) int {
 		isNotFound := apierrors.IsNotFound(err)
-		switch isOutside := errors.Is(err, factory.ErrOutsideSelection); {
+		switch isOutside := errors.Is(err, informer.ErrOutsideSelection); {
 		case err == nil:
 			return 0
 		case isOutside && !isNotFound: // the key is not watched
@@ -126,7 +127,7 @@ func isNewer(o, than *watch.Object) bool {
 
 // getOnDemand returns the content of an object that an informer has.
 func (k *Kind) getOnDemand(ctx context.Context, r Reader, record reads.Record, name watch.Key) (*watch.Object, error) {
-	end, err := k.beginRead(r, name.Namespace)
+	end, err := k.beginRead(ctx, Mapping, name.Namespace)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package cached
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -18,17 +19,14 @@ import (
 // have no namespace.
 func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*watch.Object, error) {
 	if q.Namespace != "" && !k.CoversNamespace(q.Namespace) {
-		return nil, fmt.Errorf("hark: list %s: namespace %q: %w", k.Kind, q.Namespace, factory.ErrOutsideSelection)
+		return nil, fmt.Errorf("hark: list %s: namespace %q: %w", k.Kind, q.Namespace, informer.ErrOutsideSelection)
 	}
 	record := k.Reads.RecordList(r.Run, q)
-	end, err := k.beginRead(r, q.Namespace)
+	end, err := k.beginRead(ctx, r, q.Namespace)
 	if err != nil {
 		return nil, fmt.Errorf("hark: list %s: %w", k.Kind, err)
 	}
 	defer end()
-	if err := k.awaitKnown(ctx, r, informer.Read{Key: watch.Key{Namespace: q.Namespace}, Matches: q.MatchesMetadata}); err != nil {
-		return nil, err
-	}
 	found, indexErr := k.find(q)
 	if k.OnDemand {
 		found, err = k.listOnDemand(ctx, record, q, found)
@@ -67,7 +65,7 @@ func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
 			}
 		}
 		for _, f := range q.Fields {
-			for object := range i.Store().Unindexed(f.Index.ID) {
+			for object := range i.Informer.Store().Unindexed(f.Index.ID) {
 				matches, err := q.Matches(object) // the function may fail again
 				failure = cmp.Or(failure, err)
 				if matches {
@@ -94,9 +92,9 @@ func (k *Kind) listOnDemand(ctx context.Context, record reads.Record, q *reads.Q
 
 // beginRead keeps a namespace in the informers until end is called. "" stands for all namespaces. It returns an error if
 // the informers do not know the answer to a List.
-func (k *Kind) beginRead(r Reader, namespace string) (end func(), err error) {
+func (k *Kind) beginRead(ctx context.Context, r Reader, namespace string) (end func(), err error) {
 	if len(k.Informers) == 1 {
-		return r.beginRead(k.Informers[0], namespace)
+		return r.beginRead(ctx, k.Informers[0], namespace)
 	}
 	var ends []func()
 	end = func() {
@@ -109,11 +107,11 @@ func (k *Kind) beginRead(r Reader, namespace string) (end func(), err error) {
 		if namespace != "" && !i.Source.CoversNamespace(namespace) {
 			continue
 		}
-		one, err := r.beginRead(i, namespace)
+		one, err := r.beginRead(ctx, i, namespace)
 		switch {
 		case err == nil:
 			ends = append(ends, one)
-		case factory.IsOutsideScope(err):
+		case errors.As(err, new(*informer.OutsideScopeError)):
 			outside = err // another informer may have the namespace
 		default:
 			end()
@@ -128,18 +126,13 @@ func (k *Kind) beginRead(r Reader, namespace string) (end func(), err error) {
 
 // beginRead is Kind.beginRead for one informer. A reconcile must not take some namespaces for all. A mapping may, since
 // only the keys in these namespaces can run.
-func (r Reader) beginRead(i *factory.Shared, namespace string) (end func(), err error) {
-	isForAll := namespace == "" && i.Source.Namespaced()
-	switch {
-	case !isForAll:
-		return i.BeginRead(namespace)
-	case r.isReconcile() && i.IsSharded():
+func (r Reader) beginRead(ctx context.Context, i *factory.Shared, namespace string) (end func(), err error) {
+	needsAll := namespace == "" && i.Source.Namespaced() && !r.Read.Partial
+	if needsAll && i.IsSharded() {
 		return nil, fmt.Errorf("%w: this process has only the namespaces of its shards; add hark.InNamespace, or use Watch.InNamespaces",
-			factory.ErrOutsideSelection)
-	case r.isReconcile():
-		return i.BeginReadAll()
+			informer.ErrOutsideSelection)
 	}
-	return func() {}, i.CheckReadable()
+	return i.BeginRead(ctx, r.readOf(watch.Key{Namespace: namespace}))
 }
 
 // UseIndex adds an index to an informer until remove is called.

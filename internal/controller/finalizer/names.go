@@ -85,3 +85,13 @@ func (f *Finalizer) isNeeded(o *watch.Object) (bool, error) {
 	}
 	return f.options.Needed(o)
 }
+
+// IsProgress reports whether an event of a primary source gives its key other work, which no backoff may delay. A patch
+// without an effect does not.
+func (f *Finalizer) IsProgress(e informer.Event) bool {
+	isLivingUpdate := e.Old != nil && e.New != nil && !e.New.Deleting()
+	if isLivingUpdate {
+		return f.needsPatch(e.Old) != f.needsPatch(e.New)
+	}
+	return f.Needs(e)
+}

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/dynamic"
 
 	"github.com/gocampus/hark/internal/controller"
@@ -165,13 +166,19 @@ func (s *source) patch(ctx context.Context, o *watch.Object, change func([]strin
 		return fmt.Errorf("%w: %w", errChanged, err)
 	case err != nil:
 		return err
-	case len(names) == 0:
-		return nil // the removal of the last finalizer may return the old state
-	case patched.GetResourceVersion() == o.ResourceVersion():
-		return errors.New("the server has ignored the patch")
 	}
-	return nil
+	stored := patched.GetFinalizers()
+	if sets.New(stored...).Equal(sets.New(change(slices.Clone(stored))...)) {
+		return nil
+	}
+	mayBeOld := len(names) == 0 && patched.GetResourceVersion() == o.ResourceVersion()
+	if mayBeOld && s.hasChanged(ctx, o) {
+		return nil // some servers answer the removal of the last finalizer with the old state
+	}
+	return errNoEffect
 }
+
+var errNoEffect = errors.New("the server has ignored the patch: check for a mutating webhook that changes finalizers")
 
 func isKindMissing(err error) bool {
 	failure, ok := errors.AsType[*watch.Error](err)

@@ -2,6 +2,8 @@ package reads
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"hash/maphash"
 	"maps"
 	"slices"
@@ -149,7 +151,7 @@ func (k *Kind) Source(i *factory.Shared, passes func(*kube.Kind, informer.Event)
 		}
 		return keys, err
 	}
-	return &controller.Source{Informer: i.Informer, Selection: i.Source, Map: mapReaders, Read: true}
+	return &controller.Source{Informer: i.Informer, Selection: i.Source, Map: mapReaders, Read: true, IsDispensable: true, Form: k.options.Kind}
 }
 
 // Readers returns the keys that depend on the object of an event, sorted. After the error of an index they
@@ -232,11 +234,11 @@ type factoryStores []*factory.Shared
 // Lacks reports whether no store has an object, and one knows that it is absent.
 func (s factoryStores) Lacks(name watch.Key) (isAbsent bool) {
 	for _, i := range s {
-		_, err := i.Get(name)
+		_, err := i.Get(context.Background(), informer.Read{Key: name})
 		if err == nil {
 			return false
 		}
-		isAbsent = isAbsent || apierrors.IsNotFound(err) && i.CheckKnown(informer.Read{Key: name}) == nil
+		isAbsent = isAbsent || apierrors.IsNotFound(err)
 	}
 	return isAbsent
 }
@@ -244,7 +246,7 @@ func (s factoryStores) Lacks(name watch.Key) (isAbsent bool) {
 // ListsNothing reports whether the stores know that no object matches a query.
 func (s factoryStores) ListsNothing(q *Query) bool {
 	for _, i := range s {
-		if i.CheckKnown(informer.Read{Key: watch.Key{Namespace: q.Namespace}, Matches: q.MatchesMetadata}) != nil {
+		if errors.Is(i.Informer.Check(informer.Read{Key: watch.Key{Namespace: q.Namespace}}), watch.ErrNotSynced) {
 			return false
 		}
 		for object := range q.Candidates(i) {

@@ -12,6 +12,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/runtime/serializer/streaming"
@@ -193,4 +194,27 @@ func failure(t testing.TB, mediaType string, status metav1.Status) string {
 		status.Status = metav1.StatusFailure
 	}
 	return string(encode(t, mediaType, &status))
+}
+
+var definitionKind = kube.Kind{
+	GVR:      schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"},
+	GVK:      schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"},
+	Singular: "customresourcedefinition", Watchable: true,
+}
+
+// widgetDefinition defines widgetKind, and a version v2 as well.
+func widgetDefinition(servesV1 bool) *unstructured.Unstructured {
+	version := func(name string, served bool) any {
+		return map[string]any{"name": name, "served": served, "storage": name == "v2",
+			"schema": map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}}
+	}
+	return &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+		"metadata": map[string]any{"name": "widgets.example.com"},
+		"spec": map[string]any{
+			"group": "example.com", "scope": "Namespaced",
+			"names":    map[string]any{"plural": "widgets", "kind": "Widget"},
+			"versions": []any{version("v1", servesV1), version("v2", true)},
+		},
+	}}
 }

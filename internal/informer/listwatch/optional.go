@@ -4,17 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/url"
-	"strings"
-	"sync"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 
 	"github.com/gocampus/hark/internal/client/connection"
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
-	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -72,7 +67,7 @@ func (s *Source) openOptional(ctx context.Context, r connection.Request, paramet
 	if !s.confirmed.Load() {
 		kind, err := s.discoverKind(ctx)
 		if missing, ok := errors.AsType[*kube.NoKindError](err); ok {
-			return nil, &watch.Error{Type: watch.ErrorNotFound, Message: r.String() + ": " + missing.Error(), Err: missing}
+			return nil, kindGoneError(r, missing)
 		}
 		if failure, ok := errors.AsType[*watch.Error](err); ok && failure.Type == watch.ErrorForbidden {
 			marked := *failure
@@ -92,57 +87,7 @@ func (s *Source) openOptional(ctx context.Context, r connection.Request, paramet
 	return b, err
 }
 
-// The pauses of AwaitKind. The server may serve a kind a moment after the change of its definition.
-const (
-	firstKindPause = 100 * time.Millisecond
-	// maxKindPause applies if the definitions cannot be watched, and to kinds without one.
-	maxKindPause = 15 * time.Second
-)
-
-// AwaitKind asks the server for a missing kind until it has it. It asks at once when a definition of the kind's
-// group changes, if it may watch these. It returns only the cause of ctx as an error.
-func AwaitKind(ctx context.Context, client *kube.Client, gvk schema.GroupVersionKind) (kube.Kind, error) {
-	return awaitKind(ctx, client, gvk.Group, func(ctx context.Context) (kube.Kind, error) { return client.DiscoverKind(ctx, gvk) })
-}
-
-func awaitKind(ctx context.Context, client *kube.Client, group string, discover func(context.Context) (kube.Kind, error)) (kube.Kind, error) {
-	changed := make(chan struct{}, 1)
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	if strings.Contains(group, ".") {
-		watching.Go(func() { watchDefinitions(ctx, client, group, changed) })
-	}
-	pause := time.Second
-	for {
-		select {
-		case <-changed:
-			pause = firstKindPause
-		case <-time.After(pause):
-			pause = min(2*pause, maxKindPause)
-		case <-ctx.Done():
-			return kube.Kind{}, context.Cause(ctx)
-		}
-		if kind, err := discover(ctx); err == nil {
-			return kind, nil
-		}
-	}
-}
-
-// watchDefinitions signals each definition of a group and each change of one, until ctx ends or the server refuses.
-// The name of a definition is not known before the kind is, so it watches the metadata of all.
-func watchDefinitions(ctx context.Context, client *kube.Client, group string, changed chan<- struct{}) {
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	sink := &definitionSink{end: end, found: func(o *wire.Object) {
-		if _, of, _ := strings.Cut(o.Key().Name, "."); of == group {
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
-		}
-	}}
-	definitions := New(client, definitionKind, kube.SourceOptions{MetadataOnly: true, DropManagedFields: true})
-	_ = reflector.New(definitions, sink, reflector.Options{OnStatus: sink.stopOnPermanentFailure}).Run(ctx) // AwaitKind also polls
+// kindGoneError returns the error of a request for a kind that discovery lacks.
+func kindGoneError(r connection.Request, missing *kube.NoKindError) *watch.Error {
+	return &watch.Error{Type: watch.ErrorNotFound, Message: r.String() + ": " + missing.Error(), Err: errors.Join(missing, protocol.ErrKindGone)}
 }

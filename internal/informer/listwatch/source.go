@@ -3,6 +3,7 @@ package listwatch
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/url"
 	"slices"
 	"strconv"
@@ -137,13 +138,13 @@ func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Reque
 	kind := s.Kind()
 	b, err := s.openWithPlainFallback(ctx, r, kind, parameters)
 	missing, ok := err.(*watch.Error)
-	if !ok || missing.Type != watch.ErrorNotFound || kind.GVR.Group == "" {
+	if !ok || !s.mayBeRemoved(r, missing) {
 		return b, err
 	}
 	other, found := s.findOtherVersion(ctx, kind)
 	switch {
 	case !found:
-		return nil, err
+		return nil, s.markIfGone(ctx, r, missing)
 	case s.options.AnyVersion:
 		s.kind.Store(&other)
 		return s.openWithPlainFallback(ctx, r, other, parameters)
@@ -152,6 +153,29 @@ func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Reque
 	missing.Message = r.String() + ": " + why.Error()
 	missing.Err = why
 	return nil, missing
+}
+
+// mayBeRemoved reports whether a request may have failed because its kind or version is no longer served. An add-on that
+// is uninstalled takes its Role with it, so the server then forbids what has worked before.
+func (s *Source) mayBeRemoved(r connection.Request, err *watch.Error) bool {
+	group := s.Kind().GVR.Group
+	if err.Type == watch.ErrorForbidden && r.Verb == "list" {
+		hasWorked := s.lists.worked.Load() || s.watches.worked.Load()
+		return hasWorked && strings.Contains(group, ".")
+	}
+	return err.Type == watch.ErrorNotFound && group != ""
+}
+
+// markIfGone asks discovery for the kind. It returns the failure of a request as it is, unless the kind is gone.
+func (s *Source) markIfGone(ctx context.Context, r connection.Request, failure *watch.Error) *watch.Error {
+	_, err := s.client.DiscoverKind(ctx, s.Kind().GVK)
+	missing, isGone := errors.AsType[*kube.NoKindError](err)
+	if !isGone {
+		return failure
+	}
+	gone := kindGoneError(r, missing)
+	gone.Code = failure.Code
+	return gone
 }
 
 // findOtherVersion returns the kind in another version, if the server has one.

@@ -18,11 +18,9 @@
 //   - If watches fail and lists work, a list follows each failed watch.
 //   - If a later page fails, a list without pages follows.
 //   - If lists have no version, a list precedes each watch.
-//   - 401, 403 and broken connections: retry with a growing pause. The status has the reason.
+//   - 401, 403, 404 and broken connections: retry with a growing pause. The status has the reason.
 //   - After a refused connection the reflector asks for the server's version, which a restore from a backup lowers.
-//   - After 40 s of failures the sink is stale: see watch.Status.Stale.
-//   - 404: the server does not have the kind. Ask rarely, or when the source reports that the
-//     kind exists (Awaiter).
+//   - After 40 s of failures, whatever their code, the sink is stale: see watch.Status.Stale.
 //   - An optional kind counts as synced while it is missing or forbidden: see Options.OnUnavailable.
 //
 // CatchUp proves that the sink is current, without a list. The machine asks for the server's version by a list of one

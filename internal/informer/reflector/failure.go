@@ -6,7 +6,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
@@ -18,7 +17,7 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		m.handleWatchFailure(err, now, out)
 	case m.isStillUnreachable(err):
 		m.retryAfterFailure(err, out)
-	case m.phase == watch.PhaseChecking:
+	case m.phase == watch.PhaseChecking && !isKindGone(err):
 		m.skipVersionCheck(now, out)
 	case m.needsListFallback(err):
 		m.noStream = err.Type == watch.ErrorInvalid
@@ -32,7 +31,7 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		m.graceEnd = time.Time{}
 		m.wasMissing = true
 		m.suspendIfOptional(err, out)
-		m.waitForKind(out)
+		m.waitForKind(now, out)
 	default:
 		if err.Type == watch.ErrorForbidden {
 			m.suspendAfterGrace(err, now, out)
@@ -107,7 +106,7 @@ func (m *machine) isFirstListBroken(err *watch.Error) bool {
 // that request is reported.
 func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
 	if m.phase == watch.PhaseChecking || m.proof.isRunning() {
-		return true
+		return !isKindGone(err)
 	}
 	return m.needsListFallback(err) || m.needsUnpagedList(err) || isConnectionFailure(err) && m.watchEndIsNormal(now)
 }
@@ -197,18 +196,43 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 		m.openAfter(capRetryAfter(err.RetryAfter), now, out)
 	case m.polling || m.listHadNoVersion():
 		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
-	case m.progress || err.Type == watch.ErrorTooManyRequests || err.Type == watch.ErrorUnauthorized,
-		allowsEarlyRetry(err) && m.retries < 10, errors.Is(err, syscall.ECONNREFUSED), err.RetryAfter > 0:
-		m.retryAfterFailure(err, out)
 	default:
-		m.refusals++
-		if m.refusals > 1 {
-			m.refusal = err
-			m.openVersionCheck(now, out)
-			return
-		}
-		m.retryAfterFailure(err, out)
+		m.retryWatchOrCheck(err, now, out)
 	}
+}
+
+// checkInterval is how long watches may fail before the machine checks whether lists work. It leaves time for a list
+// before the sink is stale.
+const checkInterval = 15 * time.Second
+
+// retryWatchOrCheck follows a watch that has failed at once. If that repeats, a check shows whether lists can take its place.
+func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effects) {
+	if m.uncheckedSince.IsZero() {
+		m.uncheckedSince = now
+	}
+	isCheckDue := now.Sub(m.uncheckedSince) >= checkInterval
+	if !m.progress && !m.isTransient(err) {
+		m.refusals++
+		isCheckDue = m.refusals > 1
+	}
+	if !isCheckDue || errors.Is(err, syscall.ECONNREFUSED) {
+		m.retryAfterFailure(err, out)
+		return
+	}
+	m.uncheckedSince = now
+	m.refusal = err
+	m.openVersionCheck(now, out)
+}
+
+// isTransient reports whether the next watch is likely to succeed.
+func (m *machine) isTransient(err *watch.Error) bool {
+	switch {
+	case err.Type == watch.ErrorTooManyRequests, err.Type == watch.ErrorUnauthorized:
+		return true
+	case err.RetryAfter > 0, errors.Is(err, syscall.ECONNREFUSED):
+		return true
+	}
+	return allowsEarlyRetry(err) && m.retries < 10
 }
 
 // resetFailures forgets the failures.
@@ -216,6 +240,7 @@ func (m *machine) resetFailures() {
 	m.failures = 0
 	m.retries = 0
 	m.refusals = 0
+	m.uncheckedSince = time.Time{}
 	m.polling = false
 }
 
@@ -246,19 +271,17 @@ func (m *machine) backOff(atLeast time.Duration, out *effects) {
 	out.add(effect{kind: pause, delay: max(m.tuning.backoff(m.failures-m.retries), capRetryAfter(atLeast))})
 }
 
-// waitForKind waits for a kind that the server does not have. The sink keeps its objects, unless
-// dropMissing is set.
-func (m *machine) waitForKind(out *effects) {
+// waitForKind lists again after the backoff. The sink keeps its objects, because "not found" may be a passing fault.
+func (m *machine) waitForKind(now time.Time, out *effects) {
+	m.due = now
 	m.consistent = true
 	m.list.fallback = true // one request for each try
-	if m.tuning.dropMissing && m.resume != (wire.Version{}) {
-		m.resume = wire.Version{}
-		out.add(effect{kind: begin, newest: true, empty: true})
-		out.add(effect{kind: commit})
-	}
-	m.failures++
-	out.add(effect{kind: pause, delay: m.tuning.backoff(m.failures), parked: m.tuning.missing(m.failures)})
+	m.backOff(0, out)
 }
+
+func isKindMissing(err *watch.Error) bool { return err != nil && err.Type == watch.ErrorNotFound }
+
+func isKindGone(err *watch.Error) bool { return err != nil && errors.Is(err, protocol.ErrKindGone) }
 
 // capRetryAfter limits a Retry-After.
 func capRetryAfter(retryAfter time.Duration) time.Duration { return min(retryAfter, 5*time.Minute) }

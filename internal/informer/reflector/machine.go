@@ -62,7 +62,10 @@ type machine struct {
 	retries int
 	// refusals counts the watches in a row that failed at once.
 	refusals int
-	// refusal is the error of the last of them, during the check that follows it.
+	// uncheckedSince is when watches began to fail, or when the last check during these failures began. It is zero
+	// while watches work.
+	uncheckedSince time.Time
+	// refusal is the error of the last watch, during the check that follows it.
 	refusal *watch.Error
 	// wasUnreachable is set from a watch whose connection was refused until the server's version is known again. A restore
 	// from a backup restarts the server, and its versions may soon pass the old ones.
@@ -103,10 +106,8 @@ type settings struct {
 	initialIdle    time.Duration // the idle time of a streaming list
 	initialLimit   time.Duration // the longest time of a list
 	backoff        func(failures int) time.Duration
-	retry          func(retries int) time.Duration  // the pause after a transient failure
-	reread         func(times int) time.Duration    // between lists while the watch continues
-	missing        func(failures int) time.Duration // between requests for a missing kind
-	dropMissing    bool
+	retry          func(retries int) time.Duration // the pause after a transient failure
+	reread         func(times int) time.Duration   // between lists while the watch continues
 	optional       bool
 	onlyForbidden  bool
 	forbiddenGrace time.Duration
@@ -153,7 +154,7 @@ const (
 	apply                             // Sink.Put or Sink.Apply with input.event
 	commit                            // Sink.Commit
 	advance                           // Sink.Advance
-	pause                             // for effect.delay, or see effect.parked
+	pause                             // for effect.delay
 	reportError                       // report effect.err
 	suspend                           // an optional kind is unavailable for effect.err
 	caughtUp                          // a proof has succeeded, unless the event that was just applied contradicts the sink
@@ -165,10 +166,8 @@ type effect struct {
 	watch   protocol.WatchOptions
 	version wire.Version
 	delay   time.Duration
-	parked  time.Duration // pause: if set, wait so long or until the kind may exist
-	newest  bool          // begin: the list is a consistent read
-	empty   bool          // begin: no request follows, because the last one has found the kind missing
-	keep    bool          // commit: the list was incomplete, so delete nothing
+	newest  bool // begin: the list is a consistent read
+	keep    bool // commit: the list was incomplete, so delete nothing
 	err     *watch.Error
 }
 

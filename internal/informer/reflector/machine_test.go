@@ -25,7 +25,6 @@ var rewrite = flag.Bool("rewrite", false, "update the scenario files; then read 
 // the machine after "> ":
 //
 //	option streaming=off      options come before start
-//	option missing=drop
 //	option small=0            no list with an object counts as small
 //	catch-up                  CatchUp is called
 //	refresh                   Refresh is called
@@ -83,9 +82,6 @@ func playScenario(t *testing.T, text string) string {
 	}
 	tuning.retry = func(retries int) time.Duration { return gradualBackoff(800*time.Millisecond, 30*time.Second, retries) }
 	tuning.reread = func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) }
-	tuning.missing = func(failures int) time.Duration {
-		return exponentialBackoff(800*time.Millisecond, 5*time.Minute, failures)
-	}
 	tuning.watchTimeout = func() time.Duration { return 5 * time.Minute }
 	p := &player{m: machine{tuning: tuning}, now: time.Unix(1_000_000, 0)}
 	var out strings.Builder
@@ -113,8 +109,6 @@ func (p *player) play(t *testing.T, words []string) []string {
 			p.m.tuning.streaming = false
 		case "small=0":
 			p.m.tuning.smallList = 0
-		case "missing=drop":
-			p.m.tuning.dropMissing = true
 		default:
 			t.Fatalf("unknown option %s", words[1])
 		}
@@ -269,9 +263,6 @@ func describeEffect(e effect) string {
 	case advance:
 		return "advance " + e.version.String()
 	case pause:
-		if e.parked > 0 {
-			return fmt.Sprintf("park for %s, or %s", e.parked, e.delay)
-		}
 		return "pause " + e.delay.String()
 	case reportError:
 		return "complain: " + e.err.Error()

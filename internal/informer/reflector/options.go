@@ -26,15 +26,9 @@ type Options struct {
 	// failure, and varies by 20 %. After network errors and with Retry-After it grows slowly.
 	// 0 means 800 ms and 30 seconds.
 	MinBackoff, MaxBackoff time.Duration
-	// MaxMissingBackoff takes the place of MaxBackoff while the server lacks the kind. 0 means 5 minutes, which suits
-	// an Awaiter.
-	MaxMissingBackoff time.Duration
 	// StaleAfter is how long requests may fail before the sink counts as stale. It should exceed MaxBackoff.
 	// 0 means 40 seconds.
 	StaleAfter time.Duration
-	// DropMissing empties the store when a list finds that the server no longer has the kind.
-	// By default the store keeps its objects: "not found" may be a temporary fault.
-	DropMissing bool
 	// OnUnavailable makes the kind optional. It is called whenever a list finds that the server lacks the kind, forbids
 	// it, or cannot reach the aggregated server that has it. Such a list counts for WaitSync and Refresh, and leaves the
 	// sink as it is. It must return soon.
@@ -60,7 +54,6 @@ type Options struct {
 func settingsOf(o Options) settings {
 	least := positiveOr(o.MinBackoff, 800*time.Millisecond)
 	most := max(positiveOr(o.MaxBackoff, 30*time.Second), least)
-	mostIfMissing := positiveOr(o.MaxMissingBackoff, 5*time.Minute)
 	timeout := positiveOr(o.WatchTimeout, 5*time.Minute)
 	pageSize, pageGrowth := o.PageSize, int64(1)
 	if pageSize == 0 {
@@ -78,8 +71,6 @@ func settingsOf(o Options) settings {
 		backoff:        func(failures int) time.Duration { return jitter(exponentialBackoff(least, most, failures)) },
 		retry:          func(retries int) time.Duration { return jitter(gradualBackoff(least, most, retries)) },
 		reread:         func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) },
-		missing:        func(failures int) time.Duration { return jitter(exponentialBackoff(least, mostIfMissing, failures)) },
-		dropMissing:    o.DropMissing,
 		optional:       o.OnUnavailable != nil,
 		onlyForbidden:  o.OnlyForbidden,
 		forbiddenGrace: o.ForbiddenGrace,

@@ -15,10 +15,10 @@ import (
 
 // Reflector keeps a Sink equal to a Source.
 type Reflector struct {
-	source  protocol.Source
-	sink    Sink
-	options Options
-	isStale atomic.Bool
+	source              protocol.Source
+	sink                Sink
+	options             Options
+	isStale, isKindGone atomic.Bool // see stale.go
 
 	mu      sync.Mutex
 	status  watch.Status // without ResourceVersion, which is resume, and without Stale
@@ -86,10 +86,8 @@ type loop struct {
 	r *Reflector
 	m machine
 
-	waiting      bool          // pausing or parking runs
+	waiting      bool          // a pause runs
 	pausing      time.Duration // the pause
-	parking      time.Duration // if set: how long to wait for the kind
-	falseAlarms  int           // times in a row that Await returned but the kind was missing
 	reason       *watch.Error  // Status.Reason
 	relistReason *watch.Error  // why a list is due while the watch continues
 	faulted      bool          // the running step has reported a failure
@@ -103,6 +101,8 @@ type loop struct {
 	contradicts  bool // the last event contradicts the sink
 	counts       watch.Counts
 	last         time.Time
+	// followsByLists is set from a list or check that has ended failures, until a watch works.
+	followsByLists bool
 	// endFailure is set from a failure until the next success. It stops the timer that makes the sink stale.
 	endFailure func()
 }
@@ -122,11 +122,7 @@ func (l *loop) nextInput(ctx context.Context) input {
 }
 
 func (l *loop) waitForPause(ctx context.Context) input {
-	if l.parking > 0 {
-		l.waitForKind(ctx)
-	} else {
-		_ = sleep.For(ctx, l.pausing) // Run checks ctx
-	}
+	_ = sleep.For(ctx, l.pausing) // Run checks ctx
 	l.waiting = false
 	return input{kind: waitedLong}
 }
@@ -135,9 +131,9 @@ func (l *loop) waitForPause(ctx context.Context) input {
 func (l *loop) step(ctx context.Context, in input) {
 	now := time.Now()
 	l.faulted = false
-	news := in.kind == received || in.kind == pageEnded && l.m.phase != watch.PhaseChecking && !l.m.polling ||
-		in.kind == closed && l.m.watchEndIsNormal(now)
+	madeProgress := l.m.isProgress(in, now)
 	isCurrent := l.endFailure != nil && l.provesCurrent(in, now)
+	l.noteHowItFollows(in, now)
 	l.recordInput(in, now)
 	var out effects
 	l.m.step(in, now, &out)
@@ -162,7 +158,7 @@ func (l *loop) step(ctx context.Context, in input) {
 		l.publishCounts() // only numbers have changed
 	case l.failure != nil && l.m.phase == watch.PhaseWatching: // the next step publishes Synced with the reason
 	default:
-		if news && !l.faulted && l.m.phase == watch.PhaseWatching {
+		if madeProgress && !l.faulted && l.m.phase == watch.PhaseWatching {
 			l.clearFailure()
 		}
 		l.publishState()
@@ -182,8 +178,6 @@ func (l *loop) publishCounts() {
 
 // clearFailure clears the reason. While a list is due, its cause remains the reason.
 func (l *loop) clearFailure() {
-	l.parking = 0
-	l.falseAlarms = 0
 	if !l.m.relistPending() {
 		l.reason = nil
 		l.relistReason = nil
@@ -230,13 +224,12 @@ func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
 	}
 }
 
-// reportFailure reports a failure. While a kind is missing, the first failure remains the reason,
-// unless a later one has a cause.
+// reportFailure reports a failure.
 func (l *loop) reportFailure(err *watch.Error) {
 	l.r.sink.Flush()
 	l.faulted = true
 	l.noteFailure(err)
-	if !isKindMissing(err) || !isKindMissing(l.reason) || l.reason.Err == nil && err.Err != nil {
+	if !repeatsMissingKind(l.reason, err) {
 		l.reason = err
 	}
 	l.publishState()
@@ -259,7 +252,7 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 	case begin:
 		l.stale = false
 		l.isConsistent = e.newest
-		l.r.noteListBegins(e.newest && !e.empty)
+		l.r.noteListBegins(e.newest)
 		l.r.sink.Begin(e.newest)
 	case commit:
 		if l.synced() {
@@ -278,7 +271,6 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 	case pause:
 		l.flushAndCloseRequest()
 		l.pausing = e.delay
-		l.parking = e.parked
 		l.waiting = true
 		l.r.notePause(l.m.synced)
 	case reportError:

@@ -6,22 +6,25 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// defaultStaleAfter is longer than the longest default pause, so a sink that follows the server by lists alone
-// stays current.
+// defaultStaleAfter is longer than the longest default pause, so one failure never makes a sink stale.
 const defaultStaleAfter = 40 * time.Second
 
 // IsStale reports watch.Status.Stale. It takes no lock.
 func (r *Reflector) IsStale() bool { return r.isStale.Load() }
 
-// noteFailure starts the time after which the sink is stale, unless that is running.
+// IsKindGone reports whether the server's last answer was that it lacks the kind. It takes no lock.
+func (r *Reflector) IsKindGone() bool { return r.isKindGone.Load() }
+
+// noteFailure starts the time after which the sink is stale, unless that is running. All failures count alike.
 func (l *loop) noteFailure(err *watch.Error) {
 	switch {
-	case isKindMissing(err): // the server has answered, and has no objects
-		l.noteSuccess()
+	case isKindGone(err): // that is an answer
+		l.r.isKindGone.Store(true)
+		l.endStaleness()
 	case err == errContradiction, l.endFailure != nil, !l.m.synced:
 	default:
 		expired := make(chan struct{})
-		timer := time.AfterFunc(positiveOr(l.r.options.StaleAfter, defaultStaleAfter), func() {
+		timer := time.AfterFunc(l.staleAfter(), func() {
 			defer close(expired)
 			l.r.setStale(true)
 		})
@@ -33,8 +36,23 @@ func (l *loop) noteFailure(err *watch.Error) {
 	}
 }
 
+// staleAfter returns the time from a first failure until the sink is stale. If lists take the place of watches, the
+// pause before the next list is no failure.
+func (l *loop) staleAfter() time.Duration {
+	limit := positiveOr(l.r.options.StaleAfter, defaultStaleAfter)
+	if l.followsByLists {
+		return 2 * limit
+	}
+	return limit
+}
+
 // noteSuccess records that the sink follows the server.
 func (l *loop) noteSuccess() {
+	l.r.isKindGone.Store(false)
+	l.endStaleness()
+}
+
+func (l *loop) endStaleness() {
 	if l.endFailure == nil {
 		return
 	}
@@ -62,5 +80,15 @@ func (r *Reflector) setStale(isStale bool) {
 	was := r.isStale.Swap(isStale)
 	if was != isStale && r.options.OnStale != nil {
 		r.options.OnStale()
+	}
+}
+
+// noteHowItFollows sets followsByLists. It must be called before the machine's step.
+func (l *loop) noteHowItFollows(in input, now time.Time) {
+	switch {
+	case in.kind == pageEnded && l.endFailure != nil:
+		l.followsByLists = true
+	case l.m.watchWasHealthy(now):
+		l.followsByLists = false
 	}
 }

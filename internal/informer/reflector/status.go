@@ -50,8 +50,8 @@ func (l *loop) publishState() {
 	switch {
 	case l.waiting:
 		phase = watch.PhaseWaiting
-		retry = time.Now().Add(max(l.pausing, l.parking))
-	case l.isWaitingForKind(): // also during a retry
+		retry = time.Now().Add(l.pausing)
+	case l.m.wasMissing && isKindMissing(l.reason): // also during a retry
 		phase = watch.PhaseWaiting
 	}
 	l.r.updateStatus(func(s *watch.Status) {
@@ -89,4 +89,13 @@ func (r *Reflector) updateStatus(change func(*watch.Status)) {
 	if r.options.OnStatus != nil && (after.Phase != before.Phase || after.Reason != before.Reason || after.Synced != before.Synced) {
 		r.options.OnStatus(after)
 	}
+}
+
+// repeatsMissingKind reports whether a failure says nothing new about a missing kind, so that the earlier one remains the reason.
+func repeatsMissingKind(earlier, err *watch.Error) bool {
+	if !isKindMissing(earlier) || !isKindMissing(err) {
+		return false
+	}
+	addsCause := earlier.Err == nil && err.Err != nil
+	return !addsCause && isKindGone(earlier) == isKindGone(err)
 }

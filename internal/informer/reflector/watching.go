@@ -180,3 +180,16 @@ func (m *machine) isTimeoutExpected(now time.Time) bool {
 	}
 	return m.hasFallbackRequest(errSilent, now)
 }
+
+// isProgress reports whether an input shows that the requests work. It must be called before step.
+func (m *machine) isProgress(in input, now time.Time) bool {
+	switch in.kind {
+	case received:
+		return true
+	case pageEnded:
+		return m.phase != watch.PhaseChecking && !m.polling
+	case closed:
+		return m.watchEndIsNormal(now)
+	}
+	return false
+}

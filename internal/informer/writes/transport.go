@@ -4,13 +4,14 @@
 package writes
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net"
 	"net/http"
 	"slices"
 	"sync"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/watch"
 )
@@ -32,6 +33,8 @@ type Recorder interface {
 	// Begin is called before a request is sent. end is called after the subscribers have the write. It gets nil
 	// if the server has refused the request.
 	Begin(*Request) (end func(*Write))
+	// Writer returns the value of Write.Writer.
+	Writer() any
 }
 
 type recorderKey struct{}
@@ -125,7 +128,8 @@ func (t *transport) send(sent *http.Request) (*http.Response, error) {
 		before[s] = s.Current(request.Key)
 	}
 	var write *Write
-	if recorder, ok := ctx.Value(recorderKey{}).(Recorder); ok && len(subscribers) > 0 {
+	recorder, isRecorded := ctx.Value(recorderKey{}).(Recorder)
+	if isRecorded && len(subscribers) > 0 {
 		end := recorder.Begin(request)
 		defer func() { end(write) }()
 	}
@@ -137,6 +141,9 @@ func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	}
 	if write == nil {
 		return response, err
+	}
+	if isRecorded {
+		write.Writer = recorder.Writer()
 	}
 	for _, s := range subscribers {
 		write.noteEarlierState(before[s])
@@ -167,14 +174,19 @@ func writeOf(r *Request, sent *http.Request, response *http.Response, err error)
 	return w
 }
 
-// mayHaveBeenStored reports whether a response is a server error that leaves the result of the request open. A webhook
-// that is down fails every retry with 500, and does so before anything is stored.
+// mayHaveBeenStored reports whether a response leaves the result of the request open: it is a timeout, or a server error
+// of a proxy. Any other Status is the refusal of the API server, for example because of a webhook.
 func mayHaveBeenStored(response *http.Response) bool {
 	if response.StatusCode < http.StatusInternalServerError {
 		return false
 	}
 	body, _ := peekBody(response)
-	return !bytes.Contains(body, []byte("failed calling webhook"))
+	encoding, raw := objectIn(body)
+	var status metav1.Status
+	if unmarshal(encoding, raw, &status) != nil || status.Status != metav1.StatusFailure {
+		return true
+	}
+	return response.StatusCode == http.StatusGatewayTimeout || status.Reason == metav1.StatusReasonServerTimeout
 }
 
 // mayHaveArrived reports whether a request has failed after it may have reached the server.

@@ -19,6 +19,8 @@ import (
 type Write struct {
 	Request // its Key also has the name of a created object
 	Effect  Effect
+	// Writer is a comparable value that says who has written, or nil without a Recorder.
+	Writer any
 
 	// UID and Version are those of the object in the response, or zero. Version is an integer. If the object is
 	// Removed, it is that of any state that the response or a cache has.
@@ -46,7 +48,7 @@ type Effect uint8
 const (
 	// Unclear: the response does not show the new state. Only the server knows it.
 	Unclear Effect = iota
-	// Lost: there is no response, or a server error. The server may have carried out the request.
+	// Lost: there is no response of the API server, or a timeout. The server may have carried out the request.
 	Lost
 	// Stored: Write.Object is the new state.
 	Stored
@@ -120,6 +122,10 @@ func (w *Write) nameFromRequest(sent *http.Request) {
 // sentObject returns the object in the body of a request. It is empty if the body cannot be read.
 func sentObject(sent *http.Request) (wire.Encoding, []byte) {
 	body, _ := requestBody(sent)
+	return objectIn(body)
+}
+
+func objectIn(body []byte) (wire.Encoding, []byte) {
 	if envelope, isProtobuf := openEnvelope(body); isProtobuf {
 		return wire.Protobuf, envelope.Raw
 	}

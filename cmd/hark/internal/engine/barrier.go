@@ -64,12 +64,6 @@ func (e *Engine) barrierOf(k controller.Key) barrier {
 // errOutdated says that the object of a run is gone, unselected or left to the finalizer. Its event is on the way.
 var errOutdated = errors.New("the mailbox lacks the removal of the object")
 
-// errUnknownRelated says that a source cannot list the related objects of a run. The program would take them as absent.
-var errUnknownRelated = errors.New("the related objects are not known")
-
-// errKindMissing says that the informer has found an optional kind missing. It will also report its return.
-var errKindMissing = errors.New("the server lacks the optional type")
-
 // errKindGone says that a list of the barrier has found an optional kind missing, before the informer.
 var errKindGone = errors.New("the optional type has just been removed")
 
@@ -97,8 +91,8 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 	if e.options.OnCheck != nil {
 		defer e.options.OnCheck()()
 	}
-	if r.Unknown != nil && !e.options.Once {
-		return nil, fmt.Errorf("%s: %w", r.Kind, r.Unknown)
+	if r.NotYet != nil && !e.options.Once {
+		return nil, r.NotYet
 	}
 	b := e.barrierOf(r.Key)
 	if err := e.updateObject(ctx, b, r); err != nil {
@@ -110,7 +104,7 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 		hasName := relation.namesIn(*r.Kind, primary)
 		for _, s := range e.related[relation] {
 			objects, err := relation.relatedObjects(ctx, b, s, primary)
-			isMissing := errors.Is(err, errKindMissing)
+			isMissing := errors.Is(err, informer.ErrKindMissing)
 			if err != nil && !isMissing {
 				return nil, err
 			}
@@ -206,30 +200,17 @@ func (r Relation) relatedObjects(ctx context.Context, b barrier, s *source, prim
 }
 
 // currentObjects returns the objects of a source that belong to a primary object, sorted by key. It may
-// return errKindMissing or errKindGone.
+// return informer.ErrKindMissing or errKindGone.
 func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
 	namespace := r.namespaceOf(primary)
 	if namespace != "" && !s.selection.CoversNamespace(namespace) {
 		return nil, nil
 	}
 	end, err := s.beginRead(ctx, namespace)
-	if unreadable, ok := errors.AsType[*informer.UnreadableError](err); ok && !unreadable.IsOutside {
-		err = &informer.UnknownError{Message: err.Error(), Wait: s.informer.WaitFor(namespace)}
-	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", errUnknownRelated, s.selection.Kind(), err)
+		return nil, fmt.Errorf("the related objects are not known: %s: %w", s.selection.Kind(), err)
 	}
 	defer end()
-	switch reason := s.informer.Unavailable(namespace); {
-	case reason == nil:
-	case reason.Type == watch.ErrorNotFound:
-		return nil, errKindMissing
-	default:
-		return nil, fmt.Errorf("%w: %w", errUnknownRelated, &informer.UnknownError{Message: reason.Error(), Wait: s.informer.WaitFor(namespace)})
-	}
-	if stale := s.informer.CheckKnown(informer.Read{Key: watch.Key{Namespace: namespace}}); stale != nil {
-		return nil, fmt.Errorf("%w: %s: %w", errUnknownRelated, s.selection.Kind(), stale)
-	}
 	group := r.primaryValue(primary)
 	var all []*watch.Object
 	for _, target := range s.listTargets(namespace) {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -128,61 +129,54 @@ func (e *Engine) awaitsNamespace(k controller.Key) bool {
 
 // unlistedNamespaces returns an error for each namespace of the scope that a source lacks. With replicas it returns
 // none, because what is not done is left to the next process.
-func (e *Engine) unlistedNamespaces() []*informer.UnreadableError {
+func (e *Engine) unlistedNamespaces() (unlisted []*watch.NotYetError) {
 	if e.options.Replicas != nil {
 		return nil
 	}
 	e.adding.Lock()
 	informers := e.required
 	e.adding.Unlock()
-	var unlisted []*informer.UnreadableError
 	for _, i := range informers {
-		unlisted = append(unlisted, i.Unlisted()...)
+		for namespace, failure := range i.Unlisted() {
+			if namespace != "" { // see Synced
+				unlisted = append(unlisted, &watch.NotYetError{Reason: watch.NotSynced, Key: watch.Key{Namespace: namespace}, Failure: failure})
+			}
+		}
 	}
-	return slices.DeleteFunc(unlisted, func(err *informer.UnreadableError) bool { return err.Namespace == "" }) // see Synced
+	return unlisted
 }
 
 // isAwaited reports whether Options.Once waits for an unlisted namespace.
-func (e *Engine) isAwaited(unlisted *informer.UnreadableError) bool {
-	isForbidden := unlisted.Reason != nil && unlisted.Reason.Type == watch.ErrorForbidden
+func (e *Engine) isAwaited(unlisted *watch.NotYetError) bool {
+	isForbidden := unlisted.Failure != nil && unlisted.Failure.Type == watch.ErrorForbidden
 	return !isForbidden || e.options.WaitsForNamespaces
 }
 
 // recordUnlisted adds namespaces to the summary.
-func (e *Engine) recordUnlisted(unlisted []*informer.UnreadableError) {
+func (e *Engine) recordUnlisted(unlisted []*watch.NotYetError) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, err := range unlisted {
-		e.unlisted = append(e.unlisted, err.Namespace)
+		e.unlisted = append(e.unlisted, err.Key.Namespace)
 	}
 	slices.Sort(e.unlisted)
 	e.unlisted = slices.Compact(e.unlisted)
 }
 
-// listedInterval is the time between two checks of beginRead.
-const listedInterval = 20 * time.Millisecond
-
-// beginRead waits until a source has a namespace, and keeps it there until end is called. "" stands for all
-// namespaces of the scope. It does not wait for a list that has failed.
+// beginRead is informer.Informer.BeginRead for a namespace, or for all if that is "". It waits for a list that is running.
 func (s *source) beginRead(ctx context.Context, namespace string) (end func(), err error) {
 	for {
-		var unreadable *informer.UnreadableError
-		if namespace == "" {
-			end, unreadable = s.informer.BeginReadAll()
-		} else {
-			end, unreadable = s.informer.BeginRead(namespace)
-		}
-		if unreadable == nil {
-			return end, nil
-		}
-		if unreadable.IsOutside || unreadable.Reason != nil {
-			return nil, unreadable
-		}
-		if sleep.For(ctx, listedInterval) != nil {
-			return nil, unreadable
+		end, err := s.informer.BeginRead(ctx, informer.Read{Key: watch.Key{Namespace: namespace}})
+		notYet, ok := errors.AsType[*watch.NotYetError](err)
+		isBeingListed := ok && notYet.Reason == watch.NotSynced && notYet.Failure == nil
+		if !isBeingListed || sleep.For(ctx, listedInterval) != nil {
+			return end, err
 		}
 	}
 }
+
+// listedInterval is the time between two checks of beginRead.
+const listedInterval = 20 * time.Millisecond
 
 // listTargets returns what the barrier lists for a namespace, or for all if that is "". The
 // process may have rights only in each namespace.

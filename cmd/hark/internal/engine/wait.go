@@ -8,6 +8,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -16,8 +17,8 @@ import (
 
 // waitAtBarrier returns the error of a reconcile whose input is not known.
 func (e *Engine) waitAtBarrier(ctx context.Context, r *controller.Reconcile, reason error) error {
-	_, waitsForCache := errors.AsType[*informer.UnknownError](reason)
-	if !waitsForCache && !errors.Is(reason, errUnknownRelated) {
+	isOfCache := errors.Is(reason, watch.ErrNotSynced) || errors.Is(reason, informer.ErrOutsideSelection)
+	if !isOfCache {
 		return e.waitForServer(ctx, r, fmt.Errorf("not started: cannot check that the input has the writes of the previous run: %w", reason))
 	}
 	if e.options.Once {

@@ -103,3 +103,6 @@ type Event struct {
 
 // ErrDiscovery is wrapped by the error of a Source if the server has forbidden it to ask for an optional kind.
 var ErrDiscovery = errors.New("discovery is forbidden")
+
+// ErrKindGone is wrapped by the error of a Source if the server's discovery confirms that it lacks the kind.
+var ErrKindGone = errors.New("the server does not have the kind")

@@ -25,7 +25,7 @@
 // Leaving the scope makes a Ready part Leaving, and drops any other one at once.
 //
 // Readable means complete, not current. Whether a watch is stale, or lacks a write of this process, is no state of a
-// part. The informer checks that for each read: see Informer.CheckKnown.
+// part. The informer checks that for each read: see Informer.BeginRead.
 //
 // # Watches
 //

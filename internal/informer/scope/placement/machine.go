@@ -69,11 +69,6 @@ func (m *Machine) FailureOf(watch string) Failure { return m.watches[watch].fail
 // HasReadableParts reports whether readers get objects from a running watch.
 func (m *Machine) HasReadableParts(watch string) bool { return m.watches[watch].count(readable...) > 0 }
 
-// IsRevoked reports whether a running watch has a readable namespace that it may no longer list.
-func (m *Machine) IsRevoked(watch string) bool {
-	return watch != Shared && m.FailureOf(watch) == Forbidden && m.HasReadableParts(watch)
-}
-
 // HasStoredParts reports whether a running watch stores any object.
 func (m *Machine) HasStoredParts(watch string) bool {
 	return m.watches[watch].count(Initial, Listing, Ready, Leaving) > 0

@@ -1,0 +1,85 @@
+package controller
+
+import (
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// A kind may be cached in several forms, such as metadata and whole objects, each with a watch of its own. A reconcile
+// must not read an older state from one form than the event from another that has caused it. So for the forms that are
+// behind, that event is a pending write.
+
+// formObject is an object in the informer of one form.
+type formObject struct {
+	informer *informer.Informer
+	key      watch.Key
+}
+
+// otherFormsOf returns the sources that have the kind of s in another form.
+func (c *Controller) otherFormsOf(s *Source) []*Source {
+	var others []*Source
+	for _, other := range c.allSources() {
+		isSameKind := other.Selection.Kind().GVK.GroupKind() == s.Selection.Kind().GVK.GroupKind()
+		isOtherForm := other.Form != nil && other.Form != s.Form
+		if isSameKind && isOtherForm && other.Informer != s.Informer {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
+// expectInOtherForms notes that the next reconciles of some keys must see an event.
+func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key) {
+	leavesScope := e.Cause == watch.CauseScope && e.New == nil
+	if len(keys) == 0 || e.Object() == nil || leavesScope {
+		return
+	}
+	for _, other := range s.otherForms {
+		write := pendingWriteFor(other, e)
+		if !other.Informer.Lacks(&write) {
+			continue
+		}
+		c.mu.Lock()
+		for _, k := range keys {
+			if c.termOf(k) == nil {
+				continue
+			}
+			if c.expected[k] == nil {
+				c.expected[k] = map[formObject]informer.PendingWrite{}
+			}
+			c.expected[k][formObject{other.Informer, write.Key}] = write
+		}
+		c.mu.Unlock()
+	}
+}
+
+// pendingWriteFor returns the evidence that a source has an event of another form. Unless the source is certain to
+// select the object, no event may come, so it is enough that it shows no older state.
+func pendingWriteFor(s *Source, e informer.Event) informer.PendingWrite {
+	version := (*wire.Object)(e.Object()).Version().Number()
+	oldestCurrent := version
+	if e.FinalStateUnknown { // the version is that of a state before the deletion
+		oldestCurrent++
+	}
+	write := informer.PendingWrite{Key: e.Key.Clone(), IsShownBy: func(o *watch.Object) bool {
+		return o == nil || version == 0 || (*wire.Object)(o).Version().Number() >= oldestCurrent
+	}}
+	selected, _ := s.Selection.Selects(e.Object())
+	if selected && s.Selection.Options().FieldSelector == "" { // the form of the event may lack the fields
+		write.Version = version
+	}
+	return write
+}
+
+// awaitOtherForms makes the reads of a reconcile wait for the events that have caused it.
+func (c *Controller) awaitOtherForms(r *Reconcile) {
+	c.mu.Lock()
+	expected := c.expected[r.Key]
+	delete(c.expected, r.Key)
+	c.mu.Unlock()
+	for object, write := range expected {
+		write.Writer = r.ID
+		object.informer.AddPendingWrite(write)
+	}
+}

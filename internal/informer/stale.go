@@ -1,0 +1,70 @@
+package informer
+
+import (
+	"context"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/watch"
+)
+
+// isStale reports whether the store may be far behind the server for a key. A key without a name stands for all objects.
+//
+// A kind that the server no longer has, has no objects. So only what the store still has of it is stale.
+func (w *watcher) isStale(k watch.Key) bool {
+	switch {
+	case w.reflector.IsStale():
+		return true
+	case !w.reflector.IsKindGone():
+		return w.staleMarks.Load() > 0
+	case w.informer.options.Optional: // its readers get ErrKindMissing
+		return false
+	case k.Name != "":
+		return w.writer.GetStored(k) != nil
+	}
+	return len(w.writer.AllStored()) > 0
+}
+
+// isAllowedToBeStale reports whether Options.AllowStale applies now. It does so only when waiting has not helped.
+func (w *watcher) isAllowedToBeStale() bool {
+	cannotFollow := w.reflector.IsStale() || w.reflector.IsKindGone()
+	return cannotFollow && w.informer.options.AllowStale
+}
+
+// markStale makes the store stale until unmark is called.
+func (w *watcher) markStale() (unmark func()) {
+	w.staleMarks.Add(1)
+	return func() {
+		w.staleMarks.Add(-1)
+		w.informer.notifyChange()
+	}
+}
+
+// relist makes the store stale until a consistent list that begins after the call. Before that list it calls forget, which
+// may drop what the list will bring. forget may be nil.
+func (w *watcher) relist(forget func()) {
+	unmark := w.markStale()
+	if forget != nil {
+		forget()
+	}
+	w.informer.spawn(func(ctx context.Context) {
+		defer unmark()
+		w.awaitCurrent(ctx, w.reflector.Refresh)
+	})
+}
+
+// awaitCurrent calls the reflector's Refresh or CatchUp, and waits until the store is current. These also return for a
+// namespace that cannot be listed.
+func (w *watcher) awaitCurrent(ctx context.Context, catchUp func(context.Context) error) {
+	if catchUp(ctx) == nil {
+		_ = w.informer.await(ctx, func() bool { return !w.hasFailed() }) // the next complete list is a consistent one
+	}
+}
+
+// listAfterRestore handles a report of Options.Restores.
+func (i *Informer) listAfterRestore() {
+	for _, w := range i.parts.allWatchers() {
+		if chans.IsClosed(w.reflector.Synced()) {
+			w.relist(nil)
+		}
+	}
+}
