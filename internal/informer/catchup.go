@@ -191,3 +191,28 @@ func (w *watcher) hasFailed() bool {
 	defer w.set.mu.RUnlock()
 	return w.set.watchers[w.name] == w && w.set.machine.FailureOf(w.name) != placement.NoFailure
 }
+
+// debounce waits until no further request has come for a pause, but no longer than debounceLimit. The pause is
+// minDebounce, or debounceGaps times the longest time between two requests: on a slow server, shards move slowly.
+const (
+	minDebounce   = 300 * time.Millisecond
+	debounceGaps  = 4
+	debounceLimit = 10 * time.Second
+)
+
+func debounce(ctx context.Context, requests <-chan struct{}) {
+	ctx, cancel := context.WithTimeout(ctx, debounceLimit)
+	defer cancel()
+	pause := minDebounce
+	for {
+		last := time.Now()
+		select {
+		case <-requests:
+			pause = max(pause, debounceGaps*time.Since(last))
+		case <-time.After(pause):
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}

@@ -8,12 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/informer/reflector/restore"
-	"github.com/gocampus/hark/internal/informer/store"
-	"github.com/gocampus/hark/watch"
 )
 
 // ErrStopped is returned by an informer after Run has returned.
@@ -45,17 +42,6 @@ type Options struct {
 	// OnPanic is called for each panic of a handler, in its goroutine. The handler gets the
 	// next event all the same. See also HandlerStatus.
 	OnPanic func(*PanicError)
-}
-
-// DivisibleSource is a source that can be read one namespace at a time.
-type DivisibleSource interface {
-	protocol.Source
-	// InNamespace returns the same selection in one namespace.
-	InNamespace(namespace string) protocol.Source
-	// Empty returns a source that needs the same rights, but selects next to nothing.
-	Empty() protocol.Source
-	// Namespaced may become false, when the server confirms an optional kind.
-	Namespaced() bool
 }
 
 // Informer keeps a Store up to date and calls handlers. It is safe for concurrent use.
@@ -119,113 +105,8 @@ func New(source protocol.Source, o Options) *Informer {
 	return i
 }
 
-// CanAssume reports whether Assume can have an effect in a namespace.
-func (i *Informer) CanAssume(namespace string) bool { return len(i.parts.watchersFor(namespace)) > 0 }
-
 // Store returns the local copy of the objects.
 func (i *Informer) Store() *Store { return &i.store }
-
-// Availability says which answers the watches of an optional kind have got. There may be several watches.
-type Availability struct{ Listed, Missing, Refused bool }
-
-// Availability returns the zero value unless the kind is optional.
-func (i *Informer) Availability() (a Availability) {
-	if !i.options.Optional {
-		return a
-	}
-	for _, w := range i.parts.allWatchers() {
-		switch reason := w.unavailable.Load(); {
-		case reason == nil:
-			a.Listed = true
-		case reason.Type == watch.ErrorNotFound:
-			a.Missing = true
-		default:
-			a.Refused = true
-		}
-	}
-	return a
-}
-
-// Assume adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
-// before the watch delivers it. Assume ignores a state that is not newer than the Store, and returns false.
-// Handlers get the change from the watch.
-func (i *Informer) Assume(object *watch.Object) bool {
-	return i.assume(object.Key(), func(w *store.Writer) bool { return w.Assume((*wire.Object)(object)) })
-}
-
-// AssumeAbsence is like Assume for a key that has no object in the selection at a resourceVersion.
-func (i *Informer) AssumeAbsence(k watch.Key, version uint64) bool {
-	return i.assume(k, func(w *store.Writer) bool { return w.AssumeAbsence(k, version) })
-}
-
-// AssumeRemoval hides an object that the server has removed from the readers of the Store. version is that of any of
-// its states.
-func (i *Informer) AssumeRemoval(k watch.Key, uid string, version uint64) {
-	i.assume(k, func(w *store.Writer) bool {
-		w.AssumeRemoval(k, uid, version)
-		return true
-	})
-}
-
-// assume changes the overlay of each watcher of a key. A full overlay is replaced by a list, or with ReplaysAssumed
-// takes no more.
-func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
-	i.writing.RLock()
-	defer i.writing.RUnlock()
-	for _, w := range i.parts.watchersFor(k.Namespace) {
-		if i.options.ReplaysAssumed && w.writer.OverlayIsFull() {
-			continue
-		}
-		if add(w.writer) {
-			isNews = true
-		}
-		if !i.options.ReplaysAssumed && w.writer.OverlayIsFull() {
-			w.relist(w.writer.DropOverlay)
-		}
-	}
-	return isNews
-}
-
-// AddIndex adds an index to the Store, before or during Run. Changes wait until the existing objects are
-// indexed. It returns an error if the name is taken.
-func (i *Informer) AddIndex(name string, values IndexFunc) error {
-	i.writing.Lock()
-	defer i.writing.Unlock()
-	return i.addIndex(name, values)
-}
-
-// TryAddIndex is AddIndex for a reader, which must not wait for the index functions of others. It reports false while
-// a change is being stored.
-func (i *Informer) TryAddIndex(name string, values IndexFunc) (isAdded bool) {
-	if !i.writing.TryLock() {
-		return false
-	}
-	defer i.writing.Unlock()
-	return i.addIndex(name, values) == nil
-}
-
-func (i *Informer) addIndex(name string, values IndexFunc) error {
-	if i.indexes[name] != nil {
-		return fmt.Errorf("there is an index %q already", name)
-	}
-	for _, w := range i.parts.allWatchers() {
-		if err := w.writer.AddIndex(name, values.indexWireObject); err != nil {
-			return err
-		}
-	}
-	i.indexes[name] = values
-	return nil
-}
-
-// RemoveIndex removes an index from the Store. It ignores an unknown name.
-func (i *Informer) RemoveIndex(name string) {
-	i.writing.Lock()
-	defer i.writing.Unlock()
-	delete(i.indexes, name)
-	for _, w := range i.parts.allWatchers() {
-		w.writer.RemoveIndex(name)
-	}
-}
 
 // Run lists and watches until ctx ends. It returns nil after the last call of a handler has returned. A
 // second call returns an error, which is ErrStopped after the end of the first.
@@ -336,4 +217,39 @@ func waitError(err error) error {
 		return ErrStopped
 	}
 	return fmt.Errorf("informer: %w", err)
+}
+
+// notifyChange is called after each change of the parts, or of the status of a watch.
+func (i *Informer) notifyChange() {
+	i.waitMu.Lock()
+	defer i.waitMu.Unlock()
+	close(i.changed)
+	i.changed = make(chan struct{})
+	for r := range i.waitingReads {
+		i.endWaitIfCurrent(r)
+	}
+}
+
+// nextChange returns a channel that notifyChange closes.
+func (i *Informer) nextChange() <-chan struct{} {
+	i.waitMu.Lock()
+	defer i.waitMu.Unlock()
+	return i.changed
+}
+
+// await returns nil when a condition on the parts and watches holds. The error is the cause of ctx, or ErrStopped.
+func (i *Informer) await(ctx context.Context, holds func() bool) error {
+	for {
+		changed := i.nextChange()
+		if holds() {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-i.ended:
+			return ErrStopped
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }

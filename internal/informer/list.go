@@ -1,9 +1,149 @@
 package informer
 
 import (
+	"maps"
+	"slices"
+
+	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/scope/placement"
+	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/watch"
 )
+
+// This file stores a list: the first one, and each relist. Handlers get the difference as events.
+
+// Begin implements reflector.Sink.
+func (w *watcher) Begin(newest bool) {
+	w.step(func(m *placement.Machine) []placement.Effect {
+		w.isListing = true
+		w.endJoins(slices.Collect(maps.Keys(w.joins)))
+		w.dropReachedFloors()
+		if newest {
+			clear(w.floors)
+		}
+		effects := m.ListBegan(w.name, len(w.floors) == 0)
+		w.source = w.all
+		if m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts() {
+			w.source = w.set.divisibleSource().Empty()
+		}
+		w.begin(newest)
+		return effects
+	})
+}
+
+func (w *watcher) begin(newest bool) {
+	if newest {
+		w.listsBegun.Add(1)
+	}
+	w.isConsistent = newest
+	w.hasReturned = false
+	w.hasOlder = false
+	w.deferred.beginList(w.writer.Version())
+	w.writer.BeginList(newest)
+}
+
+// Put implements reflector.Sink.
+func (w *watcher) Put(object *wire.Object) (stale bool) {
+	w.informer.writing.RLock()
+	defer w.informer.writing.RUnlock()
+	return w.stateOf(object.Key().Namespace).IsStored() && w.put(object)
+}
+
+func (w *watcher) put(object *wire.Object) (stale bool) {
+	if w.writer.IsRemoved(object) {
+		w.hasReturned = true
+	}
+	plan := w.writer.Prepare(object, true)
+	isDeferred := plan.Outcome == store.Stored && w.deferred.deferIfStale(plan.Old, plan.New)
+	switch {
+	case isDeferred:
+		w.hasOlder = w.hasOlder || plan.Old != nil
+	case plan.Outcome == store.Stored && w.defersChanges():
+		w.deferred.add(plan.New)
+	default:
+		w.storeAndNotify(plan, w.listCause())
+	}
+	return w.hasReturned || w.hasOlder
+}
+
+func (w *watcher) defersChanges() bool { return w.synced && w.informer.options.DefersRelist }
+
+// listCause returns the cause of changes in a list.
+func (w *watcher) listCause() watch.Cause {
+	if w.synced && w.unavailable.Load() == nil {
+		return watch.CauseRelist
+	}
+	return watch.CauseInitial
+}
+
+// Commit implements reflector.Sink.
+func (w *watcher) Commit(version wire.Version, keep bool) {
+	if w.set.hasLostNamespaces() {
+		w.set.step(w.set.followScope)
+	}
+	w.commit(version, keep)
+	w.step(func(m *placement.Machine) []placement.Effect {
+		w.isListing = false
+		w.reached = version.Number()
+		w.isRetired.Store(false)
+		return m.ListEnded(w.name)
+	})
+}
+
+func (w *watcher) commit(version wire.Version, keep bool) {
+	wentBack := w.hasReturned || w.hasOlder || version.Older(w.writer.Version())
+	if restores := w.informer.options.Restores; restores != nil && w.isConsistent && wentBack {
+		restores.Report()
+	}
+	w.informer.writing.RLock()
+	defer w.informer.writing.RUnlock()
+	cause := w.listCause()
+	w.writer.AnnounceVersion(version)
+	deferred := w.deferred.endList()
+	for _, k := range w.writer.Unlisted() {
+		if !keep && deferred[k] == nil {
+			w.deleteUnlisted(k, version, cause)
+		}
+	}
+	for _, object := range deferred {
+		w.storeAndNotify(w.writer.Prepare(object, true), cause)
+	}
+	assumed := w.writer.ShowsUndelivered() // no event may follow for these
+	w.writer.EndList(version)
+	w.writer.Advance(version)
+	w.replayWithdrawn()
+	wasUnavailable := w.unavailable.Swap(nil) != nil
+	w.synced = true
+	if assumed || wasUnavailable || w.hasReturned { // reads have changed without an event
+		w.informer.mu.Lock()
+		w.informer.markMissedChanges()
+		w.informer.mu.Unlock()
+	}
+	if w.isConsistent {
+		w.listsEnded.Store(w.listsBegun.Load())
+	}
+}
+
+func (w *watcher) deleteUnlisted(k watch.Key, version wire.Version, cause watch.Cause) {
+	i := w.informer
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	old := w.writer.Delete(k)
+	w.notify(delta.Change{Key: k, Old: old, Cause: cause}, version)
+}
+
+// suspend handles a list that has found an optional kind unavailable. It is called in a step.
+func (w *watcher) suspend(reason *watch.Error) {
+	before := w.unavailable.Swap(reason)
+	isNews := before == nil || before.Type != reason.Type
+	w.writer.DropOverlay() // nobody reads it, and the next list is consistent
+	w.listsEnded.Store(w.listsBegun.Load())
+	if isNews && w.synced {
+		w.informer.markMissedChanges()
+	}
+	w.synced = true
+}
 
 // deferredItems has the objects of the running list that are older than the store: the store has a newer
 // version, or has deleted the object. Either the list is old, or the store is wrong because the

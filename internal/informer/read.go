@@ -192,38 +192,3 @@ func (i *Informer) endWaitIfCurrent(r Read) {
 		delete(i.waitingReads, r)
 	}
 }
-
-// notifyChange is called after each change of the parts, or of the status of a watch.
-func (i *Informer) notifyChange() {
-	i.waitMu.Lock()
-	defer i.waitMu.Unlock()
-	close(i.changed)
-	i.changed = make(chan struct{})
-	for r := range i.waitingReads {
-		i.endWaitIfCurrent(r)
-	}
-}
-
-// nextChange returns a channel that notifyChange closes.
-func (i *Informer) nextChange() <-chan struct{} {
-	i.waitMu.Lock()
-	defer i.waitMu.Unlock()
-	return i.changed
-}
-
-// await returns nil when a condition on the parts and watches holds. The error is the cause of ctx, or ErrStopped.
-func (i *Informer) await(ctx context.Context, holds func() bool) error {
-	for {
-		changed := i.nextChange()
-		if holds() {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-i.ended:
-			return ErrStopped
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}

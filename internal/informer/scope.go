@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -139,4 +141,79 @@ func (s *NamespaceSet) has(name string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.isKnown && s.names[name]
+}
+
+// Changes collects the names of namespaces or parts that have changed. It is safe for concurrent use.
+type Changes struct {
+	ready chan struct{}
+
+	mu    sync.Mutex
+	names map[string]bool
+}
+
+// NewChanges returns an empty collection.
+func NewChanges() *Changes { return &Changes{ready: make(chan struct{}, 1), names: map[string]bool{}} }
+
+// Ready has a value after a change.
+func (c *Changes) Ready() <-chan struct{} { return c.ready }
+
+// Take returns the names that have changed since the last call, sorted.
+func (c *Changes) Take() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	names := slices.Sorted(maps.Keys(c.names))
+	c.names = map[string]bool{}
+	return names
+}
+
+// add signals Ready, also without a name.
+func (c *Changes) add(names ...string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, name := range names {
+		c.names[name] = true
+	}
+	chans.TrySignal(c.ready)
+}
+
+// listeners passes names on to some Changes. It is safe for concurrent use.
+type listeners struct {
+	mu     sync.Mutex
+	counts map[*Changes]int // the calls of add without one of remove
+}
+
+func (s *listeners) add(l *Changes) (remove func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.counts == nil {
+		s.counts = map[*Changes]int{}
+	}
+	s.counts[l]++
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.counts[l]--
+		if s.counts[l] == 0 {
+			delete(s.counts, l)
+		}
+	}
+}
+
+func (s *listeners) announce(names ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for l := range s.counts {
+		l.add(names...)
+	}
+}
+
+// DivisibleSource is a source that can be read one namespace at a time.
+type DivisibleSource interface {
+	protocol.Source
+	// InNamespace returns the same selection in one namespace.
+	InNamespace(namespace string) protocol.Source
+	// Empty returns a source that needs the same rights, but selects next to nothing.
+	Empty() protocol.Source
+	// Namespaced may become false, when the server confirms an optional kind.
+	Namespaced() bool
 }

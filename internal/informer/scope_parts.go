@@ -423,3 +423,7 @@ func (s *partSet) keepVisible(w *watcher, objects []*wire.Object) []*wire.Object
 	}
 	return slices.DeleteFunc(objects, func(o *wire.Object) bool { return s.watcherOf(s.partOf(o.Key().Namespace)) != w })
 }
+
+func (i *Informer) isVisible(k watch.Key) bool {
+	return i.parts.machine.Part(i.parts.partOf(k.Namespace)).State.IsVisible()
+}

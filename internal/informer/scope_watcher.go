@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
@@ -17,47 +16,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/watch"
 )
-
-// watcher is one Reflector with its Store. An informer has just one, unless its Scope needs a watch for each namespace.
-// As the reflector's Sink, it stores each change and passes it on to the handlers.
-type watcher struct {
-	informer  *Informer
-	reflector *reflector.Reflector
-	store     *store.Store
-	writer    *store.Writer // of store
-
-	// Lists: see list.go. Only the reflector's goroutine changes these fields.
-	deferred deferredItems
-	synced   bool // it has had one list
-	// listsBegun counts the consistent lists. listsEnded is the number of the last one that was complete, or has found
-	// an optional kind unavailable.
-	listsBegun, listsEnded atomic.Uint64
-	// These describe the running list. hasReturned: it has an object that this process has removed. hasOlder: it has an
-	// older version of a stored object.
-	isConsistent, hasReturned, hasOlder bool
-	// unavailable is why an optional kind cannot be listed. It is set from suspend until the end of the next list.
-	unavailable atomic.Pointer[watch.Error]
-	// staleMarks counts the calls of markStale that have not been undone. Any goroutine may change it.
-	staleMarks atomic.Int32
-
-	// The scope: see scope_watcher.go.
-	set  *partSet
-	name string // its namespace, or placement.Shared
-	// all is the source of all its objects. source is what the reflector reads, and only its goroutine uses it. It
-	// selects nothing while the watcher has no part, so a process without shards receives no objects.
-	all, source protocol.Source
-	// isRetired is set when other watchers get its namespaces from now on: it has stopped, or is the forbidden shared one.
-	isRetired atomic.Bool
-	// These fields change in partSet.step, or in the reflector's goroutine while that shares Informer.writing.
-	ctx          context.Context // nil before start
-	cancel       context.CancelFunc
-	isStopped    bool
-	isListing    bool              // from Begin until Commit
-	reached      uint64            // the version up to which the watcher has got every change, or 0
-	joins        map[string]*join  // of each part that is Joining
-	floors       map[string]uint64 // by namespace: see setFloor
-	listRequests chan struct{}     // nil before the first requestList
-}
 
 const (
 	// maxPartBackoff limits the pause after a failure in one namespace, so that a Role that comes late is noticed soon.
@@ -151,75 +109,6 @@ func (w *watcher) List(ctx context.Context, o protocol.ListOptions) (protocol.Li
 // Watch implements protocol.Source.
 func (w *watcher) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	return w.source.Watch(ctx, o)
-}
-
-// Begin implements reflector.Sink.
-func (w *watcher) Begin(newest bool) {
-	w.step(func(m *placement.Machine) []placement.Effect {
-		w.isListing = true
-		w.endJoins(slices.Collect(maps.Keys(w.joins)))
-		w.dropReachedFloors()
-		if newest {
-			clear(w.floors)
-		}
-		effects := m.ListBegan(w.name, len(w.floors) == 0)
-		w.source = w.all
-		if m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts() {
-			w.source = w.set.divisibleSource().Empty()
-		}
-		w.begin(newest)
-		return effects
-	})
-}
-
-// Put implements reflector.Sink.
-func (w *watcher) Put(object *wire.Object) (stale bool) {
-	w.informer.writing.RLock()
-	defer w.informer.writing.RUnlock()
-	return w.stateOf(object.Key().Namespace).IsStored() && w.put(object)
-}
-
-// Apply implements reflector.Sink.
-func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
-	w.informer.writing.RLock()
-	defer w.informer.writing.RUnlock()
-	if !w.isListing {
-		w.reached = max(w.reached, object.Version().Number())
-	}
-	namespace := object.Key().Namespace
-	switch state := w.stateOf(namespace); {
-	case state.IsStored():
-		return w.apply(t, object)
-	case state == placement.Joining:
-		w.joins[namespace].keep(t, object)
-	}
-	return true
-}
-
-// Commit implements reflector.Sink.
-func (w *watcher) Commit(version wire.Version, keep bool) {
-	if w.set.hasLostNamespaces() {
-		w.set.step(w.set.followScope)
-	}
-	w.commit(version, keep)
-	w.step(func(m *placement.Machine) []placement.Effect {
-		w.isListing = false
-		w.reached = version.Number()
-		w.isRetired.Store(false)
-		return m.ListEnded(w.name)
-	})
-}
-
-// Advance implements reflector.Sink.
-func (w *watcher) Advance(version wire.Version) {
-	w.informer.writing.RLock()
-	defer w.informer.writing.RUnlock()
-	w.reached = max(w.reached, version.Number())
-	w.writer.Advance(version)
-	if w.writer.NoteProgress(time.Now()) {
-		w.relist(nil)
-	}
-	w.replayWithdrawn()
 }
 
 // handleUnavailable handles a list that is forbidden, a failed first list of a namespace, and an optional kind that is

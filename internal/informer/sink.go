@@ -1,50 +1,75 @@
 package informer
 
 import (
+	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/informer/scope/placement"
 	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/watch"
 )
 
-func (w *watcher) begin(newest bool) {
-	if newest {
-		w.listsBegun.Add(1)
-	}
-	w.isConsistent = newest
-	w.hasReturned = false
-	w.hasOlder = false
-	w.deferred.beginList(w.writer.Version())
-	w.writer.BeginList(newest)
+// watcher is one Reflector with its Store. An informer has just one, unless its Scope needs a watch for each namespace.
+// As the reflector's Sink, it stores each change and passes it on to the handlers.
+type watcher struct {
+	informer  *Informer
+	reflector *reflector.Reflector
+	store     *store.Store
+	writer    *store.Writer // of store
+
+	// Lists: see list.go. Only the reflector's goroutine changes these fields.
+	deferred deferredItems
+	synced   bool // it has had one list
+	// listsBegun counts the consistent lists. listsEnded is the number of the last one that was complete, or has found
+	// an optional kind unavailable.
+	listsBegun, listsEnded atomic.Uint64
+	// These describe the running list. hasReturned: it has an object that this process has removed. hasOlder: it has an
+	// older version of a stored object.
+	isConsistent, hasReturned, hasOlder bool
+	// unavailable is why an optional kind cannot be listed. It is set from suspend until the end of the next list.
+	unavailable atomic.Pointer[watch.Error]
+	// staleMarks counts the calls of markStale that have not been undone. Any goroutine may change it.
+	staleMarks atomic.Int32
+
+	// The scope: see scope_watcher.go.
+	set  *partSet
+	name string // its namespace, or placement.Shared
+	// all is the source of all its objects. source is what the reflector reads, and only its goroutine uses it. It
+	// selects nothing while the watcher has no part, so a process without shards receives no objects.
+	all, source protocol.Source
+	// isRetired is set when other watchers get its namespaces from now on: it has stopped, or is the forbidden shared one.
+	isRetired atomic.Bool
+	// These fields change in partSet.step, or in the reflector's goroutine while that shares Informer.writing.
+	ctx          context.Context // nil before start
+	cancel       context.CancelFunc
+	isStopped    bool
+	isListing    bool              // from Begin until Commit
+	reached      uint64            // the version up to which the watcher has got every change, or 0
+	joins        map[string]*join  // of each part that is Joining
+	floors       map[string]uint64 // by namespace: see setFloor
+	listRequests chan struct{}     // nil before the first requestList
 }
 
-func (w *watcher) put(object *wire.Object) (stale bool) {
-	if w.writer.IsRemoved(object) {
-		w.hasReturned = true
+// Apply implements reflector.Sink.
+func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
+	w.informer.writing.RLock()
+	defer w.informer.writing.RUnlock()
+	if !w.isListing {
+		w.reached = max(w.reached, object.Version().Number())
 	}
-	plan := w.writer.Prepare(object, true)
-	isDeferred := plan.Outcome == store.Stored && w.deferred.deferIfStale(plan.Old, plan.New)
-	switch {
-	case isDeferred:
-		w.hasOlder = w.hasOlder || plan.Old != nil
-	case plan.Outcome == store.Stored && w.defersChanges():
-		w.deferred.add(plan.New)
-	default:
-		w.storeAndNotify(plan, w.listCause())
+	namespace := object.Key().Namespace
+	switch state := w.stateOf(namespace); {
+	case state.IsStored():
+		return w.apply(t, object)
+	case state == placement.Joining:
+		w.joins[namespace].keep(t, object)
 	}
-	return w.hasReturned || w.hasOlder
-}
-
-func (w *watcher) defersChanges() bool { return w.synced && w.informer.options.DefersRelist }
-
-// listCause returns the cause of changes in a list.
-func (w *watcher) listCause() watch.Cause {
-	if w.synced && w.unavailable.Load() == nil {
-		return watch.CauseRelist
-	}
-	return watch.CauseInitial
+	return true
 }
 
 func (w *watcher) apply(t watch.EventType, object *wire.Object) (follows bool) {
@@ -88,74 +113,25 @@ func (w *watcher) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	w.notify(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause}, plan.New.Version())
 }
 
-// applyDelete handles a DELETED event. It ignores an event for an earlier object of the same key.
-func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
-	i := w.informer
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	w.deferred.recordDeletion(final)
-	current := w.writer.GetStored(final.Key())
-	if current == nil || current.UID() != final.UID() && final.Version().Older(current.Version()) {
-		return false
-	}
-	w.writer.AnnounceVersion(final.Version())
-	w.writer.Delete(current.Key())
-	w.notify(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch}, final.Version())
-	return current.UID() == final.UID()
+// notify passes a change with a version to the handlers, after the assumed states that it skips. The caller holds
+// Informer.mu.
+func (w *watcher) notify(change delta.Change, version wire.Version) {
+	w.informer.notifyHandlers(w.replaySkipped(change, version))
 }
 
-func (w *watcher) commit(version wire.Version, keep bool) {
-	wentBack := w.hasReturned || w.hasOlder || version.Older(w.writer.Version())
-	if restores := w.informer.options.Restores; restores != nil && w.isConsistent && wentBack {
-		restores.Report()
-	}
-	w.informer.writing.RLock()
-	defer w.informer.writing.RUnlock()
-	cause := w.listCause()
-	w.writer.AnnounceVersion(version)
-	deferred := w.deferred.endList()
-	for _, k := range w.writer.Unlisted() {
-		if !keep && deferred[k] == nil {
-			w.deleteUnlisted(k, version, cause)
-		}
-	}
-	for _, object := range deferred {
-		w.storeAndNotify(w.writer.Prepare(object, true), cause)
-	}
-	assumed := w.writer.ShowsUndelivered() // no event may follow for these
-	w.writer.EndList(version)
-	w.writer.Advance(version)
-	w.replayWithdrawn()
-	wasUnavailable := w.unavailable.Swap(nil) != nil
-	w.synced = true
-	if assumed || wasUnavailable || w.hasReturned { // reads have changed without an event
-		w.informer.mu.Lock()
-		w.informer.markMissedChanges()
-		w.informer.mu.Unlock()
-	}
-	if w.isConsistent {
-		w.listsEnded.Store(w.listsBegun.Load())
+// notifyHandlers is like pushChange, but ignores a part that is not visible yet. The caller also holds writing.
+func (i *Informer) notifyHandlers(change delta.Change) {
+	if i.isVisible(change.Key) {
+		i.pushChange(change)
 	}
 }
 
-// suspend handles a list that has found an optional kind unavailable. It is called in a step.
-func (w *watcher) suspend(reason *watch.Error) {
-	before := w.unavailable.Swap(reason)
-	isNews := before == nil || before.Type != reason.Type
-	w.writer.DropOverlay() // nobody reads it, and the next list is consistent
-	w.listsEnded.Store(w.listsBegun.Load())
-	if isNews && w.synced {
-		w.informer.markMissedChanges()
+// pushChange adds a change for each handler.
+func (i *Informer) pushChange(change delta.Change) {
+	change.Received = time.Now()
+	for _, h := range i.handlers {
+		h.fifo.Push(change)
 	}
-	w.synced = true
-}
-
-func (w *watcher) deleteUnlisted(k watch.Key, version wire.Version, cause watch.Cause) {
-	i := w.informer
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	old := w.writer.Delete(k)
-	w.notify(delta.Change{Key: k, Old: old, Cause: cause}, version)
 }
 
 // Flush implements reflector.Sink. It wakes the handlers once for all changes that have arrived together.
@@ -173,6 +149,34 @@ func (i *Informer) wakeHandlers() {
 	}
 }
 
+// applyDelete handles a DELETED event. It ignores an event for an earlier object of the same key.
+func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
+	i := w.informer
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	w.deferred.recordDeletion(final)
+	current := w.writer.GetStored(final.Key())
+	if current == nil || current.UID() != final.UID() && final.Version().Older(current.Version()) {
+		return false
+	}
+	w.writer.AnnounceVersion(final.Version())
+	w.writer.Delete(current.Key())
+	w.notify(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch}, final.Version())
+	return current.UID() == final.UID()
+}
+
+// Advance implements reflector.Sink.
+func (w *watcher) Advance(version wire.Version) {
+	w.informer.writing.RLock()
+	defer w.informer.writing.RUnlock()
+	w.reached = max(w.reached, version.Number())
+	w.writer.Advance(version)
+	if w.writer.NoteProgress(time.Now()) {
+		w.relist(nil)
+	}
+	w.replayWithdrawn()
+}
+
 // markMissedChanges has the handlers' OnMissedChanges called.
 func (i *Informer) markMissedChanges() {
 	for _, h := range i.handlers {
@@ -180,24 +184,5 @@ func (i *Informer) markMissedChanges() {
 			h.fifo.MarkMissedChanges()
 			h.fifo.Wake()
 		}
-	}
-}
-
-// notifyHandlers is like pushChange, but ignores a part that is not visible yet. The caller also holds writing.
-func (i *Informer) notifyHandlers(change delta.Change) {
-	if i.isVisible(change.Key) {
-		i.pushChange(change)
-	}
-}
-
-func (i *Informer) isVisible(k watch.Key) bool {
-	return i.parts.machine.Part(i.parts.partOf(k.Namespace)).State.IsVisible()
-}
-
-// pushChange adds a change for each handler.
-func (i *Informer) pushChange(change delta.Change) {
-	change.Received = time.Now()
-	for _, h := range i.handlers {
-		h.fifo.Push(change)
 	}
 }

@@ -114,3 +114,24 @@ func addCounts(a, b watch.Counts) watch.Counts {
 	a.Timeouts += b.Timeouts
 	return a
 }
+
+// Availability says which answers the watches of an optional kind have got. There may be several watches.
+type Availability struct{ Listed, Missing, Refused bool }
+
+// Availability returns the zero value unless the kind is optional.
+func (i *Informer) Availability() (a Availability) {
+	if !i.options.Optional {
+		return a
+	}
+	for _, w := range i.parts.allWatchers() {
+		switch reason := w.unavailable.Load(); {
+		case reason == nil:
+			a.Listed = true
+		case reason.Type == watch.ErrorNotFound:
+			a.Missing = true
+		default:
+			a.Refused = true
+		}
+	}
+	return a
+}

@@ -1,6 +1,7 @@
 package informer
 
 import (
+	"fmt"
 	"iter"
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
@@ -152,4 +153,45 @@ func (s *Store) allStored() []*wire.Object {
 // GetStored returns the state of a key that handlers know, or nil.
 func (s *Store) GetStored(k watch.Key) *wire.Object {
 	return s.lookUp(k, func(w *watcher) *wire.Object { return w.writer.GetStored(k) })
+}
+
+// AddIndex adds an index to the Store, before or during Run. Changes wait until the existing objects are
+// indexed. It returns an error if the name is taken.
+func (i *Informer) AddIndex(name string, values IndexFunc) error {
+	i.writing.Lock()
+	defer i.writing.Unlock()
+	return i.addIndex(name, values)
+}
+
+// TryAddIndex is AddIndex for a reader, which must not wait for the index functions of others. It reports false while
+// a change is being stored.
+func (i *Informer) TryAddIndex(name string, values IndexFunc) (isAdded bool) {
+	if !i.writing.TryLock() {
+		return false
+	}
+	defer i.writing.Unlock()
+	return i.addIndex(name, values) == nil
+}
+
+func (i *Informer) addIndex(name string, values IndexFunc) error {
+	if i.indexes[name] != nil {
+		return fmt.Errorf("there is an index %q already", name)
+	}
+	for _, w := range i.parts.allWatchers() {
+		if err := w.writer.AddIndex(name, values.indexWireObject); err != nil {
+			return err
+		}
+	}
+	i.indexes[name] = values
+	return nil
+}
+
+// RemoveIndex removes an index from the Store. It ignores an unknown name.
+func (i *Informer) RemoveIndex(name string) {
+	i.writing.Lock()
+	defer i.writing.Unlock()
+	delete(i.indexes, name)
+	for _, w := range i.parts.allWatchers() {
+		w.writer.RemoveIndex(name)
+	}
 }

@@ -8,12 +8,6 @@ import (
 
 // Readers see the states of Informer.Assume before the handlers do. This file handles those that the watch never delivers.
 
-// notify passes a change with a version to the handlers, after the assumed states that it skips. The caller holds
-// Informer.mu.
-func (w *watcher) notify(change delta.Change, version wire.Version) {
-	w.informer.notifyHandlers(w.replaySkipped(change, version))
-}
-
 // replaySkipped passes on the assumed states that a change skips, and returns the change from the last of them.
 func (w *watcher) replaySkipped(change delta.Change, version wire.Version) delta.Change {
 	if w.informer.options.ReplaysAssumed {

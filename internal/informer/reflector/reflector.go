@@ -3,13 +3,13 @@ package reflector
 import (
 	"context"
 	"errors"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -71,16 +71,6 @@ func (r *Reflector) Run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-func (r *Reflector) markStarted() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.status.Phase != watch.PhaseIdle {
-		panic("reflector: Run called twice")
-	}
-	r.status.Phase = watch.PhaseWaiting
-	r.status.Since = time.Now()
-}
-
 // loop is the state of Run's goroutine.
 type loop struct {
 	r *Reflector
@@ -121,10 +111,23 @@ func (l *loop) nextInput(ctx context.Context) input {
 	}
 }
 
-func (l *loop) waitForPause(ctx context.Context) input {
-	_ = sleep.For(ctx, l.pausing) // Run checks ctx
-	l.waiting = false
-	return input{kind: waitedLong}
+func (l *loop) nextEvent() input {
+	read := l.stream.Next
+	awaitsRecovery := l.endFailure != nil || l.reason != nil && !l.m.relistPending()
+	if awaitsRecovery && l.m.phase == watch.PhaseWatching {
+		read = l.readEventAfterFailure
+	}
+	event, err := read()
+	switch {
+	case err == io.EOF:
+		return input{kind: closed}
+	case err != nil:
+		return l.inputForError(err)
+	case !isWellFormed(&event):
+		return input{kind: unreadable, err: errNoObject}
+	}
+	l.event = event
+	return input{kind: received, event: &l.event, stale: l.stale}
 }
 
 // step runs the machine and carries out its effects.
@@ -163,76 +166,6 @@ func (l *loop) step(ctx context.Context, in input) {
 		}
 		l.publishState()
 	}
-}
-
-// publishCounts publishes the numbers that every event changes.
-func (l *loop) publishCounts() {
-	r := l.r
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.resume = l.m.resume
-	r.status.Failures = l.m.failures
-	r.status.LastEvent = l.last
-	r.status.Counts = l.counts
-}
-
-// clearFailure clears the reason. While a list is due, its cause remains the reason.
-func (l *loop) clearFailure() {
-	if !l.m.relistPending() {
-		l.reason = nil
-		l.relistReason = nil
-	} else if l.relistReason != nil {
-		l.reason = l.relistReason
-	}
-}
-
-// recordInput counts the input, and reports a failure before the machine reacts.
-func (l *loop) recordInput(in input, now time.Time) {
-	switch {
-	case in.kind == unreadable:
-		l.counts.BadObjects++
-		l.relistReason = in.err
-		l.reason = in.err
-		if l.r.options.OnBadObject != nil {
-			l.r.sink.Flush()
-			l.r.options.OnBadObject(in.err)
-		}
-	case in.kind == timedOut && l.m.phase == watch.PhaseWatching && l.m.listDue(now): // the list is due
-	case in.kind == timedOut:
-		l.counts.Timeouts++
-		if !l.m.isTimeoutExpected(now) {
-			l.reportFailure(errSilent)
-		}
-	case in.kind == failed:
-		l.reportRequestFailure(in.err, now)
-	case in.kind != received:
-	case in.event.Type == protocol.EventError:
-		l.reportRequestFailure(in.event.Err, now)
-	case in.event.Type == protocol.EventBookmark:
-		l.last = now
-		l.counts.Bookmarks++
-	default:
-		l.last = now
-		l.counts.Events++
-	}
-}
-
-// reportRequestFailure reports the failure of a request, unless another one takes its place.
-func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
-	if !l.m.hasFallbackRequest(err, now) {
-		l.reportFailure(err)
-	}
-}
-
-// reportFailure reports a failure.
-func (l *loop) reportFailure(err *watch.Error) {
-	l.r.sink.Flush()
-	l.faulted = true
-	l.noteFailure(err)
-	if !repeatsMissingKind(l.reason, err) {
-		l.reason = err
-	}
-	l.publishState()
 }
 
 // performEffect carries out one effect. quiet is true for effects that every event has.
@@ -290,13 +223,4 @@ func (l *loop) applyEvent(e *protocol.Event) {
 		return
 	}
 	l.contradicts = !l.r.sink.Apply(e.Type, (*wire.Object)(e.Object)) && l.m.phase == watch.PhaseWatching
-}
-
-func (l *loop) synced() bool {
-	select {
-	case <-l.r.synced:
-		return true
-	default:
-		return false
-	}
 }

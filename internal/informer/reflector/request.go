@@ -9,6 +9,7 @@ import (
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -45,25 +46,6 @@ func (l *loop) nextItem() input {
 			return l.inputForError(err)
 		}
 	}
-}
-
-func (l *loop) nextEvent() input {
-	read := l.stream.Next
-	awaitsRecovery := l.endFailure != nil || l.reason != nil && !l.m.relistPending()
-	if awaitsRecovery && l.m.phase == watch.PhaseWatching {
-		read = l.readEventAfterFailure
-	}
-	event, err := read()
-	switch {
-	case err == io.EOF:
-		return input{kind: closed}
-	case err != nil:
-		return l.inputForError(err)
-	case !isWellFormed(&event):
-		return input{kind: unreadable, err: errNoObject}
-	}
-	l.event = event
-	return input{kind: received, event: &l.event, stale: l.stale}
 }
 
 // readEventAfterFailure reads the next event after a failure. A watch that stays open
@@ -226,4 +208,10 @@ func (d *watchdog) hasExpired() bool {
 func (d *watchdog) stop(cause error) {
 	d.timer.Stop()
 	d.cancel(cause)
+}
+
+func (l *loop) waitForPause(ctx context.Context) input {
+	_ = sleep.For(ctx, l.pausing) // Run checks ctx
+	l.waiting = false
+	return input{kind: waitedLong}
 }

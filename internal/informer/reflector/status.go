@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -98,4 +99,93 @@ func repeatsMissingKind(earlier, err *watch.Error) bool {
 	}
 	addsCause := earlier.Err == nil && err.Err != nil
 	return !addsCause && isKindGone(earlier) == isKindGone(err)
+}
+
+func (r *Reflector) markStarted() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.status.Phase != watch.PhaseIdle {
+		panic("reflector: Run called twice")
+	}
+	r.status.Phase = watch.PhaseWaiting
+	r.status.Since = time.Now()
+}
+
+// publishCounts publishes the numbers that every event changes.
+func (l *loop) publishCounts() {
+	r := l.r
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.resume = l.m.resume
+	r.status.Failures = l.m.failures
+	r.status.LastEvent = l.last
+	r.status.Counts = l.counts
+}
+
+// clearFailure clears the reason. While a list is due, its cause remains the reason.
+func (l *loop) clearFailure() {
+	if !l.m.relistPending() {
+		l.reason = nil
+		l.relistReason = nil
+	} else if l.relistReason != nil {
+		l.reason = l.relistReason
+	}
+}
+
+// recordInput counts the input, and reports a failure before the machine reacts.
+func (l *loop) recordInput(in input, now time.Time) {
+	switch {
+	case in.kind == unreadable:
+		l.counts.BadObjects++
+		l.relistReason = in.err
+		l.reason = in.err
+		if l.r.options.OnBadObject != nil {
+			l.r.sink.Flush()
+			l.r.options.OnBadObject(in.err)
+		}
+	case in.kind == timedOut && l.m.phase == watch.PhaseWatching && l.m.listDue(now): // the list is due
+	case in.kind == timedOut:
+		l.counts.Timeouts++
+		if !l.m.isTimeoutExpected(now) {
+			l.reportFailure(errSilent)
+		}
+	case in.kind == failed:
+		l.reportRequestFailure(in.err, now)
+	case in.kind != received:
+	case in.event.Type == protocol.EventError:
+		l.reportRequestFailure(in.event.Err, now)
+	case in.event.Type == protocol.EventBookmark:
+		l.last = now
+		l.counts.Bookmarks++
+	default:
+		l.last = now
+		l.counts.Events++
+	}
+}
+
+// reportRequestFailure reports the failure of a request, unless another one takes its place.
+func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
+	if !l.m.hasFallbackRequest(err, now) {
+		l.reportFailure(err)
+	}
+}
+
+// reportFailure reports a failure.
+func (l *loop) reportFailure(err *watch.Error) {
+	l.r.sink.Flush()
+	l.faulted = true
+	l.noteFailure(err)
+	if !repeatsMissingKind(l.reason, err) {
+		l.reason = err
+	}
+	l.publishState()
+}
+
+func (l *loop) synced() bool {
+	select {
+	case <-l.r.synced:
+		return true
+	default:
+		return false
+	}
 }

@@ -1,0 +1,52 @@
+package informer
+
+import (
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/store"
+	"github.com/gocampus/hark/watch"
+)
+
+// This file shows the writes of the process to readers before the watch delivers them.
+
+// Assume adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
+// before the watch delivers it. Assume ignores a state that is not newer than the Store, and returns false.
+// Handlers get the change from the watch.
+func (i *Informer) Assume(object *watch.Object) bool {
+	return i.assume(object.Key(), func(w *store.Writer) bool { return w.Assume((*wire.Object)(object)) })
+}
+
+// AssumeAbsence is like Assume for a key that has no object in the selection at a resourceVersion.
+func (i *Informer) AssumeAbsence(k watch.Key, version uint64) bool {
+	return i.assume(k, func(w *store.Writer) bool { return w.AssumeAbsence(k, version) })
+}
+
+// AssumeRemoval hides an object that the server has removed from the readers of the Store. version is that of any of
+// its states.
+func (i *Informer) AssumeRemoval(k watch.Key, uid string, version uint64) {
+	i.assume(k, func(w *store.Writer) bool {
+		w.AssumeRemoval(k, uid, version)
+		return true
+	})
+}
+
+// assume changes the overlay of each watcher of a key. A full overlay is replaced by a list, or with ReplaysAssumed
+// takes no more.
+func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
+	i.writing.RLock()
+	defer i.writing.RUnlock()
+	for _, w := range i.parts.watchersFor(k.Namespace) {
+		if i.options.ReplaysAssumed && w.writer.OverlayIsFull() {
+			continue
+		}
+		if add(w.writer) {
+			isNews = true
+		}
+		if !i.options.ReplaysAssumed && w.writer.OverlayIsFull() {
+			w.relist(w.writer.DropOverlay)
+		}
+	}
+	return isNews
+}
+
+// CanAssume reports whether Assume can have an effect in a namespace.
+func (i *Informer) CanAssume(namespace string) bool { return len(i.parts.watchersFor(namespace)) > 0 }
