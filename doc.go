@@ -13,7 +13,7 @@
 // Hark keeps objects as the bytes that the server sent, and decodes an object when it is read.
 // An event takes this path:
 //
-//	Watch → Reflector → Store → handlers → work queue → workers
+//	Watch → Reflector → Store → DeltaFIFO → handlers → work queue → workers
 //
 // Start with docs/tutorial.md, and see docs/troubleshooting.md if something does not work. docs/guarantees.md lists what
 // Hark promises, and the tests that check it. docs/scale.md describes how several processes share the work.

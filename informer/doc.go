@@ -9,10 +9,18 @@
 // All users of one kind and selection share one list, one watch and one store. A hark.Controller is such
 // a user too: see hark.CacheOptions.Factory.
 //
+// # The path of an update
+//
+//	Watch → Reflector → Store → DeltaFIFO → handler → queue → worker
+//
+// Reflector.Run reads an event from the watch and calls Apply, which changes the Store and pushes the change into the
+// DeltaFIFO of each handler. The handler's goroutine pops it and calls your function, which adds a key to the queue.
+// [github.com/gocampus/hark/internal/informer] lists these calls with their files.
+//
 // # Events
 //
-// Each handler has its own queue and goroutine, so a slow handler delays no other. A handler gets every change of the
-// store, in order. Several changes are merged into one event only if its queue is full: see Handler.MaxPending. The
+// Each handler has its own DeltaFIFO and goroutine, so a slow handler delays no other. A handler gets every change of the
+// store, in order. Several changes are merged into one event only if that is full: see Handler.MaxPending. The
 // handler always gets the newest state.
 //
 // An object that was deleted and created again, with another UID, gives a deletion and an addition,

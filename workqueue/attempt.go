@@ -3,8 +3,6 @@ package workqueue
 import (
 	"context"
 	"errors"
-	"fmt"
-	"runtime/debug"
 	"time"
 
 	"github.com/gocampus/hark/internal/outcome"
@@ -71,35 +69,6 @@ func (o Outcome) String() string {
 // MarshalText implements encoding.TextMarshaler. It never fails.
 func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
-// runAttempt calls the function for one item, and then finishAttempt, also after a panic.
-func (p *Pool[T]) runAttempt(runs context.Context, item T, worker string) {
-	r := p.queue.newAttempt(item)
-	r.Err = errGoexit
-	if !p.beginAttempt(item, worker, r.Started) {
-		return
-	}
-	ctx, cancel := runs, context.CancelFunc(func() {})
-	if p.options.Timeout > 0 {
-		ctx, cancel = context.WithTimeoutCause(runs, p.options.Timeout, p.timeout)
-	}
-	defer func() {
-		if value := recover(); value != nil {
-			r.Err = &PanicError{Value: value, Stack: debug.Stack()}
-		}
-		drained := errors.Is(context.Cause(ctx), ErrDrainTimeout)
-		cancel()
-		p.finishAttempt(&r, drained)
-	}()
-	r.Result, r.Err = p.fn(context.WithValue(ctx, attemptKey{}, r), item)
-	if r.Err == nil {
-		return
-	}
-	if cause := context.Cause(ctx); errors.Is(cause, ErrTimeout) && !errors.Is(r.Err, ErrTimeout) {
-		r.Err = fmt.Errorf("%w: %w", cause, r.Err)
-	}
-	_ = r.Err.Error() // if Err holds a nil pointer, this panics here and not in a log call
-}
-
 type attemptKey struct{}
 
 // AttemptOf returns the beginning of the run that a Pool has made ctx for: Item, Class, Lane, Waited, Started,
@@ -121,21 +90,6 @@ func (p *Pool[T]) beginAttempt(item T, worker string, started time.Time) bool {
 		p.again[item] = true
 	}
 	return hasBegun
-}
-
-// finishAttempt decides whether the item runs again. It changes the queue before it calls
-// Done, because after Done another worker may have the item.
-func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
-	r.Duration = time.Since(r.Started)
-	p.queue.conclude(r, judge(r.Result, r.Err, drained), p.options.MaxTries)
-	if again := p.recordAttempt(r, drained); again {
-		p.queue.Add(r.Item)
-	}
-	p.logAttempt(r)
-	if p.options.OnEnd != nil {
-		p.options.OnEnd(*r)
-	}
-	p.queue.Done(r.Item)
 }
 
 // logAttempt logs a run that has ended with an error.

@@ -92,7 +92,8 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 	defer interrupt(nil)
 	var workers sync.WaitGroup
 	for i := range p.options.Workers {
-		workers.Go(func() { p.runWorker(ctx, runs, fmt.Sprintf("%p/%d", p, i), &workers) })
+		w := worker[T]{pool: p, name: fmt.Sprintf("%p/%d", p, i), group: &workers}
+		workers.Go(func() { w.run(ctx, runs) })
 	}
 	ended := make(chan struct{})
 	go func() {
@@ -145,26 +146,6 @@ func (p *Pool[T]) endRun() error {
 		return nil
 	}
 	return &DrainError[T]{Left: slices.Concat(p.interrupted, running), Stuck: running}
-}
-
-// runWorker runs items until ctx ends or the queue is shut down. The contexts of the runs
-// come from runs.
-func (p *Pool[T]) runWorker(ctx, runs context.Context, name string, workers *sync.WaitGroup) {
-	ended := false
-	defer func() {
-		if !ended { // a run has called runtime.Goexit, which ends this goroutine
-			workers.Go(func() { p.runWorker(ctx, runs, name, workers) })
-		}
-	}()
-	labelled := stuck.LabelWorker(runs, name)
-	for {
-		item, err := p.queue.GetContext(ctx)
-		if err != nil {
-			ended = true
-			return
-		}
-		p.runAttempt(labelled, item, name)
-	}
 }
 
 // Parked returns the last run of each parked item, the oldest first.

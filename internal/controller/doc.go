@@ -26,7 +26,7 @@
 //	         its retry. Of the parked keys without an object, all but the newest 1,000 become idle.
 //	deferred due while the gate of its term is closed: see Term.deferred. It is queued if the term opens again.
 //
-// A change that the key's own reconcile has made does not end its backoff: see Options.AuthorOf.
+// A change that a reconcile has made to its own object does not end its backoff: see Options.AuthorOf.
 //
 // A key without a term is idle, because the next term queues every key. So the end of a term makes its keys idle.
 // Only at a stop do they keep their states, for the last status. A key whose namespace is not in the stores becomes idle
@@ -58,7 +58,8 @@
 // # Files
 //
 // controller.go has the life cycle, source.go, requeueall.go, scope.go and waits.go make keys dirty, term.go and finish.go open and
-// close the gate, and reconcile.go runs one key. readiness.go tells the Elector whether this process should
+// close the gate, reconcile.go runs one key, and forms.go keeps its reads as new as its events.
+// readiness.go tells the Elector whether this process should
 // have Leases. observers.go, loops.go, fights.go, secrets.go and status.go only report. The controller decides nothing by them.
 //
 // Controller.mu guards the terms. Under it the controller takes only the locks of its queue, its pool, its

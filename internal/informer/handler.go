@@ -36,7 +36,7 @@ type HandlerOptions struct {
 	Resync time.Duration
 }
 
-// Handler is a registered handler. Its methods are safe for concurrent use, also from within
+// Handler calls a function for the events in its DeltaFIFO. Its methods are safe for concurrent use, also from within
 // the handler.
 type Handler struct {
 	informer *Informer
@@ -107,7 +107,7 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error
 	return h, nil
 }
 
-// run calls the handler for the events in its queue, until ctx ends or the handler is closed. If
+// run calls the handler for the events in its FIFO, until ctx ends or the handler is closed. If
 // the handler ends the goroutine by runtime.Goexit, as t.FailNow does, run starts another one.
 func (h *Handler) run(ctx context.Context) {
 	returned := false
@@ -118,20 +118,15 @@ func (h *Handler) run(ctx context.Context) {
 	}()
 	for {
 		event, err := h.fifo.Pop(ctx)
-		switch {
-		case err != nil:
+		if err != nil {
 			returned = true
 			return
-		case event.Type == "": // a mark
-			if event.Overflow && h.options.OnMissedChanges != nil && h.beginCall() {
-				h.options.OnMissedChanges()
-				h.endCall()
-			}
-			if event.Reached != nil {
-				close(event.Reached)
-			}
-		default:
+		}
+		switch event.Type {
+		case watch.EventAdded, watch.EventModified, watch.EventDeleted:
 			h.callHandler(ctx, event)
+		case delta.Mark:
+			h.handleMark(event)
 		}
 	}
 }
@@ -161,6 +156,18 @@ func (h *Handler) callHandler(ctx context.Context, change delta.Event) {
 	h.delivered.Add(1)
 	h.handle(event)
 	value = nil
+}
+
+// handleMark reports missed changes, and tells a caller of Flush or Synced that the handler has come this far.
+func (h *Handler) handleMark(mark delta.Event) {
+	mustReport := mark.Overflow && h.options.OnMissedChanges != nil
+	if mustReport && h.beginCall() {
+		h.options.OnMissedChanges()
+		h.endCall()
+	}
+	if mark.Reached != nil {
+		close(mark.Reached)
+	}
 }
 
 // beginCall starts a call unless the handler is closed.

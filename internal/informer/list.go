@@ -69,6 +69,16 @@ func (w *watcher) put(object *wire.Object) (stale bool) {
 
 func (w *watcher) defersChanges() bool { return w.synced && w.informer.options.DefersRelist }
 
+// leavesToList reports whether a list must decide about an event that is older than the Store: the running list, or else a
+// new one. An unknown object may have been deleted since.
+func (w *watcher) leavesToList(plan store.Plan) bool {
+	if w.deferred.listing {
+		return w.deferred.deferIfStale(plan.Old, plan.New)
+	}
+	isOldAndUnknown := plan.Old == nil && plan.New.Version().Older(w.writer.Version())
+	return isOldAndUnknown && !w.writer.HasFixedVersion(plan.New)
+}
+
 // listCause returns the cause of changes in a list.
 func (w *watcher) listCause() watch.Cause {
 	if w.synced && w.unavailable.Load() == nil {

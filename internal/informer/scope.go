@@ -15,7 +15,11 @@ import (
 // Scope says which namespaces an informer has. The zero value has all that its source selects. Scopes are comparable.
 //
 // A scope consists of parts, which enter and leave as a whole. With Namespaces, each namespace is a part. With Shards
-// alone, each shard is one. Otherwise, and for a kind without namespaces, there is just one part.
+// alone, each shard is one. Otherwise, and for a kind without namespaces, there is just one part. Package placement
+// decides which watcher stores each part.
+//
+// A part that enters is listed, and handlers get its objects as Added events with watch.CauseScope. A part that leaves stays
+// readable while it is pinned. Then handlers get Deleted events with that cause, which are no deletions.
 type Scope struct {
 	// Namespaces limits the scope to a set. It may be nil.
 	Namespaces *NamespaceSet

@@ -55,7 +55,7 @@ type watcher struct {
 	listRequests chan struct{}     // nil before the first requestList
 }
 
-// Apply implements reflector.Sink.
+// Apply implements reflector.Sink. It gets each event of the watch. follows is false if the event contradicts the Store.
 func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()
@@ -64,7 +64,7 @@ func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 	}
 	namespace := object.Key().Namespace
 	switch state := w.stateOf(namespace); {
-	case state.IsStored():
+	case state.IsStored(): // always, unless the informer has a Scope
 		return w.apply(t, object)
 	case state == placement.Joining:
 		w.joins[namespace].keep(t, object)
@@ -86,22 +86,22 @@ func (w *watcher) apply(t watch.EventType, object *wire.Object) (follows bool) {
 	return true
 }
 
-// applyAddOrUpdate handles an ADDED or MODIFIED event. If the object is unknown and older than the store,
-// it may have been deleted. Then a list decides.
+// applyAddOrUpdate handles an ADDED or MODIFIED event.
 func (w *watcher) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
-	plan := w.writer.Prepare(object, w.deferred.listing && w.deferred.has(object.Key()))
+	plan := w.writer.Prepare(object, w.deferred.has(object.Key())) // compares versions, and computes the indexes
 	switch {
 	case plan.Outcome != store.Stored:
-	case w.deferred.listing && w.deferred.deferIfStale(plan.Old, plan.New):
-		return true
-	case !w.deferred.listing && plan.Old == nil && object.Version().Older(w.writer.Version()) && !w.writer.HasFixedVersion(object):
-		plan.Outcome = store.Stale
+		return false
+	case w.leavesToList(plan):
+		return w.deferred.listing
 	}
 	w.storeAndNotify(plan, watch.CauseWatch)
-	return plan.Outcome == store.Stored && (t == watch.EventAdded) == (plan.Old == nil)
+	isNew := plan.Old == nil
+	return isNew == (t == watch.EventAdded)
 }
 
-// storeAndNotify carries out a plan and passes the change to the handlers.
+// storeAndNotify puts an object into the Store, and its change into the DeltaFIFOs. Both happen under one lock, so a
+// handler that is added meanwhile gets the change exactly once.
 func (w *watcher) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	if plan.Outcome != store.Stored {
 		return
@@ -119,14 +119,14 @@ func (w *watcher) notify(change delta.Change, version wire.Version) {
 	w.informer.notifyHandlers(w.replaySkipped(change, version))
 }
 
-// notifyHandlers is like pushChange, but ignores a part that is not visible yet. The caller also holds writing.
+// notifyHandlers pushes a change, unless its namespace is still entering the Scope. The caller holds writing and mu.
 func (i *Informer) notifyHandlers(change delta.Change) {
 	if i.isVisible(change.Key) {
 		i.pushChange(change)
 	}
 }
 
-// pushChange adds a change for each handler.
+// pushChange adds a change to the DeltaFIFO of each handler. The caller holds mu.
 func (i *Informer) pushChange(change delta.Change) {
 	change.Received = time.Now()
 	for _, h := range i.handlers {
@@ -142,7 +142,7 @@ func (w *watcher) Flush() {
 	w.informer.wakeHandlers()
 }
 
-// wakeHandlers delivers the changes that wait. The caller holds mu, as for the functions below.
+// wakeHandlers delivers the changes that wait. The caller holds mu.
 func (i *Informer) wakeHandlers() {
 	for _, h := range i.handlers {
 		h.fifo.Wake()
@@ -177,7 +177,7 @@ func (w *watcher) Advance(version wire.Version) {
 	w.replayWithdrawn()
 }
 
-// markMissedChanges has the handlers' OnMissedChanges called.
+// markMissedChanges has the handlers' OnMissedChanges called. The caller holds mu.
 func (i *Informer) markMissedChanges() {
 	for _, h := range i.handlers {
 		if h.options.OnMissedChanges != nil {

@@ -16,8 +16,8 @@ type Store struct {
 	namespace string // the argument of ForNamespace
 }
 
-// ForNamespace returns a Store that may lack the objects of other namespaces. It is faster if each has its own watch. ""
-// stands for all.
+// ForNamespace reads only the watch that serves a namespace. That watch may serve others too, so the caller must still
+// filter. "" stands for all.
 func (s *Store) ForNamespace(namespace string) Store { return Store{s.informer, namespace} }
 
 // Term selects the objects that an index has under any of some values.

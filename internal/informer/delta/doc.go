@@ -1,4 +1,4 @@
-// Package delta has the queue of events between a store and one handler.
+// Package delta has the DeltaFIFO: the events that wait between a store and one handler.
 //
 // Each change has the state before and after it. An entry of the queue keeps the
 // state that the handler saw last and the newest one. At the queue's bound a change

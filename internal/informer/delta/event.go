@@ -7,7 +7,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Event is an event for a handler: see informer.Event. Its Type is "" for a mark.
+// Event is an event for a handler: see informer.Event.
 type Event struct {
 	Type              watch.EventType
 	Key               watch.Key
@@ -21,6 +21,9 @@ type Event struct {
 	Reached  chan<- struct{} // the argument of FIFO.Mark, or nil
 	Overflow bool            // changes were merged since the last mark
 }
+
+// Mark is the Type of an Event that is no change of an object, but a position in the FIFO.
+const Mark watch.EventType = "MARK"
 
 // Change is a change of one key in a store.
 type Change struct {

@@ -176,7 +176,7 @@ func (p *eventList) pop() (Event, bool) {
 		return Event{}, false
 	case e.mark:
 		p.unlink(e)
-		mark := Event{Reached: e.reached, Overflow: p.overflow}
+		mark := Event{Type: Mark, Reached: e.reached, Overflow: p.overflow}
 		p.overflow = false
 		return mark, true
 	default:

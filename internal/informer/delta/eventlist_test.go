@@ -59,7 +59,7 @@ func drain(p *eventList) []string {
 	for e, ok := p.pop(); ok; e, ok = p.pop() {
 		if e.Reached != nil {
 			got = append(got, "mark")
-		} else if e.Type != "" {
+		} else if e.Type != Mark {
 			got = append(got, describe(e))
 		}
 	}
@@ -142,7 +142,7 @@ func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 	}
 	events, merged, last := 0, 0, ""
 	for e, ok := p.pop(); ok; e, ok = p.pop() {
-		if e.Type != "" {
+		if e.Type != Mark {
 			events, merged, last = events+1, merged+e.Merged, watchtest.Text(e.New)
 		}
 	}
@@ -338,7 +338,7 @@ func (h *history) popAll() {
 // pop takes one event and reports whether there was any.
 func (h *history) pop() bool {
 	e, ok := h.p.pop()
-	if e.Type != "" {
+	if e.Type != Mark {
 		h.apply(e)
 	}
 	return ok

@@ -10,7 +10,7 @@ import (
 // ErrClosed is returned by Pop once the queue was closed.
 var ErrClosed = errors.New("delta: queue is closed")
 
-// FIFO has the events that wait for one handler. It is safe for concurrent use, but only one
+// FIFO is the DeltaFIFO: it has the events that wait for one handler. It is safe for concurrent use, but only one
 // goroutine may call Pop.
 type FIFO struct {
 	wake chan struct{} // wakes Pop
@@ -40,7 +40,7 @@ func (f *FIFO) Push(c Change) {
 	}
 }
 
-// Mark adds a mark: an event without a Type, which Pop returns after all earlier events. It does not
+// Mark adds a mark: an event of the type Mark, which Pop returns after all earlier events. It does not
 // wake Pop.
 func (f *FIFO) Mark(reached chan<- struct{}) {
 	f.mu.Lock()

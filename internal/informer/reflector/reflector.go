@@ -111,6 +111,7 @@ func (l *loop) nextInput(ctx context.Context) input {
 	}
 }
 
+// nextEvent waits for the next event of the watch.
 func (l *loop) nextEvent() input {
 	read := l.stream.Next
 	awaitsRecovery := l.endFailure != nil || l.reason != nil && !l.m.relistPending()
@@ -130,7 +131,8 @@ func (l *loop) nextEvent() input {
 	return input{kind: received, event: &l.event, stale: l.stale}
 }
 
-// step runs the machine and carries out its effects.
+// step asks the machine what an input means, and carries out its effects. For an ordinary event these are apply and
+// advance. The rest keeps the status.
 func (l *loop) step(ctx context.Context, in input) {
 	now := time.Now()
 	l.faulted = false
@@ -218,9 +220,14 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 
 // applyEvent passes an event to the sink. An ADDED event of a streaming list is a list item.
 func (l *loop) applyEvent(e *protocol.Event) {
-	if l.m.phase == watch.PhaseStreaming && e.Type == watch.EventAdded {
-		l.stale = l.r.sink.Put((*wire.Object)(e.Object)) || l.stale
+	object := (*wire.Object)(e.Object)
+	isListItem := l.m.phase == watch.PhaseStreaming && e.Type == watch.EventAdded
+	if !isListItem {
+		follows := l.r.sink.Apply(e.Type, object)
+		l.contradicts = !follows && l.m.phase == watch.PhaseWatching
 		return
 	}
-	l.contradicts = !l.r.sink.Apply(e.Type, (*wire.Object)(e.Object)) && l.m.phase == watch.PhaseWatching
+	if isStale := l.r.sink.Put(object); isStale {
+		l.stale = true
+	}
 }

@@ -8,6 +8,53 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// handleEvent handles an event of a watch.
+func (m *machine) handleEvent(in input, now time.Time, out *effects) {
+	e := in.event
+	m.replaying = m.replaying && e.Type == watch.EventAdded
+	switch {
+	case e.Type == protocol.EventError:
+		m.handleFailure(e.Err, now, out)
+	case m.phase == watch.PhaseStreaming:
+		m.handleInitialEvent(in, now, out)
+	case e.Type == protocol.EventBookmark:
+		m.bookmarks = true
+		m.noBookmarks = false
+		if version := wire.ParseVersion(e.ResourceVersion); version.Older(m.resume) {
+			m.handleInconsistentEvent(now, out)
+		} else {
+			m.recordProgress(version, now, out)
+		}
+	default:
+		m.handleChange(e, now, out)
+	}
+}
+
+// handleChange handles an event with an object. The sink checks it: see contradicted.
+func (m *machine) handleChange(e *protocol.Event, now time.Time, out *effects) {
+	object := (*wire.Object)(e.Object)
+	m.size.record(e.Type, object)
+	if !m.resume.Older(object.Version()) {
+		m.mayHaveDiverged = true
+	}
+	out.add(effect{kind: apply})
+	m.recordProgress(object.Version(), now, out)
+}
+
+// recordProgress records that the watch has delivered something, up to a version. A lower version is
+// ignored.
+func (m *machine) recordProgress(version wire.Version, now time.Time, out *effects) {
+	m.progress = true
+	m.silence = 0
+	m.wasUnreachable = false
+	m.resetFailures()
+	m.extendDeadline(now, m.tuning.idle)
+	if !m.listHadNoVersion() && version != (wire.Version{}) && version.Number() >= m.resume.Number() {
+		m.resume = version
+		out.add(effect{kind: advance, version: version})
+	}
+}
+
 func (m *machine) openWatch(now time.Time, out *effects) {
 	m.timeout = m.tuning.watchTimeout()
 	if m.listHadNoVersion() || m.relists > 2 {
@@ -72,53 +119,6 @@ func (m *machine) skipVersionCheck(now time.Time, out *effects) {
 		return
 	}
 	m.openWatch(now, out)
-}
-
-// handleEvent handles an event of a watch.
-func (m *machine) handleEvent(in input, now time.Time, out *effects) {
-	e := in.event
-	m.replaying = m.replaying && e.Type == watch.EventAdded
-	switch {
-	case e.Type == protocol.EventError:
-		m.handleFailure(e.Err, now, out)
-	case m.phase == watch.PhaseStreaming:
-		m.handleInitialEvent(in, now, out)
-	case e.Type == protocol.EventBookmark:
-		m.bookmarks = true
-		m.noBookmarks = false
-		if version := wire.ParseVersion(e.ResourceVersion); version.Older(m.resume) {
-			m.handleInconsistentEvent(now, out)
-		} else {
-			m.recordProgress(version, now, out)
-		}
-	default:
-		m.handleChange(e, now, out)
-	}
-}
-
-// handleChange handles an event with an object. The sink checks it: see contradicted.
-func (m *machine) handleChange(e *protocol.Event, now time.Time, out *effects) {
-	object := (*wire.Object)(e.Object)
-	m.size.record(e.Type, object)
-	if !m.resume.Older(object.Version()) {
-		m.mayHaveDiverged = true
-	}
-	out.add(effect{kind: apply})
-	m.recordProgress(object.Version(), now, out)
-}
-
-// recordProgress records that the watch has delivered something, up to a version. A lower version is
-// ignored.
-func (m *machine) recordProgress(version wire.Version, now time.Time, out *effects) {
-	m.progress = true
-	m.silence = 0
-	m.wasUnreachable = false
-	m.resetFailures()
-	m.extendDeadline(now, m.tuning.idle)
-	if !m.listHadNoVersion() && version != (wire.Version{}) && version.Number() >= m.resume.Number() {
-		m.resume = version
-		out.add(effect{kind: advance, version: version})
-	}
 }
 
 // handleWatchEnd handles the regular end of a watch.
