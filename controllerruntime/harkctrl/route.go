@@ -47,17 +47,18 @@ func (c *harkCache) informerFor(ctx context.Context, example client.Object, name
 
 // GetIndexer implements toolscache.SharedIndexInformer.
 func (i *cachedInformer) GetIndexer() toolscache.Indexer {
-	return routingIndexer{i.SharedIndexInformer.GetIndexer(), i.Informer}
+	return routingIndexer{i.SharedIndexInformer.GetIndexer(), i}
 }
 
 type routingIndexer struct {
 	toolscache.Indexer
-	informer *dropin.SharedIndexInformer
+	informer *cachedInformer
 }
 
 func (x routingIndexer) GetByKey(key string) (item any, exists bool, err error) {
 	if strings.HasSuffix(key, routeName) {
-		return nil, false, routeError{x.informer}
+		x.informer.hasReaders.Store(true)
+		return nil, false, routeError{x.informer.SharedIndexInformer}
 	}
 	return x.Indexer.GetByKey(key)
 }
@@ -129,5 +130,6 @@ func (i *cachedInformer) AddIndexers(indexers toolscache.Indexers) error {
 		_, err := report(i.SharedIndexInformer)
 		return err
 	}
+	i.hasReaders.Store(true)
 	return i.SharedIndexInformer.AddIndexers(indexers)
 }
