@@ -43,6 +43,9 @@ func (c comparison) allowance() (requests int, took time.Duration) {
 	return requests, took + time.Duration(requests)*roundTrip
 }
 
+// jitter returns the small requests by which two runs of one side can differ, because the pauses after a 403 are random.
+func (c comparison) jitter() int { return c.peer.forbidden / 3 }
+
 func newFigure[N int | time.Duration](name string, hark, peer, allowed N) figure {
 	return figure{name: name, hark: float64(hark), peer: float64(peer), limit: tolerance*float64(peer) + float64(allowed)}
 }
@@ -65,12 +68,12 @@ func (c comparison) time() figure {
 
 func (c comparison) requests() figure {
 	allowed, _ := c.allowance()
-	return newFigure("requests", c.hark.requests(), c.peer.requests(), allowed)
+	return newFigure("requests", c.hark.requests(), c.peer.requests(), allowed+c.jitter())
 }
 
 func (c comparison) bytes() figure {
 	allowed, _ := c.allowance()
-	return newFigure("bytes", c.hark.bytes, c.peer.bytes, allowed*smallRequestBytes)
+	return newFigure("bytes", c.hark.bytes, c.peer.bytes, (allowed+c.jitter())*smallRequestBytes)
 }
 
 // load returns the greatest share of a limit that Hark has used.

@@ -13,6 +13,9 @@ import (
 // ownFailure begins the text of each error that a reconciler has met by itself, and not by a read of Hark's cache.
 const ownFailure = "the reconciler has failed"
 
+// stopSequence is what controller-runtime's manager logs whenever a leader stops, with any cache.
+const stopSequence = `after stop sequence was engaged" side=hark err="leader election lost"`
+
 // harkWarning matches a record of slog.TextHandler that is a warning by Hark. logr has no level for warnings, so
 // all that harkctrl and its informers log by default counts. Records of controller-runtime have other loggers.
 var harkWarning = regexp.MustCompile(`level=(WARN|ERROR) .* side=hark\b| logger=harkctrl\b| logger=\S*cache .*informer=`)
@@ -26,6 +29,7 @@ type warningLog struct {
 	messages []string
 	// refusalLogged is set by the first warning that names the 429. That one is true.
 	refusalLogged bool
+	faultyKind    string // of the scenario
 }
 
 var warnings warningLog
@@ -44,8 +48,14 @@ func (l *warningLog) Write(record []byte) (int, error) {
 	if !harkWarning.MatchString(line) || strings.Contains(line, ownFailure) {
 		return len(record), nil
 	}
+	if strings.Contains(line, stopSequence) {
+		return len(record), nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.faultyKind != "" && strings.Contains(line, l.faultyKind) {
+		return len(record), nil
+	}
 	if !l.refusalLogged && strings.Contains(line, flaky.ThrottleMessage) {
 		l.refusalLogged = true
 		return len(record), nil
@@ -54,12 +64,18 @@ func (l *warningLog) Write(record []byte) (int, error) {
 	return len(record), nil
 }
 
-// take returns the messages of the false warnings, and empties the log.
-func (l *warningLog) take() []string {
+// reset empties the log for the next run.
+func (l *warningLog) reset(faultyKind string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	messages := l.messages
 	l.messages = nil
 	l.refusalLogged = false
-	return messages
+	l.faultyKind = faultyKind
+}
+
+// all returns the messages of the false warnings.
+func (l *warningLog) all() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.messages
 }

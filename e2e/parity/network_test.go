@@ -37,6 +37,8 @@ type traffic struct {
 	// object is gone: evictions.
 	unversioned int
 	refused     bool
+	// forbidden counts the responses with 403.
+	forbidden int
 }
 
 func (t traffic) requests() int {
@@ -65,7 +67,7 @@ func newNetwork(r refusal) *network {
 }
 
 func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-	if n.isFirstDiscovery(r) {
+	if isForElection(r) || n.isFirstDiscovery(r) {
 		return next.RoundTrip(r)
 	}
 	time.Sleep(roundTrip/2 + n.skew())
@@ -76,6 +78,19 @@ func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Resp
 	}
 	flaky.OnRead(response, n.countBytes)
 	return response, nil
+}
+
+// isForElection reports whether a request belongs to leader election. These are free, because their number would hide all others.
+func isForElection(r *http.Request) bool {
+	class := classOf(r)
+	return strings.HasSuffix(class, " leases") || class == "POST events"
+}
+
+// allowDiscovery is called for each replica.
+func (n *network) allowDiscovery() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.discovered = false
 }
 
 // skew returns a few nanoseconds, and more for each request. Without it, requests and late events would arrive at
@@ -104,6 +119,11 @@ func (n *network) send(next http.RoundTripper, r *http.Request) (*http.Response,
 		return flaky.Throttle(r), nil
 	}
 	response, err := next.RoundTrip(r)
+	if err == nil && response.StatusCode == http.StatusForbidden {
+		n.mu.Lock()
+		n.traffic.forbidden++
+		n.mu.Unlock()
+	}
 	if err != nil || r.Method == http.MethodGet {
 		return response, err
 	}

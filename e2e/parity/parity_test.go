@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -27,7 +28,7 @@ var (
 var scenarios = []*scenario{
 	&schedule, &renewal, &polling,
 	&rollout, &stepsWithErrors, &statusSteps, &requeueSteps, &oneKey,
-	&drain, &drainBesideTenant, &autoscaler, &pruning,
+	&drain, &drainBesideTenant, &autoscaler, &pruning, &metadataPatches,
 	&errorInStatus, &errorInStatusUnfiltered, &sharedSecret,
 	&missingChildren, &appliedChildren, &surplusChildren, &finalizer,
 }
@@ -45,6 +46,7 @@ var rows []row
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.FromSlogHandler(warnings.handler()))
 	klog.SetLogger(logr.Discard())
+	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1] // the first logs; the other mixes real and virtual time
 	code := m.Run()
 	if passed := printRows(); passed < len(rows) {
 		code = 1
@@ -97,7 +99,7 @@ func compareUnder(t *testing.T, s *scenario, name string, base condition) {
 	late.lateWatch = true
 	addRows(s, name+", late watch", compareSides(t, s, late))
 
-	worst := make([]comparison, len(s.sides()))
+	worst := make([]comparison, len(harkSides))
 	for _, r := range refusals(undisturbed) {
 		refusing := base
 		refusing.refusal = r
@@ -127,7 +129,7 @@ func compareSides(t *testing.T, s *scenario, c condition) []comparison {
 		t.Fatal("the scenario is wrong: it records no time")
 	}
 	var comparisons []comparison
-	for _, on := range s.sides() {
+	for _, on := range harkSides {
 		comparisons = append(comparisons, comparison{hark: runOn(on), peer: peerOutcome, refusal: c.refusal})
 	}
 	return comparisons
@@ -155,7 +157,7 @@ func refusals(undisturbed []comparison) []refusal {
 
 func addRows(s *scenario, condition string, comparisons []comparison) {
 	for i, c := range comparisons {
-		rows = append(rows, row{scenario: s.name, side: s.sides()[i].name, condition: condition, comparison: c})
+		rows = append(rows, row{scenario: s.name, side: harkSides[i].name, condition: condition, comparison: c})
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 
 	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -20,6 +22,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // side is one way to run a reconciler. On all sides the reconciler writes through a client of controller-runtime,
@@ -38,18 +41,11 @@ var (
 	}
 )
 
-func (s *scenario) sides() []side {
-	if s.isOnlyForAdapter {
-		return harkSides[:len(harkSides)-1]
-	}
-	return harkSides
-}
-
 // workers is the default of hark.Controller. The managers get as many.
 const workers = 2
 
 func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-	manager, err := ctrl.NewManager(config, managerOptions())
+	manager, err := ctrl.NewManager(config, managerOptions(s))
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +55,7 @@ func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, 
 // adapterWith has the setup of the peer, and the wrapper. All warnings of its manager count as Hark's, also controller-runtime's own.
 func adapterWith(o controller.Options) func(*rest.Config, *scenario) (func(context.Context) error, error) {
 	return func(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-		options := managerOptions()
+		options := managerOptions(s)
 		options.Logger = logr.FromSlogHandler(harkLogger().Handler())
 		manager, err := harkctrl.NewManager(config, options)
 		if err != nil {
@@ -71,7 +67,7 @@ func adapterWith(o controller.Options) func(*rest.Config, *scenario) (func(conte
 
 // buildWithUnseenWrites is like the adapter, but its client is not made from the manager's configuration.
 func buildWithUnseenWrites(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-	manager, err := harkctrl.NewManager(config, managerOptions())
+	manager, err := harkctrl.NewManager(config, managerOptions(s))
 	if err != nil {
 		return nil, err
 	}
@@ -90,11 +86,18 @@ func setUpWrapped(manager ctrl.Manager, options controller.Options, c client.Cli
 	return newBuilder(manager, options, c, s).WatchesRawSource(wrapper.Source()).Complete(wrapper.Reconciler())
 }
 
-func managerOptions() ctrl.Options {
+const leaseName = "parity"
+
+func managerOptions(s *scenario) ctrl.Options {
 	return ctrl.Options{
 		Scheme:         scheme,
 		Metrics:        metricsserver.Options{BindAddress: "0"},
 		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return newMapper(), nil },
+
+		LeaderElection:                s.hasStandby,
+		LeaderElectionID:              leaseName,
+		LeaderElectionNamespace:       metav1.NamespaceDefault,
+		LeaderElectionReleaseOnCancel: true,
 	}
 }
 
@@ -102,6 +105,9 @@ func managerOptions() ctrl.Options {
 func newBuilder(manager ctrl.Manager, options controller.Options, c client.Client, s *scenario) *builder.Builder {
 	options.MaxConcurrentReconciles = workers
 	options.SkipNameValidation = new(true)
+	if s.hasStandby {
+		warmCache(manager, s)
+	}
 	b := ctrl.NewControllerManagedBy(manager).WithOptions(options)
 	if s.ignoresStatus {
 		b.For(&Task{}, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
@@ -116,6 +122,15 @@ func newBuilder(manager ctrl.Manager, options controller.Options, c client.Clien
 		}
 	}
 	return b
+}
+
+// warmCache makes a standby fill its cache, as Hark's does. Otherwise it could not take over while a kind is forbidden.
+// The option EnableWarmup would stop the virtual clock, because it waits under a mutex.
+func warmCache(manager ctrl.Manager, s *scenario) {
+	for _, w := range append([]watch{{object: &Task{}}}, s.watches...) {
+		_, err := manager.GetCache().GetInformer(context.Background(), w.object)
+		utilruntime.Must(err)
+	}
 }
 
 func reconcilerOf(c client.Client, s *scenario) reconcile.Func {
@@ -153,7 +168,14 @@ func buildController(config *rest.Config, s *scenario) (func(context.Context) er
 	for _, w := range s.watches {
 		options.Watches = append(options.Watches, w.hark)
 	}
-	manager := hark.NewManager(kubeClient, hark.ManagerOptions{Logger: harkLogger()})
+	var elector *replicas.Elector
+	if s.hasStandby {
+		elector, err = replicas.New(kubeClient, replicas.Options{Namespace: metav1.NamespaceDefault, Name: leaseName})
+		if err != nil {
+			return nil, err
+		}
+	}
+	manager := hark.NewManager(kubeClient, hark.ManagerOptions{Replicas: elector, Logger: harkLogger()})
 	hark.New(manager, options)
 	return manager.Run, nil
 }

@@ -52,9 +52,8 @@ var rollout = scenario{
 // stepsWithErrors creates one child in each reconcile, and then fails because it is not ready. The event of that child
 // must end the backoff.
 var stepsWithErrors = scenario{
-	name:             "steps-with-errors",
-	watches:          []watch{owns[corev1.Pod]()},
-	isOnlyForAdapter: true, // hark.Controller keeps the backoff after each write of its own
+	name:    "steps-with-errors",
+	watches: []watch{owns[corev1.Pod]()},
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
 		var pods corev1.PodList
 		if err := listChildren(ctx, c, task, &pods); err != nil {

@@ -168,3 +168,38 @@ var pruning = scenario{
 		}
 	},
 }
+
+// metadataPatches lists the child of each Task by its label, and annotates it as PartialObjectMetadata.
+var metadataPatches = scenario{
+	name:          "metadata-patches",
+	watches:       []watch{owns[corev1.Pod]()},
+	ignoresStatus: true,
+	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
+		var pods corev1.PodList
+		if err := listChildren(ctx, c, task, &pods); err != nil {
+			return 0, err
+		}
+		for _, pod := range pods.Items {
+			if pod.Annotations["revision"] == task.Spec.Value {
+				continue
+			}
+			metadata := &metav1.PartialObjectMetadata{ObjectMeta: pod.ObjectMeta}
+			metadata.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Pod"))
+			patch := client.MergeFrom(metadata.DeepCopy())
+			metadata.Annotations = map[string]string{"revision": task.Spec.Value}
+			if err := c.Patch(ctx, metadata, patch); err != nil {
+				return 0, err
+			}
+		}
+		return 0, setStatus(ctx, c, task, task.Spec)
+	},
+	play: func(w *world) {
+		tasks := newTasks(30, TaskState{})
+		for _, task := range tasks {
+			w.create(task)
+			w.create(newPod(childOf(task, 0)))
+		}
+		w.start()
+		changeTasks(w, tasks, TaskState{Value: "1"})
+	},
+}

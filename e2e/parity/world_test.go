@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,8 +25,10 @@ type scenario struct {
 	watches   []watch
 	// ignoresStatus drops the updates of a Task that keep its generation, on all sides.
 	ignoresStatus bool
-	// isOnlyForAdapter leaves out the side of hark.Controller.
-	isOnlyForAdapter bool
+	// hasStandby turns on leader election, so that play can start a second replica.
+	hasStandby bool
+	// faultyKind is the resource that play breaks, or "". Warnings that name it are true.
+	faultyKind string
 	// play acts as the users and the other controllers. It starts the controller, waits for the end
 	// state, and records the times that matter.
 	play func(w *world)
@@ -69,8 +72,10 @@ type world struct {
 	t       *testing.T
 	server  *harktest.Server
 	network *network
-	// launch starts the controller, and does not wait for its cache.
-	launch  func()
+	// launch starts a replica of the controller, and does not wait for its cache.
+	launch func()
+	// leader stops the replica that has reconciled last.
+	leader  atomic.Pointer[context.CancelFunc]
 	timings []timing
 	missing string
 }
@@ -90,27 +95,41 @@ func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 			config.QPS = rest.DefaultQPS
 			config.Burst = rest.DefaultBurst
 		}
-		runController, err := on.build(config, s)
-		w.check(err)
 
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer stop()
 		w.launch = func() {
+			w.network.allowDiscovery()
+			ctx, stopReplica := context.WithCancel(ctx)
+			runController, err := on.build(rest.CopyConfig(config), w.notingLeader(s, stopReplica))
+			w.check(err)
 			running.Go(func() {
 				if err := runController(ctx); err != nil {
 					t.Errorf("%s: %v", on.name, err)
 				}
 			})
 		}
-		warnings.take()
+		warnings.reset(s.faultyKind)
 		s.play(w)
 		time.Sleep(quietTime)
-		result = outcome{traffic: w.network.snapshot(), timings: w.timings, warnings: warnings.take(), missing: w.missing}
+		result = outcome{traffic: w.network.snapshot(), timings: w.timings, warnings: warnings.all(), missing: w.missing}
 	})
 	return result
 }
+
+// notingLeader returns the scenario for one replica, whose reconciles set world.leader.
+func (w *world) notingLeader(s *scenario, stop context.CancelFunc) *scenario {
+	noting := *s
+	noting.reconcile = func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
+		w.leader.Store(&stop)
+		return s.reconcile(ctx, c, task)
+	}
+	return &noting
+}
+
+func (w *world) stopLeader() { (*w.leader.Load())() }
 
 func (w *world) check(err error) {
 	w.t.Helper()
