@@ -26,6 +26,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
@@ -162,6 +163,10 @@ type cachedInformer struct {
 	hasReaders atomic.Bool
 	// overdue is the last resourceVersion for which an event has waited in vain. None waits until the watch has reached it.
 	overdue atomic.Uint64
+
+	lateMu sync.Mutex
+	// late has the events that have gone ahead of another form. Unless it is nil, a call of resyncCaughtUp is due.
+	late map[lateObject]informer.Event
 }
 
 // RunWithContext implements toolscache.SharedInformer.

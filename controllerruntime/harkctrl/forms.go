@@ -10,16 +10,23 @@ import (
 
 // A kind can be cached in several forms: typed, unstructured, as metadata, or in another version. Each has its own watch.
 // If the event of one form starts a reconcile that reads another too early, no further event follows, and the change is
-// lost. So an event waits for the other forms. Sending it twice instead would mislead handlers that count events.
+// lost. So an event waits a moment for the other forms. If one is later than that, the handlers get a resync of the object
+// when it has caught up. The same update twice would mislead handlers that count.
 
 const (
 	// maxEventDelay counts from the arrival of an event, so the delays of several do not add up.
 	maxEventDelay    = time.Second
 	formPollInterval = 2 * time.Millisecond
+	// latePollInterval is for events that have gone ahead. Beyond maxLateEvents of them, further ones get no resync.
+	latePollInterval = 250 * time.Millisecond
+	maxLateEvents    = 10_000
 )
 
 // awaitOtherForms returns when the readers of the kind's other forms can see an event, or these forms are faulty.
 func (i *cachedInformer) awaitOtherForms(e informer.Event) {
+	if e.Cause == watch.CauseResync {
+		return
+	}
 	kind := i.Kind().GVK.GroupKind()
 	i.cache.mu.Lock()
 	forms := i.cache.forms[kind]
@@ -27,6 +34,9 @@ func (i *cachedInformer) awaitOtherForms(e informer.Event) {
 	for _, other := range forms {
 		if other != i && other.hasReaders.Load() && other.expects(e, i) {
 			other.await(e)
+			if other.HasSynced() && !other.shows(e) { // otherwise its readers block
+				i.resyncLater(other, e)
+			}
 		}
 	}
 }
@@ -49,6 +59,41 @@ func (i *cachedInformer) await(e informer.Event) {
 		}
 		time.Sleep(formPollInterval)
 	}
+}
+
+// lateObject is an object whose event another form lacks.
+type lateObject struct {
+	form *cachedInformer
+	key  watch.Key
+}
+
+// resyncLater has the object of an event resynced when another form shows the event.
+func (i *cachedInformer) resyncLater(other *cachedInformer, e informer.Event) {
+	i.lateMu.Lock()
+	defer i.lateMu.Unlock()
+	if i.late == nil {
+		i.late = map[lateObject]informer.Event{}
+		time.AfterFunc(latePollInterval, i.resyncCaughtUp)
+	}
+	if len(i.late) < maxLateEvents {
+		i.late[lateObject{other, e.Key}] = e
+	}
+}
+
+func (i *cachedInformer) resyncCaughtUp() {
+	i.lateMu.Lock()
+	defer i.lateMu.Unlock()
+	for object, e := range i.late {
+		if object.form.shows(e) || object.form.IsStopped() {
+			i.Core().ResyncObject(e)
+			delete(i.late, object)
+		}
+	}
+	if len(i.late) == 0 || i.IsStopped() {
+		i.late = nil
+		return
+	}
+	time.AfterFunc(latePollInterval, i.resyncCaughtUp)
 }
 
 // shows reports whether reads return the state of an event, or a later one.

@@ -3,6 +3,7 @@ package harkctrl_test
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -115,4 +116,33 @@ func TestForms_faultyFormDelaysOthersOnceAtMost(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestForms_veryLateFormCausesAnotherReconcile(t *testing.T) {
+	inWorld(t, func(w *world) {
+		f := w.newTwoForms(10 * time.Second)
+		w.build(f, setup{forOptions: labelsOnly.forOptions}, func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+			var read corev1.ConfigMap
+			err := f.GetClient().Get(ctx, r.NamespacedName, &read)
+			w.seen.add("%v %v", err == nil, read.Labels)
+			return ctrl.Result{}, client.IgnoreNotFound(err)
+		})
+		a := w.createConfigMap("a")
+		w.start(f)
+		w.expect("true map[]")
+		f.isLate.Store(true)
+		for _, step := range []struct {
+			change func()
+			want   string
+		}{
+			{func() { w.label(a, "step", "1") }, "true map[step:1]"},
+			{func() { w.check(w.server.Delete(w.Context(), a)) }, "false map[]"},
+		} {
+			step.change()
+			w.pass(time.Minute)
+			if got := w.seen.take(); len(got) != 2 || !slices.Contains(got, step.want) {
+				w.Errorf("reconciles %q; want an early one, and %q", got, step.want)
+			}
+		}
+	})
 }

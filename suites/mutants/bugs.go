@@ -51,7 +51,7 @@ var bugs = []bug{
 
 	// Requeues of all keys.
 	{"missed-changes-ignored", core + "requeueall.go", "\t\tc.RequeueAll()\n", omit + "\n"},
-	{"assumed-write-replaced", "internal/informer/sink.go", "s.writer.ShowsUndelivered()", never},
+	{"assumed-write-replaced", informer + "list.go", "w.writer.ShowsUndelivered()", never},
 
 	// The finalizer.
 	{"patch-without-version", finalizer + "source.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
@@ -66,7 +66,7 @@ var bugs = []bug{
 	{"selected-only-cleans-leaver", finalizer + "finalizer.go", "s.selection.SelectsByContent()", "RIGHT && !(BUG && f.options.SelectedOnly)"},
 
 	// Tracked reads.
-	{"missing-object-not-tracked", core + "cached/cached.go", "record := k.Reads.RecordGet(r.Run, name)", "if _, err := Newest(k.Informers, name); BUG && err != nil { return nil, err }\nRIGHT"},
+	{"missing-object-not-tracked", core + "cached/cached.go", "record := k.Reads.RecordGet(r.Run, name)", "if _, err := Newest(ctx, k.Informers, r.readOf(name)); BUG && err != nil { return nil, err }\nRIGHT"},
 	{"list-left-unnoticed", reads + "kind.go", "reads := slices.Concat(oldLists, newLists)", "if BUG { oldLists = nil }\nRIGHT"},
 	{"running-reader-not-woken", reads + "kind.go", "keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})", "if !BUG || d.reader.seen == nil { RIGHT }"},
 	{"reads-outlive-key", reads + "tracker.go", "isLast(ended)", never},
@@ -76,29 +76,33 @@ var bugs = []bug{
 	{"failed-fetch-is-absence", reads + "fetch.go", "r.err != nil {\n\t\treturn", "!BUG && RIGHT"},
 
 	// Shared informers.
-	{"first-user-stops-informer", factory + "informer.go", "i.users > 0", never},
+	{"first-user-stops-informer", factory + "shared.go", "s.users > 0", never},
 
 	// Optional kinds.
-	{"returning-kind-wakes-nothing", "internal/informer/sink.go", "assumed || wasUnavailable", "assumed && !wasUnavailable || !BUG && wasUnavailable"},
+	{"returning-kind-wakes-nothing", informer + "list.go", "assumed || wasUnavailable", "assumed && !wasUnavailable || !BUG && wasUnavailable"},
 
 	// Own writes.
-	{"write-not-shown", factory + "writes.go", "s.Assume(s.Source.ApplyView(w.Object))", omit},
-	{"deletion-not-shown", factory + "writes.go", "s.AssumeRemoval(w.Key, w.UID, w.Version)", omit},
+	{"write-not-shown", factory + "writes.go", "s.Informer.Assume(s.Source.ApplyView(w.Object))", omit},
+	{"deletion-not-shown", factory + "writes.go", "s.Informer.AssumeRemoval(w.Key, w.UID, w.Version)", omit},
 	{"overlay-dropped-early", "internal/informer/store/overlay.go", "o.byVersion[0].version <= version", always},
 	{"overtaking-change-lost", "internal/controller/authorship/authorship.go", "t.decided(r.key, cause, author)", omit},
 	{"own-write-wakes", "internal/controller/authorship/authorship.go", "cause.Merged > 0", always},
-	{"doubt-not-added", factory + "writes.go", "if !isHandled {", "if !BUG && !isHandled {"},
-	{"known-version-not-awaited", factory + "writes.go", "case isSelected:\n\t\ts.AddDoubt(described)", "case isSelected && BUG:\nRIGHT"},
+	{"pending-write-not-added", factory + "writes.go", "if !isHandled {", "if !BUG && !isHandled {"},
+	{"known-version-not-awaited", factory + "writes.go", "s.addPending(w, pending, unlessFailing)", omit},
 	{"small-list-not-retried", factory + "confirm.go", "failures++", "if BUG {\nc.awaitTurn(ctx, id.key.Namespace)\n}\nfailures++"},
 	{"retry-after-ignored", factory + "confirm.go", "refusal.RetryAfter > 0", never},
-	{"doubt-stops-all-keys", informer + "doubt.go", "written.Name == r.Key.Name", always},
+	{"pending-write-stops-all-gets", informer + "read.go", "p.Key.Name == r.Key.Name", always},
+	{"list-waits-for-other-keys", informer + "read.go", "r.Reader == nil", always},
+	{"list-ignores-its-own-write", informer + "read.go", "r.Reader == p.Writer", never},
+	{"child-event-keeps-backoff", core + "source.go", "o.Author = workqueue.SelfOnChild", omit},
+	{"other-form-not-awaited", core + "reconcile.go", "c.awaitOtherForms(r)", omit},
 
 	// Waits, stale caches and restores.
 	{"waiting-counts-as-try", core + "waits.go", "err = waitingError{err}", omit},
-	{"end-of-wait-lost", core + "waits.go", "c.endWait(group)", omit},
+	{"end-of-wait-lost", core + "waits.go", "c.endWait(done)", omit},
 	{"stale-ignored", "internal/informer/reflector/stale.go", "l.r.setStale(true)", omit},
-	{"allow-stale-ignored", factory + "informer.go", "AllowStale: id.options.AllowStale,", "AllowStale: !BUG && id.options.AllowStale,"},
-	{"restore-not-reported", informer + "sink.go", "restores.Report()", omit},
+	{"allow-stale-ignored", factory + "shared.go", "AllowStale: id.options.AllowStale,", "AllowStale: !BUG && id.options.AllowStale,"},
+	{"restore-not-reported", informer + "list.go", "restores.Report()", omit},
 	{"tombstone-outlives-restore", informer + "store/overlay.go", "(isListed || t.version > version)", never},
 
 	// The work queue.
@@ -125,18 +129,17 @@ var bugs = []bug{
 	{"opened-part-queues-nothing", core + "scope.go", "c.enqueueListed(listed, observe.ReasonScope)", omit},
 	{"reference-to-part-forgotten", core + "source.go", "c.noteReferences(s, e, keys)", omit},
 	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
-	{"backlog-of-join-dropped", informer + "watcher.go", "w.joins[namespace].keep(t, object)", omit},
-	{"floor-ignored", informer + "parts.go", "shared.setFloor(w.name, w.reached)", omit},
-	{"dropped-doubt-forgotten", informer + "watcher.go", "w.setFloor(d.write.Key.Namespace, math.MaxUint64)", omit},
-	{"broken-namespace-trusted", informer + "catchup.go", "i.doubtAll(w, reasonFailing)", omit},
-	{"idle-watcher-runs-on", informer + "watcher.go", "w.cancel != nil", never},
-	{"revoked-namespace-trusted", informer + "watcher.go", "m.IsRevoked(w.name) ||", "!BUG && RIGHT"},
-	{"unreadable-part-is-empty", factory + "informer.go", "end, unreadable := i.Informer.BeginRead(namespace)", "RIGHT\nif BUG && unreadable != nil { return func() {}, nil }"},
+	{"backlog-of-join-dropped", informer + "sink.go", "w.joins[namespace].keep(t, object)", omit},
+	{"floor-ignored", informer + "scope_parts.go", "shared.setFloor(w.name, w.reached)", omit},
+	{"dropped-write-forgotten", informer + "scope_watcher.go", "w.setFloor(p.Key.Namespace, math.MaxUint64)", omit},
+	{"failing-watch-trusted", informer + "catchup.go", "chans.IsClosed(caughtUp)", always},
+	{"idle-watcher-runs-on", informer + "scope_watcher.go", "w.cancel != nil", never},
+	{"unreadable-part-is-empty", informer + "read.go", "return nil, err\n\t}\n\ts.eachWatcherOfLocked", "if BUG { return func() {}, nil }\nRIGHT"},
 	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
 
 	// Own writes behind the interfaces of client-go.
 	{"skipped-state-not-replayed", informer + "store/undelivered.go", "skipped := s.overlay.takeUndelivered(e, version-1)", "RIGHT\nif BUG { skipped = nil }"},
-	{"withdrawal-not-replayed", informer + "undelivered.go", "s.replay(withdrawn.Key, stored, append(withdrawn.States, stored))", omit},
+	{"withdrawal-not-replayed", informer + "writes_replay.go", "w.replay(withdrawn.Key, stored, append(withdrawn.States, stored))", omit},
 	{"read-overtakes-write", "internal/dropin/read.go", "i.ownWrites.await(k)", omit},
 	{"deselected-write-not-shown", "internal/dropin/writes.go", "i.core.AssumeAbsence(w.Key, w.Version)", omit},
 	{"event-overtakes-other-form", "controllerruntime/harkctrl/forms.go", "other.await(e)", omit},
@@ -156,11 +159,11 @@ var beyondSimulation = map[string]string{
 	"batch-ignored":              "suites/controller",
 	"deselected-write-not-shown": "controllerruntime/harkctrl",
 	"event-overtakes-other-form": "controllerruntime/harkctrl",
-	"dropped-doubt-forgotten":    informer,
+	"dropped-write-forgotten":    informer,
 	"floor-ignored":              informer,
 	"read-overtakes-write":       "controllerruntime/harkctrl",
 	"restore-not-reported":       "suites/controller",
-	"revoked-namespace-trusted":  "e2e/forms",
+	"other-form-not-awaited":     "suites/controller",
 	"routine-work-starves":       "workqueue",
 	"skipped-state-not-replayed": "controllerruntime/harkctrl",
 	"tombstone-outlives-restore": "suites/controller",

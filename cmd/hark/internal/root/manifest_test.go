@@ -260,7 +260,6 @@ func TestManifest_writesTheRightsForAScope(t *testing.T) {
 		"Role infra/hark:ops:job [list watch] [secrets] []",
 		"Role ops/job [get list watch update] [leases] [coordination.k8s.io]",
 		"ClusterRole hark:ops:job [list watch] [namespaces] []",
-		"ClusterRole hark:ops:job [list watch] [customresourcedefinitions] [apiextensions.k8s.io]",
 		"ClusterRole hark:ops:job:selected [list watch] [configmaps] []",
 		"ClusterRole hark:ops:job:selected [list watch] [gadgetry] [example.com]",
 		"ClusterRole hark:ops:job:selected [get] [pods] []",

@@ -24,7 +24,6 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
@@ -37,7 +36,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/subcommand/run"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/kube"
 )
 
 // options are the flags of "hark manifest" in addition to those of "hark
@@ -266,9 +264,6 @@ type manifestBuilder struct {
 	dashPort  int // 0 without a dashboard
 }
 
-// definitionKind is watched while an optional type is missing.
-var definitionKind = kube.Kind{GVR: schema.GroupVersionResource{Group: "apiextensions.k8s.io", Resource: "customresourcedefinitions"}}
-
 // resolveGrants looks up the targets of --allow, and adds a grant for all that hark watches.
 func (b *manifestBuilder) resolveGrants(ctx context.Context, env *cmdutil.Env, cluster *selection.Cluster, primary []selection.ResolvedTarget) (err error) {
 	watched := slices.Clone(primary)
@@ -285,9 +280,6 @@ func (b *manifestBuilder) resolveGrants(ctx context.Context, env *cmdutil.Env, c
 	}
 	if cluster.Scope.BySelector {
 		watched = append(watched, selection.ResolvedTarget{Kind: listwatch.NamespaceKind})
-	}
-	if slices.ContainsFunc(watched, func(t selection.ResolvedTarget) bool { return t.Optional }) {
-		watched = append(watched, selection.ResolvedTarget{Kind: definitionKind})
 	}
 	b.run.Selection.ListOnly = true // the program may use kinds that cannot be watched
 	for i, g := range b.grants {
