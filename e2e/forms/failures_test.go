@@ -24,7 +24,7 @@ func TestForbiddenNamespace_stopsNoOtherAndEntersWhenPermitted(t *testing.T) {
 
 		w.setForbidden(admin) // so Roles must still be enough
 		rig.Settle(untilRetry)
-		w.wantSeen("blog/web=2")
+		w.wantSeenWithRepeats("blog/web=2")
 		w.wantList(query{}, "blog/web=2", "shop/web=2")
 	}, hasSeveralRoles)
 }
@@ -42,7 +42,7 @@ func TestForbiddenOnlyWatch_isNotSyncedAndKeepsTrying(t *testing.T) {
 		rig.Settle(untilRetry)
 		w.settleScope()
 		w.wantSynced(true)
-		w.wantSeen(w.inScope("/web=1")...)
+		w.wantSeenWithRepeats(w.inScope("/web=1")...)
 	}, hasOneWatch)
 }
 

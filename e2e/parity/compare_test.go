@@ -20,8 +20,9 @@ const (
 
 // comparison has the outcomes of one of Hark's sides and of the peer, under the same condition.
 type comparison struct {
-	hark, peer outcome
-	refusal    refusal
+	hark, peer    outcome
+	refusal       refusal
+	guaranteeCost int // see scenario; it allows no time
 }
 
 // figure is one quantity of a comparison. Hark's value must not exceed the limit.
@@ -68,12 +69,12 @@ func (c comparison) time() figure {
 
 func (c comparison) requests() figure {
 	allowed, _ := c.allowance()
-	return newFigure("requests", c.hark.requests(), c.peer.requests(), allowed+c.jitter())
+	return newFigure("requests", c.hark.requests(), c.peer.requests(), allowed+c.jitter()+c.guaranteeCost)
 }
 
 func (c comparison) bytes() figure {
 	allowed, _ := c.allowance()
-	return newFigure("bytes", c.hark.bytes, c.peer.bytes, (allowed+c.jitter())*smallRequestBytes)
+	return newFigure("bytes", c.hark.bytes, c.peer.bytes, (allowed+c.jitter()+c.guaranteeCost)*smallRequestBytes)
 }
 
 // load returns the greatest share of a limit that Hark has used.

@@ -66,11 +66,16 @@ const (
 // besideFault measures Tasks that read no pods, under a controller that owns pods. Other Tasks read them, and are
 // enough to occupy all workers.
 func besideFault(name string, fault harktest.Fault, d deployment) *scenario {
+	catchUpCost := 0
+	if d.stopRound > 0 { // a new leader lists its small kinds. That ends their watches, so it also meets the fault earlier
+		catchUpCost = 20
+	}
 	return &scenario{
-		name:       name,
-		watches:    []watch{owns[corev1.Pod]()},
-		hasStandby: d.hasStandby,
-		faultyKind: fault.Resource,
+		guaranteeCost: catchUpCost,
+		name:          name,
+		watches:       []watch{owns[corev1.Pod]()},
+		hasStandby:    d.hasStandby,
+		faultyKind:    fault.Resource,
 		reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
 			if task.Spec.Value == "reader" {
 				return 0, listChildren(ctx, c, task, &corev1.PodList{})
@@ -115,6 +120,7 @@ var scaleWithoutWatch = scenario{
 	watches:       []watch{owns[appsv1.Deployment]()},
 	ignoresStatus: true,
 	faultyKind:    "deployments",
+	guaranteeCost: 3 * 16, // a list by name for each scale
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
 		var all appsv1.DeploymentList
 		if err := c.List(ctx, &all, client.InNamespace(task.Namespace)); err != nil {

@@ -130,7 +130,11 @@ func compareSides(t *testing.T, s *scenario, c condition) []comparison {
 	}
 	var comparisons []comparison
 	for _, on := range harkSides {
-		comparisons = append(comparisons, comparison{hark: runOn(on), peer: peerOutcome, refusal: c.refusal})
+		compared := comparison{hark: runOn(on), peer: peerOutcome, refusal: c.refusal}
+		if on.name == controllerSide {
+			compared.guaranteeCost = s.guaranteeCost
+		}
+		comparisons = append(comparisons, compared)
 	}
 	return comparisons
 }

@@ -37,7 +37,7 @@ var (
 	harkSides = []side{
 		{"adapter", adapterWith(controller.Options{})},
 		{"adapter+queue", adapterWith(controller.Options{NewQueue: harkctrl.NewQueue})},
-		{"Controller", buildController},
+		{controllerSide, buildController},
 	}
 )
 
@@ -228,3 +228,6 @@ func (c cachedClient) List(ctx context.Context, into client.ObjectList, options 
 	}
 	return c.cache.List(ctx, into, terms...)
 }
+
+// controllerSide is the name of the side with Hark's own API.
+const controllerSide = "Controller"

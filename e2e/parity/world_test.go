@@ -29,6 +29,8 @@ type scenario struct {
 	hasStandby bool
 	// faultyKind is the resource that play breaks, or "". Warnings that name it are true.
 	faultyKind string
+	// guaranteeCost is the number of small requests that hark.Controller may add for a guarantee that the peer lacks.
+	guaranteeCost int
 	// play acts as the users and the other controllers. It starts the controller, waits for the end
 	// state, and records the times that matter.
 	play func(w *world)

@@ -213,9 +213,21 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 		}
 	}
 	if problem == nil && stalled {
-		return c.distinctSources(), errors.New("the caches do not catch up with the server for a new term")
+		return c.stalledSources()
 	}
 	return failing, problem
+}
+
+// stalledSources is the result of failingSources while a catchUp stalls.
+func (c *Controller) stalledSources() (stalled []*Source, problem error) {
+	problem = errors.New("the caches do not catch up with the server for a new term")
+	for _, s := range c.distinctSources() {
+		if !s.Informer.HasCaughtUp() {
+			stalled = append(stalled, s)
+			problem = fmt.Errorf("%s: %w", s.Selection, problem)
+		}
+	}
+	return stalled, problem
 }
 
 // failsFor reports whether a watch has failed for some time in a way that keeps this process from working. An

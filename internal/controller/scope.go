@@ -52,9 +52,10 @@ type ScopeListener interface {
 // ListenToScope adds a listener, before Run.
 func (c *Controller) ListenToScope(l ScopeListener) { c.scopeListeners = append(c.scopeListeners, l) }
 
-// neededInformers returns the informers in which the keys of a primary source need their namespace. If the scope
+// neededInformers returns the informers in which the keys of a part need their namespace. If the scope
 // leaves nothing out there are none, because no namespace can leave.
-func (c *Controller) neededInformers(primary *Source) []*informer.Informer {
+func (c *Controller) neededInformers(p Part) []*informer.Informer {
+	primary := p.source
 	scope := primary.Informer.Scope()
 	if scope.IsAll() {
 		return nil
@@ -62,12 +63,17 @@ func (c *Controller) neededInformers(primary *Source) []*informer.Informer {
 	needed := []*informer.Informer{primary.Informer}
 	for _, s := range c.allSources() {
 		isAlike := !s.Primary && s.Informer.Scope() == scope
-		isLeftOut := s.IsDispensable && !chans.IsClosed(s.Informer.Synced())
-		if isAlike && !isLeftOut && !slices.Contains(needed, s.Informer) {
+		if isAlike && !s.isLeftOutOf(p) && !slices.Contains(needed, s.Informer) {
 			needed = append(needed, s.Informer)
 		}
 	}
 	return needed
+}
+
+// isLeftOutOf reports whether the keys of a part run without a source that fails, so that only its readers wait.
+func (s *Source) isLeftOutOf(p Part) bool {
+	isReadByReconcile := s.Form != nil
+	return isReadByReconcile && (!chans.IsClosed(s.Informer.Synced()) || s.Informer.CannotList(p.name))
 }
 
 // pinNamespace keeps the namespace of a key in the informers that it needs. ok is false if one of them lacks it.
@@ -77,7 +83,7 @@ func (c *Controller) pinNamespace(primary *Source, k Key) (unpin func(), ok bool
 	if primary == nil {
 		return unpin, true
 	}
-	for _, i := range c.neededInformers(primary) {
+	for _, i := range c.neededInformers(Part{primary, primary.Informer.PartOf(k.Namespace)}) {
 		unpinOthers := unpin
 		unpinThis, ok := i.Pin(k.Namespace)
 		if !ok {
@@ -107,15 +113,15 @@ func (c *Controller) WithNamespace(k Key, f func()) bool {
 func (c *Controller) HasNamespace(k Key) bool { return c.WithNamespace(k, func() {}) }
 
 // serialOf returns 0 while the keys of a part cannot be reconciled, and a new number each time that they can again.
-func (c *Controller) serialOf(p Part) (sum uint64) {
-	for _, i := range c.neededInformers(p.source) {
+func (c *Controller) serialOf(p Part) (combined uint64) {
+	for _, i := range c.neededInformers(p) {
 		serial, _ := i.Serial(p.name)
 		if serial == 0 {
 			return 0
 		}
-		sum += serial
+		combined = combined*1_000_003 + serial // a sum could repeat when a source is left out
 	}
-	return sum
+	return combined
 }
 
 // partsNamed returns the parts with some names, of all primary sources from which parts can leave. The name "" stands

@@ -18,10 +18,15 @@ func (i *Informer) CatchUp(ctx context.Context) error {
 	return i.catchUpSince(ctx, i.parts.nextLists())
 }
 
-// WaitCaughtUp waits until the watch of all namespaces, if there is one, has caught up for each earlier CatchUp.
-func (i *Informer) WaitCaughtUp(ctx context.Context) error {
+// HasCaughtUp reports whether the watch of all namespaces, if there is one, has caught up for each earlier CatchUp.
+func (i *Informer) HasCaughtUp() bool {
 	isBehind := func(w *watcher) bool { return w.staleMarks.Load() > 0 }
-	return waitError(i.await(ctx, func() bool { return !slices.ContainsFunc(i.parts.watchersFor(placement.Shared), isBehind) }))
+	return !slices.ContainsFunc(i.parts.watchersFor(placement.Shared), isBehind)
+}
+
+// WaitCaughtUp waits until HasCaughtUp. The errors are those of CatchUp.
+func (i *Informer) WaitCaughtUp(ctx context.Context) error {
+	return waitError(i.await(ctx, i.HasCaughtUp))
 }
 
 // WaitSyncUnlessFailing is like WaitSync, but also returns nil when the requests keep failing or hang.
@@ -133,7 +138,7 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 func (s *partSet) isAnyPending(parts []string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.ContainsFunc(parts, s.machine.IsPending)
+	return slices.ContainsFunc(parts, func(name string) bool { return s.machine.IsPending(name) && !s.cannotList(name) })
 }
 
 // catchUp is CatchUp for one watcher.

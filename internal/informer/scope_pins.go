@@ -123,6 +123,22 @@ func (i *Informer) Serial(name string) (serial uint64, exists bool) {
 	return p.Serial, true
 }
 
-// NotifyParts adds each part to changes that has gone, or whose Serial has grown, until stop is called. The name "" stands
-// for all parts.
+// NotifyParts adds each part to changes that has gone, cannot be listed, or has a higher Serial, until stop is called.
+// The name "" stands for all parts.
 func (i *Informer) NotifyParts(changes *Changes) (stop func()) { return i.parts.listeners.add(changes) }
+
+// CannotList reports whether a part of the scope is not listed, and its requests keep failing.
+func (i *Informer) CannotList(name string) bool {
+	s := i.parts
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.cannotList(name)
+}
+
+func (s *partSet) cannotList(name string) bool {
+	p := s.machine.Part(name)
+	if p.State == placement.Absent || p.State.IsReadable() {
+		return false
+	}
+	return s.watchers[p.Watch].reflector.Status().Failures >= repeatedFailures
+}

@@ -155,6 +155,9 @@ func (w *watcher) handleStatus(status watch.Status) {
 	default:
 		i.notifyChange()
 	}
+	if keepsFailing(status) {
+		w.set.listeners.announce(w.name)
+	}
 	if onStatus := i.options.Reflector.OnStatus; onStatus != nil && !w.isReplaced(status) {
 		onStatus(status)
 	}

@@ -86,7 +86,7 @@ func TestAssume_endsIfAWorkingWatchNeverConfirmsIt(t *testing.T) {
 			w.Put(watchtest.Object("o@5"))
 			w.Commit(wire.ParseVersion("5"), false)
 			i.Assume((*watch.Object)(watchtest.Object("foreign@900")))
-			isBelieved := func() bool { return i.Store().Len() == 2 && i.Check(Read{}) == nil }
+			isBelieved := func() bool { return i.Store().Len() == 2 && i.HasCaughtUp() }
 
 			time.Sleep(24 * time.Hour)
 			w.Advance(wire.ParseVersion("6"))

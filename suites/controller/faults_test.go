@@ -35,17 +35,23 @@ func listPods(ctx context.Context, c *hark.Cache) error {
 	return errorOf(hark.List[corev1.Pod](ctx, c))
 }
 
-// startCalling runs a controller of ConfigMaps, and returns the names of its successful reconciles.
-func startCalling(t *testing.T, w rig.Rig, f func(context.Context, *hark.Cache, hark.Key) error, watches ...hark.Watch) *lines {
-	done := new(lines)
-	rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: watches,
+type keyFunc func(context.Context, *hark.Cache, hark.Key) error
+
+// calling returns the options of a controller that adds the names of its successful reconciles to done.
+func calling(done *lines, f keyFunc, watches ...hark.Watch) hark.Options[corev1.ConfigMap] {
+	return hark.Options[corev1.ConfigMap]{Watches: watches,
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			err := f(ctx, c, k)
 			if err == nil {
 				done.add(k.Name)
 			}
 			return hark.Result{}, err
-		}}))
+		}}
+}
+
+func startCalling(t *testing.T, w rig.Rig, f keyFunc, watches ...hark.Watch) (done *lines) {
+	done = new(lines)
+	rig.Start(t, hark.New(w.Manager(), calling(done, f, watches...)))
 	rig.Settle(time.Minute)
 	return done
 }
@@ -221,7 +227,7 @@ func readSecretIfNamedSo(ctx context.Context, c *hark.Cache, k hark.Key) error {
 	if k.Name != "reader" {
 		return nil
 	}
-	return errorOf(hark.List[corev1.Secret](ctx, c))
+	return errorOf(hark.List[corev1.Secret](ctx, c, hark.InNamespace(k.Namespace)))
 }
 
 var lastingFaults = []harktest.Fault{{Code: 403}, {Code: 404}, {Code: 429}, {Code: 500}, {Code: 503}, {Silent: true}}
@@ -253,15 +259,7 @@ func TestFailover_stopsOnlyTheReadersOfAFailingKind(t *testing.T) {
 			var done lines
 			start := func() (stop func() error) {
 				defer rig.Settle(time.Minute)
-				return rig.Start(t, hark.New(electedManager(t, w, informer.Namespaces{}), hark.Options[corev1.ConfigMap]{
-					Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-					Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-						err := readSecretIfNamedSo(ctx, c, k)
-						if err == nil {
-							done.add(k.Name)
-						}
-						return hark.Result{}, err
-					}}))
+				return rig.Start(t, hark.New(electedManager(t, w, informer.Namespaces{}), calling(&done, readSecretIfNamedSo, hark.Owns[corev1.Secret]())))
 			}
 			stopLeader := start()
 			start()
@@ -406,4 +404,36 @@ func TestReconcile_readsNoOlderStateThanItsEventInAnotherForm(t *testing.T) {
 			t.Errorf("%d lists", lists)
 		}
 	})
+}
+
+func TestScope_opensAPartWithoutAKindThatFails(t *testing.T) {
+	for name, options := range map[string]func(*testing.T, rig.Rig) hark.ManagerOptions{
+		"a namespace": func(*testing.T, rig.Rig) hark.ManagerOptions {
+			return hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default", "kube-system")}
+		},
+		"a shard": func(t *testing.T, w rig.Rig) hark.ManagerOptions {
+			return hark.ManagerOptions{Replicas: dividingElector(t, w, 2)}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var isMended atomic.Bool
+				w := forbidding(rig.New(t), func(r *http.Request) bool {
+					mayHaveDefault := !r.URL.Query().Has("fieldSelector") && !strings.Contains(r.URL.Path, "kube-system")
+					return !isMended.Load() && mayHaveDefault && strings.HasSuffix(r.URL.Path, "/secrets")
+				})
+				rig.Must(t, w.Put(rig.ConfigMap("reader"), rig.ConfigMap("other")))
+				var done lines
+				rig.Start(t, hark.New(w.ManagerWith(options(t, w)), calling(&done, readSecretIfNamedSo, hark.Owns[corev1.Secret]())))
+				rig.Settle(10 * time.Second)
+				done.dropRepeats()
+				done.want(t, "other")
+				isMended.Store(true)
+				rig.Settle(longestBackoff)
+				if !slices.Contains(done.all, "reader") {
+					t.Error("the reader has not run")
+				}
+			})
+		})
+	}
 }

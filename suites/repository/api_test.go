@@ -58,7 +58,7 @@ func parsePackage(t *testing.T, dir string) *doc.Package {
 		if strings.HasSuffix(source, "_test.go") {
 			continue
 		}
-		file, err := parser.ParseFile(set, source, nil, 0)
+		file, err := parser.ParseFile(set, source, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
 		}

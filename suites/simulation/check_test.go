@@ -207,9 +207,10 @@ func (h *history) mayBeStale() bool {
 	return h.happened(h.now()-recoveryTime, forever, watchFault, linkFault) && h.happened(0, h.now()-staleAfter, watchFault, linkFault)
 }
 
-// mayStartWithoutKind reports whether a controller or a term may have begun although the requests for a kind fail.
+// mayStartWithoutKind reports whether a controller, a term or a namespace may have begun although the requests for a kind fail.
 func (h *history) mayStartWithoutKind() bool {
-	return (h.Tracked || h.Shards > 0) && h.happened(h.now()-recoveryTime, forever, watchFault, linkFault)
+	mayGoWithout := h.Tracked || h.Shards > 0 || h.Scope != "" || h.hasOwnWatches()
+	return mayGoWithout && h.happened(h.now()-recoveryTime, forever, watchFault, linkFault, rightsLost)
 }
 
 // checkCache checks the cache of a replica at rest.

@@ -338,7 +338,7 @@ func (h *history) popAll() {
 // pop takes one event and reports whether there was any.
 func (h *history) pop() bool {
 	e, ok := h.p.pop()
-	if e.Type != Mark {
+	if ok && e.Type != Mark {
 		h.apply(e)
 	}
 	return ok
