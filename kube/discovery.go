@@ -82,7 +82,7 @@ func (c *discoveryCache) discoverKindInGroup(ctx context.Context, gvk schema.Gro
 		return Kind{}, false
 	}
 	kind, err := c.discoverKind(ctx, gvk)
-	return kind, err == nil // the whole discovery gives the reason
+	return kind, err == nil // after a failure the caller runs a full discovery, and reports its error
 }
 
 // discoverKind asks for the kinds of one group and version, and keeps nothing.
@@ -185,7 +185,9 @@ func (c *discoveryCache) fetch(ctx context.Context, known *discoveryResult) (*di
 		return nil, err
 	}
 	groups, lists, err := discovery.ServerGroupsAndResources(client)
-	if _, unreachable := errors.AsType[*url.Error](err); len(groups) == 0 && !unreachable && !apierrors.IsUnauthorized(err) {
+	_, unreachable := errors.AsType[*url.Error](err)
+	legacyMayWork := !unreachable && !apierrors.IsUnauthorized(err)
+	if len(groups) == 0 && legacyMayWork {
 		client.UseLegacyDiscovery = true // a proxy may not understand aggregated discovery
 		groups, lists, err = discovery.ServerGroupsAndResources(client)
 	}

@@ -54,7 +54,7 @@ type holderHistory struct {
 	since  time.Time    // when that holder took the Lease
 	// answered is shard.answered at the last call of noteMove. Any record that follows was written after it.
 	answered time.Time
-	// gaveWay is set while the holder is asked for the Lease, if it has said meanwhile that it is not ready.
+	// gaveWay is set while another process asks for the Lease, if the holder has been NotReady during that time.
 	gaveWay bool
 	// release is why the Lease was last released.
 	release MoveReason
@@ -62,7 +62,8 @@ type holderHistory struct {
 
 // noteMove compares the newest record with the one before. It returns the move between them, or nil. The caller holds mu.
 func (s *shard) noteMove(now time.Time) *Move {
-	h, next := &s.history, s.machine.Record()
+	h := &s.history
+	next := s.machine.Record()
 	old := h.record
 	answered := h.answered
 	h.answered = s.answered

@@ -35,7 +35,7 @@ type entry[T comparable] struct {
 	history *history[T]
 }
 
-// delivery is the merger of all requests for an item since it was last handed out.
+// delivery is the next time that Get will return an item. It merges all requests since the last time.
 type delivery struct {
 	state deliveryState
 	class Class
@@ -102,7 +102,7 @@ type history[T comparable] struct {
 	// cause is that of the current or the last run.
 	cause cause
 
-	// nextIsQuick is set if an own change has asked for the pending delivery in the way that the Pace counts.
+	// nextIsQuick is set if an own change has requested the pending delivery within Pace.Rest after the last run.
 	nextIsQuick bool
 	// loopRuns counts such runs in a row, with the current one. loopSince is the start of the first.
 	loopRuns  int

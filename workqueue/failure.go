@@ -28,13 +28,13 @@ func (f *failure[T]) isFailing() bool { return f != nil && f.count > 0 && !f.isP
 
 func (e *entry[T]) isParked() bool { return e.failure.isParked() }
 
-// awaitsRetryOrChange reports whether the item has failed, and its next run is settled.
+// awaitsRetryOrChange reports whether the item has failed, and is either parked or already scheduled to run again.
 func (e *entry[T]) awaitsRetryOrChange() bool {
 	return e.isParked() || e.failure != nil && e.next.state != none
 }
 
-// unparkedFailure returns the failures that a further one adds to. Parking has ended the count, unless the item has
-// woken itself: its backoff must go on growing then.
+// unparkedFailure returns the failure counts that the next failure increments. A parked item starts from zero, unless
+// its own change has caused the current run: then its backoff must keep growing.
 func (e *entry[T]) unparkedFailure() failure[T] {
 	if e.failure == nil {
 		return failure[T]{}

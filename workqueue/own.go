@@ -44,7 +44,8 @@ func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 	q.request(e, r, now)
 }
 
-// applyPace notes whether an own change continues a loop. It returns the end of the rest if the change must wait, or 0.
+// applyPace records whether an own change continues a hot loop. If Options.Pace throttles the item, it returns the time
+// at which the item may run, and otherwise 0.
 func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
 	h := e.history
 	if h == nil || !q.isResting(h, now) {

@@ -137,7 +137,8 @@ func (h *history[T]) followUpStart(now instant) instant {
 	return h.changed
 }
 
-// chooseBatch puts a delivery into the batch of a change, or takes it out. A batch never sets back a change that is due.
+// chooseBatch sets or clears the batch of the pending delivery. A change that is already due joins no batch, because it
+// would lose its place in the queue.
 func (q *Queue[T]) chooseBatch(e *entry[T], batch string) {
 	isDue := e.next.wantedNow || e.next.state == queued
 	keepsItsPlace := batch != "" && isDue && e.next.class != Routine
@@ -238,7 +239,8 @@ func (q *Queue[T]) enqueue(e *entry[T]) {
 	q.ready.Signal()
 }
 
-// advance does all that has become due, and returns the time. It returns 0 if the queue needs no time.
+// advance queues the delayed items and retries that are due, drops idle entries after Pace.Rest, and returns the
+// current time. If the queue keeps no times and has no delayed item, it returns 0 without reading the clock.
 func (q *Queue[T]) advance() instant {
 	if !q.timed && len(q.delayed) == 0 {
 		return 0

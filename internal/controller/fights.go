@@ -43,9 +43,9 @@ type fights struct {
 
 // contest is what is known of the changes that a key makes to one object.
 type contest struct {
-	// changes counts the own ones since two of them last differed.
+	// changes counts the key's own changes to the object. It is reset when one differs from the previous one.
 	changes int
-	// last is the hash of the newest one, and writer that of Fight. Both are set only after uncheckedChanges.
+	// last is the hash of the newest own change, and writer is Fight.Writer. Both are set only after uncheckedChanges.
 	last   uint64
 	writer string
 }

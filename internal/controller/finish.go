@@ -10,7 +10,7 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// The other keys of a shard wait while Finish does. So it waits only for a few short pauses.
+// Finish delays the next leader of the shard, so it allows only a few retries with a short backoff.
 const (
 	finishTries    = 8
 	finishMaxPause = 2 * time.Second

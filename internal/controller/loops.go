@@ -13,7 +13,8 @@ type loops struct {
 	slowed ongoing[Key, struct{}]
 }
 
-// followLoop reports a reconcile that is the first of a hot loop, and prepares for that.
+// followLoop calls Options.OnLoop for the first reconcile of a hot loop. One reconcile earlier it makes noteCause
+// record the key's own changes, so that the report has a cause.
 func (c *Controller) followLoop(r *Reconcile) {
 	if r.Loop.Rest > 0 {
 		c.loops.slowed.note(r.Key, struct{}{})

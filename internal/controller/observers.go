@@ -39,7 +39,7 @@ type note struct {
 	err     error           // of the last reconcile, from Secrets.Hide
 }
 
-// observation is the part of a Reconcile that started leaves for ended.
+// observation is the state that observers.started stores in a Reconcile for observers.ended.
 type observation struct {
 	hooks []observe.Hooks
 	ctx   context.Context // the result of their Started

@@ -149,7 +149,8 @@ type partTable struct {
 	serials map[Part]uint64    // results of serialOf; only followScope uses it
 }
 
-// noteOpenParts records the parts whose keys the first terms find. Call it before followScope.
+// noteOpenParts records the parts that are open at the start. Term.begin queues their keys, so followScope need not.
+// Call it before followScope.
 func (c *Controller) noteOpenParts() {
 	c.parts.serials = map[Part]uint64{}
 	for _, p := range c.partsNamed("") {
@@ -221,7 +222,8 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 	}
 }
 
-// remap queues the keys that the objects of a source name in a part that has opened, if they have no object.
+// remap runs the mapping of a secondary source again after a part has opened. It queues the mapped keys that have no
+// primary object, which openParts would miss.
 func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	lacksObject := func(k Key) bool { return p.Has(k) && c.Object(k) == nil }
 	for _, name := range s.references.to(p) {
@@ -253,7 +255,8 @@ func (c *Controller) opensWithKey(s *Source, object watch.Key, k Key) bool {
 // noteReferences records the parts in which the mapping of an event has named keys, unless remap finds its object anyway.
 // An update without keys changes nothing, because a filter may have stopped it.
 func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
-	if s.Primary || s.Read || e.New == nil || len(keys) == 0 {
+	isRemapped := !s.Primary && !s.Read
+	if !isRemapped || e.New == nil || len(keys) == 0 {
 		return
 	}
 	var parts []Part
@@ -271,8 +274,8 @@ func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
 	s.references.set(e.Key, parts)
 }
 
-// handleScopeEvent handles an object that has entered or left the scope. That concerns the keys of other parts like a
-// change. followScope sees to those of its own.
+// handleScopeEvent handles an object that has entered or left the scope. It queues the mapped keys in other parts, as
+// for a change. followScope handles the keys in the object's own part.
 func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e informer.Event) {
 	if s.Primary {
 		if e.New == nil {
@@ -322,7 +325,7 @@ func (c *Controller) keysIn(m *KeyMap[struct{}], p Part) []Key {
 	return m.In(p)
 }
 
-// handleMappingError queues all keys after an error of a mapping, unless that has lost none. err may be nil.
+// handleMappingError queues all keys after a mapping has failed, unless no key can have been missed. err may be nil.
 func (c *Controller) handleMappingError(s *Source, e informer.Event, err error) {
 	switch {
 	case err == nil:

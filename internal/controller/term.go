@@ -13,28 +13,28 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Term is the right of this process to work on the keys of one shard, until another process may have
-// worked on them. The goroutine runShard owns it. doc.go describes its states.
+// Term is one period of leadership for a shard. It outlasts a late renewal of the Lease, unless another process may
+// have led meanwhile. The goroutine runShard owns it. doc.go describes its states.
 type Term struct {
 	controller *Controller
 	shard      int
-	// reconciles counts the reconciles that the term waits for. It grows only under Controller.mu, while the gate is open.
+	// reconciles counts the reconciles that the term waits for. Only enter adds to it, under Controller.mu.
 	reconciles sync.WaitGroup
 
 	// Controller.mu guards these fields.
 	state termState
 	grant *grant // under which the term was last opened
-	// deferred has the keys that have become due while the gate was closed. deferredOrder has them too, the first one
-	// first. It may also have keys that Forget has removed from deferred.
+	// deferred has the keys that became due while the term admitted no reconcile. deferredOrder has their order of arrival.
+	// It may also have keys that Forget has removed from deferred.
 	deferred      map[Key]workqueue.AddOptions
 	deferredOrder []Key
 	// finishing has the keys that may still run while the term is closing: see Finish.
 	finishing map[Key]bool
-	// finishingSince is when Finish has queued them. An earlier reconcile is no reason to give one up.
+	// finishingSince is when Finish queued these keys. giveUpIfSlow ignores reconciles that started earlier.
 	finishingSince time.Time
 	// givenUp has the keys that Finish does not wait for any more.
 	givenUp map[Key]bool
-	// unmapped is set from the opening of the term until enqueueMappedKeys serves it.
+	// unmapped is set by begin, and cleared when enqueueMappedKeysOfNewTerms picks the term up.
 	unmapped bool
 }
 
@@ -318,8 +318,8 @@ func (c *Controller) awaitNextGrant(shard int) *grant {
 	}
 }
 
-// close lets no further reconcile start, and waits for the running ones. The other keys of the shard wait
-// too. So without a Timeout, a hand-over interrupts the reconciles after DrainTimeout. At a stop, work does that.
+// close lets no further reconcile start, and waits for the running ones. That delays the next leader, so without
+// Options.Timeout it cancels them after DrainTimeout. At a shutdown, Controller.work cancels them instead.
 func (t *Term) close(g *grant) {
 	c := t.controller
 	t.setState(closing)
@@ -374,8 +374,8 @@ func (t *Term) end() {
 	c.observers.forgetAll(t.Has)
 }
 
-// enter is the gate. It returns the grant under which a reconcile may start now, or nil. With a grant, the
-// caller must call r.leaveTerm.
+// enter returns the grant under which a reconcile may start now, or nil. With a grant, the caller must call
+// r.leaveTerm.
 func (t *Term) enter(r *Reconcile) *grant {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
@@ -388,7 +388,7 @@ func (t *Term) enter(r *Reconcile) *grant {
 	return t.grant
 }
 
-// admits reports whether the gate is open for a reconcile. If not, it defers the key. The caller holds mu.
+// admits reports whether a reconcile may start now. If not, it defers the key. The caller holds mu.
 func (t *Term) admits(r *Reconcile) bool {
 	allowed := t.state == open || t.finishing[r.Key]
 	if allowed && t.grant.valid() { // it reads the clock, because the process may have been paused

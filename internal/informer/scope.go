@@ -54,7 +54,7 @@ func (s Scope) String() string {
 // NamespaceSet is a set of namespaces that informers follow. It is safe for concurrent use.
 type NamespaceSet struct {
 	description string
-	isFixed     bool // its user may have rights in these namespaces only, so no request is for all
+	isFixed     bool // RBAC may allow only these namespaces, so no request is cluster-wide
 	listeners   listeners
 
 	mu      sync.RWMutex
@@ -216,7 +216,7 @@ type DivisibleSource interface {
 	protocol.Source
 	// InNamespace returns the same selection in one namespace.
 	InNamespace(namespace string) protocol.Source
-	// Empty returns a source that needs the same rights, but selects next to nothing.
+	// Empty returns a source that needs the same RBAC permissions, but selects almost no objects.
 	Empty() protocol.Source
 	// Namespaced may become false, when the server confirms an optional kind.
 	Namespaced() bool

@@ -101,8 +101,8 @@ func (w *watcher) endJoins(parts []string) {
 	}
 }
 
-// setFloor notes a version of a namespace that readers may have seen, for example by its stopped watch. If the namespace returns to this
-// watcher, it must not go back behind that.
+// setFloor records a resourceVersion of a namespace that readers may have seen, for example through another watch. If
+// the namespace later joins this watcher, its list must be at least that new.
 func (w *watcher) setFloor(namespace string, version uint64) {
 	w.floors[namespace] = max(w.floors[namespace], version)
 	w.dropReachedFloors()

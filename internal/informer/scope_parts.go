@@ -31,7 +31,8 @@ type partSet struct {
 	scope    Scope
 	// isDivided is false if the only part is wholeKind. It changes at most once: see DivisibleSource.Namespaced.
 	isDivided atomic.Bool
-	// shards has those of the process, as the machine knows them. It is nil before that, and without Scope.Shards.
+	// shards has the shards that this process held at the last followShards. It is nil before the first call, and without
+	// Scope.Shards.
 	shards atomic.Pointer[[]int]
 	// scopeChanges has the namespaces that the machine has not got yet. It also wakes run for a part without pins.
 	scopeChanges *Changes
@@ -119,7 +120,8 @@ func (s *partSet) wantedParts() (names []string, isKnown bool) {
 // run keeps the parts equal to the scope until ctx ends. It returns when the watchers have stopped.
 func (s *partSet) run(ctx context.Context) {
 	if s.scope.Namespaces != nil {
-		defer s.scope.Namespaces.listeners.add(s.scopeChanges)()
+		stopListening := s.scope.Namespaces.listeners.add(s.scopeChanges)
+		defer stopListening()
 	}
 	s.startWatchers(ctx)
 	for ctx.Err() == nil {
@@ -316,8 +318,9 @@ func (s *partSet) show(objects []*wire.Object) {
 	}
 }
 
-// stop ends a watcher. An optional kind can become available by that: it may turn out to have no namespaces, or to need
-// a watch for each. The first lists of the new watchers do not report this.
+// stop ends a watcher. If that had found an optional kind unavailable and others replace it, the kind may now be
+// available: it is cluster-scoped, or RBAC allows only watches per namespace. The first lists of the new watchers do
+// not report that to the handlers, so stop does.
 func (s *partSet) stop(w *watcher) {
 	w.stop()
 	if shared := s.watchers[placement.Shared]; shared != nil && w.name != placement.Shared {

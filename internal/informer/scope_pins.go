@@ -100,7 +100,7 @@ func (i *Informer) Unlisted() map[string]*watch.Error {
 // PartOf returns the name of the part that has a namespace.
 func (i *Informer) PartOf(namespace string) string { return i.parts.partOf(namespace) }
 
-// Parts returns the names of the parts that take memory or are about to.
+// Parts returns the names of all parts, including those that are not listed yet or are leaving.
 func (i *Informer) Parts() []string {
 	i.parts.mu.RLock()
 	defer i.parts.mu.RUnlock()

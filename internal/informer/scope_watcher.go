@@ -137,7 +137,7 @@ func (w *watcher) needsOwnWatches(reason *watch.Error) bool {
 	return isForbidden && w.name == placement.Shared && w.set.hasNamespaceParts()
 }
 
-// isReplaced reports whether other watchers take the parts of this one, so that its failure is no news.
+// isReplaced reports whether watches per namespace replace this forbidden one. Its status is then not reported.
 func (w *watcher) isReplaced(status watch.Status) bool {
 	return w.needsOwnWatches(status.Reason) && (!status.Synced || w.isRetired.Load())
 }
@@ -192,7 +192,7 @@ func (w *watcher) drop(parts []string) {
 	})
 }
 
-// requestList has a consistent list made, if the machine still wants it then.
+// requestList asks for a consistent relist in the background. It is skipped if no part needs it by then.
 func (w *watcher) requestList() {
 	if w.listRequests == nil {
 		w.listRequests = make(chan struct{}, 1)
@@ -208,7 +208,7 @@ func (w *watcher) serveListRequests(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if w.set.scope.Shards != nil { // they move one after the other, and would take a list each
+		if w.set.scope.Shards != nil { // shards arrive one by one; let them share one relist
 			debounce(ctx, w.listRequests)
 		}
 		if w.wantsList() {

@@ -41,7 +41,8 @@ type Options[T comparable] struct {
 	Logger              *slog.Logger
 	OnStuck             func(Run[T])
 	OnAllBusy           func([]Run[T])
-	// Caller ends the name of the function that calls the user's. It tells a worker from the goroutines that its run has started.
+	// Caller is a suffix of the name of the function that calls user code. It identifies the worker's stack, since
+	// goroutines that a run starts inherit the worker's profiler label.
 	Caller string
 }
 
@@ -57,7 +58,8 @@ type Detector[T comparable] struct {
 	timeouts uint64
 	// longestSuccess is the duration of the longest run that has returned no error.
 	longestSuccess time.Duration
-	// stacksTaken and allBusyReported are when inspect has last done so, or zero.
+	// stacksTaken is when the stacks of all busy workers were last collected, and allBusyReported when they were last
+	// reported. Both are zero before the first time.
 	stacksTaken, allBusyReported time.Time
 }
 
@@ -66,7 +68,7 @@ func New[T comparable](o Options[T]) *Detector[T] {
 	return &Detector[T]{AllBusyAfter: allBusyAfter, options: o, running: map[T]*activeRun[T]{}}
 }
 
-// SetWorkers sets the number of workers. Until then they are never all busy.
+// SetWorkers sets the number of workers. Before the call, the detector never reports that all are busy.
 func (d *Detector[T]) SetWorkers(n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -65,8 +65,9 @@ const plainNotFound = `"404 page not found"`
 // message names it.
 func (r Request) errorMessage(kind watch.ErrorType, a errorResponse) string {
 	message := a.status.Message
+	lacksDetails := message == "" && (a.text == "" || a.text == plainNotFound)
 	switch {
-	case kind == watch.ErrorNotFound && (a.text == "" || a.text == plainNotFound) && message == "":
+	case kind == watch.ErrorNotFound && lacksDetails:
 		message = "the server could not find the requested resource"
 	case message == "":
 		message = "the server answered " + httpStatusText(int(a.status.Code))

@@ -55,7 +55,8 @@ func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return response, err
 	}
 	next := t.renew(used)
-	if next == used || r.Body != nil && r.Body != http.NoBody {
+	hasBody := r.Body != nil && r.Body != http.NoBody
+	if next == used || hasBody {
 		return response, err
 	}
 	if err == nil {

@@ -61,7 +61,8 @@ func ReaderFor(r *controller.Reconcile, run reads.Run) Reader {
 	return reader
 }
 
-// Namespaced asks an informer, because an optional kind is a guess.
+// Namespaced reports whether the kind is namespaced. It asks an informer, because for an optional kind the field Kind
+// is only a guess from before discovery.
 func (k *Kind) Namespaced() bool { return k.Informers[0].Source.Kind().Namespaced }
 
 // Get returns one object. The errors are those of factory.Shared.Get, or of a request on demand. The

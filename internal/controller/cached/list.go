@@ -124,8 +124,8 @@ func (k *Kind) beginRead(ctx context.Context, r Reader, namespace string) (end f
 	return end, nil
 }
 
-// beginRead is Kind.beginRead for one informer. A reconcile must not take some namespaces for all. A mapping may, since
-// only the keys in these namespaces can run.
+// beginRead is Kind.beginRead for one informer. A sharded cache refuses a reconcile's list of all namespaces, because
+// it would be incomplete. A mapping may get that partial list, since only keys in these namespaces run here.
 func (r Reader) beginRead(ctx context.Context, i *factory.Shared, namespace string) (end func(), err error) {
 	needsAll := namespace == "" && i.Source.Namespaced() && !r.Read.Partial
 	if needsAll && i.IsSharded() {

@@ -31,7 +31,8 @@ type Options struct {
 	// Name is added to objects. Former names are replaced by it, and count like it until then.
 	Name   string
 	Former []string
-	// Needed reports whether a living object is to get the finalizer. Nil means that all are. It takes the finalizer from none.
+	// Needed reports whether a living object should get the finalizer. Nil means that all should. A result of false never
+	// removes the finalizer.
 	Needed func(*watch.Object) (bool, error)
 	// SelectedOnly says that objects outside of the selectors are those of others. They are neither watched nor cleaned up.
 	SelectedOnly bool
@@ -41,7 +42,8 @@ type Options struct {
 	Reconcile controller.Func
 	// Cleanup gets the object in Last. A success without RequeueAfter completes the clean-up.
 	Cleanup controller.Func
-	// Validate keeps the finalizer from an object that Cleanup could not handle.
+	// Validate is called before the finalizer is added. An error prevents that, for an object that Cleanup could not
+	// handle.
 	Validate func(*controller.Reconcile) error
 	// OnLost is called with the keys of objects that are gone, and whose clean-ups are given up. The reason
 	// may be nil.
@@ -235,7 +237,8 @@ func (f *Finalizer) cleanUp(ctx context.Context, r *controller.Reconcile, rec re
 // patch changes the finalizers of an object, and tells Options.OnPatch.
 func (f *Finalizer) patch(ctx context.Context, s *source, o *watch.Object, change func([]string) []string) error {
 	if f.options.OnPatch != nil {
-		defer f.options.OnPatch()()
+		patchEnded := f.options.OnPatch()
+		defer patchEnded()
 	}
 	return s.patch(ctx, o, change)
 }

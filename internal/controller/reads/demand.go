@@ -27,7 +27,8 @@ type state struct {
 	informer *Source
 }
 
-// needsFetch goes by the informer, because its store may also have the whole response of a write.
+// needsFetch reports whether the content must be fetched from the server. That depends on the informer and not on the
+// object, because a metadata store may also hold the whole response to a write.
 func (s state) needsFetch() bool { return s.informer.Content != nil }
 
 func versionOf(o *watch.Object) wire.Version { return (*wire.Object)(o).Version() }

@@ -50,7 +50,7 @@ type reader struct {
 	runs uint64 // the number of reconciles that have begun
 }
 
-// entry is a dependency with the id of its read. So a repeated reconcile visits neither.
+// entry is a dependency with a copy of its read's id, so that Begin need not follow two pointers for it.
 type entry struct {
 	id hash
 	*dependency

@@ -17,7 +17,7 @@ type Event struct {
 	Merged            int
 	Received          time.Time
 
-	// Of a mark.
+	// These fields are set only if Type is Mark.
 	Reached  chan<- struct{} // the argument of FIFO.Mark, or nil
 	Overflow bool            // changes were merged since the last mark
 }

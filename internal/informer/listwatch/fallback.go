@@ -11,7 +11,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// fallback leaves out the optional parameters of requests for a short time. Its cause may pass.
+// fallback leaves out the optional parameters of requests. It expires, because the failure may be temporary.
 type fallback struct {
 	until time.Time
 	json  bool // whole objects in JSON

@@ -41,7 +41,8 @@ func (s *Source) discoverKind(ctx context.Context) (kube.Kind, error) {
 	return kind, err
 }
 
-// resolveResource finds the kind of GuessResource. The kinds of a group that does not answer are not missing.
+// resolveResource finds the kind for a result of GuessResource. If the discovery of its API group fails, the error says
+// that the kind is unavailable, not that it is missing.
 func (s *Source) resolveResource(ctx context.Context, gvr schema.GroupVersionResource) (kube.Kind, error) {
 	name := gvr.GroupResource().String()
 	if gvr.Version != "" {
@@ -61,8 +62,8 @@ func (s *Source) resolveResource(ctx context.Context, gvr schema.GroupVersionRes
 	return kind, err
 }
 
-// openOptional opens a request for a kind that may come and go. It asks for the kind first, unless the last request
-// has found that. A server answers 403 for a missing kind too, if the user has no rights for it.
+// openOptional opens a request for a kind whose CRD may not be installed. It runs discovery before the first request
+// and after each 403 or 404, because without RBAC permission a missing kind gives 403 too.
 func (s *Source) openOptional(ctx context.Context, r connection.Request, parameters url.Values) (*responseBody, error) {
 	if !s.confirmed.Load() {
 		kind, err := s.discoverKind(ctx)

@@ -259,8 +259,8 @@ func (s *Selection) CanStore(w *writes.Write, object *watch.Object) bool {
 	return w.Resource.Version == kind.GVR.Version
 }
 
-// termsFor returns the terms about the content that an object can answer. In protobuf, a field that was cut off
-// would read as zero.
+// termsFor returns the field selector terms that can be evaluated on an object. It omits those on fields that were
+// stripped from a protobuf object, because these would decode as zero values.
 func (s *Selection) termsFor(object *wire.Object) fields.Requirements {
 	lacksFields := s.options.MetadataOnly || object.IsMasked()
 	if !lacksFields || object.Encoding() != wire.Protobuf {

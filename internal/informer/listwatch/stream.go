@@ -161,7 +161,8 @@ func (b *responseBody) endRead() {
 func (b *responseBody) failRead(err error) error {
 	err = b.translateError(err)
 	e, ok := err.(*watch.Error)
-	if ok && e.Type == watch.ErrorMalformed && b.encoding == wire.Protobuf && !b.source.readable.Load() {
+	isMalformedProtobuf := ok && e.Type == watch.ErrorMalformed && b.encoding == wire.Protobuf
+	if isMalformedProtobuf && !b.source.readable.Load() {
 		b.source.jsonOnly.Store(true)
 	}
 	if ok && e.Type == watch.ErrorBadObject {

@@ -94,7 +94,8 @@ func (m *machine) isOptionalFor(err *watch.Error) bool {
 	return m.tuning.optional
 }
 
-// isFirstListBroken reports whether the server has failed to make a dispensable first list, and its cache is no way out.
+// isFirstListBroken reports whether, with Options.Dispensable, the first list has failed with a 5xx, and the fallback
+// to resourceVersion=0 has failed too or is not allowed.
 func (m *machine) isFirstListBroken(err *watch.Error) bool {
 	if !m.tuning.dispensable || !m.listed.IsZero() {
 		return false
@@ -108,7 +109,8 @@ func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
 	if m.phase == watch.PhaseChecking || m.proof.isRunning() {
 		return !isKindGone(err)
 	}
-	return m.needsListFallback(err) || m.needsUnpagedList(err) || isConnectionFailure(err) && m.watchEndIsNormal(now)
+	isHealthyWatchCut := isConnectionFailure(err) && m.watchEndIsNormal(now)
+	return m.needsListFallback(err) || m.needsUnpagedList(err) || isHealthyWatchCut
 }
 
 // needsUnpagedList reports whether err ends a list after its first page, and a list without pages

@@ -73,7 +73,8 @@ var errContradiction = &watch.Error{
 // have missed others, or may have been restored from a backup. A consistent list decides. The
 // watch continues until then.
 func (m *machine) handleInconsistentEvent(now time.Time, out *effects) {
-	if m.phase != watch.PhaseWatching || m.listHadNoVersion() || m.consistent && !m.due.IsZero() {
+	isRelistPlanned := m.consistent && !m.due.IsZero()
+	if m.phase != watch.PhaseWatching || m.listHadNoVersion() || isRelistPlanned {
 		return
 	}
 	m.consistent = true
@@ -198,7 +199,8 @@ var errSamePage = &watch.Error{Type: watch.ErrorMalformed, Message: "the list re
 // is older than the wanted version, the server is wrong or was restored from a backup. Then a
 // consistent read decides.
 func (m *machine) acceptListOrRelist(version wire.Version, stale bool, now time.Time, out *effects) bool {
-	if m.list.read != "" && (stale || version.Number() != 0 && version.Number() < m.list.floor) {
+	isOlderThanSink := stale || version.Number() != 0 && version.Number() < m.list.floor
+	if m.list.read != "" && isOlderThanSink {
 		m.consistent = true
 		out.add(effect{kind: reportError, err: errContradiction})
 		m.openNextRequest(now, out)

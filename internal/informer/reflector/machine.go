@@ -232,8 +232,9 @@ func (m *machine) listNow(now time.Time, out *effects) {
 
 // openNextRequest makes the next request: a list if one is due, else a watch.
 func (m *machine) openNextRequest(now time.Time, out *effects) {
+	canStream := m.tuning.streaming && !m.noStream && !m.list.fallback
 	switch {
-	case m.listDue(now) && m.tuning.streaming && !m.noStream && !m.list.fallback:
+	case m.listDue(now) && canStream:
 		m.openStreamingList(now, out)
 	case m.listDue(now):
 		m.openList(now, out)
@@ -267,7 +268,8 @@ func (m *machine) recordResponse(now time.Time) {
 // extendDeadline moves the deadline, but not past the request's limit or the next list.
 func (m *machine) extendDeadline(now time.Time, by time.Duration) {
 	m.deadline = now.Add(by)
-	if m.limit.Before(m.deadline) || m.noBookmarks && m.phase == watch.PhaseWatching {
+	isSilenceNormal := m.noBookmarks && m.phase == watch.PhaseWatching
+	if m.limit.Before(m.deadline) || isSilenceNormal {
 		m.deadline = m.limit
 	}
 	if m.relistPending() && m.due.Before(m.deadline) {

@@ -40,7 +40,7 @@ type Options struct {
 	ForbiddenGrace time.Duration
 	// Dispensable also calls OnUnavailable while the server fails to make the first list, even from its cache.
 	Dispensable bool
-	// Consistent keeps the first list from the server's cache, also after a failure.
+	// Consistent makes the first list a consistent read, with no fallback to resourceVersion=0 after a failure.
 	Consistent bool
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
 	OnStatus func(watch.Status)

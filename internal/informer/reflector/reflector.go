@@ -91,7 +91,7 @@ type loop struct {
 	contradicts  bool // the last event contradicts the sink
 	counts       watch.Counts
 	last         time.Time
-	// followsByLists is set from a list or check that has ended failures, until a watch works.
+	// followsByLists is set when a LIST succeeds after a failure, and cleared when a watch is healthy again.
 	followsByLists bool
 	// endFailure is set from a failure until the next success. It stops the timer that makes the sink stale.
 	endFailure func()
@@ -144,7 +144,8 @@ func (l *loop) step(ctx context.Context, in input) {
 	l.m.step(in, now, &out)
 	quiet := in.kind == received && l.reason == nil
 	for i := range out.n {
-		quiet = l.performEffect(ctx, &out.list[i], in) && quiet
+		isQuietEffect := l.performEffect(ctx, &out.list[i], in)
+		quiet = quiet && isQuietEffect
 	}
 	if l.guard != nil {
 		l.guard.setDeadline(l.m.deadline)

@@ -31,7 +31,9 @@ func (l *loop) nextItem() input {
 			l.guard.setDeadline(l.m.deadline)
 			if l.m.phase == watch.PhaseListing {
 				l.m.recordListed(watch.EventAdded, object)
-				l.stale = l.r.sink.Put(object) || l.stale
+				if isStale := l.r.sink.Put(object); isStale {
+					l.stale = true
+				}
 			}
 			if l.counts.Items%listBatch == 0 {
 				l.r.sink.Flush()

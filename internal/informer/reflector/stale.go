@@ -15,10 +15,10 @@ func (r *Reflector) IsStale() bool { return r.isStale.Load() }
 // IsKindGone reports whether the server's last answer was that it lacks the kind. It takes no lock.
 func (r *Reflector) IsKindGone() bool { return r.isKindGone.Load() }
 
-// noteFailure starts the time after which the sink is stale, unless that is running. All failures count alike.
+// noteFailure starts the timer that marks the sink stale, unless it is running already.
 func (l *loop) noteFailure(err *watch.Error) {
 	switch {
-	case isKindGone(err): // that is an answer
+	case isKindGone(err): // the server works, and has confirmed that the kind is gone
 		l.r.isKindGone.Store(true)
 		l.endStaleness()
 	case err == errContradiction, l.endFailure != nil, !l.m.synced:

@@ -44,7 +44,7 @@ func (r *Reflector) WaitSync(ctx context.Context) error {
 	return fmt.Errorf("not synced (%w): %s", context.Cause(ctx), status.Phase)
 }
 
-// publishState publishes the state.
+// publishState copies the state of the loop to Reflector.Status.
 func (l *loop) publishState() {
 	phase := l.m.phase
 	var retry time.Time
@@ -87,7 +87,8 @@ func (r *Reflector) updateStatus(change func(*watch.Status)) {
 		close(r.synced)
 	}
 	r.mu.Unlock()
-	if r.options.OnStatus != nil && (after.Phase != before.Phase || after.Reason != before.Reason || after.Synced != before.Synced) {
+	hasChanged := after.Phase != before.Phase || after.Reason != before.Reason || after.Synced != before.Synced
+	if hasChanged && r.options.OnStatus != nil {
 		r.options.OnStatus(after)
 	}
 }
@@ -170,7 +171,7 @@ func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
 	}
 }
 
-// reportFailure reports a failure.
+// reportFailure counts a failure towards staleness, and publishes it as Status.Reason.
 func (l *loop) reportFailure(err *watch.Error) {
 	l.r.sink.Flush()
 	l.faulted = true

@@ -10,8 +10,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// overlay has what the server has said about objects before the watch has delivered it. Readers see it instead of
-// the records.
+// overlay holds object states that the watch has not delivered yet, such as responses to writes. They are called
+// assumptions, as in the scheduler's assume cache. Readers see them instead of the records.
 //
 // Guarded by Store.mu.
 type overlay struct {
@@ -83,7 +83,8 @@ func (w *Writer) OverlayIsFull() bool {
 	return o.bytes+entryBytes*(len(o.byVersion)+len(o.byAge)) > maxOverlayBytes
 }
 
-// DropOverlay forgets all assumptions. Reads may then go back, until the end of the next consistent list.
+// DropOverlay forgets all assumptions. Until the next consistent list ends, a read may return an older state than an
+// earlier read did.
 func (w *Writer) DropOverlay() {
 	s := w.store
 	s.mu.Lock()
@@ -284,7 +285,7 @@ func (w *Writer) pruneOverlayAfterList(version uint64) {
 	}
 }
 
-// pruneOverlay drops what the records have at a version. The caller holds mu.
+// pruneOverlay drops the assumptions up to version, which the watch has reached. The caller holds mu.
 func (s *Store) pruneOverlay(version uint64) {
 	o := &s.overlay
 	if version < o.reached || version == 0 { // the server was restored from a backup, or has no usable versions

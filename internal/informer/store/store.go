@@ -26,7 +26,7 @@ type Options struct {
 	KeepsUndelivered bool
 }
 
-// Store has the reading methods. It is safe for concurrent use.
+// Store is the read side of the cache; Writer is the write side. It is safe for concurrent use.
 type Store struct {
 	keepsUndelivered bool
 

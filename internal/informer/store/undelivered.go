@@ -17,7 +17,8 @@ type assumedState struct {
 	object  *wire.Object
 }
 
-// Withdrawn has states that readers may have seen, and that no change of the store follows. nil stands for an absence.
+// Withdrawn lists assumed states of a key that were dropped without a watch event, although readers may have seen them.
+// A nil state means that the object was assumed absent.
 type Withdrawn struct {
 	Key    watch.Key
 	States []*wire.Object

@@ -285,8 +285,8 @@ func (w *Writer) Unlisted() []watch.Key {
 	return keys
 }
 
-// Advance sets the version up to which the store has every change, and ends the waits for it.
-// The version may become lower: a server may be restored from a backup.
+// Advance sets the version up to which the store has every change, and drops the assumptions up to it. The version may
+// become lower: a server may be restored from a backup.
 func (w *Writer) Advance(version wire.Version) {
 	s := w.store
 	s.mu.Lock()

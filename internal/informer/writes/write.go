@@ -240,8 +240,8 @@ func (w *Write) readStatus(encoding wire.Encoding, raw []byte) {
 	}
 }
 
-// effectOf tells an object that stays from the last state of one that is gone. The server removes a terminating
-// object when it has neither finalizers nor a grace period, also in an update.
+// effectOf decides whether the object in a response still exists, or is the final state of a removed one. The server
+// removes a terminating object when it has neither finalizers nor a grace period, also in an update.
 func (w *Write) effectOf(object *wire.Object) Effect {
 	switch {
 	case !object.Deleting() && w.Method == http.MethodDelete:

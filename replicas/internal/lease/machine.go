@@ -345,7 +345,7 @@ func (m *Machine) acquirableAt() time.Time {
 	switch m.record.Wanted {
 	case m.identity:
 		return at
-	case "":
+	case "": // no process has asked for the Lease
 		return at.Add(m.delay)
 	}
 	return at.Add(max(m.delay, m.times.Retry))

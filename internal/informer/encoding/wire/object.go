@@ -150,8 +150,12 @@ func (o *Object) String() string { return key.Key(o.Key()).String() + "@" + o.ve
 
 // Equal reports whether two objects have the same bytes.
 func (o *Object) Equal(other *Object) (equal bool) {
-	if o == other || o.encoding != other.encoding || o.size != other.size || o.version != other.version {
-		return o == other
+	if o == other {
+		return true
+	}
+	mayBeEqual := o.encoding == other.encoding && o.size == other.size && o.version == other.version
+	if !mayBeEqual {
+		return false
 	}
 	o.withBytes(func(a []byte) {
 		other.withBytes(func(b []byte) { equal = bytes.Equal(a, b) })

@@ -60,7 +60,7 @@ func (m *Machine) IsPending(name string) bool {
 // IsSynced reports whether the first lists have ended: see the package comment.
 func (m *Machine) IsSynced() bool { return m.isSynced }
 
-// IsRequired reports whether no other watch can take the place of one.
+// IsRequired reports whether watch is the shared watch, and watches per namespace cannot replace it.
 func (m *Machine) IsRequired(watch string) bool { return watch == Shared && m.sharing == Always }
 
 // FailureOf returns the failure of a running watch.
@@ -115,7 +115,8 @@ func (m *Machine) Update(left, entered []string, now time.Time) []Effect {
 	}
 	for _, name := range added {
 		if shares {
-			changed[m.place(name, Shared)] = true
+			shared := m.place(name, Shared)
+			changed[shared] = true
 		} else {
 			m.place(name, name)
 		}
@@ -300,7 +301,7 @@ func (m *Machine) open(w *watch, names ...string) {
 	m.emit(Open, w, names...)
 }
 
-// settle gets the parts that wait for a watch listed, or stops the watch if it has no part.
+// settle arranges a relist or joins for the Waiting parts of a watch, or stops the watch if it has no part.
 func (m *Machine) settle(w *watch) {
 	waiting := w.names(Waiting)
 	switch {
@@ -349,7 +350,7 @@ func (m *Machine) emit(kind EffectKind, w *watch, parts ...string) {
 	m.effects = append(m.effects, Effect{kind, w.name, parts})
 }
 
-// finish ends each input.
+// finish updates isSynced and returns the collected effects. Each input calls it last.
 func (m *Machine) finish() []Effect {
 	if !m.isSynced && m.hasEndedFirstLists() {
 		m.isSynced = true
@@ -379,7 +380,8 @@ func (m *Machine) hasReadableParts() bool {
 	return false
 }
 
-// restartInitialParts takes back the objects of first lists that have failed. Their parts will appear at once.
+// restartInitialParts drops the partial results of failed first lists, and makes their parts Waiting again. Handlers
+// get the objects of these parts only when a later list is complete.
 func (m *Machine) restartInitialParts() {
 	for _, w := range slices.SortedFunc(maps.Values(m.watches), compareWatches) {
 		for _, name := range w.names(Initial) {

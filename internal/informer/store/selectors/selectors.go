@@ -36,7 +36,7 @@ type Indexes struct {
 	Limit int
 
 	adding sync.Mutex
-	// complete has the names of those that have all objects. It is replaced, never modified, and may be nil.
+	// complete has the names of the fully built indexes. It is replaced, never modified, and may be nil.
 	complete atomic.Pointer[map[string]bool]
 }
 
@@ -89,9 +89,9 @@ func (t term) indexFunc() informer.IndexFunc {
 	}
 }
 
-// Narrow appends terms to those of a read, until few objects match. All objects with a controlling owner and the labels
-// of some selectors still do, so the caller must check these. "" stands for any owner, and for any namespace. Narrow may
-// first index the store.
+// Narrow appends index terms for ownerUID and selectors to terms, until few candidates remain. It may first build a
+// missing index. The result matches a superset of the wanted objects, so the caller must still filter by owner and
+// labels. An empty ownerUID or namespace means any.
 func (s *Indexes) Narrow(i *informer.Informer, namespace string, terms []informer.Term, ownerUID string, selectors ...labels.Selector) []informer.Term {
 	store := i.Store().ForNamespace(namespace)
 	further := termsOf(ownerUID, selectors)
