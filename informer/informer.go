@@ -176,6 +176,9 @@ func (i *Informer[T]) list(ctx context.Context, namespace string, selector label
 		return nil, err
 	}
 	end, err := i.shared.BeginRead(ctx, readOf(watch.Key{Namespace: namespace}))
+	if i.shared.MeansNoObjects(err) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -189,6 +192,9 @@ func (i *Informer[T]) listAll(ctx context.Context, candidates iter.Seq[*watch.Ob
 		return nil, err
 	}
 	end, err := i.shared.BeginRead(ctx, readOf(watch.Key{}))
+	if i.shared.MeansNoObjects(err) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}

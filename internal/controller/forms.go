@@ -36,7 +36,7 @@ func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key
 		return
 	}
 	for _, other := range s.otherForms {
-		write := pendingWriteFor(other, e)
+		write := pendingWriteFor(other, s, e)
 		if !other.Informer.Lacks(&write) {
 			continue
 		}
@@ -56,7 +56,7 @@ func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key
 
 // pendingWriteFor returns the evidence that a source has an event of another form. Unless the source is certain to
 // select the object, no event may come, so it is enough that it shows no older state.
-func pendingWriteFor(s *Source, e informer.Event) informer.PendingWrite {
+func pendingWriteFor(s, from *Source, e informer.Event) informer.PendingWrite {
 	version := (*wire.Object)(e.Object()).Version().Number()
 	oldestCurrent := version
 	if e.FinalStateUnknown { // the version is that of a state before the deletion
@@ -65,8 +65,9 @@ func pendingWriteFor(s *Source, e informer.Event) informer.PendingWrite {
 	write := informer.PendingWrite{Key: e.Key.Clone(), IsShownBy: func(o *watch.Object) bool {
 		return o == nil || version == 0 || (*wire.Object)(o).Version().Number() >= oldestCurrent
 	}}
-	selected, _ := s.Selection.Selects(e.Object())
-	if selected && s.Selection.Options().FieldSelector == "" { // the form of the event may lack the fields
+	isSelected, isCertain := s.Selection.SelectsByMetadata(e.Object())
+	hasSameFields := s.Selection.Options().FieldSelector == from.Selection.Options().FieldSelector
+	if isSelected && (isCertain || hasSameFields) {
 		write.Version = version
 	}
 	return write

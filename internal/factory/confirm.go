@@ -63,6 +63,9 @@ func (c *confirmations) start(write *informer.PendingWrite, id listID, forWatch 
 	if ctx == nil {
 		return
 	}
+	if write.Version == 0 {
+		c.running.Go(func() { expire(ctx, write) })
+	}
 	c.running.Go(func() {
 		write.AwaitWatch(ctx, forWatch)
 		if isFirst := c.add(id, write); isFirst {
@@ -112,7 +115,7 @@ func (c *confirmations) send(ctx context.Context, id listID, list func(context.C
 			continue
 		}
 		for _, write := range waiting {
-			delayOrGiveUp(write, err)
+			write.Delay()
 		}
 		failures++
 		if failures == quietFailures+1 && ctx.Err() == nil {
@@ -180,17 +183,23 @@ func (c *confirmations) close() {
 	c.ctx = nil
 }
 
-// refusalLimit is how long a write stays pending while the server refuses its list. A watch that works is trusted to be
+// confirmationLimit is how long a write stays pending while its list does not succeed. A watch that works is trusted to be
 // no later than that, as it is for all other changes.
-const refusalLimit = 40 * time.Second
+const confirmationLimit = 40 * time.Second
 
-// delayOrGiveUp handles the failure of a write's list. Without a version the write may never have been stored, so no
-// event may come either.
-func delayOrGiveUp(write *informer.PendingWrite, err error) {
-	write.Delay()
-	failure, ok := errors.AsType[*watch.Error](err)
-	isRefusedTooLong := ok && failure.Code != 0 && write.Age() >= refusalLimit
-	if isRefusedTooLong && write.Version == 0 && !write.IsWatchFailing() {
-		write.Settle()
+// expire ends a pending write after confirmationLimit, unless the watch fails. Without a version the write may never have
+// been stored, so no event may come.
+func expire(ctx context.Context, write *informer.PendingWrite) {
+	for {
+		select {
+		case <-write.Done():
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(confirmationLimit):
+		}
+		if !write.IsWatchFailing() {
+			write.Settle()
+		}
 	}
 }

@@ -163,6 +163,12 @@ func (s *Shared) BeginRead(ctx context.Context, r informer.Read) (end func(), er
 	return nil, fmt.Errorf("%s: %w", s.Source.Kind(), err)
 }
 
+// MeansNoObjects reports whether an error of BeginRead says that a required kind was removed. Its readers expect no
+// ErrKindMissing, so they get no objects, as they do when the watch has delivered all deletions.
+func (s *Shared) MeansNoObjects(err error) bool {
+	return errors.Is(err, informer.ErrKindMissing) && !s.id.options.Optional
+}
+
 // selectionCovers reports whether the Source can have an object of a key. A key without a name stands for its namespace.
 func (s *Shared) selectionCovers(k watch.Key) bool {
 	if k.Name != "" {
@@ -188,6 +194,9 @@ func (s *Shared) Get(ctx context.Context, r informer.Read) (*watch.Object, error
 		r = informer.Read{Key: r.Key, AsIs: true, Partial: true}
 	}
 	end, err := s.BeginRead(ctx, r)
+	if s.MeansNoObjects(err) {
+		return nil, s.AbsenceError(r.Key)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -7,16 +7,19 @@
 //
 //	Watch      listwatch/stream.go     watchStream.Next cuts the next event out of the response
 //	Reflector  reflector/reflector.go  Reflector.Run gets it from loop.nextEvent, and passes it to loop.step
-//	           reflector/watching.go   machine.handleChange notes its version, and asks for the effect "apply"
+//	           reflector/watching.go   machine.step leads to handleEvent and handleChange, which asks for "apply"
 //	           reflector/reflector.go  loop.applyEvent calls Sink.Apply
 //	Store      sink.go                 watcher.Apply leads to storeAndNotify, which calls store.Writer.Store,
 //	DeltaFIFO  delta/fifo.go           and then FIFO.Push for each handler; watcher.Flush wakes them
+//
+// The machine is the part of the Reflector that decides. It has no I/O, and returns "effects" for the loop to carry out.
 //
 // Each handler has a goroutine of its own, and so has each worker. Their paths are from the root of the repository:
 //
 //	handler    internal/informer/handler.go  Handler.run calls FIFO.Pop, and then the handler's function
 //	           informer/handler.go           dispatch calls your OnUpdate or OnKey, which calls Queue.Add
-//	queue      workqueue/queue.go            Queue.AddWith keeps each key once
+//	queue      workqueue/queue.go            Queue.AddWith finds the one entry of the key
+//	           workqueue/schedule.go         request, requestNow and makeDue queue it, unless a worker has it
 //	worker     workqueue/worker.go           worker.run calls Queue.GetContext, your function, and Queue.Done
 //
 // In a controller, the handler's function is handleEvent in internal/controller/source.go, and the worker's function is

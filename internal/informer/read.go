@@ -16,7 +16,8 @@ import (
 //	stale          its requests have been failing, or it must catch up with the server: see stale.go
 //	pending write  the Store lacks the result of a write: see writes_pending.go
 //
-// The first two return at once. For a pending write the read first blocks, up to Read.Timeout.
+// The first two return at once. For a pending write the read first blocks, up to Read.Timeout: 200 ms in a reconcile,
+// and 5 s in its repetition and for other readers.
 
 // Read is a read of the Store.
 type Read struct {
@@ -154,6 +155,8 @@ func (w *watcher) checkCurrent(r Read) error {
 	switch unavailable := w.unavailable.Load(); {
 	case refusesStale && w.isStale(r.Key):
 		return &watch.NotYetError{Reason: watch.Stale, Key: watch.Key{Namespace: w.name}, Failure: w.reflector.Status().Reason}
+	case refusesStale && w.hasLeftovers(r.Key):
+		return ErrKindMissing
 	case unavailable == nil:
 		return nil
 	case unavailable.Type == watch.ErrorNotFound:

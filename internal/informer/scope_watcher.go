@@ -1,7 +1,6 @@
 package informer
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -10,10 +9,8 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
-	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/informer/scope/placement"
-	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -26,57 +23,6 @@ const (
 	// repeatedFailures is the number of failures in a row after which the informer goes on without a namespace.
 	repeatedFailures = 2
 )
-
-// newWatcher returns a watcher that does not run yet. It is called in a step.
-func newWatcher(s *partSet, name string) *watcher {
-	i := s.informer
-	objects, writer := store.New(i.storeOptions())
-	w := &watcher{informer: i, set: s, name: name, store: objects, writer: writer, all: s.source, joins: map[string]*join{}, floors: map[string]uint64{}}
-	o := i.options.Reflector
-	o.OnStatus = w.handleStatus
-	if i.options.Optional || !s.machine.IsRequired(name) {
-		o.OnUnavailable = w.handleUnavailable
-		o.OnlyForbidden = !i.options.Optional
-	}
-	if s.isDivided.Load() {
-		o.ForbiddenGrace = forbiddenGrace
-	}
-	if chans.IsClosed(i.synced) { // its namespaces may have been read before, also by another process
-		o.Consistent = true
-	}
-	if name != placement.Shared {
-		w.all = s.divisibleSource().InNamespace(name)
-		o.Dispensable = true
-		o.MaxBackoff = cmp.Or(o.MaxBackoff, maxPartBackoff)
-	}
-	w.source = w.all
-	w.reflector = reflector.New(w, w, o)
-	return w
-}
-
-// start runs the reflector, if the informer runs.
-func (w *watcher) start() {
-	if w.set.ctx == nil {
-		return
-	}
-	w.ctx, w.cancel = context.WithCancel(w.set.ctx)
-	w.spawn(func(ctx context.Context) { _ = w.reflector.Run(ctx) }) // it returns only the cause of ctx
-}
-
-// spawn calls f in a goroutine, with a context that ends with the watcher. It is called in a step.
-func (w *watcher) spawn(f func(context.Context)) {
-	if ctx := w.ctx; w.set.ctx != nil {
-		w.set.goroutines.Go(func() { f(ctx) })
-	}
-}
-
-func (w *watcher) stop() {
-	w.isStopped = true
-	w.isRetired.Store(true)
-	if w.cancel != nil {
-		w.cancel()
-	}
-}
 
 // step gives the machine an input of this watcher, unless that has stopped.
 func (w *watcher) step(input func(*placement.Machine) []placement.Effect) {

@@ -1,59 +1,16 @@
 package informer
 
 import (
-	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
-	"github.com/gocampus/hark/internal/informer/reflector"
-	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/informer/scope/placement"
 	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/watch"
 )
 
-// watcher is one Reflector with its Store. An informer has just one, unless its Scope needs a watch for each namespace.
-// As the reflector's Sink, it stores each change and passes it on to the handlers.
-type watcher struct {
-	informer  *Informer
-	reflector *reflector.Reflector
-	store     *store.Store
-	writer    *store.Writer // of store
-
-	// Lists: see list.go. Only the reflector's goroutine changes these fields.
-	deferred deferredItems
-	synced   bool // it has had one list
-	// listsBegun counts the consistent lists. listsEnded is the number of the last one that was complete, or has found
-	// an optional kind unavailable.
-	listsBegun, listsEnded atomic.Uint64
-	// These describe the running list. hasReturned: it has an object that this process has removed. hasOlder: it has an
-	// older version of a stored object.
-	isConsistent, hasReturned, hasOlder bool
-	// unavailable is why an optional kind cannot be listed. It is set from suspend until the end of the next list.
-	unavailable atomic.Pointer[watch.Error]
-	// staleMarks counts the calls of markStale that have not been undone. Any goroutine may change it.
-	staleMarks atomic.Int32
-
-	// The scope: see scope_watcher.go.
-	set  *partSet
-	name string // its namespace, or placement.Shared
-	// all is the source of all its objects. source is what the reflector reads, and only its goroutine uses it. It
-	// selects nothing while the watcher has no part, so a process without shards receives no objects.
-	all, source protocol.Source
-	// isRetired is set when other watchers get its namespaces from now on: it has stopped, or is the forbidden shared one.
-	isRetired atomic.Bool
-	// These fields change in partSet.step, or in the reflector's goroutine while that shares Informer.writing.
-	ctx          context.Context // nil before start
-	cancel       context.CancelFunc
-	isStopped    bool
-	isListing    bool              // from Begin until Commit
-	reached      uint64            // the version up to which the watcher has got every change, or 0
-	joins        map[string]*join  // of each part that is Joining
-	floors       map[string]uint64 // by namespace: see setFloor
-	listRequests chan struct{}     // nil before the first requestList
-}
+// This file takes an event from the Reflector to the Store and the DeltaFIFOs. A watcher is one Reflector with its Store.
 
 // Apply implements reflector.Sink. It gets each event of the watch. follows is false if the event contradicts the Store.
 func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {

@@ -8,15 +8,22 @@ import (
 )
 
 // isStale reports whether the store may be far behind the server for a key. A key without a name stands for all objects.
-//
-// A kind that the server no longer has, has no objects. So only what the store still has of it is stale.
 func (w *watcher) isStale(k watch.Key) bool {
+	isGone, isCertain := w.reflector.IsKindGone()
 	switch {
 	case w.reflector.IsStale():
 		return true
-	case !w.reflector.IsKindGone():
-		return w.staleMarks.Load() > 0
-	case w.informer.options.Optional: // its readers get ErrKindMissing
+	case isGone:
+		return !isCertain && w.hasLeftovers(k)
+	}
+	return w.staleMarks.Load() > 0
+}
+
+// hasLeftovers reports whether the store has objects of a key although their kind is gone. The watch has missed their
+// deletions, or the kind is only hidden, so handlers get no event for them.
+func (w *watcher) hasLeftovers(k watch.Key) bool {
+	switch isGone, _ := w.reflector.IsKindGone(); {
+	case !isGone, w.informer.options.Optional: // see watcher.unavailable
 		return false
 	case k.Name != "":
 		return w.writer.GetStored(k) != nil
@@ -26,7 +33,8 @@ func (w *watcher) isStale(k watch.Key) bool {
 
 // isAllowedToBeStale reports whether Options.AllowStale applies now. It does so only when waiting has not helped.
 func (w *watcher) isAllowedToBeStale() bool {
-	cannotFollow := w.reflector.IsStale() || w.reflector.IsKindGone()
+	isGone, _ := w.reflector.IsKindGone()
+	cannotFollow := isGone || w.reflector.IsStale()
 	return cannotFollow && w.informer.options.AllowStale
 }
 

@@ -167,9 +167,6 @@ func (p *PendingWrite) AwaitWatch(ctx context.Context, limit time.Duration) {
 // IsWatchFailing reports whether the watch that would deliver the result has a failure.
 func (p *PendingWrite) IsWatchFailing() bool { return p.watcher.reflector.Status().Reason != nil }
 
-// Age returns the time since the write.
-func (p *PendingWrite) Age() time.Duration { return time.Since(p.since) }
-
 // Settle ends the wait, usually after the caller has passed the result of the write to Informer.Assume.
 func (p *PendingWrite) Settle() {
 	p.watcher.informer.settle(func(other *PendingWrite) bool { return other == p })

@@ -103,7 +103,7 @@ func TestPendingWrite_endsIfNoEvidenceCanCome(t *testing.T) {
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "patch", Code: 504})
-		w.Inject(harktest.Fault{Verb: "list", Code: 429})
+		w.Inject(harktest.Fault{Verb: "list", Code: 429, RetryAfter: 5 * time.Minute})
 		_ = setData(t.Context(), w.Clientset().CoreV1(), "", "n", 1) // it fails
 		rig.Settle(time.Minute)
 		rig.Must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA)))
@@ -195,12 +195,24 @@ func TestRemovedKind_showsNoObjectWhoseDeletionWasMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		get := startWithWidgets(t, w)
+		lists := startCalling(t, w, func(ctx context.Context, c *hark.Cache, _ hark.Key) error {
+			widgets, err := hark.List[widget](ctx, c)
+			if len(widgets) > 0 {
+				t.Error("the list has a deleted object")
+			}
+			return err
+		}, hark.Owns[widget]().OfKind(widgetGVK))
 		breakWatches(w, harktest.Fault{Resource: "widgetry", Code: 403})
-		rig.Settle(time.Minute)
 		rig.Must(t, w.Delete(t.Context(), widgetDefinition("Namespaced")))
-		rig.Settle(2 * time.Minute)
+		rig.Settle(10 * time.Second) // a server that starts may lack the kind for a moment
 		if missed, other := get("a"), get("b"); !errors.Is(missed, hark.ErrNotSynced) || !apierrors.IsNotFound(other) {
 			t.Errorf("Get returned %v and %v; want ErrNotSynced and not found", missed, other)
+		}
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(2 * longestBackoff)
+		lists.want(t, "a")
+		if err := get("a"); !apierrors.IsNotFound(err) {
+			t.Errorf("Get returned %v; want not found", err)
 		}
 	})
 }
@@ -369,6 +381,11 @@ func TestNotYet_hidesNoFailureBesideIt(t *testing.T) {
 
 // The events come from a watch of the metadata. The watch of whole Secrets is late, and reconciles nothing.
 func TestReconcile_readsNoOlderStateThanItsEventInAnotherForm(t *testing.T) {
+	readAnotherForm(t, "")
+	readAnotherForm(t, "metadata.name=s")
+}
+
+func readAnotherForm(t *testing.T, fields string) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 			response, err := next.RoundTrip(r)
@@ -390,7 +407,7 @@ func TestReconcile_readsNoOlderStateThanItsEventInAnotherForm(t *testing.T) {
 				seen.add(secrets[0].Labels["team"])
 			}
 			return err
-		}, watches(toA).OfKind(corev1.SchemeGroupVersion.WithKind("Secret")), hark.Owns[corev1.Secret]())
+		}, watches(toA).OfKind(corev1.SchemeGroupVersion.WithKind("Secret")).WithFieldSelector(fields), hark.Owns[corev1.Secret]().WithFieldSelector(fields))
 
 		for _, team := range []string{"created", "changed"} {
 			rig.Must(t, w.Put(secret("default", "s", team)))

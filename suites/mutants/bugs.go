@@ -133,7 +133,7 @@ var bugs = []bug{
 	{"floor-ignored", informer + "scope_parts.go", "shared.setFloor(w.name, w.reached)", omit},
 	{"dropped-write-forgotten", informer + "scope_watcher.go", "w.setFloor(p.Key.Namespace, math.MaxUint64)", omit},
 	{"failing-watch-trusted", informer + "catchup.go", "chans.IsClosed(caughtUp)", always},
-	{"idle-watcher-runs-on", informer + "scope_watcher.go", "w.cancel != nil", never},
+	{"idle-watcher-runs-on", informer + "watcher.go", "w.cancel != nil", never},
 	{"unreadable-part-is-empty", informer + "read.go", "return nil, err\n\t}\n\ts.eachWatcherOfLocked", "if BUG { return func() {}, nil }\nRIGHT"},
 	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
 

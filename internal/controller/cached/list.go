@@ -23,6 +23,9 @@ func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*watch.Obj
 	}
 	record := k.Reads.RecordList(r.Run, q)
 	end, err := k.beginRead(ctx, r, q.Namespace)
+	if k.Informers[0].MeansNoObjects(err) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, fmt.Errorf("hark: list %s: %w", k.Kind, err)
 	}

@@ -44,7 +44,7 @@ type Options struct {
 	Consistent bool
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
 	OnStatus func(watch.Status)
-	// OnStale is called when watch.Status.Stale has changed, also from another goroutine than OnStatus. It must return soon.
+	// OnStale is called when watch.Status.Stale may have changed, also from another goroutine than OnStatus. It must return soon.
 	OnStale func()
 	// OnBadObject is called for each object or event that cannot be read and is skipped.
 	// It must return soon.

@@ -15,10 +15,11 @@ import (
 
 // Reflector keeps a Sink equal to a Source.
 type Reflector struct {
-	source              protocol.Source
-	sink                Sink
-	options             Options
-	isStale, isKindGone atomic.Bool // see stale.go
+	source    protocol.Source
+	sink      Sink
+	options   Options
+	isStale   atomic.Bool
+	goneSince atomic.Pointer[time.Time] // nil unless IsKindGone
 
 	mu      sync.Mutex
 	status  watch.Status // without ResourceVersion, which is resume, and without Stale
@@ -132,7 +133,7 @@ func (l *loop) nextEvent() input {
 }
 
 // step asks the machine what an input means, and carries out its effects. For an ordinary event these are apply and
-// advance. The rest keeps the status.
+// advance.
 func (l *loop) step(ctx context.Context, in input) {
 	now := time.Now()
 	l.faulted = false
@@ -140,6 +141,7 @@ func (l *loop) step(ctx context.Context, in input) {
 	isCurrent := l.endFailure != nil && l.provesCurrent(in, now)
 	l.noteHowItFollows(in, now)
 	l.recordInput(in, now)
+
 	var out effects
 	l.m.step(in, now, &out)
 	quiet := in.kind == received && l.reason == nil
@@ -147,6 +149,7 @@ func (l *loop) step(ctx context.Context, in input) {
 		isQuietEffect := l.performEffect(ctx, &out.list[i], in)
 		quiet = quiet && isQuietEffect
 	}
+
 	if l.guard != nil {
 		l.guard.setDeadline(l.m.deadline)
 	}
@@ -156,19 +159,12 @@ func (l *loop) step(ctx context.Context, in input) {
 	if !quiet || !in.event.More { // the next read may wait
 		l.r.sink.Flush()
 	}
-	switch {
-	case l.contradicts:
+	if l.contradicts {
 		l.contradicts = false
 		l.step(ctx, input{kind: contradicted})
-	case quiet:
-		l.publishCounts() // only numbers have changed
-	case l.failure != nil && l.m.phase == watch.PhaseWatching: // the next step publishes Synced with the reason
-	default:
-		if madeProgress && !l.faulted && l.m.phase == watch.PhaseWatching {
-			l.clearFailure()
-		}
-		l.publishState()
+		return
 	}
+	l.publishStep(quiet, madeProgress)
 }
 
 // performEffect carries out one effect. quiet is true for effects that every event has.

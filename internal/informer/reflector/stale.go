@@ -12,15 +12,22 @@ const defaultStaleAfter = 40 * time.Second
 // IsStale reports watch.Status.Stale. It takes no lock.
 func (r *Reflector) IsStale() bool { return r.isStale.Load() }
 
-// IsKindGone reports whether the server's last answer was that it lacks the kind. It takes no lock.
-func (r *Reflector) IsKindGone() bool { return r.isKindGone.Load() }
+// IsKindGone reports whether the server's last answer was that it lacks the kind. A server that starts may say so too, so
+// it is certain only after a while. IsKindGone takes no lock.
+func (r *Reflector) IsKindGone() (isGone, isCertain bool) {
+	since := r.goneSince.Load()
+	return since != nil, since != nil && time.Since(*since) >= defaultStaleAfter
+}
 
 // noteFailure starts the timer that marks the sink stale, unless it is running already.
 func (l *loop) noteFailure(err *watch.Error) {
 	switch {
 	case isKindGone(err): // the server works, and has confirmed that the kind is gone
-		l.r.isKindGone.Store(true)
+		l.r.goneSince.CompareAndSwap(nil, new(time.Now()))
 		l.endStaleness()
+		if _, isCertain := l.r.IsKindGone(); isCertain && l.r.options.OnStale != nil {
+			l.r.options.OnStale()
+		}
 	case err == errContradiction, l.endFailure != nil, !l.m.synced:
 	default:
 		expired := make(chan struct{})
@@ -48,7 +55,7 @@ func (l *loop) staleAfter() time.Duration {
 
 // noteSuccess records that the sink follows the server.
 func (l *loop) noteSuccess() {
-	l.r.isKindGone.Store(false)
+	l.r.goneSince.Store(nil)
 	l.endStaleness()
 }
 

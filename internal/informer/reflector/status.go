@@ -190,3 +190,17 @@ func (l *loop) synced() bool {
 		return false
 	}
 }
+
+// publishStep updates the status after a step.
+func (l *loop) publishStep(quiet, madeProgress bool) {
+	switch {
+	case quiet:
+		l.publishCounts() // only numbers have changed
+	case l.failure != nil && l.m.phase == watch.PhaseWatching: // the next step publishes Synced with the reason
+	default:
+		if madeProgress && !l.faulted && l.m.phase == watch.PhaseWatching {
+			l.clearFailure()
+		}
+		l.publishState()
+	}
+}

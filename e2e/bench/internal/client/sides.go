@@ -135,13 +135,13 @@ func startWholePipeline(f *callRecorder, client *kube.Client) {
 	ctx, shared := context.Background(), informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
 	kind := input.Must(client.KindFor(ctx, f.job.Set.Kind.GVK))
 	objects, q := shared.Internal().Acquire(kind, kube.SourceOptions{}, factory.Rule{}), workqueue.New(workqueue.Options[watch.Key]{})
-	input.Must(objects.Handle(func(e untyped.Event) { q.Add(e.Key) }, untyped.HandlerOptions{}))
+	input.Must(objects.Informer.Handle(func(e untyped.Event) { q.Add(e.Key) }, untyped.HandlerOptions{}))
 	if f.job.ReadFor > 0 {
 		pods := input.Must(informer.For[corev1.Pod](ctx, shared))
 		f.reads = []read{{ListCPU, func() error { return expectSome(pods.List(ctx, "", nil)) }}}
 	}
 	go work(f, q, f.job.Last, func(k watch.Key) error {
-		object, _ := objects.Store().Get(k)
+		object, _ := objects.Informer.Store().Get(k)
 		return kind.Decode(object, input.New(kind))
 	})
 	objects.Start()
