@@ -132,7 +132,9 @@ func (c *Controller) reportReadiness(ctx context.Context, member membership.Memb
 			blocked, vacant = c.leasesNeedingReadiness()
 		}
 		if blocked && !wasBlocked && !vacant { // the server answers for the Lease, so the pause of a watch may be too long
-			c.startRefresh(ctx, failing)
+			for _, s := range failing {
+				s.Informer.RetryNow()
+			}
 		}
 		wasBlocked = blocked
 

@@ -18,6 +18,15 @@ func (i *Informer) CatchUp(ctx context.Context) error {
 	return i.catchUpSince(ctx, i.parts.nextLists())
 }
 
+// RetryNow ends the pauses of the watches that fail. It does not wait.
+func (i *Informer) RetryNow() {
+	for _, w := range i.parts.allWatchers() {
+		if w.reflector.Status().Reason != nil {
+			i.spawn(func(ctx context.Context) { _ = w.reflector.CatchUp(ctx) }) // it fails only at a stop
+		}
+	}
+}
+
 // HasCaughtUp reports whether the watch of all namespaces, if there is one, has caught up for each earlier CatchUp.
 func (i *Informer) HasCaughtUp() bool {
 	isBehind := func(w *watcher) bool { return w.staleMarks.Load() > 0 }

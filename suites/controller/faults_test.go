@@ -454,3 +454,14 @@ func TestScope_opensAPartWithoutAKindThatFails(t *testing.T) {
 		})
 	}
 }
+
+func TestStandby_staysReadableDuringAShortFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		startReplica(t, w, 1, "", idle)
+		standby := startReplica(t, w, 1, "", idle)
+		breakWatches(w, harktest.Fault{Resource: "secrets", Code: 500})
+		rig.Settle(30 * time.Second)
+		list[corev1.Secret](t, standby.Cache())
+	})
+}

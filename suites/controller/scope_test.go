@@ -261,6 +261,7 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 			}
 			grant()
 			rig.Settle(13 * time.Second)
+			seen.dropRepeats() // its wait ends, and its namespace opens
 			seen.want(t, fmt.Sprint("late", round))
 
 			grant = forbid() // the Role goes first

@@ -84,6 +84,7 @@ func (h *history) checkEnd(r *reconcile, since time.Duration) {
 			serial = h.firstAbsence(r.parent, i, floor)
 		}
 		switch {
+		case h.Writes && h.mayIgnoreWrites(): // the floor may be that of a pending write
 		case serial < floor && r.presence != present:
 			h.violations.add("live object given as removed", "%v; #%d was handled before", r, floor)
 		case serial < floor:
@@ -198,8 +199,7 @@ func (h *history) mayLeaveOutNamespace() bool {
 	return h.hasOwnWatches() && h.Shards > 0 && h.happened(h.now()-recoveryTime, forever, watchFault, linkFault)
 }
 
-// mayBeStale reports whether requests may have been failing for so long that a cache is stale now. A namespace that
-// has lost its Role is so within seconds.
+// mayBeStale reports whether requests may have been failing for so long that a cache is stale now.
 func (h *history) mayBeStale() bool {
 	if h.hasOwnWatches() && h.happened(h.now()-recoveryTime, forever, rightsLost) {
 		return true

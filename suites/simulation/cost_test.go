@@ -69,10 +69,13 @@ func (h *history) checkCosts() {
 	}
 	retries := h.faultSeconds() // of one request
 	watches := (len(h.kinds()) + 2) * (len(namespaces) + h.Fillers)
-	// Without streaming lists a watch begins with three requests, and a term adds two. A lost response to the
-	// deletion of a collection costs a list of its namespace.
+	// Without streaming lists a watch begins with three requests, and a term adds two. The
+	// deletion of a collection may cost a list of its namespace.
 	if limit := watches*(5*starts+retries) + h.serial; large > limit {
 		h.violations.add("too many lists and watches", "%d, want at most %d", large, limit)
+	}
+	if h.DivideCache { // an informer without a shard lists and watches a name that does not exist
+		small -= 3 * h.Replicas * len(h.kinds())
 	}
 	if limit := 2*(h.serial+calls+starts) + retries*len(h.ids); small > limit {
 		h.violations.add("too many small requests", "%d, want at most %d", small, limit)

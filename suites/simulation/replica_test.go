@@ -165,6 +165,7 @@ func (r *replica) outcomeAfter(readErr error, call *reconcile, drawn string) str
 	mayWait := r.Writes || r.Optional || r.mayBeStale() && !r.AllowStale || r.mayLeaveOutNamespace() || r.mayStartWithoutKind()
 	switch {
 	case r.dead:
+	case isNotSynced(readErr) && isKindMissing(readErr): // both together would be a failure, so it goes on
 	case isNotSynced(readErr) && mayWait:
 		if r.script != nil || !r.random.oneIn(3) { // a key that goes on without the answer must run again too
 			return waiting
