@@ -3,7 +3,6 @@ package factory
 import (
 	"context"
 	"math"
-	"net/http"
 	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -143,11 +142,11 @@ func showsDeletion(w *writes.Write, deleted *watch.Object) func(*watch.Object) b
 // awaitUnknown lets readers wait for a write whose response has neither a state nor a version.
 func (s subscriber) awaitUnknown(w *writes.Write, before *watch.Object) {
 	pending := informer.PendingWrite{Key: w.Key}
-	isCreation := w.Method == http.MethodPost && w.Subresource == ""
 	switch {
 	case w.Key.Name == "":
-	case isCreation:
-		pending.IsShownBy = func(o *watch.Object) bool { return o != nil }
+	case w.Sent != nil && w.Subresource == "": // a late cache may still have an earlier object of the name
+		pending.IsAmbiguous = true
+		pending.IsShownBy = func(o *watch.Object) bool { return o != nil && hasLabels(o, w.Sent.Labels) }
 	case !w.Deletes(), before == nil:
 	case before.Deleting(): // its grace period may have become shorter
 		pending.IsShownBy = func(o *watch.Object) bool { return o == nil || o.UID() != before.UID() }
@@ -155,6 +154,15 @@ func (s subscriber) awaitUnknown(w *writes.Write, before *watch.Object) {
 		pending.IsShownBy = showsDeletion(w, before)
 	}
 	s.addPending(w, pending, 0)
+}
+
+func hasLabels(o *watch.Object, wanted map[string]string) bool {
+	for name, want := range wanted {
+		if value, _ := o.Label(name); value != want {
+			return false
+		}
+	}
+	return true
 }
 
 // addPending lets the readers of a write wait. After a time for the watch, it asks the server by a list.

@@ -20,6 +20,8 @@ type PendingWrite struct {
 	// may be nil. Either may be left out. Without both, the watch gives no evidence.
 	Version   uint64
 	IsShownBy func(*watch.Object) bool
+	// IsAmbiguous says that IsShownBy may also be true for an older state. It then counts only after Delay.
+	IsAmbiguous bool
 
 	// AddPendingWrite sets these fields.
 	watcher *watcher
@@ -99,7 +101,7 @@ func (p *PendingWrite) isOver() bool {
 	switch {
 	case w.listsEnded.Load() >= p.list, w.isRetired.Load(), chans.IsClosed(w.informer.ended):
 		return true
-	case p.Version == 0 && p.IsShownBy == nil:
+	case p.Version == 0 && p.IsShownBy == nil, p.IsAmbiguous && !chans.IsClosed(p.delayed):
 		return false
 	}
 	hasReached := p.Version == 0 || w.store.HasReached(p.Version) // first: the object must not be older than that
@@ -179,5 +181,8 @@ func (p *PendingWrite) Done() <-chan struct{} { return p.done }
 func (p *PendingWrite) Delay() {
 	if !chans.IsClosed(p.delayed) {
 		close(p.delayed)
+	}
+	if p.isOver() {
+		p.Settle()
 	}
 }

@@ -465,3 +465,33 @@ func TestStandby_staysReadableDuringAShortFailure(t *testing.T) {
 		list[corev1.Secret](t, standby.Cache())
 	})
 }
+
+// The late cache still has an earlier object of the name, which is no sign of the creation.
+func TestPendingWrite_ofALostCreationIsNotEndedByItsPredecessor(t *testing.T) {
+	for _, listsFail := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+				response, err := next.RoundTrip(r)
+				if err != nil || r.Method != http.MethodPost {
+					return response, err
+				}
+				return nil, errors.Join(errors.New("connection lost"), response.Body.Close())
+			})
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+			rig.Start(t, c)
+			rig.Settle(time.Minute)
+			w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
+			rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
+			next := rig.ConfigMap("a", "v", "new")
+			if listsFail {
+				w.Inject(harktest.Fault{Verb: "list", Code: 429})
+				next.Labels = map[string]string{"v": "new"}
+			}
+			_, _ = w.Clientset().CoreV1().ConfigMaps("default").Create(t.Context(), next, metav1.CreateOptions{}) // it fails
+			if read, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA); err != nil || read.Data["v"] != "new" {
+				t.Errorf("lists fail: %v: Get returned %v, %v; want the new object", listsFail, read, err)
+			}
+		})
+	}
+}

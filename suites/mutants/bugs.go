@@ -166,7 +166,7 @@ var beyondSimulation = map[string]string{
 	"other-form-not-awaited":     "suites/controller",
 	"routine-work-starves":       "workqueue",
 	"skipped-state-not-replayed": "controllerruntime/harkctrl",
-	"tombstone-outlives-restore": "suites/controller",
+	"tombstone-outlives-restore": informer + "store",
 	"valid-ignores-clock":        "replicas",
 	"withdrawal-not-replayed":    "controllerruntime/harkctrl",
 }

@@ -413,3 +413,16 @@ func TestAssume_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
 func observeRemoval(w *Writer, last *wire.Object) {
 	w.AssumeRemoval(last.Key(), last.UID(), last.Version().Number())
 }
+
+// The server was restored from a backup, and its versions have passed the old ones since.
+func TestAssumeRemoval_yieldsToALaterConsistentList(t *testing.T) {
+	s, w := reachedStore()
+	do(w, "~o@5")
+	w.BeginList(true)
+	w.Put(watchtest.Object("o@5"), true)
+	w.EndList(wire.ParseVersion("9"))
+	w.Advance(wire.ParseVersion("9"))
+	if got := visible(s); got != "o@5" {
+		t.Errorf("reads see %s; want the listed object", got)
+	}
+}
