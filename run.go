@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -215,6 +216,7 @@ func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 	if ended.Err == nil || !ended.IsCounted() {
 		return
 	}
+	logs.ReportFailure(r.cache.running, ended.Err)
 	log := r.log().With("key", ended.Item)
 	details := []any{"tries", ended.Tries, "outcome", ended.Outcome, "error", ended.Err}
 	if p, ok := errors.AsType[*workqueue.PanicError](ended.Err); ok {

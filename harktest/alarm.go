@@ -1,102 +1,144 @@
 package harktest
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"path"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gocampus/hark/harktest/internal/history"
 )
 
-// cause is what Check knows about an alarm.
-type cause struct {
-	// findings are those that were confirmed. There is one at least, and the first one names the alarm.
-	findings []*finding
-	plans    int      // that have shown it
-	names    []string // of the findings of all these plans, beginning with that of the alarm
+// verdicts collects what one call of Check has found.
+type verdicts struct {
+	report           Report
+	ignores, accepts func(string) bool
+	// isNoted has the name, family and excuse of each call of noteOnce. lastNote is the head of the last of report.Notes.
+	isNoted  map[[3]string]bool
+	lastNote string
+	// shownBy has the symptoms of all alarms, by finding.fullName. For each it has the first plan of each type of fault,
+	// because these may have different causes.
+	shownBy map[string]map[faultType]string
+	// unreached counts the plans whose request was not sent.
+	unreached int
+
+	// isHasty is set once a run has stalled on a lock. hasStalled is set by a plan that was given up.
+	isHasty, hasStalled bool
+	documents           *documentCache
 }
 
-// causeOf returns the earlier alarm that a finding belongs to, or nil.
-func (c *checker) causeOf(f *finding) *cause {
-	for _, known := range c.causes {
-		if slices.Contains(known.names, f.name) || slices.ContainsFunc(known.findings, f.hasCauseOf) {
-			return known
-		}
+func newVerdicts(s *Scenario) *verdicts {
+	return &verdicts{
+		ignores: matcher(s.Ignore, `($|[.\[ ])`), accepts: matcher(s.Accept, "$"),
+		isNoted: map[[3]string]bool{}, shownBy: map[string]map[faultType]string{},
+		documents: new(documentCache),
 	}
-	return nil
 }
 
-// joinHabit adds a confirmed finding to an earlier alarm about the same habit, and returns that alarm or nil.
-// The code of the two may differ, so a known bug in Scenario.Accept does not cover the other one.
-func (c *checker) joinHabit(f *finding) *cause {
-	for _, known := range c.causes {
-		if first := known.findings[0]; f.hasHabitOf(first) && c.accepts(f.name) == c.accepts(first.name) {
-			known.findings = append(known.findings, f)
-			return known
-		}
-	}
-	return nil
+// withoutKnown returns a finding without the symptoms that an alarm has under the same family of faults.
+func (v *verdicts) withoutKnown(f finding) finding {
+	f.symptoms = slices.DeleteFunc(slices.Clone(f.symptoms), func(s symptom) bool { return v.shownBy[f.fullName(s)] != nil })
+	return f
 }
 
-// raise reports an alarm, unless an earlier plan has done so.
-func (c *checker) raise(t *testing.T, p plan, f *finding) {
+func (v *verdicts) isAccepted(f finding) bool { return !v.hasFailed(f) }
+
+// hasFailed reports whether a finding has a symptom that is not accepted.
+func (v *verdicts) hasFailed(f finding) bool {
+	return slices.ContainsFunc(f.symptoms, func(s symptom) bool { return !v.accepts(f.fullName(s)) })
+}
+
+// raise reports a finding, unless it has no new symptom.
+func (v *verdicts) raise(t *testing.T, f finding) {
 	t.Helper()
-	known := c.causeOf(f)
-	if known == nil {
-		known = c.joinHabit(f)
-	}
-	if known != nil {
-		known.plans++
-		if !slices.Contains(known.names, f.name) {
-			known.names = append(known.names, f.name)
+	news := v.withoutKnown(f)
+	for _, name := range f.fullNames() {
+		if v.shownBy[name] == nil {
+			v.shownBy[name] = map[faultType]string{}
 		}
-		if f.name == known.names[0] {
-			t.Logf("the same alarm as before: %s", f.name)
-		} else {
-			t.Logf("%s; probably of the same cause as the alarm: %s", f.name, known.names[0])
+		v.shownBy[name][f.trial.plan.fault] = cmp.Or(v.shownBy[name][f.trial.plan.fault], path.Base(t.Name()))
+	}
+	if len(news.symptoms) == 0 {
+		if len(f.symptoms) > 0 {
+			t.Logf("the same alarm as before: %s", f.fullName(f.symptoms[0]))
 		}
 		return
 	}
-	c.causes = append(c.causes, &cause{findings: []*finding{f}, plans: 1, names: []string{f.name}})
-	alarm := Alarm{Name: f.name, Text: f.describe(c.scenario, p, t.Name())}
-	if p.fault != noFault {
-		alarm.Plan = p.name()
+	text := f.describe(t.Name())
+	at := slices.IndexFunc(v.report.Alarms, func(a Alarm) bool { return a.Name == f.symptoms[0].name })
+	if at < 0 {
+		at = len(v.report.Alarms)
+		v.report.Alarms = append(v.report.Alarms, Alarm{Name: f.symptoms[0].name, Text: text})
+		if f.trial.plan.fault != noFault {
+			v.report.Alarms[at].Plan = path.Base(t.Name())
+		}
 	}
-	c.report.Alarms = append(c.report.Alarms, alarm)
-	if c.accepts(f.name) {
-		t.Logf("accepted: %s", alarm.Text)
+	v.report.Alarms[at].Symptoms = append(v.report.Alarms[at].Symptoms, news.fullNames()...)
+	if v.isAccepted(news) {
+		t.Logf("accepted: %s", text)
 		return
 	}
-	t.Error(alarm.Text)
+	t.Error(text)
 }
 
-// summarize logs the counts, and fails a check that has tested nothing.
+func (v *verdicts) note(format string, args ...any) {
+	v.lastNote = fmt.Sprintf(format, args...)
+	v.report.Notes = append(v.report.Notes, v.lastNote)
+}
+
+// noteOnce makes a note of a difference with its fault, unless the family of that fault has shown it before.
+func (v *verdicts) noteOnce(t *testing.T, r *trial, excuse, name, text string) {
+	id := [3]string{name, r.family(), excuse}
+	if excuse == history.ByChance { // each family would show it
+		id[1] = ""
+	}
+	if v.isNoted[id] {
+		return
+	}
+	v.isNoted[id] = true
+	if head := fmt.Sprintf("%s: %s", path.Base(t.Name()), r.describeFault()); head != v.lastNote {
+		v.note("%s", head)
+	}
+	v.report.Notes[len(v.report.Notes)-1] += fmt.Sprintf("\n    %s (no alarm: %s)", text, excuse)
+}
+
+// summarize logs the evidence, the notes and the alarms, and fails a check that has tested nothing.
 func (c *checker) summarize(t *testing.T) {
 	t.Helper()
-	r := &c.report
-	lines := []string{fmt.Sprintf("%d faults were injected; alarms: %d", r.Plans, len(r.Alarms))}
-	for _, known := range c.causes {
-		lines = append(lines, fmt.Sprintf("  %s (plans: %d)", known.names[0], known.plans))
-		for _, name := range known.names[1:] {
-			lines = append(lines, "    probably of the same cause: "+name)
-		}
+	if c.unreached > 0 {
+		c.note("%d plans were skipped, because the controller did not send their requests again", c.unreached)
 	}
-	note := func(count int, format string, args ...any) {
-		if count > 0 {
-			lines = append(lines, "note: "+fmt.Sprintf(format, append([]any{count}, args...)...))
-		}
-	}
-	note(r.NoOps, "%d of %d writes change nothing", r.Writes)
-	note(c.healed, "%d differences had lasted for %v, but were not there in a longer run: they were repaired later, or came by chance", c.scenario.Settle)
-	note(c.unconfirmed, "%d differences did not come again, so the controller may have a race")
 	if c.isHasty {
-		lines = append(lines, "note: requests took no time, because the controller holds a lock during them; so runs may vary")
+		c.note("requests took no time, because the controller holds a lock during them; so runs may vary")
+	}
+	for _, pattern := range c.scenario.Accept {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(c.shownBy)), matcher([]string{pattern}, "$")) {
+			c.note("%q of Scenario.Accept matches no symptom with its family of faults", pattern)
+		}
+	}
+	r := &c.report
+	lines := []string{"Without a fault, the controller has done this:"}
+	for _, line := range r.Evidence {
+		lines = append(lines, "    "+line)
+	}
+	for _, note := range r.Notes {
+		lines = append(lines, "note: "+note)
+	}
+	lines = append(lines, fmt.Sprintf("%d faults were injected; alarms: %d; notes: %d", r.Plans, len(r.Alarms), len(r.Notes)))
+	byName := func(a, b Alarm) int { return cmp.Compare(a.Name, b.Name) } // neighbours may have one cause
+	for _, alarm := range slices.SortedFunc(slices.Values(r.Alarms), byName) {
+		var plans []string
+		for _, name := range alarm.Symptoms {
+			plans = slices.AppendSeq(plans, maps.Values(c.shownBy[name]))
+		}
+		slices.Sort(plans)
+		lines = append(lines, "    "+strings.Join(alarm.Symptoms, "\n        "), "        see "+strings.Join(slices.Compact(plans), ", "))
 	}
 	t.Log(strings.Join(lines, "\n"))
-	switch {
-	case r.Plans == 0:
+	if r.Plans == 0 {
 		t.Error("harktest: no fault was injected: does the pattern of -run name a plan?")
-	case r.Writes == r.NoOps && c.scenario.Outside == nil:
-		t.Error("harktest: the controller has changed nothing, so no write got a fault: does it use the config that it gets, and watch the objects of the steps? " +
-			"If it follows a schedule, see Scenario.Steps for the clock.")
 	}
 }

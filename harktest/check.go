@@ -2,7 +2,9 @@ package harktest
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,52 +17,43 @@ import (
 type Report struct {
 	// Plans is the number of faults that were tried. Each fault has a subtest, which plays the scenario again.
 	Plans int
-	// Alarms are the defects that were found, one for each cause, including those of Scenario.Accept.
+	// Alarms are the defects that were found, including those of Scenario.Accept.
 	Alarms []Alarm
-	// Writes is the number of the controller's writes in a run without a fault. NoOps is the number of those that succeeded
-	// but changed nothing.
-	Writes, NoOps int
+	// Notes are what was seen and does not fail the test, as the log has them.
+	Notes []string
+	// Evidence says what the controller has done without a fault: at its start, and in each step.
+	Evidence []string
 }
 
 // Alarm is a defect that Check has found.
 type Alarm struct {
-	// Name is the text for Scenario.Accept, such as "missing secrets/default/tls".
+	// Name is its first symptom, such as "missing secrets/default/tls".
 	Name string
+	// Symptoms has the texts for Scenario.Accept: each symptom with each family of faults that has caused it.
+	Symptoms []string
 	// Plan is the name of the first subtest that has shown it. It is "" if the defect needs no fault.
 	Plan string
-	// Text is the report for a person.
+	// Text is the report of that subtest.
 	Text string
 }
 
-// Check tests a controller under crashes, failed writes and stale caches. It needs no assertions, and works for controllers on
-// Hark, controller-runtime and client-go. See docs/check.md.
+// Check tests a controller under crashes, failed requests and stale caches. It works for controllers on Hark,
+// controller-runtime and client-go. See https://github.com/gocampus/hark/blob/main/docs/check.md.
 //
-// It first plays the scenario without a fault, on a Server with a simulated cluster and in virtual time. Then it plays it again for
-// each of these faults, as a subtest:
+// It first plays the scenario without a fault, on a Server with a simulated cluster and in virtual time. Then it plays it
+// again for each fault, as a subtest, and compares the results. These fail the test:
 //
-//   - A write is refused, gets a conflict, or loses its response.
-//   - The process crashes before or after a write.
-//   - The user's next step comes just before a write.
-//   - The watch of a kind is late, or is broken during a step.
-//   - The process is down during one step, or during two.
-//   - An owner is deleted in the foreground.
+//   - a panic, an error of Scenario.Invariant, or a loop;
+//   - an object that is missing, left over or not replaced;
+//   - another status, finalizer or state of Scenario.Outside;
+//   - a lost update;
+//   - a controller that keeps failing or changes nothing without a fault, or that cannot run in virtual time.
 //
-// The subtest fails if the objects differ from those without a fault and still do so 15 minutes later, if the controller
-// has created or deleted more objects or has failed to replace one, if it never stops writing, if it panics, or if
-// Scenario.Invariant fails. The comparison ignores generated names, times, versions and the order of lists, also of
-// a flat list in a string. It treats a condition that has gone from True to False as absent.
-// Each alarm is confirmed by four more runs, and is reported once.
+// A difference must last for 15 minutes, in four more runs. All else that differs is logged as a note, together with what
+// the controller has done in each step. A controller that makes the same mistake with and without a fault passes.
 //
-// Some differences are allowed. If a fault makes the controller miss an intermediate state, its records of that state may
-// differ, such as an old revision or a counter of upgrades; a run in which the controller starts late shows what those are.
-// An extra object that cannot be avoided, such as the helper of a cleanup that is retried, may exist for a while. And if the
-// controller creates objects on a schedule, like that of CronJobs, faults that shorten a step do not compare the kinds that it
-// changes on that schedule.
-//
-// The test also fails if runs without a fault differ from each other, if the controller cannot run in virtual time, and if no fault
-// could be injected. A panic that neither the controller's library nor utilruntime.HandleCrash recovers from ends the test program.
-//
-// Do not call Check in a testing/synctest bubble. Calls of Check run one at a time, because they take over the handlers of
+// A panic that neither the controller's library nor utilruntime.HandleCrash recovers from ends the test program. Do not call
+// Check in a testing/synctest bubble. Calls of Check run one at a time, because they take over the handlers of
 // k8s.io/apimachinery/pkg/util/runtime.
 func Check(t *testing.T, s Scenario) Report {
 	t.Helper()
@@ -72,49 +65,33 @@ func Check(t *testing.T, s Scenario) Report {
 	prepareResolver()
 	defer takeOverHandlers()()
 	defer collectLessOften()()
-	c := &checker{
-		scenario: &s, ignores: matcher(s.Ignore, `($|[.\[ ])`), accepts: matcher(s.Accept, "$"),
-		patient: map[int]*history.Baseline{}, lateStarts: map[int]*history.Run{}, scheduled: map[int][]string{},
-	}
+
+	c := newChecker(&s, newVerdicts(&s))
 	reference := c.playWithoutFaults(t)
 	if reference == nil {
 		return c.report
 	}
-	c.mayBeBrief = c.ignoresTime(t, reference)
-	for _, p := range plansOf(&s, reference, c.baseline) {
-		t.Run(p.name(), func(t *testing.T) {
-			t.Helper()
-			c.try(t, p)
-		})
-		if c.isStalled {
-			t.FailNow()
-		}
+	c.tryAll(t, "", plansOf(&s, reference, c.baseline))
+	for _, steps := range earlyDeletions(&s, reference) {
+		c.tryEarlyDeletion(t, steps)
 	}
 	c.summarize(t)
 	return c.report
 }
 
-// checker is one call of Check.
+// checker plays the plans for one sequence of steps.
 type checker struct {
-	scenario         *Scenario
-	ignores, accepts func(string) bool
-	report           Report
-
+	*verdicts
+	scenario *Scenario
 	baseline *history.Baseline
 	// patient has the baselines that end with a step, and then wait for patience.
 	patient map[int]*history.Baseline
-	// lateStarts has the runs for history.Rules.LateStarts, for the steps that have needed one.
+	// lateStarts has the results of lateStart, for the steps that have needed one.
 	lateStarts map[int]*history.Run
-	// scheduled has the result of findScheduled for the steps that have needed it.
-	scheduled map[int][]string
-	// isHasty is set once a run has stalled on a lock, and isStalled once one has stalled for good.
-	isHasty, isStalled bool
-	// mayBeBrief is set if the controller does the same in a brief run as in a full one.
-	mayBeBrief bool
+}
 
-	causes []*cause // one for each of report.Alarms
-	// These count the plans whose differences have gone after some time, or in a repeated run.
-	healed, unconfirmed int
+func newChecker(s *Scenario, v *verdicts) *checker {
+	return &checker{verdicts: v, scenario: s, patient: map[int]*history.Baseline{}, lateStarts: map[int]*history.Run{}}
 }
 
 const (
@@ -129,6 +106,174 @@ const (
 	restlessRate = 3 * time.Second
 )
 
+// tryAll runs a subtest for each plan.
+func (c *checker) tryAll(t *testing.T, prefix string, plans []plan) {
+	t.Helper()
+	for _, p := range plans {
+		t.Run(prefix+p.name(), func(t *testing.T) {
+			t.Helper()
+			c.try(t, p)
+		})
+		if c.hasStalled { // it may have left a lock behind, on which all further runs would stall
+			c.hasStalled = false
+			c.playReference(t, trialOptions{lastStep: len(c.scenario.Steps)})
+		}
+	}
+}
+
+// tryEarlyDeletion lets the last of some steps, a deletion, overtake the work for the creation before it.
+func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
+	t.Helper()
+	short := *c.scenario
+	short.Steps = steps
+	other := newChecker(&short, c.verdicts)
+	var runs []*history.Run
+	var reference *trial
+	for variant := range references {
+		reference = other.play(t, trialOptions{lastStep: len(steps), variant: variant})
+		if err := cmp.Or(reference.failure, reference.exit); err != nil || reference.isRunaway {
+			c.note("%q was not tried right after the creation, because that fails or loops without a fault (error: %v)", steps[len(steps)-1].Name, err)
+			return
+		}
+		runs = append(runs, &reference.history)
+	}
+	other.baseline = history.NewBaseline(runs...)
+	isOfOtherSteps := func(p plan) bool { return !p.skipsStep() || p.step != len(steps)-1 }
+	other.tryAll(t, "early-deletion-", slices.DeleteFunc(plansOf(&short, reference, other.baseline), isOfOtherSteps))
+}
+
+// play plays the scenario once, and raises the alarms that need no confirmation. It ends the test if the clock stops.
+func (c *checker) play(t *testing.T, o trialOptions) *trial {
+	t.Helper()
+	o.isHasty = c.isHasty
+	r := &trial{trialOptions: o, scenario: c.scenario, documents: c.documents}
+	running.Store(r)
+	stall := bubble.Run(t, r.play)
+	switch {
+	case stall == nil:
+		for _, f := range problemsOf(r) {
+			c.raise(t, f)
+		}
+	case stall.IsMutex() && !c.isHasty:
+		c.isHasty = true
+		return c.play(t, o)
+	default:
+		c.giveUp(t, o, stall)
+	}
+	return r
+}
+
+// giveUp ends a test whose clock has stopped. A plan is only skipped, unless it has caused an endless loop.
+func (c *checker) giveUp(t *testing.T, o trialOptions, stall *bubble.StallError) {
+	t.Helper()
+	advice := "It waits for something outside of the test, such as a socket or a channel that was made before Check. " +
+		"Turn off the controller's servers for metrics, probes and webhooks, and give it fakes for other services and for its pods. " +
+		"If it uses wait.NeverStop, set that variable to ctx.Done() in Scenario.Controller."
+	switch {
+	case stall.IsBusy():
+		advice = "It keeps computing without a pause or a request, as in an endless loop."
+	case stall.IsMutex():
+		advice = "It waits for a lock whose holder sleeps or has ended. Reset a lock in a package variable in Scenario.Controller."
+	}
+	c.hasStalled = true
+	if o.plan.fault == noFault || stall.IsBusy() {
+		t.Fatalf("harktest: the controller cannot run in virtual time. %s\n%v", advice, stall)
+	}
+	c.note("%s was NOT TESTED, because the controller has stalled. %s\n%v", t.Name(), advice, stall)
+	t.Skip("the controller has stalled: see the notes")
+}
+
+// try plays one plan. It goes through the steps until one has an alarm that is not accepted, because that disturbs the later ones.
+func (c *checker) try(t *testing.T, p plan) {
+	t.Helper()
+	r := c.play(t, trialOptions{plan: p, lastStep: len(c.scenario.Steps), maxChanges: changeLimit(c.baseline)})
+	if !r.hasFault {
+		c.unreached++
+		t.Skip("the controller has not sent this request in this run")
+	}
+	c.report.Plans++
+	if r.failure != nil {
+		c.noteOnce(t, r, "a step has failed, so the later ones were not tested", r.failure.Error(), alone(r).HideSecrets(r.failure.Error()))
+	}
+	if slices.ContainsFunc(problemsOf(r), c.hasFailed) {
+		return
+	}
+	c.checkForeignChange(t, r)
+	comparison := c.compare(t, r, c.baseline)
+	for step := range r.step + 1 {
+		suspicion := c.find(t, r, comparison, step)
+		if len(c.withoutKnown(suspicion).symptoms) > 0 {
+			suspicion = c.confirm(t, suspicion)
+		}
+		c.raise(t, suspicion)
+		if c.hasFailed(suspicion) {
+			return
+		}
+	}
+}
+
+func (c *checker) compare(t *testing.T, r *trial, baseline *history.Baseline) history.Comparison {
+	rules := history.Rules{Ignores: c.ignores, SkipsStep: r.plan.skipsStep(), IsForeground: r.plan.fault == foreground}
+	if r.plan.skipsStates() {
+		rules.LateStart = func(step int) *history.Run { return c.lateStart(t, step) }
+	}
+	return baseline.Compare(&r.history, rules)
+}
+
+// find returns the red differences of a run after a step. It makes notes of the others.
+func (c *checker) find(t *testing.T, r *trial, comparison history.Comparison, step int) finding {
+	t.Helper()
+	if r.isRunaway && step >= r.step {
+		return runawayOf(r, comparison)
+	}
+	f := finding{trial: r, step: step, comparison: comparison, isDifference: true}
+	if _, isCompared := r.history.Checkpoints[step]; !isCompared {
+		return f
+	}
+	for _, d := range comparison.At(step) {
+		if d.Excuse != "" {
+			c.noteOnce(t, r, d.Excuse, d.Name(), fmt.Sprintf("after step %d, %v", step, d))
+		} else {
+			f.symptoms = append(f.symptoms, symptom{d.Name(), d.String()})
+		}
+	}
+	return f
+}
+
+// confirm plays a plan again, up to the step of a suspicion and with patience. It returns what these runs show, if each
+// of them has a new symptom. The symptoms may vary, because the order of a map may decide which object is hit.
+func (c *checker) confirm(t *testing.T, suspicion finding) finding {
+	t.Helper()
+	p := suspicion.trial.plan
+	step := suspicion.step
+	if p.skipsStep() {
+		step = max(step, p.step+1)
+	}
+	baseline := c.patientBaseline(t, step)
+	o := trialOptions{plan: p, lastStep: step, patience: patience, maxChanges: changeLimit(baseline), conflictsByVersion: true}
+	var confirmed finding
+	excuse := fmt.Sprintf("it has lasted for %v, but not for %v more: it is repaired late, or is a race", c.scenario.Settle, patience)
+	for n := range confirmations {
+		r := c.play(t, o)
+		again := c.find(t, r, c.compare(t, r, baseline), step)
+		if n == 0 {
+			confirmed = again
+		}
+		isAsBad := len(c.withoutKnown(again).symptoms) > 0 && (!c.isAccepted(again) || c.isAccepted(confirmed))
+		if !isAsBad {
+			confirmed = again
+			break
+		}
+		excuse = "it does not come in each run, so the controller may have a race"
+	}
+	for _, s := range c.withoutKnown(suspicion).symptoms {
+		if !slices.ContainsFunc(confirmed.symptoms, func(other symptom) bool { return other.name == s.name }) {
+			c.noteOnce(t, suspicion.trial, excuse, s.name, fmt.Sprintf("after step %d, %s", suspicion.step, s.text))
+		}
+	}
+	return confirmed
+}
+
 // matcher returns a function that reports whether a text begins with one of the patterns, followed by an expression.
 func matcher(patterns []string, end string) func(string) bool {
 	if len(patterns) == 0 {
@@ -141,143 +286,5 @@ func matcher(patterns []string, end string) func(string) bool {
 	return regexp.MustCompile("^(" + strings.Join(expressions, "|") + ")" + end).MatchString
 }
 
-// play plays the scenario once. It ends the test if the clock stops.
-func (c *checker) play(t *testing.T, o trialOptions) *trial {
-	t.Helper()
-	o.isHasty = c.isHasty
-	r := &trial{trialOptions: o, scenario: c.scenario}
-	running.Store(r)
-	stall := bubble.Run(t, r.play)
-	switch {
-	case stall == nil:
-		return r
-	case stall.IsMutex() && !c.isHasty:
-		c.isHasty = true
-		return c.play(t, o)
-	}
-	advice := "It waits for something outside of the test, such as a socket or a channel that was made before Check. " +
-		"Turn off the controller's servers for metrics, probes and webhooks, and give it fakes for other services and for its pods. " +
-		"If it uses wait.NeverStop, set that variable to ctx.Done() in Scenario.Controller."
-	switch {
-	case stall.IsBusy():
-		advice = "It keeps computing without a pause or a request, as in an endless loop."
-	case stall.IsMutex():
-		advice = "It waits for a lock whose holder sleeps or has ended. A lock in a package variable also outlives a crash."
-	}
-	c.isStalled = true
-	t.Fatalf("harktest: the controller cannot run in virtual time. %s\n%v", advice, stall)
-	return nil
-}
-
-// try plays one plan, and raises its alarm if that can be confirmed. The runs that confirm it are never brief.
-func (c *checker) try(t *testing.T, p plan) {
-	t.Helper()
-	r := c.play(t, trialOptions{plan: p, lastStep: len(c.scenario.Steps), isBrief: c.mayBeBrief, maxChanges: changeLimit(c.baseline)})
-	if !r.hasFault {
-		t.Skip("the controller has not sent this write in this run")
-	}
-	c.report.Plans++
-	if r.failure != nil {
-		t.Logf("the run has ended early: %v", r.failure)
-	}
-	for from := 0; ; {
-		suspicion := c.find(r, c.baseline, from)
-		if suspicion == nil {
-			return
-		}
-		if p.skipsStates() && suspicion.isDifference && c.playLateStart(t, suspicion.step) {
-			continue
-		}
-		if _, isFound := c.scheduled[p.step]; p.skipsStep() && !isFound {
-			c.scheduled[p.step] = c.findScheduled(t, p.step)
-			continue
-		}
-		f := suspicion
-		if c.causeOf(f) == nil {
-			f = c.confirm(t, p, suspicion)
-		}
-		if f != nil {
-			c.raise(t, p, f)
-			return
-		}
-		if !suspicion.isDifference {
-			return
-		}
-		from = suspicion.step + 1
-	}
-}
-
 // changeLimit returns how many changes are a loop for sure. Playing that on would take minutes of CPU.
 func changeLimit(without *history.Baseline) int { return 300 + 5*without.Changes() }
-
-// confirm plays a plan again, up to the step of a suspicion and with patience. It returns what all these runs show, or nil.
-func (c *checker) confirm(t *testing.T, p plan, suspicion *finding) *finding {
-	t.Helper()
-	o := trialOptions{lastStep: suspicion.step, patience: patience}
-	if p.skipsStep() {
-		o.lastStep = max(o.lastStep, p.step+1)
-	}
-	if c.patient[o.lastStep] == nil {
-		var runs []*history.Run
-		for variant := range confirmations {
-			shifted := o
-			shifted.variant = variant
-			runs = append(runs, &c.playReference(t, shifted).history)
-		}
-		c.patient[o.lastStep] = c.baseline.With(runs...)
-	}
-	o.plan = p
-	o.maxChanges = changeLimit(c.patient[o.lastStep])
-	first := c.find(c.play(t, o), c.patient[o.lastStep], o.lastStep)
-	if first == nil {
-		c.healed++
-		t.Logf("repaired later, or by chance: %s", suspicion.name)
-		return nil
-	}
-	if c.causeOf(first) != nil {
-		return first
-	}
-	for range confirmations - 1 {
-		if again := c.find(c.play(t, o), c.patient[o.lastStep], o.lastStep); again == nil || !again.repeats(first) {
-			c.unconfirmed++
-			t.Logf("not confirmed by a further run: %s", first.name)
-			return nil
-		}
-	}
-	return first
-}
-
-// find returns the first defect of a run, or nil. It compares the checkpoints from a step on.
-func (c *checker) find(r *trial, baseline *history.Baseline, from int) *finding {
-	rules := history.Rules{Ignores: c.ignores, SkipsStates: r.plan.skipsStates(), CountsOrphans: r.plan.fault == foreground}
-	// A controller cannot tell whether such a create has succeeded, so it may create a second object and delete it later.
-	rules.AllowsBriefSurplus = r.plan.fault == lostResponse && r.plan.delaysWatch()
-	if r.plan.skipsStates() {
-		rules.LateStarts = c.lateStarts
-	}
-	if r.plan.skipsStep() {
-		rules.SkipsStep = true
-		rules.IgnoredResources = c.scheduled[r.plan.step]
-	}
-	comparison := baseline.Compare(&r.history, rules)
-	f := findWithoutComparing(r, func(*trial) history.Comparison { return comparison })
-	for step := from; f == nil && step <= r.lastStep; step++ {
-		if _, isCompared := r.history.Checkpoints[step]; !isCompared {
-			continue
-		}
-		if differences := comparison.At(step); len(differences) > 0 {
-			f = newFinding(step, differences, comparison)
-		}
-	}
-	if f == nil || !r.hasFault {
-		return nil
-	}
-	f.faultAt = r.faultAt
-	f.plan = r.plan
-	f.dropsWrite = f.isDifference && r.plan.failsWrite() && !r.hasChangedTarget
-	if r.plan.fault == foreground { // it has a cause of its own
-		f.name += " in the foreground"
-		f.symptoms = nil
-	}
-	return f
-}

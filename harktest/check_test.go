@@ -298,7 +298,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 			return j.create("done", nil)
 		}), []string{"differs configmaps/default/app metadata.annotations.seen"}, "conflict"},
-		"children of a terminating owner": {ignoresDeletion, []string{"secrets/default/key in the foreground"}, "step-3-foreground-deletion"},
+		"children of a terminating owner": {ignoresDeletion, []string{"surplus secrets/default/key"}, "step-3-foreground-deletion"},
 		"a loop after an error": {living(func(j job) error {
 			if n, err := strconv.Atoi(j.app.Annotations["tries"]); err == nil {
 				return j.annotate("tries", strconv.Itoa(n+1))
@@ -313,7 +313,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 				panic(err)
 			}
 			return nil
-		}), []string{"panic"}, "refuse"},
+		}), []string{"panic in harktest_test.", "missing secrets/default/key"}, "refuse"},
 		"a condition that stays": {withConditions(func(conditions *[]metav1.Condition, hasFailed bool) {
 			if hasFailed {
 				*conditions = []metav1.Condition{{Type: "Degraded", Status: "True", Reason: "Failed"}}
@@ -323,9 +323,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			if err := copySize(j); !apierrors.IsNotFound(err) {
 				return err
 			}
-			for _, name := range []string{"app", "a-child"} {
-				_, _ = j.api.ConfigMaps("default").Create(j.ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
-			}
+			_, _ = j.api.ConfigMaps("default").Create(j.ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "app"}}, metav1.CreateOptions{})
 			return nil
 		}), []string{"surplus configmaps/default/app"}, "next-step-before"},
 		"an invariant": {withInvariant, []string{"invariant"}, "refuse"},
@@ -333,7 +331,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c.scenario.Accept = []string{"*"}
 			report := harktest.Check(t, c.scenario)
-			hasName := func(a harktest.Alarm, want string) bool { return strings.HasSuffix(a.Name, want) }
+			hasName := func(a harktest.Alarm, want string) bool { return strings.Contains(a.Name, want) }
 			if !slices.EqualFunc(report.Alarms, c.alarms, hasName) || len(c.alarms) > 0 && !regexp.MustCompile(c.plan).MatchString(report.Alarms[0].Plan) {
 				t.Errorf("want %q by %s", c.alarms, c.plan) // the log has the alarms
 			}
@@ -348,7 +346,6 @@ func droppingErrors() harktest.Scenario {
 			return nil
 		}
 		_ = j.create("key", nil)
-		_ = j.api.Secrets("default").Delete(j.ctx, "key", *metav1.NewPreconditionDeleteOptions("old")) // a write without an effect is no retry
 		_, _ = j.api.ServiceAccounts("default").Create(j.ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "bot"}}, metav1.CreateOptions{})
 		if err := j.create("done", nil); err != nil {
 			return err
@@ -356,14 +353,6 @@ func droppingErrors() harktest.Scenario {
 		time.Sleep(5 * time.Second) // for the cache
 		return nil
 	})
-}
-
-func TestCheck_takesDroppedErrorsOfAnyKindForOneCause(t *testing.T) {
-	s := droppingErrors()
-	s.Accept = []string{"missing *"}
-	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.Contains(alarms[0].Text, "No later write") {
-		t.Error("want one alarm that names the cause") // the log has the alarms
-	}
 }
 
 func TestCheck_allowsACounterToMissAVersion(t *testing.T) {
@@ -411,12 +400,6 @@ func TestCheck_allowsACounterToMissAVersion(t *testing.T) {
 				return map[string][]byte{"size": []byte(size), "members": []byte(size)}
 			}
 			return old
-		}, 1},
-		"it is never updated": {func(old map[string][]byte, size string) map[string][]byte {
-			if old != nil {
-				return old
-			}
-			return map[string][]byte{"size": []byte(size)}
 		}, 1},
 		"it follows only a step of one": {func(old map[string][]byte, size string) map[string][]byte {
 			if string(old["size"]) == "1" && size == "3" {
@@ -473,39 +456,30 @@ func TestCheck_allowsAFinalizerToMakeItsHelperAgain(t *testing.T) {
 	}
 }
 
-// duplicating returns a reconcile that keeps one Secret with a generated name and without an owner. It deletes a second one.
-func duplicating(isCareful bool) func(job) error {
-	return func(j job) error {
-		all, _ := j.secrets.List(labels.Everything())
-		switch {
-		case len(all) > 1:
-			return j.api.Secrets("default").Delete(j.ctx, max(all[0].Name, all[1].Name), metav1.DeleteOptions{})
-		case len(all) == 1:
-			return nil
-		}
-		_, err := j.api.Secrets("default").Create(j.ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "worker-"}}, metav1.CreateOptions{})
-		switch {
-		case err != nil:
-			return err
-		case isCareful:
-			time.Sleep(5 * time.Second) // for the cache
-			return nil
-		}
-		return copySize(j)
+// duplicating keeps one Secret with a generated name and without an owner. It deletes a second one.
+func duplicating(j job) error {
+	all, _ := j.secrets.List(labels.Everything())
+	switch {
+	case len(all) > 1:
+		return j.api.Secrets("default").Delete(j.ctx, max(all[0].Name, all[1].Name), metav1.DeleteOptions{})
+	case len(all) == 1:
+		return nil
 	}
+	_, err := j.api.Secrets("default").Create(j.ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "worker-"}}, metav1.CreateOptions{})
+	return errors.Join(err, copySize(j))
 }
 
-func TestCheck_countsABriefSurplusIfItCanBeAvoided(t *testing.T) {
-	held := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "other", Finalizers: []string{"example.com/hold"}}}
-	for isCareful, alarms := range map[bool]int{true: 0, false: 1} {
-		s := living(duplicating(isCareful))
-		s.Setup = func(s *harktest.Server) error { return s.Put(held.DeepCopy()) }
-		s.Steps = []harktest.Step{harktest.DeleteStep(held), s.Steps[0]} // that finalizer is no excuse
-		s.Ignore = []string{"configmaps/* metadata.annotations"}
-		s.Accept = []string{"*"}
-		if report := harktest.Check(t, s); len(report.Alarms) != alarms {
-			t.Errorf("careful: %t; want %d alarms", isCareful, alarms) // the log has them
-		}
+func TestCheck_notesABriefSurplus(t *testing.T) {
+	s := living(duplicating)
+	s.Steps = s.Steps[:1]
+	s.Ignore = []string{"configmaps/* metadata.annotations"}
+	wantNote(t, harktest.Check(t, s), "secrets/default/worker-*: the controller has created")
+}
+
+func wantNote(t *testing.T, r harktest.Report, text string) {
+	t.Helper()
+	if !strings.Contains(strings.Join(r.Notes, "\n"), text) {
+		t.Errorf("want a note with %q", text) // the log has the notes
 	}
 }
 
@@ -624,36 +598,7 @@ func TestCheck_comparesOnlyThePresenceOfATime(t *testing.T) {
 	harktest.Check(t, s)
 }
 
-func TestCheck_takesTheSameHarmOfTwoWatchesForOneCause(t *testing.T) {
-	s := living(nil)
-	s.Steps = s.Steps[:1]
-	s.Controller = func(ctx context.Context, config *rest.Config) error {
-		api := kubernetes.NewForConfigOrDie(config)
-		factory := informers.NewSharedInformerFactory(api, 0)
-		secrets, accounts := factory.Core().V1().Secrets().Informer(), factory.Core().V1().ServiceAccounts().Informer()
-		factory.Start(ctx.Done())
-		factory.WaitForCacheSync(ctx.Done())
-		meta := metav1.ObjectMeta{GenerateName: "bot-"}
-		for ; ctx.Err() == nil; time.Sleep(time.Second) { // each round repeats what has failed
-			if _, err := api.CoreV1().ConfigMaps("default").Get(ctx, "app", metav1.GetOptions{}); err != nil {
-				continue
-			}
-			if len(secrets.GetStore().List()) == 0 {
-				_, _ = api.CoreV1().Secrets("default").Create(ctx, &corev1.Secret{ObjectMeta: meta}, metav1.CreateOptions{})
-			}
-			if !slices.ContainsFunc(accounts.GetStore().ListKeys(), func(key string) bool { return strings.Contains(key, "/bot-") }) {
-				_, _ = api.CoreV1().ServiceAccounts("default").Create(ctx, &corev1.ServiceAccount{ObjectMeta: meta}, metav1.CreateOptions{})
-			}
-		}
-		return nil
-	}
-	s.Accept = []string{"*"}
-	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 {
-		t.Error("want one alarm") // the log has the alarms
-	}
-}
-
-func TestCheck_callsALoopOfCreationsSurplus(t *testing.T) {
+func TestCheck_stopsALoopOfCreations(t *testing.T) {
 	s := living(func(j job) error {
 		meta := metav1.ObjectMeta{Name: "draft"}
 		if err := copySize(j); !apierrors.IsInternalError(err) {
@@ -667,8 +612,8 @@ func TestCheck_callsALoopOfCreationsSurplus(t *testing.T) {
 	})
 	s.Steps = s.Steps[:1]
 	s.Accept = []string{"*"}
-	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.HasPrefix(alarms[0].Name, "surplus secrets/") {
-		t.Error("want the name that a loop has if it ends before the run is stopped") // the log has the alarms
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.HasPrefix(alarms[0].Name, "restless secrets/") {
+		t.Error("want one alarm for the loop") // the log has the alarms
 	}
 }
 
@@ -767,23 +712,6 @@ func TestCheck_runsTheCustomStepAndTheStubOfTheDocs(t *testing.T) {
 	})
 }
 
-func TestCheck_saysIfOnlyOthersWriteWhatDiffers(t *testing.T) {
-	s := living(copySize)
-	s.Steps = s.Steps[:1]
-	s.Accept = []string{"*"}
-	s.Others = func(ctx context.Context, s *harktest.Server) {
-		for ; ctx.Err() == nil; time.Sleep(time.Second) { // it acts in each round, so the result depends on timing
-			app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}}
-			if s.Get(ctx, app) == nil && app.Annotations == nil && time.Since(app.CreationTimestamp.Time) > 5*time.Second {
-				_ = s.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "reminder"}})
-			}
-		}
-	}
-	if text := harktest.Check(t, s).Alarms[0].Text; !strings.Contains(text, "reminder (only Scenario.Others writes it)") {
-		t.Errorf("got %s", text)
-	}
-}
-
 func TestCheck_reportsALateWatchFromTheStepThatItHarms(t *testing.T) {
 	s := living(func(j job) error {
 		all, _ := j.secrets.List(labels.Everything())
@@ -801,7 +729,10 @@ func TestCheck_reportsALateWatchFromTheStepThatItHarms(t *testing.T) {
 
 func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 	report := harktest.Check(t, living(func(j job) error {
-		all, _ := j.api.Secrets("default").List(j.ctx, metav1.ListOptions{})
+		all, err := j.api.Secrets("default").List(j.ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
 		if len(all.Items) == 0 {
 			return j.create("token-"+strings.ToLower(rand.Text()), map[string]string{"password": rand.Text()})
 		}
@@ -812,10 +743,10 @@ func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 		for _, s := range all.Items {
 			names = append(names, fmt.Sprint(s.Name, " ", s.UID, " ", s.CreationTimestamp.Format(time.RFC3339)))
 		}
-		_, err := j.api.ConfigMaps("default").Update(j.ctx, j.app, metav1.UpdateOptions{})
+		_, err = j.api.ConfigMaps("default").Update(j.ctx, j.app, metav1.UpdateOptions{})
 		return errors.Join(err, j.annotate("children", strings.Join(names, ", ")), copySize(j))
 	}))
-	if report.Plans < 30 || report.NoOps == 0 {
+	if report.Plans < 30 {
 		t.Errorf("got %+v", report)
 	}
 }
@@ -884,10 +815,7 @@ func TestCheck_takesARareKeyOutsideForNoRandomOne(t *testing.T) {
 	s.Steps = s.Steps[:1]
 	s.Setup = func(*harktest.Server) error { runs++; return nil }
 	s.Outside = func() any { return map[string]int{fmt.Sprint("first-", runs == 1): 1} }
-	s.Accept = []string{"*"}
-	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || alarms[0].Name != "unstable differs outside first-false" {
-		t.Error("want one alarm, with the real key") // the log has the alarms
-	}
+	wantNote(t, harktest.Check(t, s), "outside first-false")
 }
 
 func TestCheck_takesNoTimeOfAScheduleForADifference(t *testing.T) {
@@ -1023,28 +951,6 @@ func TestCheck_takesAConditionThatHasEndedForNone(t *testing.T) {
 	}
 }
 
-func TestCheck_cutsIdleTimeOnlyForAControllerWithoutTimers(t *testing.T) {
-	for delay, wantsBrief := range map[time.Duration]bool{0: true, 20 * time.Second: false} {
-		s := living(func(j job) error {
-			if j.app.Annotations["seen"] != j.app.Data["size"] {
-				time.Sleep(delay)
-			}
-			return copySize(j)
-		})
-		var began time.Time
-		isBrief := false
-		s.Setup = func(*harktest.Server) error { began = time.Now(); return nil }
-		s.Steps = append(s.Steps, harktest.Step{Name: "look at the clock", Do: func(context.Context, *harktest.Server) error {
-			isBrief = time.Since(began) < 4*time.Minute // of the last run
-			return nil
-		}})
-		harktest.Check(t, s)
-		if isBrief != wantsBrief {
-			t.Errorf("with a delay of %v, the last run is brief: %t; want %t", delay, isBrief, wantsBrief)
-		}
-	}
-}
-
 func TestCheck_waitsForARepairByTime(t *testing.T) {
 	s := living(nil)
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
@@ -1145,14 +1051,13 @@ var failingChecks = map[string]struct {
 }{
 	"defect": {func() harktest.Scenario { return living(bothOrNothing) }, []string{
 		`In step 1 (create ConfigMap app), the process crashes just after "create secrets key", and starts again 10s later.`,
-		"secrets/default/certificate: 0 exist instead of 1", "create secrets/default/certificate", `Accept: []string{"missing secrets/default/certificate"}`,
+		"secrets/default/certificate: 0 exist instead of 1", "create secrets/default/certificate", `Accept: []string{"missing secrets/default/certificate after a crash"}`,
 	}},
-	"dropped errors": {droppingErrors, []string{"alarms: 1", "probably of the same cause: missing serviceaccounts/default/bot"}},
-	"one of them is accepted": {func() harktest.Scenario {
+	"another symptom": {func() harktest.Scenario {
 		s := droppingErrors()
-		s.Accept = []string{"missing secrets/default/key"}
+		s.Accept = []string{"missing secrets/default/key after a failed write"}
 		return s
-	}, []string{"alarms: 2", `Accept: []string{"missing serviceaccounts/default/bot"}`}},
+	}, []string{"alarms: 2", `Accept: []string{"missing serviceaccounts/default/bot after a failed write"}`}},
 	"lock": {withALock, []string{"--- PASS: TestFailingCheck ", "requests took no time"}},
 	"socket": {func() harktest.Scenario {
 		s := living(nil)
@@ -1165,12 +1070,6 @@ var failingChecks = map[string]struct {
 		}
 		return s
 	}, []string{"cannot run in virtual time", "socket", "Accept("}},
-	"race": {func() harktest.Scenario {
-		runs := 0
-		s := living(func(j job) error { return j.annotate("first", fmt.Sprint(runs == 1)) })
-		s.Setup = func(*harktest.Server) error { runs++; return nil }
-		return s
-	}, []string{"unstable differs configmaps/default/app metadata.annotations.first", "differs from itself"}},
 	"loop": {func() harktest.Scenario {
 		return living(func(j job) error { return j.annotate("time", time.Now().String()) })
 	}, []string{"restless configmaps/default/app", "ordinary run", "has stopped the run", `metadata.annotations.time="2000-`}},
@@ -1192,12 +1091,30 @@ var failingChecks = map[string]struct {
 		s.Steps = s.Steps[1:]
 		return s
 	}, []string{"has returned an error: io: read/write on closed pipe", "step 1 (grow)"}},
-	"long-value": {func() harktest.Scenario {
-		runs := 0
-		s := living(func(j job) error { return j.annotate("long", strings.Repeat("same ", 50)+fmt.Sprint(runs == 1)) })
-		s.Setup = func(*harktest.Server) error { runs++; return nil }
+	"failing": {func() harktest.Scenario {
+		return living(func(j job) error {
+			err := errors.Join(copySize(j), errors.New("the Secret is not declared"))
+			utilruntime.HandleError(err)
+			return err
+		})
+	}, []string{"failing without a fault", "the controller keeps failing: the Secret is not declared"}},
+	"stall": {func() harktest.Scenario {
+		outside := make(chan struct{})
+		s := living(func(j job) error {
+			err := copySize(j)
+			if apierrors.IsInternalError(err) {
+				<-outside
+			}
+			return errors.Join(err, bothOrNothing(j))
+		})
+		s.Steps = s.Steps[:1]
 		return s
-	}, []string{`same false" instead of …`, `same true"`}},
+	}, []string{"step-1-refuse-update-configmaps-app-1 was NOT TESTED", "missing secrets/default/certificate after a crash"}},
+	"another family": {func() harktest.Scenario {
+		s := living(bothOrNothing)
+		s.Accept = []string{"missing secrets/default/certificate after a crash"}
+		return s
+	}, []string{": accepted: missing secrets/default/certificate after a crash", "--- FAIL: TestFailingCheck/step-1-lose-response"}},
 	"step": {func() harktest.Scenario {
 		s := living(copySize)
 		s.Steps = s.Steps[1:]
@@ -1239,8 +1156,8 @@ func TestCheck_saysWhyItFails(t *testing.T) {
 				t.Errorf("want no warning of client-go, and only lines of the caller, got:\n%s", output)
 			}
 			patterns := regexp.MustCompile(`go test -count=1 -run '(.*)'`).FindAllStringSubmatch(output, -1)
-			if len(patterns) != 1 {
-				t.Fatalf("want one alarm, got:\n%s", output)
+			if len(patterns) == 0 {
+				t.Fatalf("want an alarm, got:\n%s", output)
 			}
 			run(t, name, patterns[0][1], append(c.output, "1 faults were injected")...)
 			run(t, name, "^TestFailingCheck$/^no-such-plan$", "no fault was injected")

@@ -42,7 +42,8 @@ func takeOverHandlers() (restore func()) {
 var installHandlers = sync.OnceFunc(func() {
 	onError, onPanic := utilruntime.ErrorHandlers, utilruntime.PanicHandlers
 	utilruntime.ErrorHandlers = []utilruntime.ErrorHandler{func(ctx context.Context, err error, message string, keysAndValues ...any) {
-		if running.Load() != nil {
+		if r := running.Load(); r != nil {
+			r.noteError(err, message)
 			return
 		}
 		for _, handle := range onError {

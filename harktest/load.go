@@ -1,11 +1,13 @@
 package harktest
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/yaml"
@@ -20,22 +22,56 @@ const yamlBuffer = 4096
 // CustomResourceDefinition must come before its objects. Load returns the number
 // of stored objects, and stops at the first error.
 func (s *Server) Load(in io.Reader) (int, error) {
-	decoder := yaml.NewYAMLOrJSONDecoder(in, yamlBuffer)
+	documents, parseErr := s.documents.parse(in)
 	stored := 0
-	for {
-		u := &unstructured.Unstructured{}
-		if err := decoder.Decode(&u.Object); errors.Is(err, io.EOF) {
-			return stored, nil
-		} else if err != nil {
-			return stored, fmt.Errorf("harktest: load: object %d: %w", stored+1, err)
-		}
-		if len(u.Object) == 0 {
-			continue // an empty document
-		}
-		n, err := s.loadOne(u)
+	for _, document := range documents {
+		n, err := s.loadOne(document.DeepCopy())
 		stored += n
 		if err != nil {
 			return stored, fmt.Errorf("harktest: %w", err)
+		}
+	}
+	if parseErr != nil {
+		return stored, fmt.Errorf("harktest: load: object %d: %w", stored+1, parseErr)
+	}
+	return stored, nil
+}
+
+// documentCache has the parsed inputs of Load, so that the runs of a Check parse their CRDs once. A nil one keeps nothing.
+type documentCache struct {
+	byText sync.Map // of []*unstructured.Unstructured, which nobody modifies
+}
+
+// parse returns the documents before the first error.
+func (c *documentCache) parse(in io.Reader) ([]*unstructured.Unstructured, error) {
+	if c == nil {
+		return parseDocuments(in)
+	}
+	text, err := io.ReadAll(in)
+	if err != nil {
+		return nil, err
+	}
+	if known, ok := c.byText.Load(string(text)); ok {
+		return known.([]*unstructured.Unstructured), nil
+	}
+	documents, err := parseDocuments(bytes.NewReader(text))
+	if err == nil {
+		c.byText.Store(string(text), documents)
+	}
+	return documents, err
+}
+
+func parseDocuments(in io.Reader) (documents []*unstructured.Unstructured, err error) {
+	decoder := yaml.NewYAMLOrJSONDecoder(in, yamlBuffer)
+	for {
+		u := &unstructured.Unstructured{}
+		switch err := decoder.Decode(&u.Object); {
+		case errors.Is(err, io.EOF):
+			return documents, nil
+		case err != nil:
+			return documents, err
+		case len(u.Object) > 0:
+			documents = append(documents, u)
 		}
 	}
 }

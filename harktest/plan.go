@@ -18,9 +18,9 @@ import (
 type plan struct {
 	fault faultType
 	step  int
-	// write is set for the faults from refused to overtaken.
-	write writeID
-	// resource is that of the watch, for lateWatch and brokenWatch. With lostResponse, its watch is late too.
+	// request is set for the faults from refused to overtaken.
+	request requestID
+	// resource is that of the watch, for lateWatch and brokenWatch. With lostResponse and overtaken, its watch is late too.
 	resource string
 }
 
@@ -41,15 +41,36 @@ const (
 	foreground
 )
 
-// family returns one fault for all that look alike to a controller: a write fails, or the process starts again.
-func (f faultType) family() faultType {
-	switch f {
-	case conflict, lostResponse:
-		return refused
-	case crashAfter, downForOneStep, downForTwoSteps:
-		return crashBefore
+// family returns one text for all faults that look alike to a controller.
+func (r *trial) family() string {
+	p := r.plan
+	switch {
+	case p.skipsStep() && !p.delaysWatch(), r.startsLate:
+		return "after a missed step"
+	case p.fault == noFault:
+		return "without a fault"
+	case p.resource != "":
+		return "with a stale cache"
+	case p.fault == foreground:
+		return "in a foreground deletion"
+	case p.request.isRead():
+		return "after a failed read"
+	case p.fault == refused, p.fault == conflict, p.fault == lostResponse:
+		return "after a failed write"
 	}
-	return f
+	return "after a crash"
+}
+
+// describeFault returns the fault of a run in a sentence or two.
+func (r *trial) describeFault() string {
+	if r.startsLate {
+		return "The controller starts only after " + r.scenario.describeStep(r.lastStep) + "."
+	}
+	text := r.plan.describe(r.scenario)
+	if r.plan.delaysWatch() && r.plan.fault != lateWatch {
+		text += fmt.Sprintf(" The watch of %s is %v late.", r.plan.resource, watchDelay)
+	}
+	return text
 }
 
 var faultNames = []string{
@@ -57,22 +78,17 @@ var faultNames = []string{
 	"late-watch", "broken-watch", "down", "down-for-two-steps", "foreground-deletion",
 }
 
-// writeID finds a write of one step again in another run.
-type writeID struct {
+// requestID finds a request of one step again in another run.
+type requestID struct {
 	verb     string
 	resource string // with its subresource: "sites.example.com/status"
-	name     string // "" counts the writes to any name
+	name     string // "" counts the requests for any name
 	nth      int    // from 1
 }
 
-// mayShareObject reports whether another write may go to the same object, by any verb and subresource.
-func (w writeID) mayShareObject(other writeID) bool {
-	resource, _, _ := strings.Cut(w.resource, "/")
-	otherResource, _, _ := strings.Cut(other.resource, "/")
-	return resource == otherResource && (w.name == other.name || w.name == "" || other.name == "")
-}
+func (w requestID) isRead() bool { return w.verb == "get" || w.verb == "list" }
 
-func (w writeID) String() string {
+func (w requestID) String() string {
 	text := strings.TrimSpace(w.verb + " " + w.resource + " " + w.name)
 	if w.nth == 1 {
 		return fmt.Sprintf("%q", text)
@@ -88,10 +104,10 @@ func (p plan) name() string {
 	if p.fault == lateWatch {
 		words = words[2:]
 	}
-	if p.write.nth > 0 {
-		words = append(words, p.write.verb, p.write.resource, p.write.name, p.write.nth)
+	if p.request.nth > 0 {
+		words = append(words, p.request.verb, p.request.resource, p.request.name, p.request.nth)
 	}
-	if p.fault == lostResponse && p.resource != "" {
+	if p.request.nth > 0 && p.resource != "" {
 		words = append(words, faultNames[lateWatch])
 	} else {
 		words = append(words, p.resource)
@@ -104,21 +120,17 @@ func (p plan) describe(s *Scenario) string {
 	in := "In " + s.describeStep(p.step) + ", "
 	switch p.fault {
 	case refused:
-		return in + fmt.Sprintf("the server refuses %v once, with the status 500.", p.write)
+		return in + fmt.Sprintf("the server refuses %v once, with the status 500.", p.request)
 	case conflict:
-		return in + fmt.Sprintf("another writer touches the object just before %v, which gets a conflict.", p.write)
+		return in + fmt.Sprintf("another client adds an annotation to the object just before %v.", p.request)
 	case lostResponse:
-		text := in + fmt.Sprintf("the server carries out %v, but answers with a timeout.", p.write)
-		if p.resource != "" {
-			text += fmt.Sprintf(" The watch of %s is %v late.", p.resource, watchDelay)
-		}
-		return text
+		return in + fmt.Sprintf("the server carries out %v, but answers with a timeout.", p.request)
 	case crashBefore:
-		return in + fmt.Sprintf("the process crashes just before %v, and starts again %v later.", p.write, restartDelay)
+		return in + fmt.Sprintf("the process crashes just before %v, and starts again %v later.", p.request, restartDelay)
 	case crashAfter:
-		return in + fmt.Sprintf("the process crashes just after %v, and starts again %v later.", p.write, restartDelay)
+		return in + fmt.Sprintf("the process crashes just after %v, and starts again %v later.", p.request, restartDelay)
 	case overtaken:
-		return in + fmt.Sprintf("the user goes on with %s just before %v.", s.describeStep(p.step+1), p.write)
+		return in + fmt.Sprintf("the user goes on with %s just before %v.", s.describeStep(p.step+1), p.request)
 	case lateWatch:
 		return fmt.Sprintf("The watch of %s is %v late, so the controller's cache is stale.", p.resource, watchDelay)
 	case brokenWatch:
@@ -130,21 +142,11 @@ func (p plan) describe(s *Scenario) string {
 	case foreground:
 		return in + "the deletion is in the foreground, as by kubectl delete --cascade=foreground. The owner stays until its children are gone."
 	}
-	return "There is no fault."
+	return "This is an ordinary run, without a fault."
 }
-
-// failsWrite reports whether the write of the plan has no effect, and the controller gets an error for it.
-func (p plan) failsWrite() bool { return p.fault == refused || p.fault == conflict }
 
 // skipsStep reports whether the plan leaves the controller no time for its step.
 func (p plan) skipsStep() bool { return p.fault == overtaken || p.fault == downForTwoSteps }
-
-// disturbs reports whether the fault acts during a step.
-func (p plan) disturbs(step int) bool {
-	isFaulty := p.fault != noFault && step == p.step
-	followsSkipped := p.skipsStep() && step == p.step+1
-	return p.delaysWatch() || isFaulty || followsSkipped
-}
 
 // delaysWatch reports whether the watch of the plan's resource is late in all steps.
 func (p plan) delaysWatch() bool { return p.resource != "" && p.fault != brokenWatch }
@@ -152,26 +154,10 @@ func (p plan) delaysWatch() bool { return p.resource != "" && p.fault != brokenW
 // skipsStates reports whether the controller may miss a state that it sees without the fault.
 func (p plan) skipsStates() bool { return p.skipsStep() || p.fault == brokenWatch }
 
-// firstAlike is the number of the first writes with the same verb, resource and name in a step that get faults. Of the others
-// only the last one does, and each that changes a field which none before it has changed.
-const firstAlike = 3
-
 // plansOf returns all plans for a run without a fault.
 func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans []plan) {
-	for _, w := range chooseWrites(reference.writes, baseline) {
-		add := func(fault faultType) { plans = append(plans, plan{fault: fault, step: w.step, write: w.id}) }
-		for _, fault := range []faultType{crashAfter, crashBefore, refused, lostResponse} {
-			add(fault)
-		}
-		if w.hasPrecondition {
-			add(conflict)
-		}
-		if w.step > 0 && w.step < len(s.Steps) {
-			add(overtaken)
-		}
-		if w.createsRandomName && reference.watched[w.id.resource] {
-			plans = append(plans, plan{fault: lostResponse, step: w.step, write: w.id, resource: w.id.resource})
-		}
+	for _, sent := range reference.requests {
+		plans = append(plans, plansForRequest(s, reference, baseline, sent)...)
 	}
 	changed := changedResources(reference)
 	for _, resource := range slices.Sorted(maps.Keys(changed)) {
@@ -193,44 +179,68 @@ func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans [
 	return plans
 }
 
-// chooseWrites returns the writes that have changed something, with the ids that find them again.
-func chooseWrites(all []sentWrite, baseline *history.Baseline) (chosen []sentWrite) {
-	type group struct {
-		step int
-		id   writeID
+// plansForRequest returns the faults of one request.
+func plansForRequest(s *Scenario, reference *trial, baseline *history.Baseline, sent sentRequest) (plans []plan) {
+	hasRandomName := !baseline.IsStableName(sent.id.name)
+	if hasRandomName {
+		sent.id = sent.anyName
 	}
-	alike := map[group][]sentWrite{}
-	var groups []group
-	for _, w := range all {
-		if !w.hasChanged {
-			continue
-		}
-		if !baseline.IsStableName(w.id.name) {
-			w.id = w.anyName
-			w.createsRandomName = w.createsRandomName || w.id.verb == "create"
-		}
-		g := group{w.step, w.id}
-		g.id.nth = 0
-		if alike[g] == nil {
-			groups = append(groups, g)
-		}
-		alike[g] = append(alike[g], w)
+	add := func(fault faultType, lateResource string) {
+		plans = append(plans, plan{fault: fault, step: sent.step, request: sent.id, resource: lateResource})
 	}
-	for _, g := range groups {
-		hasChanged := map[string]bool{}
-		for i, w := range alike[g] {
-			known := len(hasChanged)
-			if w.update != nil && g.id.name != "" {
-				for _, path := range baseline.ChangedFields(w.update) {
-					hasChanged[path] = true
-				}
+	if !sent.hasChanged {
+		if sent.step > 0 && !sent.isPoll { // at its start, a process may exit after any error
+			add(refused, "")
+		}
+		return plans
+	}
+	for _, fault := range []faultType{crashAfter, crashBefore, refused, lostResponse} {
+		add(fault, "")
+	}
+	if sent.hasPrecondition {
+		add(conflict, "")
+	}
+	resource, _, _ := strings.Cut(sent.id.resource, "/")
+	isCached := reference.watched[resource]
+	if sent.step > 0 && sent.step < len(s.Steps) {
+		add(overtaken, "")
+		if isCached { // so the next step meets a cache that lacks this write
+			add(overtaken, resource)
+		}
+	}
+	createsRandomName := sent.hasGenerateName || hasRandomName && sent.id.verb == "create"
+	if createsRandomName && isCached {
+		add(lostResponse, resource)
+	}
+	return plans
+}
+
+// earlyDeletions returns the steps up to each creation, followed at once by the later step that deletes the object.
+func earlyDeletions(s *Scenario, reference *trial) (stories [][]Step) {
+	createdIn := map[types.UID]int{}
+	hasStory := map[int]bool{}
+	for _, c := range reference.history.Changes {
+		switch {
+		case c.Author != service.User:
+		case c.Old == nil:
+			createdIn[c.New.Meta().GetUID()] = c.Step
+		case c.IsDeletion():
+			creation := createdIn[c.Old.Meta().GetUID()]
+			hasStepsBetween := creation > 0 && c.Step > creation+1
+			if hasStepsBetween && !hasStory[creation] {
+				hasStory[creation] = true
+				stories = append(stories, append(slices.Clone(s.Steps[:creation]), s.Steps[c.Step-1]))
 			}
-			if i < firstAlike || i == len(alike[g])-1 || len(hasChanged) > known {
-				chosen = append(chosen, w)
-			}
 		}
 	}
-	return chosen
+	return stories
+}
+
+// deletesIn reports whether the user has deleted an object in a step.
+func (r *trial) deletesIn(step int) bool {
+	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
+		return c.Step == step && c.IsDeletionByUser()
+	})
 }
 
 // changedResources returns the steps in which the objects of each watched resource have changed.
@@ -253,7 +263,7 @@ func deletesOwner(changes []history.Change, step int) bool {
 				isOwner[owner.UID] = true
 			}
 		}
-		if c.Step == step && c.Author == service.User && c.IsDeletion() && isOwner[c.Old.Meta().GetUID()] {
+		if c.Step == step && c.IsDeletionByUser() && isOwner[c.Old.Meta().GetUID()] {
 			return true
 		}
 	}

@@ -15,13 +15,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/go-logr/logr"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest/internal/direct"
-	"github.com/gocampus/hark/harktest/internal/history"
 	"github.com/gocampus/hark/harktest/internal/httpapi"
 	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/internal/chans"
@@ -37,7 +35,7 @@ type process struct {
 
 // startProcess calls Scenario.Controller, unless the run is over.
 func (r *trial) startProcess() {
-	ctx, cancel := context.WithCancel(logr.NewContext(r.ctx, logr.New(panicSink{r})))
+	ctx, cancel := context.WithCancel(r.withErrorReports(r.ctx))
 	p := &process{trial: r, cancel: cancel}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,7 +103,7 @@ func (p *process) RoundTrip(request *http.Request) (*http.Response, error) {
 	case isTracked && info.Verb == "watch":
 		return p.watch(request, resource)
 	case isTracked:
-		p.pause(readLatency)
+		return p.read(request, info)
 	}
 	return p.send(request)
 }
@@ -171,18 +169,45 @@ func (r *trial) pause(latency time.Duration) {
 	}
 }
 
-// sentWrite is a request of the controller that may change objects.
-type sentWrite struct {
+// sentRequest is a request of the controller for objects, other than a watch.
+type sentRequest struct {
 	step int
 	// id and anyName both identify it.
-	id, anyName     writeID
-	code            int
+	id, anyName     requestID
 	hasChanged      bool
 	hasPrecondition bool // it fails if the object has another resourceVersion
-	// createsRandomName is set for a create with generateName. chooseWrites also sets it if the controller has made up the name.
-	createsRandomName bool
-	// update is the change that it has made to an existing object, or nil.
-	update *history.Change
+	hasGenerateName bool
+	// isPoll is set if the same request was sent in an earlier second, and no object has changed since.
+	isPoll bool
+}
+
+// faultOf returns the fault of the plan if that is for a request. The caller must inject it.
+func (r *trial) faultOf(sent sentRequest) faultType {
+	isOfPlan := r.plan.request == sent.id || r.plan.request == sent.anyName
+	if r.plan.step != sent.step || !isOfPlan {
+		return noFault
+	}
+	r.noteFault()
+	return r.plan.fault
+}
+
+// read sends a get or a list, unless the plan refuses it.
+func (p *process) read(request *http.Request, info httpapi.RequestInfo) (*http.Response, error) {
+	p.pause(readLatency)
+	sent := p.describeRequest(request, info)
+	if p.faultOf(sent) == refused {
+		return failedResponse(request, http.StatusInternalServerError, metav1.StatusReasonInternalError), nil
+	}
+	p.record(sent)
+	return p.send(request)
+}
+
+func (r *trial) record(sent sentRequest) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.isOver {
+		r.requests = append(r.requests, sent)
+	}
 }
 
 // write sends a write, with the fault of the plan if that is for this one.
@@ -192,12 +217,8 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	defer func() { <-p.writing }()
 	p.pause(writeLatency)
 	p.exitIfDead()
-	w := p.describeWrite(request, info)
-	fault := noFault
-	if p.plan.step == w.step && (p.plan.write == w.id || p.plan.write == w.anyName) {
-		fault = p.plan.fault
-		p.noteFault()
-	}
+	w := p.describeRequest(request, info)
+	fault := p.faultOf(w)
 	switch fault {
 	case refused:
 		return failedResponse(request, http.StatusInternalServerError, metav1.StatusReasonInternalError), nil
@@ -205,7 +226,7 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 		p.crash()
 		p.exitIfDead()
 	case conflict:
-		p.touch(info)
+		p.causeConflict(info)
 	case overtaken:
 		select {
 		case <-p.do(w.step + 1):
@@ -229,9 +250,9 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	return response, nil
 }
 
-// describeWrite counts a write.
-func (r *trial) describeWrite(request *http.Request, info httpapi.RequestInfo) sentWrite {
-	id := writeID{verb: info.Verb, resource: strings.TrimSuffix(info.GVR().GroupResource().String()+"/"+info.Subresource, "/")}
+// describeRequest counts a request.
+func (r *trial) describeRequest(request *http.Request, info httpapi.RequestInfo) sentRequest {
+	id := requestID{verb: info.Verb, resource: strings.TrimSuffix(info.GVR().GroupResource().String()+"/"+info.Subresource, "/")}
 	hasPrecondition := info.Verb == "update"
 	switch {
 	case info.Verb == "patch":
@@ -247,17 +268,21 @@ func (r *trial) describeWrite(request *http.Request, info httpapi.RequestInfo) s
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	count := func(id writeID) writeID {
+	count := func(id requestID) requestID {
 		r.counts[id]++
 		id.nth = r.counts[id]
 		return id
 	}
-	w := sentWrite{step: r.step, anyName: count(id), hasPrecondition: hasPrecondition}
+	w := sentRequest{step: r.step, anyName: count(id), hasPrecondition: hasPrecondition}
 	w.id = w.anyName
 	if info.Name != "" {
 		id.name = info.Name
 		w.id = count(id)
 	}
+	if r.firstSent[id].IsZero() {
+		r.firstSent[id] = time.Now()
+	}
+	w.isPoll = time.Since(r.firstSent[id]) >= time.Second
 	return w
 }
 
@@ -286,7 +311,7 @@ func decodeBody(request *http.Request, into interface{ Unmarshal([]byte) error }
 }
 
 // sendWrite sends a write, and records what it has done. The body of the response is in memory.
-func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response, error) {
+func (p *process) sendWrite(request *http.Request, w sentRequest) (*http.Response, error) {
 	p.mu.Lock()
 	changesBefore := p.changes
 	first := len(p.history.Changes)
@@ -300,27 +325,18 @@ func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response,
 	response.Body = io.NopCloser(bytes.NewReader(body))
 
 	p.mu.Lock()
-	w.code = response.StatusCode
 	w.hasChanged = p.changes > changesBefore
 	isOrphan := false
 	for _, c := range p.history.Changes[first:] {
-		if c.Author == service.Controller && c.Old != nil && c.New != nil {
-			w.update = &c
-		}
 		if c.Author == service.Controller && c.Old == nil {
 			created := c.New.Meta()
-			w.createsRandomName = created.GetGenerateName() != ""
+			w.hasGenerateName = created.GetGenerateName() != ""
 			isOrphan = slices.ContainsFunc(created.GetOwnerReferences(), func(owner metav1.OwnerReference) bool { return p.isGone[owner.UID] })
 		}
 	}
-	if !p.isOver {
-		p.writes = append(p.writes, w)
-		isToTarget := p.plan.step == w.step && p.plan.write.mayShareObject(w.id)
-		if p.hasFault && w.hasChanged && isToTarget {
-			p.hasChangedTarget = true
-		}
-	}
 	p.mu.Unlock()
+	p.record(w)
+	p.noteResponse(w, response.StatusCode)
 	if w.hasChanged {
 		p.checkInvariant()
 	}
@@ -328,14 +344,6 @@ func (p *process) sendWrite(request *http.Request, w sentWrite) (*http.Response,
 		time.Sleep(orphanLatency)
 	}
 	return response, err
-}
-
-// touch makes the next write of an object with a precondition fail, and its watches send an event.
-func (r *trial) touch(info httpapi.RequestInfo) {
-	if kind := r.server.service.ServedKind(info.GVR()); kind != nil {
-		target := service.Target{Kind: kind, Namespace: info.Namespace, Name: info.Name, Author: service.Cluster}
-		_ = r.server.service.Touch(target) // if the object is gone, the write fails anyway
-	}
 }
 
 func failedResponse(request *http.Request, code int, reason metav1.StatusReason) *http.Response {
@@ -379,6 +387,9 @@ func (p *process) watch(request *http.Request, resource string) (*http.Response,
 		case <-request.Context().Done():
 		}
 	}
+	if p.plan.delaysWatch() && p.plan.resource == resource {
+		request = request.WithContext(httpapi.WithEventDelay(request.Context(), watchDelay))
+	}
 	response, err := p.send(request)
 	if err != nil {
 		return nil, err
@@ -407,36 +418,4 @@ func (r *trial) breakWatches() {
 		r.server.Compact()
 		close(outage)
 	})
-}
-
-func (r *trial) notePanic(value any, stack string) {
-	_, below, isCut := strings.Cut(stack, "\npanic(")
-	if isCut {
-		stack = "panic(" + below
-	}
-	lines := strings.Split(stack, "\n")
-	r.noteProblem("panic", fmt.Sprintf("%v\n%s", value, strings.Join(lines[:min(len(lines), 14)], "\n")))
-}
-
-// panicSink is the logger in the context of the controller. It drops the lines, which hundreds of runs would repeat, but
-// notices the panics that a Hark controller recovers from.
-type panicSink struct{ trial *trial }
-
-func (panicSink) Init(logr.RuntimeInfo)            {}
-func (panicSink) Enabled(int) bool                 { return false }
-func (panicSink) Info(int, string, ...any)         {}
-func (s panicSink) WithValues(...any) logr.LogSink { return s }
-func (s panicSink) WithName(string) logr.LogSink   { return s }
-
-func (s panicSink) Error(err error, message string, keysAndValues ...any) {
-	if !strings.Contains(message, "panicked") {
-		return
-	}
-	stack := ""
-	for i := 0; i+1 < len(keysAndValues); i += 2 {
-		if keysAndValues[i] == "stack" {
-			stack = fmt.Sprint(keysAndValues[i+1])
-		}
-	}
-	s.trial.notePanic(err, stack)
 }

@@ -3,14 +3,13 @@ package harktest
 import (
 	"cmp"
 	"errors"
-	"net/http"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gocampus/hark/harktest/internal/history"
-	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // playReference plays the scenario without a fault. It ends the test if that fails.
@@ -21,47 +20,103 @@ func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
 	case r.exit != nil && strings.Contains(r.exit.Error(), "name") && strings.Contains(r.exit.Error(), "already exists"):
 		t.Fatalf("harktest: the controller cannot start twice: %v\nSet Controller.SkipNameValidation in the manager's options.", r.exit)
 	case r.exit != nil: // a step may have failed because of it
-		t.Fatalf("harktest: without any fault, the controller has returned an error: %v", errors.Join(r.exit, r.failure))
+		t.Fatalf("harktest: without any fault, the controller has returned an error: %v", alone(r).HideSecrets(errors.Join(r.exit, r.failure).Error()))
 	case r.failure != nil:
 		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s", r.failure, strings.Join(alone(r).LastChanges(), "\n    "))
 	}
 	return r
 }
 
-// playWithoutFaults sets the baseline, and returns one of its runs. It returns nil if a defect leaves nothing to compare with.
+// playWithoutFaults sets the baseline, and returns one of its runs. It returns nil if a loop leaves nothing to compare with.
 func (c *checker) playWithoutFaults(t *testing.T) *trial {
 	t.Helper()
+	var trials []*trial
 	var runs []*history.Run
-	var first *trial
 	for variant := range references {
 		r := c.playReference(t, trialOptions{lastStep: len(c.scenario.Steps), variant: variant})
-		first = cmp.Or(first, r)
-		if f := c.findWithoutFault(t, r); f != nil {
-			c.raise(t, plan{}, f)
+		loop := c.findLoop(t, r)
+		c.raise(t, loop)
+		if len(loop.symptoms) > 0 || slices.ContainsFunc(problemsOf(r), c.hasFailed) {
 			t.Error("harktest: no fault was injected, because the controller fails without one")
 			return nil
 		}
+		trials = append(trials, r)
 		runs = append(runs, &r.history)
 	}
 	c.baseline = history.NewBaseline(runs...)
-	for step := range len(c.scenario.Steps) + 1 {
-		if differences, comparison := c.baseline.Inconsistency(step, history.Rules{Ignores: c.ignores}); len(differences) > 0 {
-			f := newFinding(step, differences, comparison)
-			f.name = "unstable " + f.name
-			c.raise(t, plan{}, f)
-			break
+	for _, r := range trials[1:] {
+		comparison := c.compare(t, r, c.baseline)
+		for step := range r.lastStep + 1 {
+			c.find(t, r, comparison, step) // each difference is a note, because the run is part of the baseline
+		}
+	}
+	c.collectEvidence(t, trials[0])
+	return trials[0]
+}
+
+// collectEvidence records what a run without a fault has done, and reports what would make the faults meaningless.
+func (c *checker) collectEvidence(t *testing.T, r *trial) {
+	t.Helper()
+	comparison := c.compare(t, r, c.baseline)
+	hasEffect := false
+	for step := range r.lastStep + 1 {
+		name := c.scenario.describeStep(step)
+		effects := comparison.Effects(step)
+		hasEffect = hasEffect || len(effects) > 0
+		line := name + ": " + cmp.Or(strings.Join(effects, ", "), "nothing")
+		if errs := r.errorsIn(step); len(errs) > 0 {
+			line += fmt.Sprintf("; errors: %d, the last one: %s", len(errs), comparison.HideSecrets(errs[len(errs)-1].text))
+			c.checkRecovery(t, r, step)
+		}
+		c.report.Evidence = append(c.report.Evidence, line)
+		if step > 0 && len(effects) == 0 && !r.deletesIn(step) {
+			c.note("%s has had no effect: does the controller fail there, or not watch the object?", name)
+		}
+		if late := r.history.LateChanges(step); len(late) > 0 {
+			c.note("the controller is not at rest when %s ends; unless it follows a schedule, raise Scenario.Settle\n    %v", name, comparison.Restless(late))
 		}
 	}
 	for _, name := range c.baseline.NeverReady() {
-		t.Logf("note: %s is never True, also without a fault; so the controller may wait for something that Scenario.Others must provide", name)
+		c.note("%s is never True, also without a fault; so the controller may wait for something that Scenario.Others must provide", name)
 	}
-	c.report.Writes = len(first.writes)
-	for _, w := range first.writes {
-		if !w.hasChanged && w.code < http.StatusMultipleChoices {
-			c.report.NoOps++
+	if !hasEffect {
+		t.Error("harktest: the controller has changed nothing, so no write got a fault: does it use the config that it gets, and watch the objects of the steps? " +
+			"If it follows a schedule, see Scenario.Steps for the clock.")
+	}
+}
+
+// checkRecovery reports a controller whose errors in a step do not end. That is a note if a later step may bring what it
+// needs, or if the step takes that away.
+func (c *checker) checkRecovery(t *testing.T, r *trial, step int) {
+	t.Helper()
+	longer := c.playReference(t, trialOptions{lastStep: step, patience: patience})
+	errs := longer.errorsIn(step)
+	if len(errs) == 0 || errs[len(errs)-1].at-errs[0].at < c.scenario.Settle {
+		return
+	}
+	text := "the controller keeps failing: " + alone(longer).HideSecrets(errs[len(errs)-1].text)
+	lastToBuild := r.lastStep
+	for lastToBuild > 1 && r.deletesIn(lastToBuild) {
+		lastToBuild--
+	}
+	if step != lastToBuild {
+		c.note("after %s, %s", c.scenario.describeStep(step), text)
+		return
+	}
+	c.raise(t, finding{trial: longer, step: step, symptoms: []symptom{{"failing", text}}, comparison: alone(longer)})
+}
+
+// patientBaseline returns the baseline that ends with a step, and then waits for patience.
+func (c *checker) patientBaseline(t *testing.T, step int) *history.Baseline {
+	t.Helper()
+	if c.patient[step] == nil {
+		var runs []*history.Run
+		for variant := range confirmations {
+			runs = append(runs, &c.playReference(t, trialOptions{lastStep: step, patience: patience, variant: variant}).history)
 		}
+		c.patient[step] = c.baseline.With(runs...)
 	}
-	return first
+	return c.patient[step]
 }
 
 // alone returns the comparison of a run with itself, which can describe its changes.
@@ -69,84 +124,43 @@ func alone(r *trial) history.Comparison {
 	return history.NewBaseline(&r.history, &r.history).Compare(&r.history, history.Rules{})
 }
 
-// findWithoutFault returns a defect that one run without a fault shows by itself, or nil.
-func (c *checker) findWithoutFault(t *testing.T, r *trial) *finding {
+// findLoop returns a finding with a symptom if the controller does not come to rest without a fault.
+func (c *checker) findLoop(t *testing.T, r *trial) finding {
 	t.Helper()
 	isBusy := func(r *trial, step int, wait time.Duration) bool {
 		return len(r.history.LateChanges(step)) >= max(int(wait/4/restlessRate), 3)
 	}
-	if f := findWithoutComparing(r, alone); f != nil {
-		return f
+	if r.isRunaway {
+		return runawayOf(r, alone(r))
 	}
 	for step := range r.lastStep + 1 {
 		if !isBusy(r, step, c.scenario.Settle) {
 			continue
 		}
 		longer := c.playReference(t, trialOptions{lastStep: step, patience: patience})
-		if f := findWithoutComparing(longer, alone); f != nil {
-			return f
+		if longer.isRunaway {
+			return runawayOf(longer, alone(longer))
 		}
 		if !isBusy(longer, step, c.scenario.Settle+patience) {
 			t.Fatalf("harktest: %v after %s the controller is still at work: raise Scenario.Settle", c.scenario.Settle, c.scenario.describeStep(step))
 		}
-		comparison := alone(longer)
-		return loop(step, comparison, comparison.Restless(longer.history.LateChanges(step)))
+		d := alone(longer).Restless(longer.history.LateChanges(step))
+		return finding{trial: longer, step: step, symptoms: []symptom{{d.Name(), d.String()}}, comparison: alone(longer)}
 	}
-	return nil
+	return finding{}
 }
 
-// ignoresTime reports whether a brief run without a fault equals the full ones. It does not if a timer makes the controller act.
-func (c *checker) ignoresTime(t *testing.T, reference *trial) bool {
+// lateStart returns the run in which the controller starts only after a step, or nil if that has failed.
+func (c *checker) lateStart(t *testing.T, step int) *history.Run {
 	t.Helper()
-	var previous time.Duration
-	for _, change := range reference.history.Changes {
-		stepBegan := time.Duration(change.Step) * c.scenario.Settle
-		if change.Author != service.User && change.At-max(previous, stepBegan) >= quietTime {
-			return false
-		}
-		previous = change.At
-	}
-	r := c.play(t, trialOptions{lastStep: reference.lastStep, isBrief: true})
-	if r.failure != nil || r.problem != nil {
-		return false
-	}
-	comparison := c.baseline.Compare(&r.history, history.Rules{Ignores: c.ignores})
-	for step := range r.lastStep + 1 {
-		if _, isReached := r.history.Checkpoints[step]; !isReached || len(comparison.At(step)) > 0 {
-			return false
-		}
-	}
-	return true
-}
-
-// playLateStart plays the run in which the controller starts only after a step. It returns false if it has done so before.
-func (c *checker) playLateStart(t *testing.T, step int) bool {
-	t.Helper()
-	if _, isPlayed := c.lateStarts[step]; isPlayed {
-		return false
+	if run, isPlayed := c.lateStarts[step]; isPlayed {
+		return run
 	}
 	r := c.play(t, trialOptions{lastStep: step, startsLate: true, patience: patience})
 	c.lateStarts[step] = nil
-	hasFailed := r.exit != nil || r.problem != nil || r.isRunaway
+	hasFailed := r.exit != nil || len(r.problems) > 0 || r.isRunaway
 	if _, isReached := r.history.Checkpoints[step]; isReached && !hasFailed {
 		c.lateStarts[step] = &r.history
 	}
-	return true
-}
-
-// findScheduled returns the resources that the controller still changes long after a step, if it still creates objects then, as
-// for a CronJob. Their state depends on how long the step has lasted, so a plan that cuts it short cannot be judged by them.
-func (c *checker) findScheduled(t *testing.T, step int) (resources []string) {
-	t.Helper()
-	late := c.playReference(t, trialOptions{lastStep: step, patience: patience}).history.LateChanges(step)
-	if !slices.ContainsFunc(late, func(change history.Change) bool { return change.Old == nil }) {
-		return nil
-	}
-	for _, change := range late {
-		resources = append(resources, change.Resource)
-	}
-	slices.Sort(resources)
-	resources = slices.Compact(resources)
-	t.Logf("the controller works by a schedule, so plans that cut %s short do not compare %v", c.scenario.describeStep(step), resources)
-	return resources
+	return c.lateStarts[step]
 }

@@ -25,7 +25,8 @@ type Scenario struct {
 	// of the process.
 	//
 	// It runs in virtual time, so it must not open a socket, as for metrics or probes. For controller-runtime set
-	// Metrics.BindAddress to "0", and Controller.SkipNameValidation.
+	// Metrics.BindAddress to "0", and Controller.SkipNameValidation. Also set Logger to klog.FromContext(ctx), so that
+	// Check sees the errors of Reconcile.
 	Controller func(ctx context.Context, config *rest.Config) error
 	// Steps are what the user does, in this order. The controller gets the time of Settle after its start, and after each
 	// step. The clock begins at 2000-01-01 00:00:23 UTC, or up to 5 s later.
@@ -41,8 +42,7 @@ type Scenario struct {
 	// ctx ends. No faults are injected into it. It may be nil.
 	Others func(ctx context.Context, s *Server)
 	// Settle is the virtual time from one step to the next, which must be enough for the controller to finish its work. 0
-	// means 1 minute. If the controller waits for no timer, a run with a fault saves time: it ends the steps without the
-	// fault once the controller has been idle for 5 s.
+	// means 1 minute.
 	Settle time.Duration
 	// JobDuration is how long the pod of a Job runs until it succeeds. 0 means 25 s. For Jobs that keep running, set some hours.
 	JobDuration time.Duration
@@ -50,7 +50,8 @@ type Scenario struct {
 	// Ignore has objects and fields that may differ, as a report names them: "configmaps/default/history", or
 	// "sites.example.com/* status.restarts". * stands for any text, and a field includes those below it.
 	Ignore []string
-	// Accept has the names of known alarms, as a report gives them. They are logged, and do not fail the test. * stands for any text.
+	// Accept has known defects, as a report gives them: one symptom under one family of faults, such as
+	// "missing secrets/default/tls after a crash". They are logged, and do not fail the test. * stands for any text.
 	Accept []string
 }
 

@@ -28,14 +28,15 @@ import (
 // Server is a Kubernetes API server in memory. Its methods are safe for
 // concurrent use.
 type Server struct {
-	options Options
-	kinds   *kind.Registry
-	store   *mvcc.Store[*object.Version]
-	service *service.Service
-	handler *httpapi.Handler
-	faults  *fault.Set
-	http    *http.Server
-	tls     *certificate // nil for plain HTTP
+	documents *documentCache // nil outside of Check
+	options   Options
+	kinds     *kind.Registry
+	store     *mvcc.Store[*object.Version]
+	service   *service.Service
+	handler   *httpapi.Handler
+	faults    *fault.Set
+	http      *http.Server
+	tls       *certificate // nil for plain HTTP
 
 	endStory context.CancelFunc
 

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -33,8 +35,6 @@ const (
 	defaultJobDuration = watchOutage + 5*time.Second
 	// namespaceDelay is how long Kubernetes leaves a deleted namespace alone, so that all caches see it terminating.
 	namespaceDelay = 5 * time.Second
-	// quietTime without a request or a change ends a step of a brief run.
-	quietTime = 5 * time.Second
 	// stepLimit ends a step that waits for something.
 	stepLimit = 10 * time.Minute
 	// clusterLag is the time that the simulated cluster takes for each change. So a cache has a change before its effects. It
@@ -56,48 +56,51 @@ type trialOptions struct {
 	variant int
 	// isHasty leaves out the latency of requests: see trial.pause.
 	isHasty bool
-	// isBrief ends the steps that have no fault after quietTime. Idle time costs CPU, above all for the renewals of a Lease.
-	isBrief bool
+	// conflictsByVersion leaves the annotation out of a conflict, because a controller may rightly pass it on to children.
+	conflictsByVersion bool
+	// annotatesAll gives each new object that annotation.
+	annotatesAll bool
 }
 
 // trial is one run of a scenario. It lives in a bubble. Its results may be read when play has returned.
 type trial struct {
 	trialOptions
-	scenario *Scenario
-	server   *Server
-	ctx      context.Context // ends with the run
-	began    time.Time
+	scenario  *Scenario
+	documents *documentCache
+	server    *Server
+	ctx       context.Context // ends with the run
+	began     time.Time
 	// writing lets the controller's writes pass one at a time. Waiting for a mutex would stop the clock.
 	writing chan struct{}
 	// runaway is closed when the controller has sent maxBurst requests without a pause, or has exceeded maxChanges.
 	runaway chan struct{}
 
-	mu      sync.Mutex
-	step    int
-	stepped map[int]chan struct{} // of the steps that have begun; closed when they have returned
-	inStep  bool                  // a Step.Do is running
-	process *process              // nil while the controller is down
-	isOver  bool                  // the results are complete
-	counts  map[writeID]int       // of the writes in this step; nth is 0
-	burst   burst
-	outage  chan struct{} // closed when the broken watch works again; nil outside of that time
-	watches map[*openWatch]bool
-	changes int // by the controller
-	isGone  map[types.UID]bool
+	mu        sync.Mutex
+	step      int
+	stepped   map[int]chan struct{}   // of the steps that have begun; closed when they have returned
+	inStep    bool                    // a Step.Do is running
+	process   *process                // nil while the controller is down
+	isOver    bool                    // the results are complete
+	counts    map[requestID]int       // of the requests in this step; nth is 0
+	firstSent map[requestID]time.Time // since the last change; nth is 0
+	burst     burst
+	outage    chan struct{} // closed when the broken watch works again; nil outside of that time
+	watches   map[*openWatch]bool
+	changes   int // by the controller
+	isGone    map[types.UID]bool
 
 	// These are the results.
-	history history.Run
-	writes  []sentWrite
-	watched map[string]bool // by resource
+	history  history.Run
+	requests []sentRequest
+	errors   []controllerError
+	watched  map[string]bool // by resource
 	// faultAt is when the fault was injected, if hasFault is set.
 	faultAt  time.Duration
 	hasFault bool
-	// hasChangedTarget is set if the controller has changed the object of the plan's write since the fault, in the same step.
-	hasChangedTarget bool
 	// failure is set if a step, Setup or Outside has failed, and exit if the controller has returned an error.
 	failure, exit error
-	// problem is the first panic or violation of the invariant, or nil.
-	problem   *problem
+	// problems has the panics and the violations of the invariant, each name once.
+	problems  []problem
 	isRunaway bool
 }
 
@@ -119,7 +122,8 @@ func (r *trial) play() {
 	r.watches = map[*openWatch]bool{}
 	r.isGone = map[types.UID]bool{}
 	r.watched = map[string]bool{}
-	r.counts = map[writeID]int{}
+	r.firstSent = map[requestID]time.Time{}
+	r.counts = map[requestID]int{}
 	r.history.Checkpoints = map[int]history.Checkpoint{}
 	if err := r.startServer(); err != nil {
 		r.failure = fmt.Errorf("Scenario.Setup: %w", err)
@@ -138,9 +142,6 @@ func (r *trial) play() {
 	if r.scenario.Others != nil {
 		go r.scenario.Others(service.WithAuthor(ctx, service.Others), r.server)
 	}
-	if r.plan.delaysWatch() {
-		r.server.Inject(Fault{Verb: "watch", Resource: r.plan.resource, EventDelay: watchDelay})
-	}
 	if r.plan.fault == lateWatch {
 		r.noteFault()
 	}
@@ -154,11 +155,27 @@ func (r *trial) play() {
 func (r *trial) startServer() (err error) {
 	lag := func(context.Context, schema.GroupVersionResource, metav1.Object) { time.Sleep(clusterLag) }
 	options := Options{
-		InMemory: true, NoCompression: true, StartVersion: uint64(r.variant) * 1000, Setup: r.scenario.Setup,
+		InMemory: true, NoCompression: true, StartVersion: uint64(r.variant) * 1000, Setup: r.setUp,
 		Story: &StoryOptions{BeforeReaction: lag, JobDuration: r.scenario.JobDuration, isUnroutable: true, namespaceDelay: namespaceDelay},
 	}
-	r.server, err = newServer(options, service.Options{BeforeStore: assignClusterIP, OnChange: r.noteChange, BeforeDelete: r.choosePropagation})
+	r.server, err = newServer(options, service.Options{BeforeStore: r.admit, OnChange: r.noteChange, BeforeDelete: r.choosePropagation})
 	return err
+}
+
+func (r *trial) setUp(s *Server) error {
+	s.documents = r.documents
+	if r.scenario.Setup == nil {
+		return nil
+	}
+	return r.scenario.Setup(s)
+}
+
+// admit is service.Options.BeforeStore.
+func (r *trial) admit(next, old runtime.Object) {
+	assignClusterIP(next, old)
+	if r.annotatesAll && old == nil {
+		addForeignAnnotation(next.(metav1.Object))
+	}
 }
 
 // assignClusterIP gives a Service an address that is reserved for documentation. It follows from the name, so it is the same in each run.
@@ -209,7 +226,7 @@ func (r *trial) playStep(step int) bool {
 	if step == r.lastStep {
 		wait += r.patience
 	}
-	lastQuarter := r.settle(wait, r.isBrief && !r.plan.disturbs(step))
+	lastQuarter := r.settle(wait)
 	if r.plan.skipsStep() && step == r.plan.step {
 		return !r.hasRunAway()
 	}
@@ -240,39 +257,13 @@ func (r *trial) injectBefore(step int) {
 }
 
 // settle gives the controller the time of a step, and returns the index of the first change in the last quarter of that.
-func (r *trial) settle(wait time.Duration, endsWhenQuiet bool) (lastQuarter int) {
-	began := time.Now()
-	end := began.Add(wait * 3 / 4)
-	for endsWhenQuiet && !r.hasRunAway() {
-		changes, active := r.activity()
-		if active.Before(began) {
-			active = began
-		}
-		left := quietTime - time.Since(active)
-		if left <= 0 {
-			return changes
-		}
-		if left > time.Until(end) {
-			break
-		}
-		r.wait(left)
-	}
-	r.wait(time.Until(end))
-	lastQuarter, _ = r.activity()
+func (r *trial) settle(wait time.Duration) (lastQuarter int) {
+	r.wait(wait * 3 / 4)
+	r.mu.Lock()
+	lastQuarter = len(r.history.Changes)
+	r.mu.Unlock()
 	r.wait(wait / 4)
 	return lastQuarter
-}
-
-// activity returns the number of changes, and the time of the last change or request.
-func (r *trial) activity() (changes int, last time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	changes = len(r.history.Changes)
-	last = r.burst.last
-	if changes > 0 {
-		last = r.began.Add(max(r.history.Changes[changes-1].At, last.Sub(r.began)))
-	}
-	return changes, last
 }
 
 func (r *trial) wait(d time.Duration) {
@@ -351,6 +342,7 @@ func (r *trial) noteChange(t service.Target, old, next *object.Version) {
 	if r.isOver || isBookkeeping(resource) {
 		return
 	}
+	clear(r.firstSent)
 	if t.Author == service.Controller {
 		r.changes++
 	}
@@ -386,19 +378,24 @@ func (r *trial) noteFault() {
 	}
 }
 
+// maxProblems bounds those of a run, in case the text of an invariant has a counter.
+const maxProblems = 5
+
 func (r *trial) noteProblem(name, text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.problem == nil && !r.isOver {
-		r.problem = &problem{name, fmt.Sprintf("at %v: %s", time.Since(r.began).Round(time.Millisecond), text), r.step}
+	isKnown := slices.ContainsFunc(r.problems, func(p problem) bool { return p.name == name })
+	if !isKnown && !r.isOver && len(r.problems) < maxProblems {
+		r.problems = append(r.problems, problem{name, fmt.Sprintf("at %v: %s", time.Since(r.began).Round(time.Millisecond), text), r.step})
 	}
 }
 
 func (r *trial) checkInvariant() {
-	if r.scenario.Invariant == nil {
+	if r.scenario.Invariant == nil || r.startsLate {
 		return
 	}
 	if err := r.scenario.Invariant(r.server); err != nil {
-		r.noteProblem("invariant", err.Error())
+		firstLine, _, _ := strings.Cut(err.Error(), "\n")
+		r.noteProblem("invariant ("+firstLine+")", err.Error())
 	}
 }

@@ -3,7 +3,8 @@
 //
 // Runs of one controller differ in much that means nothing. So an object is compared under a canonical name, without its
 // generated parts, and as a set of fields with canonical values: see names.go and state.go. Whatever still differs in all
-// runs without a fault is taken to be random, and only its presence is compared: see baseline.go.
+// runs without a fault is taken to be random, and its form is not compared: see baseline.go. compare.go lists
+// which differences are red.
 package history
 
 import (
@@ -45,6 +46,9 @@ func (c *Change) IsDeletion() bool {
 	}
 	return c.New == nil || c.New.Meta().GetDeletionTimestamp() != nil
 }
+
+// IsDeletionByUser reports whether it is a deletion by a step.
+func (c *Change) IsDeletionByUser() bool { return c.Author == service.User && c.IsDeletion() }
 
 // Checkpoint is the end of a step.
 type Checkpoint struct {

@@ -2,7 +2,6 @@ package history
 
 import (
 	"slices"
-	"strconv"
 	"testing"
 
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -28,36 +27,6 @@ func TestName_isTheSameForSurplusObjectsThatDifferInHashesAndCounters(t *testing
 	} {
 		if got := (Difference{Verdict: Surplus, Object: object}).Name(); got != want {
 			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
-func TestAreAlike_ignoresOnlyTheOrderOfAFlatList(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want bool
-	}{
-		{"a=1\nb=2\n", "b=2\na=1\n", true},
-		{"a=1, b=2", "b=2, a=1", true},
-		{"a=1\nb=2", "a=2\nb=1", false},
-		{"a: 1\nb: 2", "a: 2\nb: 1", false},
-		{"a,b,b", "a,a,b", false},
-		{"a,b", "a;b", false},
-		{"a,b", "a,b,", false},
-		{`a="1",b="2"`, `b="2",a="1"`, true},
-		{`put {"a":1,"b":2} x;put {"a":1,"b":2} y`, `put {"a":1,"b":2} y;put {"a":1,"b":2} x`, true},
-		{"a,primary\nb,replica", "a,replica\nb,primary", false},
-		{"a:\n  n: 1\nb:\n  n: 3", "a:\n  n: 3\nb:\n  n: 1", false},
-		{"a:\n- 1\nb:\n- 3", "a:\n- 3\nb:\n- 1", false},
-		{"[a]\nn=1\n[b]\nn=3", "[a]\nn=3\n[b]\nn=1", false},
-		{`{"a":{"x":0,"n":1,"y":0},"b":{"x":0,"n":3,"y":0}}`, `{"a":{"x":0,"n":3,"y":0},"b":{"x":0,"n":1,"y":0}}`, false},
-		{"echo 'x\n1';echo 'y\n2'", "echo 'y\n2';echo 'x\n1'", true},
-		{"a;primary\nb;replica", "a;replica\nb;primary", false},
-		{`{"a":"x;1;y","b":"x;2;y"}`, `{"a":"x;2;y","b":"x;1;y"}`, false},
-		{"cp a b", "cp b a", false},
-	} {
-		if got := areAlike([]string{strconv.Quote(c.a)}, []string{strconv.Quote(c.b)}); got != c.want {
-			t.Errorf("%q and %q: got %t", c.a, c.b, got)
 		}
 	}
 }

@@ -120,8 +120,9 @@ func (v vocabulary) idOf(c *Change) string {
 }
 
 var (
-	// timestamp matches RFC 3339, and the other usual forms of the first day of virtual time: RFC 1123, digits alone, and Unix time.
-	timestamp = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?|01 Jan 2000 [\d:]+|\b20000101T?\d+|\b946[67]\d{5}(\d{3}){0,3}\b`)
+	// timestamp matches RFC 3339 in the years around virtual time, so a date that a step has set counts. It also matches
+	// the other usual forms of the first day of virtual time: RFC 1123, digits alone, and Unix time.
+	timestamp = regexp.MustCompile(`(1999|20[01]\d)-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?|01 Jan 2000 [\d:]+|\b20000101T?\d+|\b946[67]\d{5}(\d{3}){0,3}\b`)
 	uid       = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 )
 

@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
@@ -21,37 +18,25 @@ import (
 // outsideID is the name of the state outside of the cluster.
 const outsideID = "outside"
 
+// ForeignAnnotation is what another client adds to cause a conflict. It is not compared.
+const ForeignAnnotation = "harktest.example.com/another-client"
+
 // state is the state of a run at a checkpoint, by the canonical names of the objects.
 type state map[string]*group
 
-// group has the objects with one canonical name, and the counts of all that have had it.
+// group has the objects with one canonical name, and the history of all that have had it.
 type group struct {
 	resource string
 	objects  []*object.Version
-	versions []*object.Version // all that they have had
-	gone     []*object.Version // the last version of each one that the controller has deleted
-	example  string            // the real name of one of them, or of one that is gone
-	// matters is set unless only the simulated cluster has ever written these objects: they then follow from others.
+	changes  []*Change
+	example  string // the real name of one of them, or of one that is gone
+	// matters is set unless only the setup and the simulated cluster have written these objects: they then follow from others.
 	matters bool
 	// isOfUser is set if the user has created one of them.
 	isOfUser bool
-	// authors has those who have written them.
-	authors map[service.Author]bool
-	// hasOwnStatus is set if the controller has written their status, and hasClusterStatus if the simulated cluster has.
-	hasOwnStatus, hasClusterStatus bool
 
-	created int // by the controller
-	// orphaned is the part of created whose owner was gone or terminating already.
-	orphaned int
-	// remade is the part of created that has no owner, and has replaced a deleted one while a finalizer was at work. Each
-	// retry of a cleanup makes its helper again.
-	remade int
-	// living is the number of those that exist and are not terminating.
-	living  int
-	deleted int // by the controller
-	removed int // by anybody
-	// lastCreation is the step in which the newest of them was created.
-	lastCreation int
+	created, deleted int // by the controller
+	lastCreation     int // the step in which the newest of them was created
 
 	fields map[string][]string // the sorted values of each path in all objects; nil until fieldsOf has set it
 }
@@ -59,19 +44,23 @@ type group struct {
 // view is a run with canonical names.
 type view struct {
 	*Run
-	words  vocabulary
-	keys   outsideKeys
-	clean  func(string) string
-	states map[int]state
+	words vocabulary
+	keys  outsideKeys
+	clean func(string) string
+	// verbatim has the same names of objects, but values with their times and random parts. Its own is nil.
+	verbatim *view
+	states   map[int]state
 	// flattened has the fields of the objects, most of which are in several states.
 	flattened map[*object.Version]map[string][]string
 }
 
 func newView(r *Run, words vocabulary, keys outsideKeys) *view {
-	return &view{
-		Run: r, words: words, keys: keys, clean: words.textCleaner(r),
-		states: map[int]state{}, flattened: map[*object.Version]map[string][]string{},
+	with := func(clean func(string) string) *view {
+		return &view{Run: r, words: words, keys: keys, clean: clean, states: map[int]state{}, flattened: map[*object.Version]map[string][]string{}}
 	}
+	v := with(words.textCleaner(r))
+	v.verbatim = with(func(text string) string { return text })
+	return v
 }
 
 // stateAt returns the state at the checkpoint of a step.
@@ -86,7 +75,6 @@ func (v *view) stateAt(step int) state {
 	s := state{}
 	groups := map[name]*group{}
 	newest := map[name]*object.Version{}
-	owners := lives{isLiving: map[types.UID]bool{}, finalizing: map[types.UID]int{}}
 	end := v.Checkpoints[step]
 	for i := range v.Changes[:end.Changes] {
 		c := &v.Changes[i]
@@ -94,9 +82,8 @@ func (v *view) stateAt(step int) state {
 		if groups[n] == nil {
 			groups[n] = s.groupOf(v.words.idOf(c), c.Resource)
 		}
-		groups[n].count(c, owners)
+		groups[n].add(c)
 		newest[n] = c.New
-		owners.note(c)
 	}
 	for n, version := range newest {
 		if version != nil {
@@ -112,7 +99,7 @@ func (v *view) stateAt(step int) state {
 
 func (s state) groupOf(id, resource string) *group {
 	if s[id] == nil {
-		s[id] = &group{resource: resource, authors: map[service.Author]bool{}}
+		s[id] = &group{resource: resource}
 	}
 	return s[id]
 }
@@ -127,107 +114,76 @@ func (s state) count(resource string) (n int) {
 	return n
 }
 
-// lives tells which objects are at their end, at one point of a run.
-type lives struct {
-	isLiving map[types.UID]bool // has all objects that have ever existed
-	// finalizing has the objects that a finalizer still holds, each with the step in which the user has deleted it.
-	finalizing map[types.UID]int
-}
-
-func (l lives) note(c *Change) {
-	uid := c.metadata().GetUID()
-	l.isLiving[uid] = c.New != nil && c.New.Meta().GetDeletionTimestamp() == nil
-	switch {
-	case c.New == nil || len(c.New.Meta().GetFinalizers()) == 0:
-		delete(l.finalizing, uid)
-	case c.IsDeletion() && c.Author == service.User:
-		l.finalizing[uid] = c.Step
-	}
-}
-
-// isFinalizing reports whether a finalizer holds an object that a step has deleted.
-func (l lives) isFinalizing(step int) bool {
-	return slices.Contains(slices.Collect(maps.Values(l.finalizing)), step)
-}
-
-// isOrphan reports whether an object has an owner that is gone or terminating.
-func (l lives) isOrphan(object metav1.Object) bool {
-	return slices.ContainsFunc(object.GetOwnerReferences(), func(owner metav1.OwnerReference) bool {
-		isLiving, isKnown := l.isLiving[owner.UID]
-		return isKnown && !isLiving
-	})
-}
-
-// count adds a change to the counts.
-func (g *group) count(c *Change, owners lives) {
+func (g *group) add(c *Change) {
 	g.example = c.Key.Name
-	g.authors[c.Author] = true
-	g.versions = append(g.versions, c.New)
-	holdsData := c.Resource == "persistentvolumeclaims"
-	if c.Author != service.Cluster || holdsData {
+	g.changes = append(g.changes, c)
+	isSetup := c.Author == service.User && c.Step == 0
+	follows := c.Author == service.Cluster && c.Resource != "persistentvolumeclaims" // those hold data
+	isRemovalOfUsers := g.isOfUser && c.IsDeletion()
+	if !isSetup && !follows || isRemovalOfUsers {
 		g.matters = true
 	}
 	if c.Old == nil {
-		g.living++
 		g.lastCreation = c.Step
 		g.isOfUser = g.isOfUser || c.Author == service.User
 	}
-	if c.IsDeletion() {
-		g.living--
-		g.removed++
-	}
-	if c.Subresource == "status" && c.Author == service.Cluster {
-		g.hasClusterStatus = true
-	}
-	if c.Author != service.Controller {
-		return
-	}
 	switch {
+	case c.Author != service.Controller:
 	case c.Old == nil:
-		isAgain := g.created > 0 && g.living == 1
 		g.created++
-		switch {
-		case owners.isOrphan(c.New.Meta()):
-			g.orphaned++
-		case isAgain && len(c.New.Meta().GetOwnerReferences()) == 0 && owners.isFinalizing(c.Step):
-			g.remade++
-		}
 	case c.IsDeletion():
 		g.deleted++
-		g.gone = append(g.gone, c.Old)
-	case c.Subresource == "status":
-		g.hasOwnStatus = true
 	}
 }
 
-// hasEnded reports whether an item is a condition that was True and is False now, such as Progressing. That says the same as no
-// condition, which is what many controllers leave if they have not seen the state that it stands for.
-func (v *view) hasEnded(g *group, item string) bool {
-	if !strings.Contains(item, "conditions[") {
-		return false
+// groupAt returns the group of a canonical name at a checkpoint. It may be empty.
+func (v *view) groupAt(step int, id string) *group { return cmp.Or(v.stateAt(step)[id], &group{}) }
+
+// valuesAt returns the values of a field at a checkpoint, or nil.
+func (v *view) valuesAt(step int, id, path string) []string {
+	return v.fieldsOf(v.groupAt(step, id))[path]
+}
+
+// hasHad reports whether a field has had some values before a checkpoint. nil stands for an object without the field.
+func (v *view) hasHad(step int, id, path string, values []string) bool {
+	for earlier := range step {
+		if len(v.groupAt(earlier, id).objects) > 0 && slices.Equal(v.valuesAt(earlier, id, path), values) {
+			return true
+		}
 	}
-	status := item + ".status"
-	isFalse := slices.Equal(slices.Compact(slices.Clone(v.fieldsOf(g)[status])), []string{`"False"`})
-	return isFalse && slices.ContainsFunc(g.versions, func(version *object.Version) bool {
-		return slices.Contains(v.fieldsOfObject(version)[status], `"True"`)
+	g := v.groupAt(step, id)
+	return len(g.objects) == 1 && slices.ContainsFunc(g.changes, func(c *Change) bool {
+		isOfTheObject := c.New != nil && c.Key.Name == g.objects[0].Meta().GetName()
+		return isOfTheObject && slices.Equal(v.fieldsOfObject(c.New)[path], values)
 	})
 }
 
-// haveHad reports whether each of some values is that of a field in another object of a group, counting those that the controller has
-// deleted. It is false without values.
-func (v *view) haveHad(g *group, path string, values []string) bool {
-	known := slices.Clone(v.fieldsOf(g)[path])
-	for _, version := range g.gone {
-		known = append(known, v.fieldsOfObject(version)[path]...)
-	}
-	for _, value := range values {
-		i := slices.Index(known, value)
-		if i < 0 {
-			return false
+// isRequested reports whether the user has written a value in a step, in any field.
+func (v *view) isRequested(step int, values []string) bool {
+	for _, c := range v.Changes {
+		if c.Step != step || c.Author != service.User {
+			continue
 		}
-		known = slices.Delete(known, i, i+1)
+		for path, written := range v.fieldsOfObject(c.New) {
+			if slices.Equal(written, values) && !slices.Equal(written, v.fieldsOfObject(c.Old)[path]) {
+				return true
+			}
+		}
 	}
-	return len(values) > 0 && len(values) == len(v.fieldsOf(g)[path])
+	return false
+}
+
+// lastWrite returns the last change of a field before a checkpoint. Its Author is the Cluster if there is none.
+func (v *view) lastWrite(step int, id, path string) Change {
+	if id == outsideID {
+		return Change{Author: service.Controller, Step: step}
+	}
+	for _, c := range slices.Backward(v.groupAt(step, id).changes) {
+		if c.New != nil && !slices.Equal(v.fieldsOfObject(c.Old)[path], v.fieldsOfObject(c.New)[path]) {
+			return *c
+		}
+	}
+	return Change{Author: service.Cluster}
 }
 
 // fieldsOf returns the fields of a group's objects.
@@ -269,12 +225,19 @@ func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
 	delete(content, "apiVersion")
 	delete(content, "kind")
 	if metadata, isMap := content["metadata"].(map[string]any); isMap {
-		for _, field := range []string{"name", "managedFields", "uid", "creationTimestamp"} {
+		for _, field := range []string{"name", "managedFields", "uid", "creationTimestamp", "resourceVersion", "generation"} {
 			delete(metadata, field)
 		}
 	}
-	v.flattened[version] = v.flatten(content, func(key string) (string, bool) { return key, false })
-	return v.flattened[version]
+	fields := v.flatten(content, func(key string) (string, bool) { return key, false })
+	generation := []string{strconv.FormatInt(version.Meta().GetGeneration(), 10)}
+	for path, values := range fields {
+		if strings.HasPrefix(path, "status.") && strings.HasSuffix(path, "Generation") && slices.Equal(values, generation) {
+			fields[path] = []string{"the current generation"} // a fault may change the number
+		}
+	}
+	v.flattened[version] = fields
+	return fields
 }
 
 // flatten returns the sorted values of each path in decoded JSON. The items of a list are told apart by their name or
@@ -294,7 +257,7 @@ func (v *view) flatten(root any, canonical func(key string) (name string, isRand
 		case nil:
 		case map[string]any:
 			for name, member := range value {
-				if !isVolatile(name) {
+				if name != ForeignAnnotation {
 					name, isRandom := canonical(v.clean(name))
 					walk(strings.TrimPrefix(path+"."+name, "."), member, isRandom)
 				}
@@ -320,13 +283,4 @@ func (v *view) flatten(root any, canonical func(key string) (name string, isRand
 		slices.Sort(values)
 	}
 	return fields
-}
-
-// isVolatile reports whether a field counts changes, or depends on the order in which the cluster has seen them.
-func isVolatile(name string) bool {
-	switch name {
-	case "generation", "resourceVersion", "nodeName", "deployment.kubernetes.io/revision":
-		return true
-	}
-	return strings.HasSuffix(name, "Generation")
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"time"
 
 	"github.com/gocampus/hark/harktest/internal/fault"
@@ -10,9 +11,10 @@ import (
 // outbox has what a watch has read from the store and not yet sent. It is empty between two polls, unless a fault
 // delays events. The length of the delay bounds it.
 type outbox struct {
-	faults  *fault.Set // may be nil
-	request fault.Request
-	batches []outgoingBatch // the oldest first
+	faults   *fault.Set // may be nil
+	request  fault.Request
+	minDelay time.Duration   // see WithEventDelay
+	batches  []outgoingBatch // the oldest first
 }
 
 // outgoingBatch has the events of one poll, and the bookmark that follows them.
@@ -35,6 +37,7 @@ func (o *outbox) sendDue(s *watchWriter) (due <-chan time.Time, lifted <-chan st
 	if o.faults != nil {
 		delay, lifted = o.faults.EventDelay(o.request)
 	}
+	delay = max(delay, o.minDelay)
 	for len(o.batches) > 0 {
 		batch := o.batches[0]
 		if left := delay - time.Since(batch.read); left > 0 {
@@ -50,4 +53,16 @@ func (o *outbox) sendDue(s *watchWriter) (due <-chan time.Time, lifted <-chan st
 		}
 	}
 	return nil, nil, true
+}
+
+type eventDelayKey struct{}
+
+// WithEventDelay returns the context for a request in the same process whose watch is late, while other watches are not.
+func WithEventDelay(ctx context.Context, delay time.Duration) context.Context {
+	return context.WithValue(ctx, eventDelayKey{}, delay)
+}
+
+func eventDelayOf(ctx context.Context) time.Duration {
+	delay, _ := ctx.Value(eventDelayKey{}).(time.Duration)
+	return delay
 }

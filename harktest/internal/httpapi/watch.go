@@ -46,7 +46,7 @@ func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, info Reques
 	}
 	s := &watchWriter{
 		frameEncoder: frameEncoder{request: r, kind: t.Kind, media: m}, w: w, control: http.NewResponseController(w), effects: faults,
-		outbox: outbox{faults: h.options.Faults, request: info.faultRequest()},
+		outbox: outbox{faults: h.options.Faults, request: info.faultRequest(), minDelay: eventDelayOf(r.Context())},
 	}
 	s.writeHeader()
 	if err != nil {

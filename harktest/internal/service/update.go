@@ -277,12 +277,14 @@ func (s *Service) reportChange(t Target, before *Record, c storeChange) {
 	s.options.OnChange(t, old, next)
 }
 
-// Touch gives an object a new resourceVersion, as any change by another writer does. Its content stays the same.
-func (s *Service) Touch(t Target) error {
+// Touch gives an object a new resourceVersion, even if change leaves it as it is.
+func (s *Service) Touch(t Target, change func(metav1.Object)) error {
 	record := s.store.Get(t.Kind.StorageName(), t.Key())
 	if record == nil {
 		return t.notFoundError()
 	}
-	_, err := s.commitUpdate(t, record, object.New(record.Value.Kind(), record.Value.Copy()), false)
+	changed := record.Value.Copy()
+	change(changed.(metav1.Object))
+	_, err := s.commitUpdate(t, record, object.New(record.Value.Kind(), changed), false)
 	return err
 }

@@ -1,0 +1,74 @@
+package harktest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark/harktest/internal/history"
+	"github.com/gocampus/hark/harktest/internal/httpapi"
+	"github.com/gocampus/hark/harktest/internal/service"
+)
+
+// causeConflict changes the object of a request as another client.
+func (r *trial) causeConflict(info httpapi.RequestInfo) {
+	kind := r.server.service.ServedKind(info.GVR())
+	if kind == nil {
+		return
+	}
+	change := addForeignAnnotation
+	if r.conflictsByVersion {
+		change = func(metav1.Object) {}
+	}
+	target := service.Target{Kind: kind, Namespace: info.Namespace, Name: info.Name, Author: service.Cluster}
+	_ = r.server.service.Touch(target, change) // if the object is gone, the write fails anyway
+}
+
+func addForeignAnnotation(o metav1.Object) {
+	o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{history.ForeignAnnotation: "was here"}))
+}
+
+// undoesForeignChange reports whether the controller has removed that annotation from an object.
+func undoesForeignChange(c history.Change) bool {
+	if c.Author != service.Controller || c.Old == nil || c.New == nil {
+		return false
+	}
+	return c.Old.Meta().GetAnnotations()[history.ForeignAnnotation] != "" && c.New.Meta().GetAnnotations()[history.ForeignAnnotation] == ""
+}
+
+// foreignChangeUndoneBy returns the first such change to the resource of a conflict, or nil.
+func (r *trial) foreignChangeUndoneBy() *history.Change {
+	resource, _, _ := strings.Cut(r.plan.request.resource, "/")
+	for _, c := range r.history.Changes {
+		if r.plan.fault == conflict && c.Resource == resource && undoesForeignChange(c) {
+			return &c
+		}
+	}
+	return nil
+}
+
+func (r *trial) removesForeignChangeOf(resource string) bool {
+	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool { return c.Resource == resource && undoesForeignChange(c) })
+}
+
+// checkForeignChange raises an alarm if the controller has undone the change that caused a conflict. It may do so on
+// purpose: a run in which the objects have that change from the start shows whether it does.
+func (c *checker) checkForeignChange(t *testing.T, r *trial) {
+	t.Helper()
+	undoing := r.foreignChangeUndoneBy()
+	if undoing == nil {
+		return
+	}
+	subject := alone(r).Canonical(undoing.Resource+"/"+undoing.Key.String()) + " metadata.annotations"
+	s := symptom{"overwritten " + subject, subject + ": the annotation of the other client is gone; read the object again after a conflict"}
+	switch {
+	case c.ignores(subject):
+	case c.play(t, trialOptions{lastStep: undoing.Step, annotatesAll: true}).removesForeignChangeOf(undoing.Resource):
+		c.noteOnce(t, r, "the controller also removes foreign annotations without a conflict", s.name, subject)
+	default:
+		c.raise(t, finding{trial: r, step: undoing.Step, comparison: alone(r), symptoms: []symptom{s}})
+	}
+}

@@ -1,0 +1,101 @@
+package harktest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-logr/logr"
+	"github.com/gocampus/hark/workqueue"
+
+	"github.com/gocampus/hark/internal/logs"
+)
+
+// This file collects the errors and panics of a controller under Check.
+
+// controllerError is an error that the controller has reported, or a write that the server has rejected.
+type controllerError struct {
+	step int
+	at   time.Duration // since the start of the run
+	text string
+}
+
+// withErrorReports returns the context for the controller. Hark reports its failed reconciles to it, whatever its logger is.
+// Others do if they log to the logger of the context.
+func (r *trial) withErrorReports(ctx context.Context) context.Context {
+	return logs.WithFailureReport(logr.NewContext(ctx, logr.New(errorSink{r})), func(err error) {
+		if p, ok := errors.AsType[*workqueue.PanicError](err); ok {
+			r.notePanic(p.Value, string(p.Stack))
+		}
+		r.noteError(err, "")
+	})
+}
+
+// noteError records an error, or else a message. One that is reported in two ways counts once.
+func (r *trial) noteError(err error, message string) {
+	if err != nil {
+		message = err.Error()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e := controllerError{r.step, time.Since(r.began), message}
+	isRepeated := len(r.errors) > 0 && r.errors[len(r.errors)-1] == e
+	if !r.isOver && !isRepeated {
+		r.errors = append(r.errors, e)
+	}
+}
+
+// noteResponse records a write that the server has rejected. Controllers expect "already exists", and "not found" for a deletion.
+func (r *trial) noteResponse(sent sentRequest, code int) {
+	isExpected := sent.id.verb == "create" && code == http.StatusConflict || sent.id.verb == "delete" && code == http.StatusNotFound
+	if code >= http.StatusBadRequest && !isExpected {
+		r.noteError(nil, fmt.Sprintf("the server has answered %v with %d %s", sent.id, code, http.StatusText(code)))
+	}
+}
+
+func (r *trial) errorsIn(step int) []controllerError {
+	return slices.DeleteFunc(slices.Clone(r.errors), func(e controllerError) bool { return e.step != step })
+}
+
+// callInStack matches the name of a function in a stack, without its import path.
+var callInStack = regexp.MustCompile(`(?m)^(?:\S*/)?(\S+)\(.*\)$`)
+
+// notePanic records a panic under the name of its function.
+func (r *trial) notePanic(value any, stack string) {
+	if at := strings.LastIndex(stack, "\npanic("); at >= 0 {
+		stack = stack[at+1:]
+	}
+	name := "panic"
+	for _, call := range callInStack.FindAllStringSubmatch(stack, -1) {
+		if call[1] != "panic" && !strings.HasPrefix(call[1], "runtime.") {
+			name += " in " + call[1]
+			break
+		}
+	}
+	lines := strings.Split(stack, "\n")
+	r.noteProblem(name, fmt.Sprintf("%v\n%s", value, strings.Join(lines[:min(len(lines), 14)], "\n")))
+}
+
+// errorSink is the logger in the context of the controller. It prints nothing, because hundreds of runs would repeat it.
+type errorSink struct{ trial *trial }
+
+func (errorSink) Init(logr.RuntimeInfo)            {}
+func (errorSink) Enabled(int) bool                 { return false }
+func (errorSink) Info(int, string, ...any)         {}
+func (s errorSink) WithValues(...any) logr.LogSink { return s }
+func (s errorSink) WithName(string) logr.LogSink   { return s }
+
+// Error also notices the panics that Hark's pools and informers log with their stack.
+func (s errorSink) Error(err error, message string, keysAndValues ...any) {
+	s.trial.noteError(err, message)
+	for pair := range slices.Chunk(keysAndValues, 2) {
+		if stack := fmt.Sprint(pair[len(pair)-1]); pair[0] == "stack" && strings.Contains(stack, "\npanic(") {
+			s.trial.notePanic(err, stack)
+		}
+	}
+}

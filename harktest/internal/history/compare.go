@@ -1,0 +1,256 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gocampus/hark/harktest/internal/service"
+)
+
+// Rules describe the run that is compared.
+type Rules struct {
+	// Ignores gets the name of an object, and then that name with a space and the path of a field.
+	Ignores func(subject string) bool
+	// LateStart is set if the controller may not have seen each state that the steps have made. It returns the run in
+	// which the controller starts only after a step, or nil.
+	LateStart func(step int) *Run
+	// SkipsStep says that the controller has had no time for one of the steps, and has not only missed an event.
+	SkipsStep bool
+	// IsForeground says that an owner was deleted in the foreground. To create its children again then races with the
+	// garbage collector, and loops if the controller is the quicker one.
+	IsForeground bool
+}
+
+// Comparison compares one run with a Baseline.
+type Comparison struct {
+	*Baseline
+	run   *view
+	rules Rules
+}
+
+// Compare returns the comparison of a run.
+func (b *Baseline) Compare(r *Run, rules Rules) Comparison {
+	return Comparison{b, newView(r, b.words, b.keys), rules}
+}
+
+// The values of Difference.Excuse.
+const (
+	byCount     = "the objects at the end are the same"
+	byChoice    = "another value may be as good"
+	byCluster   = "the simulated cluster writes it"
+	byWording   = "it only tells how the status came about"
+	byLateStart = "it depends on a state that the controller has not seen"
+	ByChance    = "runs without a fault differ in it too"
+)
+
+// At returns the differences at a checkpoint, the most telling one first.
+func (c Comparison) At(step int) []Difference {
+	found := pair{c, c.runs[0], step}.differences()
+	for _, other := range c.runs[1:] {
+		if len(found) == 0 {
+			break
+		}
+		again := pair{c, other, step}.differences()
+		for i, d := range found {
+			if !slices.ContainsFunc(again, func(a Difference) bool { return a.Name() == d.Name() }) {
+				found[i].Excuse = ByChance
+			}
+		}
+	}
+	return found
+}
+
+// pair is the run and one without a fault, at one checkpoint.
+type pair struct {
+	Comparison
+	reference *view
+	step      int
+}
+
+func (p pair) differences() (found []Difference) {
+	for _, id := range keysOfBoth(p.run.stateAt(p.step), p.reference.stateAt(p.step)) {
+		got, want := p.run.groupAt(p.step, id), p.reference.groupAt(p.step, id)
+		if !got.matters && !want.matters || p.rules.Ignores(id) {
+			continue
+		}
+		if d := p.compareCounts(id, got, want); d.Text != "" {
+			d.Object = id
+			if name := cmp.Or(got.example, want.example); !strings.HasSuffix(id, "/"+name) {
+				d.Text += ", for example " + name
+			}
+			found = append(found, d)
+		}
+		if len(got.objects) == len(want.objects) {
+			found = append(found, p.compareFields(id, p.run.fieldsOf(got), p.reference.fieldsOf(want))...)
+		}
+	}
+	if last := p.run.LateChanges(p.step); len(last) > 2*len(p.reference.LateChanges(p.step))+2 {
+		found = append(found, p.Restless(last))
+	}
+	found = slices.DeleteFunc(found, func(d Difference) bool { return p.rules.Ignores(d.subject()) })
+	slices.SortFunc(found, compareDifferences)
+	return slices.CompactFunc(found, func(a, b Difference) bool { return a.Verdict == b.Verdict && a.subject() == b.subject() })
+}
+
+func keysOfBoth[V any](a, b map[string]V) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// lateStart returns what the controller does if it sees only the final state. If the run has skipped no state, that is the
+// reference, which excuses nothing.
+func (p pair) lateStart() *view {
+	if p.rules.LateStart == nil || p.rules.LateStart(p.step) == nil {
+		return p.reference
+	}
+	return newView(p.rules.LateStart(p.step), p.words, p.keys)
+}
+
+// compareCounts returns a difference without a Text if there is none. An object that is missing, left over or not replaced is red.
+func (p pair) compareCounts(id string, got, want *group) Difference {
+	have, wanted := len(got.objects), len(want.objects)
+	exist := fmt.Sprintf("%d exist instead of %d", have, wanted)
+	skipsStates := p.rules.LateStart != nil
+	isReplaced := wanted > 0 && want.lastCreation == p.step && want.deleted > got.deleted
+	switch {
+	case have < wanted:
+		lateLacksIt := len(p.lateStart().groupAt(p.step, id).objects) <= have
+		return Difference{Verdict: Missing, Text: exist, Excuse: excuseIf(lateLacksIt, byLateStart)}
+	case have > wanted:
+		mayStay := !got.isOfUser || p.rules.SkipsStep
+		lateHasIt := len(p.lateStart().groupAt(p.step, id).objects) >= have
+		hasAnotherName := skipsStates && want.changes == nil && p.run.stateAt(p.step).count(got.resource) <= p.reference.stateAt(p.step).count(got.resource)
+		return Difference{Verdict: Surplus, Text: exist, Excuse: excuseIf(mayStay && lateHasIt || hasAnotherName, byLateStart)}
+	case isReplaced && got.lastCreation < p.step: // a pod that was not restarted runs with an old configuration
+		const text = "the old one is still there; without the fault the controller deletes it, and a new one is created"
+		return Difference{Verdict: Kept, Text: text, Excuse: excuseIf(skipsStates, byLateStart)}
+	case got.created > want.created:
+		text := fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)
+		return Difference{Verdict: Surplus, Text: text, Excuse: excuseIf(!p.rules.IsForeground, byCount)}
+	case got.deleted > want.deleted:
+		return Difference{Verdict: Surplus, Text: fmt.Sprintf("the controller has deleted %d instead of %d", got.deleted, want.deleted), Excuse: byCount}
+	}
+	return Difference{}
+}
+
+func excuseIf(applies bool, excuse string) string {
+	if applies {
+		return excuse
+	}
+	return ""
+}
+
+// compareFields compares the fields of two groups of the same size.
+func (p pair) compareFields(id string, got, want map[string][]string) (found []Difference) {
+	for _, path := range keysOfBoth(got, want) {
+		d := Difference{Verdict: Differs, Object: id, Path: path}
+		isRandom := p.isRandom[d.subject()] && len(got[path]) == len(want[path])
+		switch {
+		case !isRandom && !slices.Equal(got[path], want[path]):
+			if !p.rules.Ignores(d.subject()) {
+				d.Path = cmp.Or(itemOnlyIn(got, want, path), itemOnlyIn(want, got, path), path)
+				d.Text = showDifference(p.withoutSecrets(id, d.Path, got), p.withoutSecrets(id, d.Path, want), d.Path)
+				d.Excuse = p.excuseOfField(id, path, d.Path)
+			}
+		case isRandom || slices.ContainsFunc(want[path], hasMask):
+			d.Text, d.Excuse = p.compareMasked(id, path)
+		}
+		if d.Text != "" {
+			found = append(found, d)
+		}
+	}
+	return found
+}
+
+var (
+	redPath = regexp.MustCompile(`^(status\.|metadata\.finalizers|metadata\.deletionTimestamp)`)
+	// recordPath matches the fields in which controllers keep records of earlier states.
+	recordPath = regexp.MustCompile(`^status\.|(^|\.)metadata\.(annotations|labels)\.`)
+)
+
+// excuseOfField returns "" if a field with another value is red: the user has set it, it is in the status, the finalizers or
+// the outside, or an update was lost. item is the path, or that of its item of a list if only one run has that.
+func (p pair) excuseOfField(id, path, item string) string {
+	got, want := p.run.valuesAt(p.step, id, path), p.reference.valuesAt(p.step, id, path)
+	writer := p.reference.lastWrite(p.step, id, path).Author
+	isLostUpdate := p.reference.hasHad(p.step, id, path, got)
+	isMessage := strings.Contains(item, "conditions[") && strings.HasSuffix(item, "].message")
+	switch {
+	case writer == service.User:
+		return ""
+	case writer == service.Cluster && p.run.lastWrite(p.step, id, path).Author == service.Cluster:
+		return byCluster
+	case id != outsideID && !redPath.MatchString(path) && !isLostUpdate:
+		return byChoice
+	case isMessage, p.run.hasEnded(p.step, id, item), p.reference.hasEnded(p.step, id, item):
+		return byWording
+	}
+	late := p.lateStart().valuesAt(p.step, id, path)
+	isRequested := p.reference.isRequested(p.reference.lastWrite(p.step, id, path).Step, want) // unlike a count of upgrades
+	mayOutliveOwner := slices.ContainsFunc(p.run.Changes, func(c Change) bool { return c.Step <= p.step && c.IsDeletionByUser() })
+	isLeftover := late == nil && (got == nil || mayOutliveOwner)
+	mayBeRecord := isLeftover || recordPath.MatchString(path) || !isRequested
+	return excuseIf(mayBeRecord && !slices.Equal(late, want), byLateStart)
+}
+
+// hasEnded reports whether an item is a condition that was True and is False now, such as Progressing. That says the same as no
+// condition.
+func (v *view) hasEnded(step int, id, item string) bool {
+	status := item + ".status"
+	return slices.Equal(v.valuesAt(step, id, status), []string{`"False"`}) && v.hasHad(step, id, status, []string{`"True"`})
+}
+
+func hasMask(value string) bool {
+	return strings.Contains(value, "TIME") || strings.Contains(value, "UID") || strings.Contains(value, "*")
+}
+
+// compareMasked compares a time or a random value, whose form says nothing. It still counts who has written it, whether
+// the step has, and where its copies are. The text is "" if all that agrees.
+func (p pair) compareMasked(id, path string) (text, excuse string) {
+	run, reference := p.run.verbatim, p.reference.verbatim
+	got, want := run.valuesAt(p.step, id, path), reference.valuesAt(p.step, id, path)
+	writer := reference.lastWrite(p.step, id, path).Author
+	_, hasPrevious := run.Checkpoints[p.step-1]
+	isRewritten := hasPrevious && !slices.Equal(want, reference.valuesAt(p.step-1, id, path))
+	switch {
+	case got == nil, writer == service.Cluster:
+		return "", ""
+	case writer == service.User && run.lastWrite(p.step, id, path).Author == service.Controller:
+		return "the controller has replaced the value that a step has set", ""
+	case isRewritten && slices.Equal(got, run.valuesAt(p.step-1, id, path)):
+		return "it keeps its old value; without the fault the step changes it", excuseIf(strings.Contains(path, "conditions["), byWording)
+	case !p.isRandom[id+" "+path] || len(strings.Join(want, "")) < minUniqueLength:
+		return "", ""
+	}
+	for _, subject := range slices.Sorted(maps.Keys(p.isRandom)) {
+		otherID, otherPath, _ := strings.Cut(subject, " ")
+		other := run.valuesAt(p.step, otherID, otherPath)
+		isCopy := slices.Equal(want, reference.valuesAt(p.step, otherID, otherPath))
+		if isCopy && len(other) == len(got) && !slices.Equal(got, other) {
+			return "it differs from " + subject + "; without the fault they are equal", ""
+		}
+	}
+	return "", ""
+}
+
+// minUniqueLength is the length from which two random values are not equal by chance.
+const minUniqueLength = 8
+
+// Restless returns the difference for the last changes of a controller that does not come to rest. There must be one at least.
+func (c Comparison) Restless(changes []Change) Difference {
+	counts := map[string]int{}
+	for i := range changes {
+		counts[c.words.idOf(&changes[i])]++
+	}
+	most := slices.Max(slices.Collect(maps.Values(counts)))
+	maps.DeleteFunc(counts, func(_ string, n int) bool { return 2*n < most }) // so the choice does not depend on small differences
+	id := slices.Min(slices.Collect(maps.Keys(counts)))
+	last := changes[len(changes)-1]
+	text := fmt.Sprintf("the controller keeps writing: %d changes in %v; the last one: %s", len(changes), last.At-changes[0].At, c.describe(c.run, &last))
+	return Difference{Verdict: Restless, Object: id, Text: text}
+}
