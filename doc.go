@@ -15,8 +15,8 @@
 //
 //	Watch → Reflector → Store → DeltaFIFO → handlers → work queue → workers
 //
-// Start with docs/tutorial.md, and see docs/troubleshooting.md if something does not work. docs/guarantees.md lists what
-// Hark promises, and the tests that check it. docs/scale.md describes how several processes share the work.
+// Start with docs/start/tutorial.md, and see docs/operate/troubleshooting.md if something does not work. docs/reference/guarantees.md lists what
+// Hark promises, and the tests that check it. docs/guide/replicas.md describes how several processes share the work.
 //
 // # Packages
 //

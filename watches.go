@@ -103,7 +103,7 @@ func (k *cachedKind) checkAnyOwner() {
 
 // Optional returns a Watch for a kind whose CRD may not be installed, such as a PodMonitor. The controller starts
 // without it, and Get and List return ErrKindMissing. If RBAC forbids the kind, they return ErrNotSynced with the
-// reason. All objects are reconciled again when the CRD is installed or removed. See docs/scope.md.
+// reason. All objects are reconciled again when the CRD is installed or removed. See docs/guide/namespaces.md.
 func (w Watch) Optional() Watch {
 	w.optional = true
 	return w

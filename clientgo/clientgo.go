@@ -3,7 +3,7 @@
 // at once, and objects that nobody reads take a fraction of the memory.
 //
 // Make the clientset from [WrapConfig], and call [Use] once for each kind. The guide is
-// https://github.com/gocampus/hark/blob/main/docs/client-go.md.
+// https://github.com/gocampus/hark/blob/main/docs/start/client-go.md.
 package clientgo
 
 import (

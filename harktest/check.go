@@ -38,7 +38,7 @@ type Alarm struct {
 }
 
 // Check tests a controller under crashes, failed requests and stale caches. It works for controllers on Hark,
-// controller-runtime and client-go. See https://github.com/gocampus/hark/blob/main/docs/check.md.
+// controller-runtime and client-go. See https://github.com/gocampus/hark/blob/main/docs/guide/check.md.
 //
 // It first plays the scenario without a fault, on a Server with a simulated cluster and in virtual time. Then it plays it
 // again for each fault, as a subtest, and compares the results. These fail the test:

@@ -15,7 +15,7 @@
 // as the test in examples/operator does.
 //
 // [Check] tests a whole controller under crashes, failed writes and stale caches, without
-// assertions. docs/check.md is its guide.
+// assertions. docs/guide/check.md is its guide.
 //
 // # What it does
 //

@@ -33,7 +33,7 @@
 //
 // Make your clients from kube.Client.Config. Reads then show each successful write at once, however late the watch is.
 // If the response to a write lacks the new state, as for an eviction, reads of that object block for a moment. Handlers
-// get the change from the watch. See docs/reads.md.
+// get the change from the watch. See docs/guide/reads.md.
 //
 // The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/informers.
 package informer

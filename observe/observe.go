@@ -5,7 +5,7 @@
 //
 // Package standalone shows informers and a workqueue.Pool to the same observers, without a controller.
 //
-// This package is not stable: its API may change in any minor release. See docs/compatibility.md.
+// This package is not stable: its API may change in any minor release. See docs/reference/compatibility.md.
 package observe
 
 import (

@@ -6,5 +6,5 @@
 //	elector, err := replicas.New(client, replicas.Options{Name: "my-operator"})
 //	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector})
 //
-// Other work can use the same Leases: see [Elector.Lead]. docs/scale.md has the guarantees and the RBAC permissions.
+// Other work can use the same Leases: see [Elector.Lead]. docs/guide/replicas.md has the guarantees and the RBAC permissions.
 package replicas

@@ -77,7 +77,7 @@
 // # Differences from client-go 0.37
 //
 // The counterpart is https://pkg.go.dev/k8s.io/client-go/util/workqueue.
-// docs/cases.md names the tests of each difference.
+// contributing/cases.md names the tests of each difference.
 //
 //   - ShutDownWithDrain waits for queued items too, and any number of callers may wait
 //     at the same time (C31).

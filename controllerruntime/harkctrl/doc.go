@@ -5,6 +5,6 @@
 // Two further steps are optional, for each controller. [NewQueue] changes the order of its work. [Wrap] reconciles an
 // object again when something that it has read changes, and shows it on the dashboard.
 //
-// The guide is https://github.com/gocampus/hark/blob/main/docs/adopt.md. Require this module and
+// The guide is https://github.com/gocampus/hark/blob/main/docs/start/kubebuilder.md. Require this module and
 // github.com/gocampus/hark at the same version.
 package harkctrl

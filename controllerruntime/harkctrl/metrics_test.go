@@ -45,7 +45,7 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// difference is a known difference from controller-runtime's metrics. docs/controller-runtime.md must have it too.
+// difference is a known difference from controller-runtime's metrics. docs/start/from-controller-runtime.md must have it too.
 type difference struct {
 	sides  string // a regular expression for the names of programs
 	series string // a regular expression for the start of the keys of a scrape

@@ -44,7 +44,7 @@ func TestOperator_worksWithOnlyItsRoles(t *testing.T) {
 		t.Errorf("records = %v, %v; want only web.blog", records, err)
 	}
 
-	docs, err := os.ReadFile("../../docs/finalizers.md")
+	docs, err := os.ReadFile("../../docs/guide/finalizers.md")
 	must(t, err)
 	j.output("", "sh", "-c", string(regexp.MustCompile("(?s)```sh\n(.*?)```").FindSubmatch(docs)[1]))
 	if left := j.kubectl("get -n blog site/web -o jsonpath={.metadata.finalizers}"); left != "" {

@@ -326,10 +326,10 @@ func TestRecord_leavesNothingAndHarmsNothingIfThingsGoWrong(t *testing.T) {
 	}
 }
 
-// The test runs the blocks "sh" of docs/scripts.md. The page's other commands need Docker or a kubelet.
+// The test runs the blocks "sh" of docs/cli/scripts.md. The page's other commands need Docker or a kubelet.
 func TestQuickStart_worksAsWritten(t *testing.T) {
 	j := startJobs(t)
-	page, err := os.ReadFile("../../docs/scripts.md")
+	page, err := os.ReadFile("../../docs/cli/scripts.md")
 	must(t, err)
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1)
 	if len(blocks) != 6 {

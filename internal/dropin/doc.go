@@ -1,5 +1,5 @@
 // Package dropin puts Hark's informer behind the interfaces of client-go. Packages clientgo and harkctrl offer it. Here
-// client-go's contract holds, and not the rules of Hark's own API: see docs/decisions/0020-the-drop-in-informer.md.
+// client-go's contract holds, and not the rules of Hark's own API: see contributing/decisions/0020-the-drop-in-informer.md.
 //
 // The path of a change:
 //

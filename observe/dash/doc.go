@@ -16,7 +16,7 @@
 // estimated from a random sample.
 //
 // The overview also lists the problems, one for each cause, and below them what may be fine, such as a backlog that
-// shrinks. It says that all is well only if there is neither. See docs/oncall.md.
+// shrinks. It says that all is well only if there is neither. See docs/operate/alerts.md.
 //
 // A Dashboard knows only the reconciles of its own process. With leader election or shards, it names the replicas that
 // reconcile the other objects.

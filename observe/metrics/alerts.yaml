@@ -1,4 +1,4 @@
-# Prometheus alert rules for controllers with the metrics of package observe/metrics, and for hark run --health. docs/oncall.md explains them.
+# Prometheus alert rules for controllers with the metrics of package observe/metrics, and for hark run --health. docs/operate/alerts.md explains them.
 # So that one cause fires one alert, each rule joins the replicas of a job, and "unless" leaves out what follows from another alert.
 # They need a running process: keep your alerts on restarts and on up == 0.
 groups:

@@ -7,7 +7,7 @@
 // the namespace or the tenant of an object, so the cardinality does not grow with the cluster.
 //
 // The names, labels, types and buckets of these metrics are those of controller-runtime, so existing dashboards and alerts
-// keep working. docs/controller-runtime.md lists the few differences. In a registry that has these names already, they get the
+// keep working. docs/start/from-controller-runtime.md lists the few differences. In a registry that has these names already, they get the
 // prefix "hark_":
 //
 //	controller_runtime_reconcile_total{controller,result}   result: success, error, requeue_after, requeue

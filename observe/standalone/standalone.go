@@ -6,7 +6,7 @@
 //
 // A pool needs no informer, and its items may be of any type. Unstable: do not implement it. For informers without a pool, use RunInformers.
 //
-// This package is not stable: its API may change in any minor release. See docs/compatibility.md.
+// This package is not stable: its API may change in any minor release. See docs/reference/compatibility.md.
 package standalone
 
 import (

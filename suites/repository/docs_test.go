@@ -15,10 +15,10 @@ var (
 	testFunc  = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)[A-Za-z0-9_]+)\(`)
 )
 
-// TestGuarantees_nameTestsThatExist checks docs/guarantees.md.
+// TestGuarantees_nameTestsThatExist checks docs/reference/guarantees.md.
 func TestGuarantees_nameTestsThatExist(t *testing.T) {
 	enterRoot(t)
-	if rows := namedTests(t, "docs/guarantees.md", "| G"); len(rows) == 0 {
+	if rows := namedTests(t, "docs/reference/guarantees.md", "| G"); len(rows) == 0 {
 		t.Error("there are no guarantees")
 	}
 }
@@ -40,9 +40,9 @@ func readFile(t *testing.T, name string) string {
 // pages returns the READMEs and the pages of docs.
 func pages(t *testing.T) []string {
 	t.Helper()
-	all, err := fs.Glob(os.DirFS("."), "docs/*.md")
+	all, err := fs.Glob(os.DirFS("."), "docs/*/*.md")
 	must(t, err)
-	return append(all, "README.md", "README.zh.md")
+	return append(all, "docs/README.md", "README.md", "README.zh.md")
 }
 
 // withoutLayout returns code without its comments, which may be translated, and without white space.
@@ -117,7 +117,7 @@ func TestIndex_namesEveryPage(t *testing.T) {
 	enterRoot(t)
 	index := readFile(t, "docs/README.md")
 	for _, page := range pages(t) {
-		if name := path.Base(page); !strings.HasPrefix(name, "README") && !strings.Contains(index, "("+name+")") {
+		if name := strings.TrimPrefix(page, "docs/"); !strings.HasPrefix(name, "README") && !strings.Contains(index, "("+name+")") {
 			t.Errorf("docs/README.md does not link %s", name)
 		}
 	}
@@ -140,10 +140,10 @@ func TestDocs_linkOnlyFilesThatExist(t *testing.T) {
 
 var caseTest = regexp.MustCompile(`\.TestCase0?(\d+)_`)
 
-// TestCases_eachHaveARowAndTests checks docs/cases.md. Each case has a row with all of its tests.
+// TestCases_eachHaveARowAndTests checks contributing/cases.md. Each case has a row with all of its tests.
 func TestCases_eachHaveARowAndTests(t *testing.T) {
 	enterRoot(t)
-	rows := namedTests(t, "docs/cases.md", "| C")
+	rows := namedTests(t, "contributing/cases.md", "| C")
 	if len(rows) == 0 {
 		t.Error("there are no cases")
 	}
@@ -213,9 +213,9 @@ var brokenChinese = regexp.MustCompile(`(?m)^(?:[^ |#\n]|  \S).*[\p{Han}，、�
 
 func TestChinesePages_breakNoSentence(t *testing.T) {
 	enterRoot(t)
-	all, err := fs.Glob(os.DirFS("."), "*/*.zh.md")
+	all, err := fs.Glob(os.DirFS("."), "docs/zh/*.md")
 	must(t, err)
-	for _, page := range append(all, "README.zh.md") {
+	for _, page := range append(all, "README.zh.md", "lessons/README.zh.md") {
 		for _, lines := range brokenChinese.FindAllString(fencedCode.ReplaceAllString(readFile(t, page), ""), -1) {
 			t.Errorf("%s: join these lines:\n%s", page, lines)
 		}

@@ -112,10 +112,10 @@ func TestModules_keepKubeAPIServerOutOfTheToolAndMakeTest(t *testing.T) {
 }
 
 // Users can upgrade one module alone. That may break a package that imports internal packages of another module, so
-// docs/compatibility.md names each such package.
+// docs/reference/compatibility.md names each such package.
 func TestModules_nameThePackagesThatUseInternalsOfAnother(t *testing.T) {
 	enterRoot(t)
-	page, err := os.ReadFile("docs/compatibility.md")
+	page, err := os.ReadFile("docs/reference/compatibility.md")
 	must(t, err)
 	_, warning, _ := strings.Cut(string(page), "at the same version")
 	warning, _, _ = strings.Cut(warning, "\n\n")

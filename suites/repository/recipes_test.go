@@ -57,8 +57,8 @@ func TestRecipes_buildAModuleOutsideTheClone(t *testing.T) {
 	for page, files := range map[string]func(*testing.T, string) map[string]string{
 		"README.md":        libraryFiles,
 		"README.zh.md":     libraryFiles,
-		"docs/adopt.md":    operatorFiles,
-		"docs/adopt.zh.md": operatorFiles,
+		"docs/start/kubebuilder.md":    operatorFiles,
+		"docs/zh/kubebuilder.md": operatorFiles,
 	} {
 		t.Run(page, func(t *testing.T) {
 			commands := strings.ReplaceAll(recipe(t, page), "/path/to/hark", clone)

@@ -16,7 +16,7 @@ import (
 	"testing"
 )
 
-const troubleshooting = "docs/troubleshooting.md"
+const troubleshooting = "docs/operate/troubleshooting.md"
 
 func TestTroubleshooting_explainsEachWarningAndErrorOfTheLibrary(t *testing.T) {
 	enterRoot(t)

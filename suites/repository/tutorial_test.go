@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	tutorial        = "docs/tutorial.md"
-	chineseTutorial = "docs/tutorial.zh.md"
+	tutorial        = "docs/start/tutorial.md"
+	chineseTutorial = "docs/zh/tutorial.md"
 )
 
 var (

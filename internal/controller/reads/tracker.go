@@ -1,5 +1,5 @@
 // Package reads records what each key of a controller has read, and finds the keys that a change concerns. It is
-// a layer above package controller: see docs/decisions/0025-reads-are-tracked.md.
+// a layer above package controller: see contributing/decisions/0025-reads-are-tracked.md.
 //
 //	reader (a key) ── dependency ── read (one object, or one query) ── index key (only of a query)
 //

@@ -1,6 +1,6 @@
 // Package writes tells informers of the writes of their process. It wraps the HTTP transport of a kube.Client, so it
 // sees the requests of every client that is made from that. It sends nothing, and changes neither requests nor
-// responses. See docs/decisions/0007-responses-to-writes.md.
+// responses. See contributing/decisions/0007-responses-to-writes.md.
 package writes
 
 import (

@@ -230,16 +230,16 @@ func TestParseFormat_rejectsUnknownFormats(t *testing.T) {
 	}
 }
 
-// docs/watch.md must describe each field of the documents.
+// docs/cli/watch.md must describe each field of the documents.
 func TestDocument_isDescribedInTheDocs(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/watch.md")
+	page, err := os.ReadFile("../../../../docs/cli/watch.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for field := range reflect.TypeFor[eventJSON]().Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if !regexp.MustCompile("(?m)^\\| [^|]*`" + name + "`").Match(page) {
-			t.Errorf("docs/watch.md does not describe %s", name)
+			t.Errorf("docs/cli/watch.md does not describe %s", name)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func (p *page) measured() []comparison {
 // table returns the comparisons in Markdown. Each figure links to the page of its row, and names the row.
 func (p *page) table() string {
 	link := func(figure report.Figure, row string) string {
-		return fmt.Sprintf("[%s](docs/perf.md %q)", figure.Text, row)
+		return fmt.Sprintf("[%s](docs/reference/performance.md %q)", figure.Text, row)
 	}
 	var b strings.Builder
 	b.WriteString(text{"| less is better | by default | tuned by an expert | Hark |", "| 越小越好 | 默认配置 | 调优之后 | Hark |"}[p.language])

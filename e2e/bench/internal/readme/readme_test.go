@@ -20,7 +20,7 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 	}
 	for name, want := range files {
 		if got, err := os.ReadFile(filepath.Join(root, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s does not show the rows of docs/perf.md (%v): run `go run ./e2e/bench readme .`", name, err)
+			t.Errorf("%s does not show the rows of docs/reference/performance.md (%v): run `go run ./e2e/bench readme .`", name, err)
 		}
 	}
 }
@@ -45,7 +45,7 @@ func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
 	titles := rows.Titles()
 	for name := range report.ParseFigures(table) {
 		if !strings.Contains(table, "| "+name+" | "+titles[name]+" |") {
-			t.Errorf("docs/perf.md: the row %s does not have the title %q", name, titles[name])
+			t.Errorf("docs/reference/performance.md: the row %s does not have the title %q", name, titles[name])
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // Package copies makes repeated reads of a custom resource cheap. JSON is slow to decode. So the second
 // read of a version keeps its flat form, and later reads use that. A version that is read once costs
-// no more than a note. See docs/decisions/0029-custom-resources-are-stored-flat.md.
+// no more than a note. See contributing/decisions/0029-custom-resources-are-stored-flat.md.
 package copies
 
 import (

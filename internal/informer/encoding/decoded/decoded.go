@@ -1,5 +1,5 @@
 // Package decoded lets the readers of one version of an object share its decoding, and keeps it while they read
-// without a copy: see docs/decisions/0010-shared-decode.md.
+// without a copy: see contributing/decisions/0010-shared-decode.md.
 package decoded
 
 import (

@@ -1,5 +1,5 @@
 // Package dedup lets two read-only values share the memory of their equal parts. It has no table, so a part is freed
-// with the last value that uses it. See docs/decisions/0030-views.md.
+// with the last value that uses it. See contributing/decisions/0030-views.md.
 package dedup
 
 import (

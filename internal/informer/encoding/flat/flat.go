@@ -1,7 +1,7 @@
 // Package flat writes a Go value as bytes, and reads an equal value back at about the price of a deep copy.
 // Equal means reflect.DeepEqual: nil and empty stay apart, and private fields are kept. A Codec calls no method
 // of the type but the getters of metadata. The bytes are valid only for the Codec that wrote them.
-// See docs/decisions/0029-custom-resources-are-stored-flat.md.
+// See contributing/decisions/0029-custom-resources-are-stored-flat.md.
 //
 // A Codec refuses a value if a copy might not work like it. Such a value has:
 //   - a pointer whose address may have a meaning, as in netip.Addr. That is any pointer below a field

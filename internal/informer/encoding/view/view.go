@@ -1,5 +1,5 @@
 // Package view decodes a few fields of an object into a small struct of the user: see kube.View, and
-// docs/decisions/0030-views.md.
+// contributing/decisions/0030-views.md.
 //
 //	bytes of the server ── wire.Mask ──▶ a few bytes ── generated decoder ──▶ the kind's type ── copy ──▶ the view
 //

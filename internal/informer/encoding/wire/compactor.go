@@ -10,7 +10,7 @@ import (
 
 // Compactor stores each object as a patch of a similar one, its base. A base may be a patch itself:
 // a pod refers to a sibling, that one to the same template in another namespace, and that one to any
-// pod. See docs/decisions/0009-compact-store.md.
+// pod. See contributing/decisions/0009-compact-store.md.
 //
 // A Compactor keeps no object in memory, and its objects stay valid without it. It is for one
 // goroutine at a time. The zero value is ready to use.

@@ -7,7 +7,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/encoding/dedup"
 )
 
-// compactMasked stores a masked object and its view: see docs/decisions/0030-views.md. old is its stored version, and
+// compactMasked stores a masked object and its view: see contributing/decisions/0030-views.md. old is its stored version, and
 // sibling has the same labels. Both may be nil.
 func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 	o := s.object

@@ -1,5 +1,5 @@
 // Package selectors indexes a label, and the controlling owner, when a read first selects by it. See
-// docs/decisions/0028-selectors-use-indexes.md.
+// contributing/decisions/0028-selectors-use-indexes.md.
 package selectors
 
 import (
