@@ -55,10 +55,10 @@ func TestRecipes_buildAModuleOutsideTheClone(t *testing.T) {
 	clone, err := os.Getwd()
 	must(t, err)
 	for page, files := range map[string]func(*testing.T, string) map[string]string{
-		"README.md":        libraryFiles,
-		"README.zh.md":     libraryFiles,
-		"docs/start/kubebuilder.md":    operatorFiles,
-		"docs/zh/kubebuilder.md": operatorFiles,
+		"README.md":                 libraryFiles,
+		"README.zh.md":              libraryFiles,
+		"docs/start/kubebuilder.md": operatorFiles,
+		"docs/zh/kubebuilder.md":    operatorFiles,
 	} {
 		t.Run(page, func(t *testing.T) {
 			commands := strings.ReplaceAll(recipe(t, page), "/path/to/hark", clone)

@@ -99,7 +99,7 @@ func (p *page) table() string {
 
 // Files returns the content of the READMEs and their pictures, by their paths in the repository at root.
 func Files(root string) (map[string][]byte, error) {
-	perf, err := os.ReadFile(filepath.Join(root, "docs", "perf.md"))
+	perf, err := os.ReadFile(filepath.Join(root, "docs", "reference", "performance.md"))
 	if err != nil {
 		return nil, err
 	}

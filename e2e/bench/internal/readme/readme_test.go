@@ -36,7 +36,7 @@ func TestComparisons_nameRowsOfTheBenchmark(t *testing.T) {
 }
 
 func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
-	perf, err := os.ReadFile(filepath.Join(root, "docs", "perf.md"))
+	perf, err := os.ReadFile(filepath.Join(root, "docs", "reference", "performance.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
