@@ -5,7 +5,8 @@
 //
 // A Codec refuses a value if a copy might not work like it. Such a value has:
 //   - a pointer whose address may have a meaning, as in netip.Addr. That is any pointer below a field
-//     that is private or has the tag json:"-". It is also a pointer to a struct in a type that decodes itself;
+//     that is private or has the tag json:"-". It is also a pointer to a struct in a type that decodes itself.
+//     A unique.Handle[string] is accepted, because Decode interns its string again;
 //   - an interface with a value that the JSON decoder does not make;
 //   - a time with a monotonic clock, or in a zone other than UTC, Local or a fixed one;
 //   - a function, a channel, an unsafe.Pointer, or a map whose keys are not strings;
@@ -110,7 +111,7 @@ func Value(object *wire.Object) any {
 }
 
 // Decode returns a new object for a result of this Codec's Encode, which may have been compacted.
-// The object shares no memory with others.
+// The object shares no memory with others, except for interned strings.
 func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
 	buffer := buffers.Get().(*[]byte)
 	defer release(buffer)

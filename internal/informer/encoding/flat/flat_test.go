@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unique"
 	"unsafe"
 
 	corev1 "k8s.io/api/core/v1"
@@ -139,6 +140,17 @@ func TestDecode_keepsTheIdentityOfZones(t *testing.T) {
 	times := codec.Decode(codec.Encode(object)).(*holder[[]time.Time]).Value
 	if times[0].Location() != time.Local || times[1].Location() != time.UTC {
 		t.Errorf("the zones are copies: %v", times)
+	}
+}
+
+func TestDecode_keepsTheIdentityOfInternedStrings(t *testing.T) {
+	type interned struct{ handles [3]unique.Handle[string] }
+	want := interned{[3]unique.Handle[string]{{}, unique.Make(""), unique.Make("a")}}
+	object := hold(want)
+	codec := flat.NewCodec(reflect.TypeOf(object))
+	checkRoundTrip(t, codec, object)
+	if got := codec.Decode(codec.Encode(object)).(*holder[interned]).Value; got != want {
+		t.Errorf("got %v; want %v", got, want)
 	}
 }
 

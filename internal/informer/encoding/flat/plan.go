@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"time"
+	"unique"
 	"unsafe"
 
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -28,6 +29,7 @@ const (
 	formJSONMap               // the same for map[string]any
 	formAny                   // 0 for nil, or 1 + the index of the type in jsonTypes and the value
 	formTime                  // seconds, nanoseconds and the zone
+	formHandle                // 0 for the zero unique.Handle[string], or 1 + the length and the bytes
 )
 
 // plan says how the values of a type are written. It does not change after NewCodec.
@@ -88,6 +90,8 @@ func formOf(t reflect.Type, opaque bool) form {
 		return formString
 	case kind == reflect.Struct && t.ConvertibleTo(reflect.TypeFor[time.Time]()):
 		return formTime
+	case t == reflect.TypeFor[unique.Handle[string]](): // managedFields have one since Kubernetes 0.38
+		return formHandle
 	case kind == reflect.Struct:
 		return formStruct
 	case kind == reflect.Array:

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"time"
+	"unique"
 	"unsafe"
 )
 
@@ -104,6 +105,10 @@ func (r *reader) read(p *plan, at unsafe.Pointer) {
 		*(*any)(at) = r.readAny(p)
 	case formTime:
 		*(*time.Time)(at) = r.readTime()
+	case formHandle:
+		if length, isNil := r.readLength(); !isNil {
+			*(*unique.Handle[string])(at) = unique.Make(string(r.take(length)))
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unique"
 	"unsafe"
 )
 
@@ -87,6 +88,8 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 		ok = w.writeAny(p, *(*any)(at))
 	case formTime:
 		ok = w.writeTime(*(*time.Time)(at))
+	case formHandle:
+		w.writeHandle(*(*unique.Handle[string])(at))
 	}
 	w.depth--
 	return ok
@@ -177,6 +180,17 @@ func (w *writer) writeAny(p *plan, value any) bool {
 	addressable := reflect.New(jsonTypes[i])
 	addressable.Elem().Set(reflect.ValueOf(value))
 	return w.write(p.dynamic[i], addressable.UnsafePointer())
+}
+
+func (w *writer) writeHandle(handle unique.Handle[string]) {
+	if handle == (unique.Handle[string]{}) {
+		w.writeLength(0, true)
+		return
+	}
+	text := handle.Value()
+	w.writeLength(len(text), false)
+	w.data = append(w.data, text...)
+	w.noteText(unsafe.StringData(text), len(text))
 }
 
 // writeTime keeps the identity of time.UTC and time.Local, which a copy of the pointer's target would lose.
