@@ -52,6 +52,8 @@ type Client[List runtime.Object] interface {
 // the factory, or if tweak lacks the factory's selectors. A client for all namespaces looks like one for a cluster-scoped
 // kind, so that mistake shows later: an object outside the factory's namespace is logged, and fails the first list. These
 // checks need the generated factory itself, and not a wrapper.
+//
+// Hark's informer does not support WithShardSelector, so Use also returns an error for a factory with that option.
 func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInformer, List runtime.Object](
 	factory Factory[Clientset, New], client Client[List], tweak func(*metav1.ListOptions),
 ) error {
@@ -63,15 +65,17 @@ func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInf
 	if err := wanted.check(namespaceOf(client), tweak); err != nil {
 		return fmt.Errorf("clientgo: %T: %w", example, err)
 	}
-	isUsed := false
+	var informer *dropin.SharedIndexInformer
 	factory.InformerFor(example, func(clientset Clientset, resync time.Duration) cache.SharedIndexInformer {
-		isUsed = true
-		informer := dropin.New(listerWatcherOf(clientset, client, tweak), example, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+		informer = dropin.New(listerWatcherOf(clientset, client, tweak), example, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
 		informer.RequireNamespace(wanted.namespace)
 		return informer
 	})
-	if !isUsed {
+	if informer == nil {
 		return fmt.Errorf("clientgo: the factory has an informer for %T already: call Use once, before its Informer or Lister", example)
+	}
+	if err := informer.ShardError(); err != nil {
+		return fmt.Errorf("clientgo: %T: %w", example, err)
 	}
 	return nil
 }

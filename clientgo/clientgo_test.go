@@ -10,8 +10,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/sharding"
 	"k8s.io/client-go/informers"
+	"k8s.io/client-go/informers/internalinterfaces"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
@@ -100,6 +104,40 @@ func TestUse_neverLeavesTheNamespaceOfTheFactory(t *testing.T) {
 			kinds := w.factory.Core().V1()
 			expect(t, "[] [node]", kinds.ConfigMaps().Informer().GetStore().ListKeys(), kinds.Nodes().Informer().GetStore().ListKeys())
 			expect(t, "false true", kinds.ConfigMaps().Informer().HasSynced(), logged.takeCount("a client for that namespace") > 0)
+		})
+	}
+}
+
+// shardedFactory acts like a factory with WithShardSelector, which client-go lacks before 0.38.
+type shardedFactory struct {
+	informers.SharedInformerFactory
+	selector sharding.Selector
+}
+
+func (f shardedFactory) InformerFor(example runtime.Object, newInformer internalinterfaces.NewInformerFunc) cache.SharedIndexInformer {
+	informer := f.SharedInformerFactory.InformerFor(example, newInformer)
+	_ = informer.(interface{ SetShardSelector(sharding.Selector) error }).SetShardSelector(f.selector)
+	return informer
+}
+
+func TestUse_refusesAShardSelector(t *testing.T) {
+	half := sharding.NewSelector(sharding.ShardRangeRequirement{Key: "object.metadata.uid", Start: "0x0000000000000000", End: "0x8000000000000000"})
+	for _, b := range backends {
+		runInBubble(t, b.name, func(t *testing.T) {
+			const text = "shard selectors are not supported"
+			w := newWorld(t, b, true)
+			api := w.client.CoreV1()
+			w.factory = informers.NewSharedInformerFactory(w.client, 0)
+			rig.Must(t, clientgo.Use(shardedFactory{w.factory, sharding.Everything()}, api.Pods(""), nil))
+			err := clientgo.Use(shardedFactory{w.factory, half}, api.ConfigMaps(""), nil)
+			if !strings.Contains(fmt.Sprint(err), text) {
+				t.Errorf("got %v; want %s", err, text)
+			}
+			w.put("a=1")
+			w.start()
+			rig.Settle(10 * time.Second)
+			informer := w.factory.Core().V1().ConfigMaps().Informer()
+			expect(t, "[] false true", informer.GetStore().ListKeys(), informer.HasSynced(), logged.takeCount(text) > 0)
 		})
 	}
 }

@@ -56,6 +56,9 @@ func (i *SharedIndexInformer) accept(value any) (object *watch.Object, err error
 }
 
 func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, error) {
+	if i.shardErr != nil {
+		return nil, i.shardErr
+	}
 	sent, err := meta.Accessor(value)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/sharding"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -46,9 +47,10 @@ type SharedIndexInformer struct {
 	mu        sync.Mutex
 	isStarted bool
 	log       klog.Logger
-	// transform and onWatchError do not change once isStarted is set, so the goroutines of Run read them without mu.
+	// transform, onWatchError and shardErr do not change once isStarted is set, so the goroutines of Run read them without mu.
 	transform    cache.TransformFunc
 	onWatchError cache.WatchErrorHandlerWithContext
+	shardErr     error          // the result of SetShardSelector
 	indexers     cache.Indexers // replaced, never modified
 	bookmark     bookmark
 }
@@ -123,6 +125,26 @@ func (i *SharedIndexInformer) beforeStart(set func()) error {
 // SetTransform implements cache.SharedInformer.
 func (i *SharedIndexInformer) SetTransform(transform cache.TransformFunc) error {
 	return i.beforeStart(func() { i.transform = transform })
+}
+
+// SetShardSelector implements cache.SharedInformer of client-go 0.38. It returns an error unless the selector is empty.
+// A factory ignores that error, so the informer then also refuses all objects: they may belong to other replicas.
+func (i *SharedIndexInformer) SetShardSelector(selector sharding.Selector) error {
+	var unsupported error
+	if selector != nil && !selector.Empty() {
+		unsupported = errors.New("shard selectors are not supported: keep client-go's informer for this kind")
+	}
+	if err := i.beforeStart(func() { i.shardErr = unsupported }); err != nil {
+		return err
+	}
+	return unsupported
+}
+
+// ShardError returns an error if SetShardSelector has refused a selector.
+func (i *SharedIndexInformer) ShardError() error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.shardErr
 }
 
 // SetWatchErrorHandler implements cache.SharedInformer.
