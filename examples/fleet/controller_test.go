@@ -129,7 +129,7 @@ func TestFleet_obeysALimitWhoseDefinitionComesLate(t *testing.T) {
 		c.wantWrites(10, 0)
 		c.must(c.Register(harktest.Kind{GroupVersionKind: limitKind}))
 		c.set(limitKind, 2, "")
-		time.Sleep(20 * time.Second) // Register makes no definition that Hark could watch, so Hark asks every 15 s
+		time.Sleep(40 * time.Second) // Hark asks for a missing kind every 24 to 36 s
 		c.wantWrites(10, 8)
 		if families, err := c.registry.Gather(); err != nil || len(families) < 20 {
 			t.Errorf("%d families of metrics, %v; want at least 20", len(families), err)
