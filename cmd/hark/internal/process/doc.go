@@ -7,4 +7,7 @@
 // session (setsid).
 //
 // The terminal's Ctrl+C does not reach the program.
+//
+// On Linux, a program that imports this package and is process 1 starts itself again as
+// a child, and reaps the orphans.
 package process

@@ -33,9 +33,6 @@ func signalSession(session int, s syscall.Signal) (running bool) {
 			continue
 		}
 		if hasEnded(pid) {
-			if pid != session { // process 1 has the orphans as its children
-				_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil)
-			}
 			continue
 		}
 		running = true

@@ -3,14 +3,11 @@ package process
 import (
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"syscall"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 func init() {
@@ -35,12 +32,6 @@ func init() {
 			os.Exit(8)
 		}
 		roles["owner"]()
-	}
-	roles["brief leaver"] = func() { // ends before its child, which ends soon after
-		signal.Ignore(syscall.SIGTERM)
-		if exec.Command("sleep", "0.05").Start() != nil {
-			os.Exit(8)
-		}
 	}
 }
 
@@ -81,19 +72,4 @@ func TestProcess_endsWithAKilledParentInAnotherGroup(t *testing.T) {
 		called := line.grab()
 		t.Cleanup(func() { expectEnd(t, called) })
 	})
-}
-
-// In a container, process 1 becomes the parent of orphaned processes.
-func TestProcess_leavesNoZombiesToProcess1(t *testing.T) {
-	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0) }()
-	p := start(t, program("brief leaver"))
-	if err := p.Wait(t.Context(), patience); err != nil {
-		t.Fatal(err)
-	}
-	if pid, _ := syscall.Wait4(-1, nil, syscall.WNOHANG, nil); pid > 0 {
-		t.Errorf("process %d is a zombie", pid)
-	}
 }

@@ -1,0 +1,79 @@
+package process
+
+import (
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+)
+
+// Process 1 of a container becomes the parent of all orphans, and must reap them. It cannot tell
+// them from the children that os/exec waits for, such as client-go's credential plugins. So it
+// does nothing else, and runs this program again as its child. Like the guard, it starts before
+// most packages are initialized, so that it stays small.
+func init() {
+	if os.Getpid() != 1 {
+		return
+	}
+	code, err := runInit()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "error: cannot run as process 1:", err)
+		os.Exit(1)
+	}
+	os.Exit(code)
+}
+
+// runInit runs this program as a child, forwards signals to it, and returns its exit code.
+func runInit() (int, error) {
+	path, err := os.Executable()
+	if err != nil {
+		return 0, err
+	}
+	received := make(chan os.Signal, 8)
+	signal.Notify(received, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(received, syscall.SIGHUP)
+	}
+	child, err := os.StartProcess(path, os.Args, &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}})
+	if err != nil {
+		return 0, err
+	}
+	go func() {
+		for s := range received {
+			if s == syscall.SIGINT && hasTerminal() {
+				continue // Ctrl+C has reached the child too, and a second one would end it at once
+			}
+			_ = child.Signal(s) // an error: it has just ended
+		}
+	}()
+	return reapUntilExit(child.Pid)
+}
+
+// hasTerminal reports whether this process has a controlling terminal.
+func hasTerminal() bool {
+	terminal, err := os.Open("/dev/tty")
+	if err != nil {
+		return false
+	}
+	_ = terminal.Close()
+	return true
+}
+
+// reapUntilExit reaps all children until the given one has ended. It returns the exit code that a
+// shell would report.
+func reapUntilExit(child int) (int, error) {
+	for {
+		var status syscall.WaitStatus
+		pid, err := syscall.Wait4(-1, &status, 0, nil)
+		if err != nil && err != syscall.EINTR {
+			return 0, err
+		}
+		if pid != child {
+			continue
+		}
+		if status.Signaled() {
+			return 128 + int(status.Signal()), nil
+		}
+		return status.ExitStatus(), nil
+	}
+}
