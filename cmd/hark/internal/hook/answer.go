@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
-	strictjson "sigs.k8s.io/json"
-
+	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -41,38 +41,100 @@ const resultVariable = "HARK_RESULT"
 
 // answer is the JSON object with which a program answers.
 type answer struct {
-	ID           string  `json:"id"`
-	RequeueAfter *string `json:"requeueAfter"`
-	Park         *string `json:"park"`
-	Retry        *bool   `json:"retry"`
-	Error        *string `json:"error"`
-	RetryAfter   *string `json:"retryAfter"`
+	ID           string
+	RequeueAfter *string
+	Park         *string
+	Retry        *bool
+	Error        *string
+	RetryAfter   *string
 }
 
 // maxAnswer is the maximum length of an answer in bytes.
 const maxAnswer = 64 << 10
 
-// errBadAnswer does not quote the answer, which may contain a part of a Secret.
-var errBadAnswer = errors.New(`the answer in $HARK_RESULT is not valid: want one JSON object of at most 64 KiB, such as {"error":"reason"}`)
+// errBadAnswer is wrapped by the errors that say what is wrong with an answer.
+var errBadAnswer = errors.New("the answer in $HARK_RESULT is not valid")
 
-// parseAnswer returns errBadAnswer unless text is a single JSON object with only the fields of
-// answer. Each must have the right type, and may occur once.
-func parseAnswer(text []byte) (answer, error) {
+func badAnswer(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", errBadAnswer, fmt.Sprintf(format, args...))
+}
+
+// parseAnswer fails unless text is a single JSON object with only the fields of answer. Each must
+// have the right type, and may occur once. The text may contain a part of a Secret, so an error
+// quotes nothing but the redacted name of a field.
+func parseAnswer(text []byte, hide redactor) (answer, error) {
 	text = bytes.TrimSpace(text)
-	if len(text) > maxAnswer || !bytes.HasPrefix(text, []byte("{")) {
-		return answer{}, errBadAnswer
+	if err := checkSyntax(text); err != nil {
+		return answer{}, err
 	}
 	var a answer
-	violations, err := strictjson.UnmarshalStrict(text, &a)
-	if err != nil || len(violations) > 0 {
-		return answer{}, errBadAnswer
+	seen := map[string]bool{}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	_, _ = decoder.Token() // the opening brace
+	for decoder.More() {
+		token, _ := decoder.Token() // the syntax is valid
+		name, _ := token.(string)
+		target, want := a.field(name)
+		if target == nil {
+			return answer{}, badAnswer("unknown field %q; the fields are requeueAfter, park, retry, error, retryAfter and id", truncate(hide(name)))
+		}
+		if seen[name] {
+			return answer{}, badAnswer("%s occurs twice", name)
+		}
+		seen[name] = true
+		if err := decoder.Decode(target); err != nil {
+			return answer{}, badAnswer("%s must be %s", name, want)
+		}
 	}
 	return a, nil
 }
 
+// field returns a pointer to the field with this JSON name, or nil, and describes its type.
+func (a *answer) field(name string) (target any, want string) {
+	switch name {
+	case "id":
+		return &a.ID, "a string"
+	case "requeueAfter":
+		return &a.RequeueAfter, `a string such as "30s"`
+	case "park":
+		return &a.Park, "a string"
+	case "retry":
+		return &a.Retry, "true or false"
+	case "error":
+		return &a.Error, "a string"
+	case "retryAfter":
+		return &a.RetryAfter, `a string such as "30s"`
+	}
+	return nil, ""
+}
+
+// checkSyntax fails unless text is a single JSON object of at most maxAnswer bytes.
+func checkSyntax(text []byte) error {
+	switch {
+	case len(text) > maxAnswer:
+		return badAnswer("it is longer than %d KiB", maxAnswer>>10)
+	case bytes.HasPrefix(text, []byte("\ufeff")), bytes.HasPrefix(text, []byte("\xff\xfe")):
+		return badAnswer("it begins with a byte order mark; write UTF-8 without one")
+	case !bytes.HasPrefix(text, []byte("{")):
+		return badAnswer(`it does not begin with {; want a JSON object such as {"error":"reason"}`)
+	}
+	var object json.RawMessage
+	err := json.NewDecoder(bytes.NewReader(text)).Decode(&object)
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return badAnswer("JSON syntax error near byte %d; check the quotes, or build the answer with jq", syntax.Offset)
+	}
+	if err != nil {
+		return badAnswer("a closing quote or brace is missing")
+	}
+	if len(object) < len(text) {
+		return badAnswer("text follows the JSON object; write only one answer")
+	}
+	return nil
+}
+
 // looksLikeAnswer reports whether a line of output would be valid as an answer.
 func looksLikeAnswer(line []byte) bool {
-	_, err := parseAnswer(line)
+	_, err := parseAnswer(line, redact.TextFunc())
 	return err == nil
 }
 
@@ -104,16 +166,10 @@ const noReason = "the answer in $HARK_RESULT gives no reason"
 
 // toResult converts an answer to the result of a run.
 func (a answer) toResult() (Result, error) {
-	results := 0
-	for _, given := range [...]bool{a.RequeueAfter != nil, a.Park != nil, a.Retry != nil, a.Error != nil} {
-		if given {
-			results++
-		}
+	if fields := a.exclusiveFields(); len(fields) > 1 {
+		return Result{}, badAnswer("%s exclude each other", strings.Join(fields, " and "))
 	}
-	isRetried := a.RequeueAfter == nil && a.Park == nil
 	switch {
-	case results > 1, a.RetryAfter != nil && !isRetried:
-		return Result{}, errors.New("the answer says several things at once")
 	case a.RequeueAfter != nil:
 		after, err := parsePause("requeueAfter", *a.RequeueAfter)
 		return Result{RequeueAfter: after}, err
@@ -129,6 +185,36 @@ func (a answer) toResult() (Result, error) {
 	return Result{}, nil
 }
 
+// exclusiveFields names the fields that each ask for a result of their own.
+func (a answer) exclusiveFields() (names []string) {
+	if a.RequeueAfter != nil {
+		names = append(names, "requeueAfter")
+	}
+	if a.Park != nil {
+		names = append(names, "park")
+	}
+	if a.RetryAfter != nil && len(names) > 0 { // it goes with the two below
+		names = append(names, "retryAfter")
+	}
+	if a.Retry != nil {
+		names = append(names, "retry")
+	}
+	if a.Error != nil {
+		names = append(names, "error")
+	}
+	return names
+}
+
+// withAnswerError adds what is wrong with the answer to the error of a run. The result is an
+// ordinary failure, unless err parks the object.
+func withAnswerError(err, invalid error) error {
+	both := fmt.Errorf("%s; %w", err.Error(), invalid)
+	if _, parks := errors.AsType[*ParkError](err); parks {
+		return &ParkError{Reason: both.Error()}
+	}
+	return both
+}
+
 // withRetryAfter gives an error the time of its retry, if the answer has one.
 func (a answer) withRetryAfter(err error) error {
 	if a.RetryAfter == nil {
@@ -136,7 +222,7 @@ func (a answer) withRetryAfter(err error) error {
 	}
 	after, invalid := parsePause("retryAfter", *a.RetryAfter)
 	if invalid != nil {
-		return fmt.Errorf("%s; %w", err.Error(), invalid) // an ordinary failure, whose text names both
+		return withAnswerError(err, invalid)
 	}
 	return workqueue.RetryAfter(err, after)
 }
@@ -145,7 +231,7 @@ func (a answer) withRetryAfter(err error) error {
 func parsePause(field, text string) (time.Duration, error) {
 	after, err := time.ParseDuration(text)
 	if err != nil || after <= 0 {
-		return 0, fmt.Errorf("%s is %q; want a time such as 30s", field, truncate(text))
+		return 0, fmt.Errorf("%s is %q; want a positive time in ms, s, m or h, such as 30s", field, truncate(text))
 	}
 	return after, nil
 }

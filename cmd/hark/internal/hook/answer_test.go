@@ -27,7 +27,7 @@ func FuzzAnswersNeverPanic(f *testing.F) {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
-		a, err := parseAnswer(line)
+		a, err := parseAnswer(line, strings.Clone)
 		if err != nil {
 			return
 		}
@@ -93,7 +93,7 @@ func TestClip_keepsWholeCharacters(t *testing.T) {
 
 func TestAnswer_failsWithAReasonIfTheProgramGivesNone(t *testing.T) {
 	for _, text := range []string{`{"error":""}`, `{"park":""}`} {
-		a, err := parseAnswer([]byte(text))
+		a, err := parseAnswer([]byte(text), strings.Clone)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -91,23 +91,31 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	stderr.close()
 	stdout.close()
 
-	a, err := readAnswer(resultFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		o.warnOfAnswerOnStdout(stdout.last)
-	} else if err != nil && exitErr == nil {
-		return Result{}, err
+	a, answerErr := readAnswer(resultFile, hide)
+	if errors.Is(answerErr, fs.ErrNotExist) {
+		o.warnOfAnswerOnStdout(stdout.last, hide)
+	} else if answerErr != nil && exitErr == nil {
+		return Result{}, answerErr
 	}
 	hide.redactAnswer(&a)
 	if exitErr == nil {
 		return a.toResult()
 	}
-	return resultOfFailure(exitErr, a, hide.lastOutput(stderr.last, stdout.last))
+	exit, exited := errors.AsType[*exec.ExitError](exitErr)
+	if !exited {
+		return Result{}, exitErr
+	}
+	err = errorOfExit(exit, a, hide.lastOutput(stderr.last, stdout.last))
+	if errors.Is(answerErr, errBadAnswer) {
+		err = withAnswerError(err, answerErr)
+	}
+	return Result{}, err
 }
 
 // readAnswer reads the answer of a program that has ended. An empty file means done.
-func readAnswer(path string) (answer, error) {
+func readAnswer(path string, hide redactor) (answer, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return answer{}, errBadAnswer // opening a pipe would block for ever
+		return answer{}, badAnswer("it is not a regular file") // opening a pipe would block for ever
 	}
 	file, err := os.Open(path)
 	if err != nil {
@@ -118,15 +126,15 @@ func readAnswer(path string) (answer, error) {
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return answer{}, err
 	}
-	return parseAnswer(text)
+	return parseAnswer(text, hide)
 }
 
 // warnOfAnswerOnStdout warns if the last line of stdout asks for more than success.
-func (o *Once) warnOfAnswerOnStdout(last []string) {
+func (o *Once) warnOfAnswerOnStdout(last []string, hide redactor) {
 	if len(last) == 0 {
 		return
 	}
-	a, err := parseAnswer([]byte(last[len(last)-1]))
+	a, err := parseAnswer([]byte(last[len(last)-1]), hide)
 	if err != nil {
 		return
 	}
@@ -142,14 +150,10 @@ func killAfterOrDefault(d time.Duration) time.Duration {
 	return d
 }
 
-// resultOfFailure returns the result of a program that did not end with exit code 0. a is
+// errorOfExit returns the error of a program that did not end with exit code 0. a is
 // its answer, if any.
-func resultOfFailure(err error, a answer, lastOutput string) (Result, error) {
-	exit, exited := errors.AsType[*exec.ExitError](err)
-	if !exited {
-		return Result{}, err
-	}
-	failed := &ExitError{Code: exit.ExitCode(), LastOutput: lastOutput, Err: err}
+func errorOfExit(exit *exec.ExitError, a answer, lastOutput string) error {
+	failed := &ExitError{Code: exit.ExitCode(), LastOutput: lastOutput, Err: exit}
 	if a.Error != nil {
 		failed.LastOutput = truncate(*a.Error)
 	}
@@ -159,11 +163,11 @@ func resultOfFailure(err error, a answer, lastOutput string) (Result, error) {
 	}
 	switch {
 	case failed.Code == exitAgain:
-		return Result{}, a.withRetryAfter(ErrAgain)
+		return a.withRetryAfter(ErrAgain)
 	case failed.Code == exitPark && reason != "":
-		return Result{}, &ParkError{Reason: reason}
+		return &ParkError{Reason: reason}
 	case failed.Code == exitPark:
-		return Result{}, &ParkError{Reason: failed.Error(), Err: failed}
+		return &ParkError{Reason: failed.Error(), Err: failed}
 	}
-	return Result{}, a.withRetryAfter(failed)
+	return a.withRetryAfter(failed)
 }

@@ -62,6 +62,7 @@ func everyByte() []byte {
 }
 
 func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
+	wrongType := errBadAnswer.Error() + ": park must be a string"
 	for _, tc := range []struct {
 		code   int
 		answer string
@@ -83,15 +84,15 @@ func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 		{code: 100, answer: `{"park":"no such team"}`, err: "no such team"},
 		{code: 1, answer: `{"park":"no such team"}`, err: "exit code 1: said"},
 		{code: 1, answer: `{}`, err: "exit code 1: said"},
-		{code: 1, answer: `nonsense`, err: "exit code 1: said"},
+		{code: 1, answer: `{"park":1}`, err: "exit code 1: said; " + wrongType},
+		{code: 75, answer: `{"park":1}`, err: ErrAgain.Error() + "; " + wrongType},
+		{code: 100, answer: `{"park":1}`, err: "exit code 100: said; " + wrongType},
 		{code: 100, answer: `{"park":""}`, err: "exit code 100: said"},
 		{code: 75, answer: `{"requeueAfter":"30s"}`, err: ErrAgain.Error()},
-		{code: 0, answer: `{"requeueAfter":"soon"}`, err: `requeueAfter is "soon"; want a time such as 30s`},
-		{code: 1, answer: `{"retryAfter":"soon"}`, err: `exit code 1: said; retryAfter is "soon"; want a time such as 30s`},
+		{code: 0, answer: `{"requeueAfter":"soon"}`, err: `requeueAfter is "soon"; want a positive time in ms, s, m or h, such as 30s`},
+		{code: 1, answer: `{"retryAfter":"soon"}`, err: `exit code 1: said; retryAfter is "soon"; want a positive time in ms, s, m or h, such as 30s`},
 		{code: 0, answer: `{"retryAfter":"1s"}`, err: noReason},
-		{code: 0, answer: `{"retryAfter":"1s","park":"no"}`, err: "the answer says several things at once"},
-		{code: 0, answer: `{"level":"info"}`, err: errBadAnswer.Error()},
-		{code: 0, answer: `{"error":"x"}` + "\n{}", err: errBadAnswer.Error()},
+		{code: 0, answer: `{"retryAfter":"1s","park":"no"}`, err: errBadAnswer.Error() + ": park and retryAfter exclude each other"},
 	} {
 		var out collected
 		once := &Once{Command: command("exit", strconv.Itoa(tc.code), tc.answer, "hello"), Output: &out}

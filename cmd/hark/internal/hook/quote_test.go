@@ -40,8 +40,9 @@ func TestRun_quotesTheLastLinesWithoutSecretValues(t *testing.T) {
 		{"", token + " is wrong", "1", "exit code 1: REDACTED is wrong"},
 		{"hunter22 is old", "", "100", "exit code 100: REDACTED is old"},
 		{`{"park":"` + token + `!"}`, "", "0", "REDACTED!"},
-		{`{"error":"x","retryAfter":"` + token + `"}`, "", "0", `x; retryAfter is "REDACTED"; want a time such as 30s`},
-		{`{"requeueAfter":"` + token + `"}`, "", "0", `requeueAfter is "REDACTED"; want a time such as 30s`},
+		{`{"error":"x","retryAfter":"` + token + `"}`, "", "0", `x; retryAfter is "REDACTED"; want a positive time in ms, s, m or h, such as 30s`},
+		{`{"` + token + `":1}`, "", "0", errBadAnswer.Error() + `: unknown field "REDACTED"; the fields are requeueAfter, park, retry, error, retryAfter and id`},
+		{`{"requeueAfter":"` + token + `"}`, "", "0", `requeueAfter is "REDACTED"; want a positive time in ms, s, m or h, such as 30s`},
 	} {
 		output, program := &collected{}, command("prints", c.stdout, c.stderr, c.code)
 		once, stream := &Once{Command: program, Output: output}, &Stream{Command: program, Output: output}

@@ -122,3 +122,39 @@ func TestRun_leavesNoResultFiles(t *testing.T) {
 		t.Errorf("left %v, %v", left, err)
 	}
 }
+
+func TestOnce_saysWhatIsWrongWithAnAnswer(t *testing.T) {
+	for answer, want := range map[string]string{
+		`done`:                       "it does not begin with {",
+		`null`:                       "it does not begin with {",
+		`[{}]`:                       "it does not begin with {",
+		"\ufeff{}":                   "byte order mark",
+		"\xff\xfe{":                  "byte order mark",
+		`{error:x}`:                  "JSON syntax error near byte",
+		`{'error':'x'}`:              "JSON syntax error near byte",
+		`{"retry":True}`:             "JSON syntax error near byte",
+		`{"retry":true,}`:            "JSON syntax error near byte",
+		"{\"error\":\"a\nb\"}":       "JSON syntax error near byte",
+		`{"error":"x"`:               "a closing quote or brace is missing",
+		`{"error":"x}`:               "a closing quote or brace is missing",
+		`{} {}`:                      "text follows the JSON object",
+		`{}}`:                        "text follows the JSON object",
+		`{"requeue":true}`:           `unknown field "requeue"; the fields are`,
+		`{"Error":"x"}`:              `unknown field "Error"`,
+		`{"park":"a","park":"b"}`:    "park occurs twice",
+		`{"park":true}`:              "park must be a string",
+		`{"error":{"code":1}}`:       "error must be a string",
+		`{"id":1}`:                   "id must be a string",
+		`{"retry":"true"}`:           "retry must be true or false",
+		`{"requeueAfter":30}`:        `requeueAfter must be a string such as "30s"`,
+		`{"requeueAfter":"30"}`:      `requeueAfter is "30"; want a positive time in ms, s, m or h`,
+		`{"requeueAfter":"1d"}`:      `requeueAfter is "1d"; want a positive time in ms, s, m or h`,
+		`{"retryAfter":"0s"}`:        `retryAfter is "0s"; want a positive time`,
+		`{"retry":true,"error":"x"}`: "retry and error exclude each other",
+	} {
+		once := &Once{Command: command("exit", "0", answer, ""), Output: &collected{}}
+		if _, err := once.Run(t.Context(), question("web")); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v; want %s", answer, err, want)
+		}
+	}
+}

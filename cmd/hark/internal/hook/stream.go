@@ -68,11 +68,12 @@ func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 
 // resultOfAnswer converts the text of an answer to the result of a run.
 func (r *Request) resultOfAnswer(text []byte) (Result, error) {
-	a, err := parseAnswer(text)
+	hide := r.newRedactor()
+	a, err := parseAnswer(text, hide)
 	if err != nil {
 		return Result{}, err
 	}
-	r.newRedactor().redactAnswer(&a)
+	hide.redactAnswer(&a)
 	return a.toResult()
 }
 
@@ -177,6 +178,6 @@ func endedError(err error, lastOutput string) error {
 
 // ErrSilent is wrapped by the error of Stream.Run if the program did not answer in
 // time. Many languages buffer what they write to a pipe.
-var ErrSilent = errors.New("no answer with the request's id came in $HARK_RESULT; does the program flush it?")
+var ErrSilent = errors.New("no answer with the request's id came in $HARK_RESULT; does the program flush it, and is its JSON complete?")
 
 var errNoAnswer = errors.New("the program ended without an answer")

@@ -89,14 +89,16 @@ func ask(t *testing.T, s *Stream, name string) string {
 }
 
 func TestStream_turnsAnswersIntoOutcomes(t *testing.T) {
+	invalid := errBadAnswer.Error() + ": "
 	s, out := newStream(t, "answer")
 	for _, tc := range [][2]string{
 		{"a", "done"}, {"requeue", "requeue 30s"}, {"park", "park: no such team"}, {"retry", "again"},
-		{"error", "went wrong"}, {"both", "the answer says several things at once"}, {"log", "done"}, {"a", "done"},
+		{"error", "went wrong"}, {"both", invalid + "park and error exclude each other"}, {"log", "done"}, {"a", "done"},
 		{"worker", "worker 1 of hark.run/v1, stream 1"}, {"indented", "park: no such team"},
-		{"malformed", errBadAnswer.Error()}, {"long", errBadAnswer.Error()}, {"a", "done"},
+		{"malformed", invalid + "JSON syntax error"}, {"long", invalid + "it is longer than 64 KiB"}, {"a", "done"},
 	} {
-		if got := ask(t, s, tc[0]); got != tc[1] {
+		got, _, _ := strings.Cut(ask(t, s, tc[0]), " near byte")
+		if got != tc[1] {
 			t.Errorf("%s: %s; want %s", tc[0], got, tc[1])
 		}
 	}
@@ -112,7 +114,8 @@ func TestStream_failsAtACrashAndStartsANewProgram(t *testing.T) {
 	for _, tc := range [][2]string{
 		{"crash", "exit code 7: out of cheese"}, {"a", "done"}, {"leave", errNoAnswer.Error()}, {"a", "done"},
 	} {
-		if got := ask(t, s, tc[0]); got != tc[1] {
+		got, _, _ := strings.Cut(ask(t, s, tc[0]), " near byte")
+		if got != tc[1] {
 			t.Errorf("%s: %s; want %s", tc[0], got, tc[1])
 		}
 	}

@@ -60,7 +60,7 @@ func TestRun_streamAsksWhetherTheProgramFlushes(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--once", "--stream", "--timeout", "100ms", "--max-tries", "1", "--", program(t, "unflushed"))
 	hark.exit()
-	if want := "timed out after 100ms: no answer with the request's id came in $HARK_RESULT; does the program flush it?"; !strings.Contains(hark.err.String(), want) {
+	if want := "timed out after 100ms: no answer with the request's id came in $HARK_RESULT; does the program flush it, and is its JSON complete?"; !strings.Contains(hark.err.String(), want) {
 		t.Errorf("stderr lacks %q:\n%s", want, hark.err)
 	}
 }
