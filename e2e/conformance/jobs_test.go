@@ -83,7 +83,7 @@ func (j jobs) podsOf(name string) (start func() *jobPod) {
 	j.get("-n ops deployment "+name, &deployment)
 	spec, dir := deployment.Spec.Template.Spec, j.TempDir()
 	var scripts corev1.ConfigMap
-	volume := spec.Volumes[0].ConfigMap
+	volume := spec.Volumes[len(spec.Volumes)-1].ConfigMap
 	j.get("-n ops configmap "+volume.Name, &scripts)
 	for file, content := range scripts.Data {
 		must(j.T, os.WriteFile(filepath.Join(dir, file), []byte(content), os.FileMode(*volume.DefaultMode)))

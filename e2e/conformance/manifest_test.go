@@ -138,7 +138,7 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 		return func() bool {
 			leases, err := client.CoordinationV1().Leases("default").List(t.Context(), metav1.ListOptions{})
 			must(t, err)
-			return !slices.ContainsFunc(leases.Items, func(l coordinationv1.Lease) bool {
+			return len(leases.Items) == 2 && !slices.ContainsFunc(leases.Items, func(l coordinationv1.Lease) bool {
 				return l.Spec.HolderIdentity == nil || !strings.HasPrefix(*l.Spec.HolderIdentity, "sync-0_") || l.Spec.RenewTime.Time.Before(begin)
 			})
 		}
@@ -148,6 +148,8 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 	_, err = client.CoreV1().ConfigMaps("default").Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "new"}}, metav1.CreateOptions{})
 	must(t, err)
 	eventually("renewing both leases", holdsSince(time.Now()))
+	must(t, client.CoordinationV1().Leases("default").Delete(t.Context(), "sync", metav1.DeleteOptions{}))
+	eventually("the holder of a deleted lease again", holdsSince(time.Now()))
 	must(t, run.Process.Signal(syscall.SIGTERM))
 	if err := run.Wait(); err != nil {
 		t.Errorf("after TERM: %v", err)
@@ -190,6 +192,9 @@ func usedRights(t *testing.T, path string) map[right]bool {
 			t.Errorf("%s %s: %q", event.Verb, event.RequestURI, decision)
 		}
 		if event.ObjectRef != nil {
+			if event.Verb == "create" {
+				event.ObjectRef.Name = "" // it is in the body, which RBAC does not see
+			}
 			used[right{event.Verb, event.ObjectRef.Resource, event.ObjectRef.Name}] = true
 		}
 	}

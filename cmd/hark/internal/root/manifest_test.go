@@ -66,8 +66,9 @@ rules:
 			t.Errorf("no %s in\n%s", want, got.out)
 		}
 	}
+	out := strings.Replace(got.out, "emptyDir: {}", "", 1)
 	for _, noise := range []string{"null", "{}", "status"} {
-		if strings.Contains(got.out, noise) {
+		if strings.Contains(out, noise) {
 			t.Errorf("%q in\n%s", noise, got.out)
 		}
 	}
@@ -104,11 +105,13 @@ containers:
   volumeMounts:
   - {name: mount-0, mountPath: /etc/token, readOnly: true}
   - {name: mount-1, mountPath: /etc/ca, readOnly: true}
+  - {name: tmp, mountPath: /tmp}
   - {name: scripts, mountPath: /scripts}
   args: [run, cm, "--dash=127.0.0.1:8088", --leader-elect, --leader-elect-resource-name=job, "--health=:8080", --, /bin/x]
 volumes:
 - {name: mount-0, secret: {secretName: token}}
 - {name: mount-1, configMap: {name: ca.crt}}
+- {name: tmp, emptyDir: {}}
 - {name: scripts, configMap: {name: job-scripts, defaultMode: 0555}}`), &want))
 	container := got.Containers[0]
 	got = corev1.PodSpec{Volumes: got.Volumes, Containers: []corev1.Container{
@@ -120,6 +123,15 @@ volumes:
 	for _, leak := range []string{"opensesame12", "b3BlbnNlc2FtZTEy", "- secrets\n"} { // the last one would be a permission
 		if strings.Contains(out+said, leak) {
 			t.Errorf("%q in\n%s%s", leak, out, said)
+		}
+	}
+}
+
+func TestManifest_makesTheRootReadOnly(t *testing.T) {
+	_, out, _ := newCluster(t, harktest.Options{}).manifestPod("")
+	for _, want := range []string{"readOnlyRootFilesystem: true", "mountPath: /tmp", "emptyDir: {}"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
 }
@@ -259,6 +271,7 @@ func TestManifest_writesTheRightsForAScope(t *testing.T) {
 	want := []string{
 		"Role infra/hark:ops:job [list watch] [secrets] []",
 		"Role ops/job [get list watch update] [leases] [coordination.k8s.io]",
+		"Role ops/job [create] [leases] [coordination.k8s.io]",
 		"ClusterRole hark:ops:job [list watch] [namespaces] []",
 		"ClusterRole hark:ops:job:selected [list watch] [configmaps] []",
 		"ClusterRole hark:ops:job:selected [list watch] [gadgetry] [example.com]",

@@ -8,7 +8,9 @@ includes a service account with the permissions that hark needs for these types,
 for the leader election, and a disruption budget.
 
 The image must have hark in its PATH, and CMD unless --script ships it.
-The flags of "hark run" are passed on.
+The root file system is read-only, so CMD must write its files to /tmp.
+Those flags of "hark run" that are listed below are passed on. The others do not suit a
+Deployment, such as --once, or are set by the manifest, such as --leader-elect.
 The namespace is that of --namespace or the context. hark asks the cluster for the types.
 Name the permissions that CMD itself needs with --allow. Give it a credential with
 --from or --mount: the manifest names the Secret, and never contains its values.`,
@@ -16,7 +18,9 @@ Name the permissions that CMD itself needs with --allow. Give it a credential wi
 service account 和 hark 处理这些类型所需的权限、选主用的 Lease、PodDisruptionBudget。
 
 镜像的 PATH 中必须有 hark。CMD 可以放在镜像里，也可以用 --script 随清单发布。
-"hark run" 的选项会原样传给它。
+根文件系统是只读的，CMD 要写文件请用 /tmp。
+下面列出的 "hark run" 选项会原样传入 Pod。其余选项要么不适用于 Deployment（如 --once），
+要么已由清单设置（如 --leader-elect）。
 命名空间由 --namespace 或 context 决定。资源类型从集群中查询。CMD 需要的权限用 --allow 指定。
 凭据用 --from 或 --mount 传给 CMD：清单里只有 Secret 的名字，没有它的内容。`)
 	ManifestExamples = message(`# Two replicas: one works, the other stands by

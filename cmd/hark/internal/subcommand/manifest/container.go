@@ -16,6 +16,9 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
+// tempDir is the writable directory of the pod.
+const tempDir = "/tmp"
+
 // containerFlags give the program variables, files and resources. Their names are those of "kubectl set env" and
 // "kubectl set resources". kubectl has no flag for a volume.
 type containerFlags struct {
@@ -58,6 +61,8 @@ func (f *containerFlags) parse(env *cmdutil.Env) (s containerSettings, err error
 	if err != nil {
 		return s, err
 	}
+	s.volumes = append(s.volumes, corev1.Volume{Name: "tmp", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	s.mounts = append(s.mounts, corev1.VolumeMount{Name: "tmp", MountPath: tempDir})
 	s.resources, err = parseResources(env, f.requests, f.limits)
 	return s, err
 }
@@ -66,7 +71,7 @@ func (f *containerFlags) parse(env *cmdutil.Env) (s containerSettings, err error
 func parseVariables(env *cmdutil.Env, pairs []string) ([]corev1.EnvVar, error) {
 	variables := []corev1.EnvVar{
 		{Name: "POD_NAME", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"}}},
-		{Name: "HOME", Value: "/tmp"}, // for the cache of kubectl
+		{Name: "HOME", Value: tempDir}, // for the cache of kubectl
 	}
 	for _, pair := range pairs {
 		name, value, hasValue := strings.Cut(pair, "=")
@@ -116,7 +121,7 @@ func parseSources(env *cmdutil.Env, values []string) (sources []corev1.EnvFromSo
 
 // parseMounts reads the values of --mount.
 func parseMounts(env *cmdutil.Env, values []string) (volumes []corev1.Volume, mounts []corev1.VolumeMount, err error) {
-	taken := []string{"/tmp", scriptsDir, "/var/run/secrets/kubernetes.io/serviceaccount"}
+	taken := []string{tempDir, scriptsDir, "/var/run/secrets/kubernetes.io/serviceaccount"}
 	for i, value := range values {
 		object, dir, _ := strings.Cut(value, "=")
 		o, ok := parseDataObject(object)

@@ -377,6 +377,9 @@ func typeMeta(apiVersion, kind string) metav1.TypeMeta {
 // withoutEmpty removes the empty fields that typed objects write.
 func withoutEmpty(content map[string]any) map[string]any {
 	for name, value := range content {
+		if name == "emptyDir" {
+			continue // it is the type of its volume
+		}
 		fields, isObject := value.(map[string]any)
 		if isObject {
 			fields = withoutEmpty(fields)
@@ -413,6 +416,9 @@ func (b *manifestBuilder) rbacRules() map[string][]rbacv1.PolicyRule {
 	rules[b.namespace] = []rbacv1.PolicyRule{{
 		APIGroups: []string{coordinationv1.GroupName}, Resources: []string{"leases"}, ResourceNames: b.leaseNames(),
 		Verbs: []string{"get", "list", "watch", "update"},
+	}, {
+		// A deleted Lease must be created again. RBAC cannot limit that request to a name.
+		APIGroups: []string{coordinationv1.GroupName}, Resources: []string{"leases"}, Verbs: []string{"create"},
 	}}
 	for _, g := range b.grants {
 		for _, f := range g.found {
@@ -457,8 +463,9 @@ func (b *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 		Env: b.settings.variables, EnvFrom: b.settings.sources, VolumeMounts: b.settings.mounts, Resources: b.settings.resources,
 		SecurityContext: &corev1.SecurityContext{ // the Pod Security Standard "restricted"
 			RunAsNonRoot: new(true), RunAsUser: new(int64(65532)), AllowPrivilegeEscalation: new(false),
-			Capabilities:   &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+			ReadOnlyRootFilesystem: new(true),
+			Capabilities:           &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+			SeccompProfile:         &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
 		Ports:         []corev1.ContainerPort{{Name: "health", ContainerPort: b.healthPort()}},
 		LivenessProbe: probe("/healthz"), ReadinessProbe: probe("/readyz"),
