@@ -66,3 +66,8 @@ func WriteJSON(w io.Writer, document any) error {
 	_, err = w.Write(append(text.PrintableJSON(line), '\n'))
 	return err
 }
+
+// Warn logs a warning as one line, and below it a hint that says what to do.
+func (env *Env) Warn(warning string, hint text.Message) {
+	env.Log(text.Printable(OneLine(warning)) + "\ntry: " + env.Say(hint))
+}

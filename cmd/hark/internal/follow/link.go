@@ -42,14 +42,23 @@ func (l *connectionReporter) nextNotice(status watch.Status) []string {
 		l.troubles = map[string]bool{}
 	}
 	l.troubles[why.kind] = true
-	lines := []string{l.lang.Say(troubles[status.Reason.Type], "kind", l.name(), "reason", why.message)}
+	line := l.lang.Say(troubles[status.Reason.Type], "kind", l.name(), "reason", why.message)
+	return []string{line, l.lang.Say(text.Try, "command", l.hint(status.Reason, why))}
+}
+
+// hint says what to do about a failure.
+func (l *connectionReporter) hint(err *watch.Error, why failureReason) string {
 	switch {
-	case status.Reason.Type == watch.ErrorForbidden:
-		lines = append(lines, l.lang.Say(text.Try, "command", l.permissionCheckCommand(status.Reason)))
+	case err.Type == watch.ErrorForbidden:
+		return l.permissionCheckCommand(err)
+	case err.Type == watch.ErrorUnauthorized:
+		return l.lang.Say(text.TryLogin)
+	case err.Type == watch.ErrorNotFound:
+		return l.lang.Say(text.TryInstallCRD)
 	case why.unreachable:
-		lines = append(lines, l.lang.Say(text.TryClusterInfo))
+		return l.lang.Say(text.TryClusterInfo)
 	}
-	return lines
+	return l.lang.Say(text.TryServerHealth)
 }
 
 // name returns the name of the watch in a line.

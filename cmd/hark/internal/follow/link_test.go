@@ -37,6 +37,8 @@ func failing(phase watch.Phase, kind watch.ErrorType, message string) watch.Stat
 	return watch.Status{Phase: phase, Reason: &watch.Error{Type: kind, Message: message}}
 }
 
+const checkServer = "try: if this keeps happening, check the API server and any proxy in front of it"
+
 var well = watch.Status{Phase: watch.PhaseWatching, Synced: true}
 
 func TestConnectionReporter_reportsALostConnectionOnce(t *testing.T) {
@@ -47,8 +49,10 @@ func TestConnectionReporter_reportsALostConnectionOnce(t *testing.T) {
 		well, well, refused, well)
 	want := []string{
 		"Pod: connection lost, reconnecting: refused",
+		checkServer,
 		"Pod: reconnected; missed changes follow",
 		"Pod: connection lost, reconnecting: refused",
+		checkServer,
 		"Pod: reconnected; missed changes follow",
 	}
 	if d := cmp.Diff(want, got); d != "" {
@@ -61,6 +65,7 @@ func TestConnectionReporter_reportsAShortDisconnectionToo(t *testing.T) {
 		well, failing(watch.PhaseWatching, watch.ErrorUnavailable, "reset"), well)
 	want := []string{
 		"Pod: connection lost, reconnecting: reset",
+		checkServer,
 		"Pod: reconnected; missed changes follow",
 	}
 	if d := cmp.Diff(want, got); d != "" {
@@ -76,6 +81,7 @@ func TestConnectionReporter_reportsANewReason(t *testing.T) {
 		well)
 	want := []string{
 		"Pod：连接断开，正在重连：refused",
+		"try: 如果反复出现，请检查 API server 及其前面的代理",
 		`Pod：没有权限；会一直重试，直到获得权限：pods is forbidden: User "u" cannot list resource "pods"`,
 		"try: kubectl auth can-i list pods -n shop",
 		"Pod：已重新连接，随后显示错过的变化",
@@ -114,11 +120,11 @@ func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 	}
 }
 
-func TestConnectionReporter_hasAMessageForEveryErrorType(t *testing.T) {
+func TestConnectionReporter_hasAMessageAndAHintForEveryErrorType(t *testing.T) {
 	for kind := watch.ErrorUnavailable; kind < watch.ErrorBadObject; kind++ {
 		for _, lang := range []text.Lang{text.English, text.Chinese} {
 			got := messages(&connectionReporter{kind: pods}, lang, failing(watch.PhaseWaiting, kind, "the reason"))
-			if len(got) == 0 || !strings.Contains(got[0], "the reason") || !strings.Contains(got[0], "Pod") || strings.ContainsAny(got[0], "{}") {
+			if len(got) != 2 || !strings.Contains(got[0], "the reason") || !strings.Contains(got[0], "Pod") || strings.ContainsAny(got[0], "{}") {
 				t.Errorf("%s in %s: %q", kind, lang, got)
 			}
 		}
@@ -172,6 +178,7 @@ func TestConnectionReporter_printsEachReasonOnceWithAHint(t *testing.T) {
 	for lang, want := range map[text.Lang][]string{
 		text.English: {
 			"Pod: connection lost, reconnecting: the response ended too early",
+			checkServer,
 			"Pod: connection lost, reconnecting: connection refused by 127.0.0.1:8001",
 			"try: kubectl cluster-info, to see whether the cluster runs",
 			"Pod: connection lost, reconnecting: no such host nowhere.test",
@@ -182,6 +189,7 @@ func TestConnectionReporter_printsEachReasonOnceWithAHint(t *testing.T) {
 		},
 		text.Chinese: {
 			"Pod：连接断开，正在重连：响应意外中断",
+			"try: 如果反复出现，请检查 API server 及其前面的代理",
 			"Pod：连接断开，正在重连：127.0.0.1:8001 拒绝连接",
 			"try: 用 kubectl cluster-info 查看集群是否在运行",
 			"Pod：连接断开，正在重连：找不到主机 nowhere.test",

@@ -79,7 +79,7 @@ func (r *Runner) syncKubeconfigCredentials(ctx context.Context, c *connect.Flags
 			err = atomicfile.Write(path, content, 0o600)
 		}
 		if err != nil {
-			r.env.LogMessage(text.KubeconfigFailed, "reason", err.Error())
+			r.env.Warn(r.env.Say(text.KubeconfigFailed, "reason", err.Error()), text.TryMendKubeconfig)
 		}
 	}
 }

@@ -73,10 +73,10 @@ func (o *reporter) Pass(r *hook.Request, stderr bool, lines []byte) {
 func (o *reporter) Warn(warning hook.Warning) {
 	switch warning {
 	case hook.StrayAnswer:
-		o.env.LogMessage(text.StrayAnswer)
+		o.env.Warn(o.env.Say(text.StrayAnswer), text.TryOneAnswer)
 	case hook.AnswerOnStdout:
 		if o.isNewProblem("answer on stdout") {
-			o.env.Log(o.env.Say(text.AnswerOnStdout) + "\ntry: " + o.env.Say(text.TryResultPath))
+			o.env.Warn(o.env.Say(text.AnswerOnStdout), text.TryResultPath)
 		}
 	}
 }
@@ -128,7 +128,14 @@ func (o *reporter) printResult(r *controller.Reconcile) {
 	}
 	line := o.env.Say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries), "took", roundDuration(r.Duration).String(),
 		"pause", roundDuration(r.Next).String(), "reason", failureReason(r.Err))
-	o.env.Log(text.Printable(cmdutil.OneLine(line)))
+	switch { // many objects may have the same outcome, so each hint is printed once
+	case outcome == text.RunParked && o.isNewProblem("parked"):
+		o.env.Warn(line, text.TryUnpark)
+	case outcome == text.RunSuspended && o.isNewProblem("suspended"):
+		o.env.Warn(line, text.TryIdempotent)
+	default:
+		o.env.Log(text.Printable(cmdutil.OneLine(line)))
+	}
 }
 
 // roundDuration rounds a duration to two or three digits.
@@ -182,11 +189,11 @@ func (o *reporter) describeChange(cause observe.Cause) string {
 
 // printStuck names a run that does not end. Its stack is that of hark, which would not help.
 func (o *reporter) printStuck(r workqueue.Running[controller.Key]) {
-	line := text.Printable(o.env.Say(text.RunStuck, "key", r.Item.String(), "took", time.Since(r.Started).Round(time.Second).String()))
-	if !o.hasTimeout {
-		line += "\ntry: " + o.env.Say(text.TryRunTimeout)
+	hint := text.TryRunTimeout
+	if o.hasTimeout {
+		hint = text.TryFindHang
 	}
-	o.env.Log(line)
+	o.env.Warn(o.env.Say(text.RunStuck, "key", r.Item.String(), "took", time.Since(r.Started).Round(time.Second).String()), hint)
 }
 
 // printAllBusy names the runs that keep all workers busy.
@@ -196,7 +203,7 @@ func (o *reporter) printAllBusy(runs []workqueue.Running[controller.Key]) {
 		keys = append(keys, r.Item.String())
 	}
 	took := time.Since(runs[len(runs)-1].Started).Round(time.Second)
-	o.env.Log(text.Printable(o.env.Say(text.AllBusy, "took", took.String(), "keys", o.env.Lang.List(keys))))
+	o.env.Warn(o.env.Say(text.AllBusy, "took", took.String(), "keys", o.env.Lang.List(keys)), text.TryMoreWorkers)
 }
 
 // appendChanges appends a line for each changed field and each changed related object of a request.
@@ -251,7 +258,7 @@ func (o *reporter) printWhenError(k controller.Key, err error) {
 	o.whenErrors.Add(1)
 	if o.isNewProblem("when: " + err.Error()) {
 		line := o.env.Say(text.WhenFailed, "key", k.String(), "reason", err.Error())
-		o.env.Log(text.Printable(cmdutil.OneLine(line)) + "\ntry: " + o.env.Say(text.TryWhen))
+		o.env.Warn(line, text.TryWhen)
 	}
 }
 
@@ -263,13 +270,14 @@ func (o *reporter) printProblem(what string, err error) {
 	}
 	switch what {
 	case engine.FinalizerFailed:
-		line = o.env.Say(text.FinalizerFailed, "reason", err.Error())
+		o.env.Warn(o.env.Say(text.FinalizerFailed, "reason", err.Error()), text.TryFinalizerRights)
 	case controller.RequestsFail:
-		line = o.env.Say(text.CheckFailed, "reason", err.Error())
+		o.env.Warn(o.env.Say(text.CheckFailed, "reason", err.Error()), text.TryServerHealth)
 	case engine.LookupFailed:
-		line = o.env.Say(text.LookupFailed, "reason", err.Error())
+		o.env.Warn(o.env.Say(text.LookupFailed, "reason", err.Error()), text.TryGetObject)
+	default:
+		o.env.Log(text.Printable(cmdutil.OneLine(line)))
 	}
-	o.env.Log(text.Printable(cmdutil.OneLine(line)))
 }
 
 // printLeft names keys whose changes were not run, and which the next process may not see.
@@ -277,7 +285,7 @@ func (o *reporter) printLeft(left []controller.Key) {
 	o.leftChanges.Store(true)
 	keys := fmt.Sprint(left[:min(len(left), maxListed)])
 	line := o.env.Say(text.ChangesLeft, "keys", keys[1:len(keys)-1], "number", strconv.Itoa(len(left)))
-	o.env.Log(text.Printable(cmdutil.OneLine(line)))
+	o.env.Warn(line, text.TryCleanUpByHand)
 }
 
 // printLeftFinalizers names the objects that keep the finalizer, one line for each namespace.
@@ -285,14 +293,14 @@ func (o *reporter) printLeftFinalizers(keys []controller.Key) {
 	for namespace, names := range controller.NamesByNamespace(keys) {
 		listed := o.env.Lang.List(names[:min(len(names), maxListed)])
 		line := o.env.Say(text.FinalizersLeft, "namespace", namespace, "names", listed, "number", strconv.Itoa(len(names)))
-		o.env.Log(text.Printable(cmdutil.OneLine(line)))
+		o.env.Warn(line, text.TryRestoreLabel)
 	}
 }
 
 // printSaveError prints an error of the state file once.
 func (o *reporter) printSaveError(err error) {
 	if o.isNewProblem("state: " + err.Error()) {
-		o.env.Log(text.Printable(cmdutil.OneLine(o.env.Say(text.StateFailed, "reason", err.Error()))))
+		o.env.Warn(o.env.Say(text.StateFailed, "reason", err.Error()), text.TryStateDir)
 	}
 }
 

@@ -69,7 +69,7 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	r.output = &reporter{env: r.env, abort: cancel, hasTimeout: r.Options.Timeout > 0, printed: map[string]bool{}, reported: map[string]bool{}}
 	program, closeProgram := r.newProgram()
 	traces, endTraces := tracing.Observer(r.env.Getenv, func(err error) {
-		r.env.LogMessage(text.TracesFailed, "reason", err.Error())
+		r.env.Warn(r.env.Say(text.TracesFailed, "reason", err.Error()), text.TryCollector)
 	})
 	defer func() {
 		defer r.env.SayIfSlow(text.WaitingForTraces)()

@@ -95,7 +95,7 @@ DELETED 为止。对象不再匹配选择器不算删除。
 		"热循环：{key} 已因自己的写入连续运行 {runs} 次，现在每次运行之间等待 {pause}")
 	LoopByChange = message("the last cause is {change}", "最近一次的起因是 {change}")
 	Fight        = message("FIGHT: {key} has made the same change {repeats} times, because another writer keeps undoing it: {change}",
-		"写入冲突：{key} 已把同一处修改重复了 {repeats} 次，另一个写入方一直在把它改回去：{change}")
+		"字段争抢：{key} 已把同一处修改重复了 {repeats} 次，另一个写入方一直在把它改回去：{change}")
 	FightWriter       = message("the other writer is {writer}", "另一个写入方是 {writer}")
 	TryFight          = message("let only one of them manage these fields", "这些字段只交给其中一方管理")
 	AllBusy           = message("all workers are busy, and none has finished for {took}: {keys}", "所有 worker 都在忙，已有 {took} 没有任何运行结束：{keys}")

@@ -40,9 +40,9 @@ var halfWidth = regexp.MustCompile(`\p{Han}[,:;!?()]|[,:;!?()]\p{Han}`)
 
 func TestChinese_hasOneWordForOneThing(t *testing.T) {
 	for _, m := range catalogue(t) {
-		for _, word := range []string{"控制面", "API 服务器", "handler", "所有 namespace", "当前 namespace"} {
+		for _, word := range []string{"控制面", "API 服务器", "handler", "所有 namespace", "当前 namespace", "写入冲突"} {
 			if strings.Contains(strings.ReplaceAll(m.zh, "控制平面", ""), word) {
-				t.Errorf("%q has %s; say 控制平面, API server, 回调, 命名空间", m.zh, word)
+				t.Errorf("%q has %s; say 控制平面, API server, 回调, 命名空间, 字段争抢", m.zh, word)
 			}
 		}
 		if found := halfWidth.FindString(m.zh); found != "" {

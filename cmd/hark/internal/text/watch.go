@@ -15,7 +15,7 @@ var (
 
 	Try            = message("try: {command}", "try: {command}")
 	CanI           = message("kubectl auth can-i {verb} {resource}{scope}", "kubectl auth can-i {verb} {resource}{scope}")
-	TryClusterInfo = message("try: kubectl cluster-info, to see whether the cluster runs", "try: 用 kubectl cluster-info 查看集群是否在运行")
+	TryClusterInfo = message("kubectl cluster-info, to see whether the cluster runs", "用 kubectl cluster-info 查看集群是否在运行")
 
 	NeverSynced = message("the time given by --for ended before the first list was complete", "--for 的时间已到，首次 list 仍未完成")
 	TryLonger   = message("a longer --for, or fix the cause if one is shown above", "延长 --for；如果上面给出了原因，请先解决")

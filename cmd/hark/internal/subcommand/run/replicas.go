@@ -215,9 +215,35 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 		}
 		if line := c.describeOwnedWork(status); line != "" && line != printed {
 			printed = line
-			c.env.Log(text.Printable(cmdutil.OneLine(line)))
+			c.printOwnedWork(line, status)
 		}
 	}
+}
+
+// printOwnedWork prints a line of describeOwnedWork, with a hint for the first Lease that has a problem.
+func (c *clusterSource) printOwnedWork(line string, status replicas.Status) {
+	for _, l := range status.Leases {
+		if l.Reason != "" {
+			c.env.Warn(line, leaseHint(l.Reason))
+			return
+		}
+	}
+	c.env.Log(text.Printable(cmdutil.OneLine(line)))
+}
+
+// leaseHint says what to do about the Reason of a replicas.LeaseStatus.
+func leaseHint(reason string) text.Message {
+	switch reason {
+	case replicas.ReasonForbidden:
+		return text.TryLeaseRights
+	case replicas.ReasonRequestFailed:
+		return text.TryServerHealth
+	case replicas.ReasonNotRenewed:
+		return text.TryLeaseTimes
+	case replicas.ReasonShardsDiffer:
+		return text.TrySameShards
+	}
+	return text.TryReplicaLogs
 }
 
 func (c *clusterSource) updateUnworkedLeases(status replicas.Status) {

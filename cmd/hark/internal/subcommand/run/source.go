@@ -207,9 +207,9 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 func (c *clusterSource) printStale(kind string) {
 	switch {
 	case c.flags.allowStale:
-		c.env.LogMessage(text.CacheStaleAllowed, "kind", kind)
+		c.env.Warn(c.env.Say(text.CacheStaleAllowed, "kind", kind), text.TryMendWatch)
 	case !c.flags.Program.Once: // its runs do not wait, but fail with the reason
-		c.env.LogMessage(text.CacheStale, "kind", kind)
+		c.env.Warn(c.env.Say(text.CacheStale, "kind", kind), text.TryMendWatch)
 	}
 }
 
