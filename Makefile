@@ -94,7 +94,7 @@ oldest: ## the tests with the oldest supported dependencies
 	GOWORK=off $(LESS_GC) $(GO) test -vet=off -short ./...
 	cd controllerruntime && GOWORK=off $(LESS_GC) $(GO) test -vet=off -short ./...
 
-recipes: ## follow the READMEs, docs/start/kubebuilder.md and the tutorial outside the clone
+recipes: ## follow docs/start/install.md and the tutorial outside the clone
 	$(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
 
 cross: ## compile for all supported systems
@@ -106,12 +106,12 @@ cross: ## compile for all supported systems
 vuln: ## known vulnerabilities in the dependencies
 	.ci/vuln $(MODULES)
 
-bench: ## Hark beside its peers; writes docs/reference/performance.md; ROWS=REGEXP for some groups
-	$(GO) run ./e2e/bench -rows '$(ROWS)' -doc docs/reference/performance.md
+bench: ## Hark beside its peers; writes e2e/bench/README.md; ROWS=REGEXP for some groups
+	$(GO) run ./e2e/bench -rows '$(ROWS)' -doc e2e/bench/README.md
 	$(GO) run ./e2e/bench readme .
 
-bench-replicas: # several processes for one controller; writes docs/guide/replicas.md
-	cd e2e/bench && $(GO) run ./replicas -doc ../../docs/guide/replicas.md
+bench-replicas: # several processes for one controller; writes e2e/bench/replicas/README.md
+	cd e2e/bench && $(GO) run ./replicas -doc replicas/README.md
 
 images: ## the images of the README; needs kubectl and Chromium
 	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images

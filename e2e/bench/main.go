@@ -1,4 +1,4 @@
-// Command bench compares Hark with client-go. See docs/reference/performance.md.
+// Command bench compares Hark with client-go. See e2e/bench/README.md.
 //
 // Run it in the directory of its module. Each line on standard output is one row.
 // The progress goes to standard error.

@@ -71,9 +71,9 @@ func parsePackage(t *testing.T, dir string) *doc.Package {
 	return p
 }
 
-var update = flag.Bool("update", false, "write docs/api.txt")
+var update = flag.Bool("update", false, "write contributing/api.txt")
 
-// TestAPI_isListed makes each change of the API a change of docs/api.txt, which reviewers see.
+// TestAPI_isListed makes each change of the API a change of contributing/api.txt, which reviewers see.
 func TestAPI_isListed(t *testing.T) {
 	enterRoot(t)
 	if _, err := os.Stat("controllerruntime/go.mod"); err != nil {
@@ -92,9 +92,9 @@ func TestAPI_isListed(t *testing.T) {
 	slices.Sort(lines)
 	got := strings.Join(lines, "")
 	if *update {
-		must(t, os.WriteFile("docs/api.txt", []byte(got), 0o644))
+		must(t, os.WriteFile("contributing/api.txt", []byte(got), 0o644))
 	}
-	want, err := os.ReadFile("docs/api.txt")
+	want, err := os.ReadFile("contributing/api.txt")
 	if diff := cmp.Diff(string(want), got); err != nil || diff != "" {
 		t.Errorf("the API has changed. If that is intended: go test ./suites/repository -run TestAPI -update\n%s", diff)
 	}

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -15,10 +16,10 @@ var (
 	testFunc  = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)[A-Za-z0-9_]+)\(`)
 )
 
-// TestGuarantees_nameTestsThatExist checks docs/reference/guarantees.md.
+// TestGuarantees_nameTestsThatExist checks contributing/guarantees.md.
 func TestGuarantees_nameTestsThatExist(t *testing.T) {
 	enterRoot(t)
-	if rows := namedTests(t, "docs/reference/guarantees.md", "| G"); len(rows) == 0 {
+	if rows := namedTests(t, "contributing/guarantees.md", "| G"); len(rows) == 0 {
 		t.Error("there are no guarantees")
 	}
 }
@@ -125,15 +126,49 @@ func TestIndex_namesEveryPage(t *testing.T) {
 
 var anyCode = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")
 
-var localLink = regexp.MustCompile(`(?:\]\(|src="|srcset=")([\w./-]+)[#)" ]`)
+var (
+	localLink   = regexp.MustCompile(`(?:\]\(|src="|srcset=")([\w./-]*)(?:#([^)" ]+))?[)" ]`)
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notInAnchor = regexp.MustCompile(`[^\pL\pN_ -]`)
+)
 
-func TestDocs_linkOnlyFilesThatExist(t *testing.T) {
+// anchorsOf returns those that GitHub gives to the headings of a page.
+func anchorsOf(text string) (anchors []string) {
+	for _, m := range heading.FindAllStringSubmatch(text, -1) {
+		anchors = append(anchors, strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return anchors
+}
+
+func TestDocs_linkOnlyFilesAndHeadingsThatExist(t *testing.T) {
 	enterRoot(t)
-	for _, page := range pages(t) {
-		for _, link := range localLink.FindAllStringSubmatch(anyCode.ReplaceAllString(readFile(t, page), ""), -1) {
-			if _, err := os.Stat(path.Join(path.Dir(page), link[1])); err != nil {
-				t.Errorf("%s: %v", page, err)
-			}
+	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md", "e2e/bench/*/*.md"} {
+		all, err := fs.Glob(os.DirFS("."), pattern)
+		must(t, err)
+		for _, page := range all {
+			checkLinks(t, page)
+		}
+	}
+}
+
+func checkLinks(t *testing.T, page string) {
+	t.Helper()
+	for _, link := range localLink.FindAllStringSubmatch(anyCode.ReplaceAllString(readFile(t, page), ""), -1) {
+		target := path.Join(path.Dir(page), cmp.Or(link[1], path.Base(page)))
+		if _, err := os.Stat(target); err != nil {
+			t.Errorf("%s: %v", page, err)
+		} else if link[2] != "" && !slices.Contains(anchorsOf(readFile(t, target)), link[2]) {
+			t.Errorf("%s: %s has no heading %s", page, target, link[2])
+		}
+	}
+}
+
+func TestDocs_haveNoLongPage(t *testing.T) {
+	enterRoot(t)
+	const maxWords = 3500
+	for _, page := range append(pages(t), "lessons/README.md") {
+		if words := len(strings.Fields(readFile(t, page))); words > maxWords {
+			t.Errorf("%s has %d words; want at most %d", page, words, maxWords)
 		}
 	}
 }

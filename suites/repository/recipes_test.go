@@ -14,20 +14,18 @@ var buildRecipes = flag.Bool("recipes", false, "build modules by the commands in
 
 var indentedBlock = regexp.MustCompile(`(?m)(^    .*\n)+`)
 
-// recipe returns the commands with which a page adds Hark to a module.
-func recipe(t *testing.T, page string) string {
+// recipe returns the commands that add this clone to a module.
+func recipe(t *testing.T) string {
 	t.Helper()
-	for _, block := range indentedBlock.FindAllString(readFile(t, page), -1) {
-		if strings.Contains(block, "/path/to/hark") {
-			return block
-		}
-	}
-	t.Fatalf("%s has no commands with /path/to/hark", page)
-	return ""
+	clone, err := os.Getwd()
+	must(t, err)
+	return strings.ReplaceAll(indentedBlock.FindString(readFile(t, "docs/start/install.md")), "/path/to/hark", clone)
 }
 
-// libraryFiles returns the files of a new program: its recipe begins in an empty folder.
-func libraryFiles(*testing.T, string) map[string]string { return nil }
+// libraryFiles returns the files of a new program.
+func libraryFiles(t *testing.T, main string) map[string]string {
+	return map[string]string{"go.mod": "module example.com/pods\n\ngo 1.26.0\n", "main.go": readFile(t, main)}
+}
 
 // operatorFiles returns the files of an existing operator, with the first snippet of the page.
 func operatorFiles(t *testing.T, page string) map[string]string {
@@ -49,19 +47,14 @@ func main() {
 }
 
 // TestRecipes_buildAModuleOutsideTheClone runs the commands of the docs as they are written.
-// Without -recipes it only finds them: make recipes sets the flag.
+// Without -recipes it is skipped: make recipes sets the flag.
 func TestRecipes_buildAModuleOutsideTheClone(t *testing.T) {
 	enterRoot(t)
-	clone, err := os.Getwd()
-	must(t, err)
 	for page, files := range map[string]func(*testing.T, string) map[string]string{
-		"README.md":                 libraryFiles,
-		"README.zh.md":              libraryFiles,
+		"examples/pods/main.go":     libraryFiles,
 		"docs/start/kubebuilder.md": operatorFiles,
-		"docs/zh/kubebuilder.md":    operatorFiles,
 	} {
 		t.Run(page, func(t *testing.T) {
-			commands := strings.ReplaceAll(recipe(t, page), "/path/to/hark", clone)
 			if !*buildRecipes {
 				t.Skip("run make recipes")
 			}
@@ -69,7 +62,7 @@ func TestRecipes_buildAModuleOutsideTheClone(t *testing.T) {
 			for name, text := range files(t, page) {
 				must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 			}
-			cmd := exec.Command("bash", "-exc", commands+"go build .")
+			cmd := exec.Command("bash", "-exc", recipe(t)+"go build .")
 			// The flags of this machine must not repair go.mod, as -mod=mod would.
 			cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly")
 			if out, err := cmd.CombinedOutput(); err != nil {

@@ -66,6 +66,7 @@ func TestRecipes_followTheTutorial(t *testing.T) {
 		must(t, os.Mkdir(dir, 0o700))
 	}
 	workDir := parent
+	hasHark := false
 	blocks := codeBlocks(t, tutorial)
 	for i, block := range blocks {
 		switch header := fileHeader.FindStringSubmatch(block.text); {
@@ -79,6 +80,10 @@ func TestRecipes_followTheTutorial(t *testing.T) {
 			output := ""
 			if i+1 < len(blocks) && blocks[i+1].language == "text" {
 				output = blocks[i+1].text
+			}
+			if !hasHark && strings.HasPrefix(block.text, "go test") { // the text before it links to the recipe
+				runCommands(t, workDir, "{\n"+recipe(t)+"} 2>/dev/null", "")
+				hasHark = true
 			}
 			runCommands(t, workDir, block.text, output)
 			workDir = dir
@@ -115,9 +120,7 @@ func applyDiff(t *testing.T, dir, diff string) {
 // runCommands compares the output of commands with want. They must fail if and only if want shows a failed test.
 func runCommands(t *testing.T, dir, commands, want string) {
 	t.Helper()
-	clone, err := os.Getwd()
-	must(t, err)
-	cmd := exec.Command("bash", "-ec", strings.ReplaceAll(commands, "/path/to/hark", clone))
+	cmd := exec.Command("bash", "-ec", commands)
 	cmd.Dir = dir
 	// Without -vet=off, the first go test would analyse all of client-go.
 	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly -vet=off")

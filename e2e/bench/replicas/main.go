@@ -1,5 +1,5 @@
 // Command replicas measures how several processes share the cache and the work of one controller: see
-// docs/guide/replicas.md. The processes are real, and the API server is harktest. It fails if a goal is missed.
+// README.md. The processes are real, and the API server is harktest. It fails if a goal is missed.
 //
 // It runs from the directory of its module. With 100,000 pods it needs 10 GiB of memory.
 package main

@@ -3,7 +3,7 @@
 //
 //	client-go  its informer factory, lister and work queue; "+index" indexes pods by node, "+slim" keeps only a view's fields
 //	manager    an operator on controller-runtime, which indexes pods by node
-//	hark       Hark's own API; "+view" reads a small view
+//	hark       Hark's own API; "+view" reads a small view, and "+controller" is a hark.Controller with that index
 //
 // In the first two, "+strip" drops managedFields, and "+hark" puts in Hark's informer by clientgo or harkctrl. With
 // "+siblings" the worker also lists the pods of the same node. A manager has harkctrl's wrapper with "+wrap", and a

@@ -119,9 +119,9 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 	}
 	switch {
 	case f.job.has("+siblings") && f.job.has("+view"):
-		startSiblingsController(f, client, controller.ListReadOnly, func(pod *podView) string { return pod.Spec.NodeName })
-	case f.job.has("+siblings"):
-		startSiblingsController(f, client, controller.List, func(pod *corev1.Pod) string { return pod.Spec.NodeName })
+		startController(f, client, controller.ListReadOnly, func(pod *podView) string { return pod.Spec.NodeName })
+	case f.job.has("+siblings"), f.job.has("+controller"):
+		startController(f, client, controller.List, func(pod *corev1.Pod) string { return pod.Spec.NodeName })
 	case f.job.has("+view"):
 		startViewPipeline(f, client)
 	default:

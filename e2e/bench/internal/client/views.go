@@ -77,14 +77,16 @@ func startViewPipeline(f *callRecorder, client *kube.Client) {
 // listFunc is hark.List, or hark.ListReadOnly for a view.
 type listFunc[T any] func(context.Context, *hark.Cache, ...hark.ListOption) ([]*T, error)
 
-// startSiblingsController starts a controller of pods. Each reconcile lists the pods of the same node.
-func startSiblingsController[T any](f *callRecorder, client *kube.Client, list listFunc[T], nodeOf func(*T) string) {
+// startController starts a controller of pods. With "+siblings", each reconcile lists the pods of the same node.
+func startController[T any](f *callRecorder, client *kube.Client, list listFunc[T], nodeOf func(*T) string) {
 	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
 	c := hark.New(manager, hark.Options[T]{
 		Workers: 1,
 		Indexes: []hark.Index{hark.IndexField(nodeIndex, func(pod *T) []string { return []string{nodeOf(pod)} })},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
-			input.Must(k, expectSome(list(ctx, c, hark.MatchingField(nodeIndex, nodeOf(pod)))))
+			if f.job.has("+siblings") {
+				input.Must(k, expectSome(list(ctx, c, hark.MatchingField(nodeIndex, nodeOf(pod)))))
+			}
 			f.recordWorkerCall(k == f.job.Last)
 			return hark.Result{}, nil
 		},

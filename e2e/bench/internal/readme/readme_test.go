@@ -20,23 +20,25 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 	}
 	for name, want := range files {
 		if got, err := os.ReadFile(filepath.Join(root, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s does not show the rows of docs/reference/performance.md (%v): run `go run ./e2e/bench readme .`", name, err)
+			t.Errorf("%s does not show the rows of e2e/bench/README.md (%v): run `go run ./e2e/bench readme .`", name, err)
 		}
 	}
 }
 
-// A comparison with an unknown row would be left out for ever.
-func TestComparisons_nameRowsOfTheBenchmark(t *testing.T) {
+// The cell of an unknown row would stay empty for ever.
+func TestTable_namesRowsOfTheBenchmark(t *testing.T) {
 	titles := rows.Titles()
-	for _, c := range comparisons {
-		if titles[c.row] == "" || titles[c.tunedRow] == "" {
-			t.Errorf("the benchmark lacks %s or %s", c.row, c.tunedRow)
+	for _, way := range ways {
+		for _, measure := range measures {
+			if name := way.name + "-" + measure.name; titles[name] == "" {
+				t.Errorf("the benchmark lacks %s", name)
+			}
 		}
 	}
 }
 
 func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
-	perf, err := os.ReadFile(filepath.Join(root, "docs", "reference", "performance.md"))
+	perf, err := os.ReadFile(filepath.Join(root, "e2e", "bench", "README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +47,7 @@ func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
 	titles := rows.Titles()
 	for name := range report.ParseFigures(table) {
 		if !strings.Contains(table, "| "+name+" | "+titles[name]+" |") {
-			t.Errorf("docs/reference/performance.md: the row %s does not have the title %q", name, titles[name])
+			t.Errorf("e2e/bench/README.md: the row %s does not have the title %q", name, titles[name])
 		}
 	}
 }

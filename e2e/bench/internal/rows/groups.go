@@ -23,6 +23,7 @@ var (
 	wrapped      = side{"manager+strip+hark+wrap", "`harkctrl` with the wrapper"}
 	observed     = side{"manager+strip+hark+wrap+dash", "`harkctrl` with wrapper and dashboard"}
 	hark         = side{"hark", "Hark"}
+	controller   = side{"hark+controller", "Hark"}
 	view         = side{"hark+view", "a Hark view of six fields"}
 )
 
@@ -96,6 +97,9 @@ func dropinGroup(s Scale) Group {
 			{name: "listers-start", value: start, peer: listers, ours: harkListers},
 			{name: "listers-update", value: update, peer: listers, ours: harkListers},
 			{name: "listers-siblings", value: siblings, peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.5},
+			{name: "controller-heap", value: heap, peer: operator, ours: controller},
+			{name: "controller-rss", value: rss, peer: operator, ours: controller},
+			{name: "controller-update", value: update, peer: operator, ours: controller},
 			{name: "controller-siblings", value: siblings, peer: operator.withSiblings(), ours: hark.withSiblings()},
 			{name: "controller-siblings-view", value: siblings, peer: listers.withSiblings(), ours: view.withSiblings()},
 		},
