@@ -55,7 +55,13 @@ const maxLoggedFields = 5
 
 // logReports sets OnProblem, OnLoop, OnFight, OnStuck and OnAllBusy to functions that write one line each.
 func logReports(o *controller.Options, log func() *slog.Logger) {
-	o.OnProblem = func(what string, err error) { log().Warn(what, "error", err) }
+	o.OnProblem = func(what string, err error) {
+		hint := "fix the function of hark.Watches; if a change affects nothing, return no keys instead of an error"
+		if what == controller.RequestsFail {
+			hint = "check the API server; the request is retried"
+		}
+		log().Warn(what, "error", err, "hint", hint)
+	}
 	o.OnLoop = func(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
 		line := withChange(log().With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest), cause)
 		line.Warn("hot loop: each reconcile causes the next one, slowing the key down; write only what differs")
@@ -68,7 +74,8 @@ func logReports(o *controller.Options, log func() *slog.Logger) {
 		line.Warn("fight: another writer keeps undoing this change; let only one of them manage these fields")
 	}
 	o.OnStuck = func(stuck workqueue.Running[controller.Key]) {
-		log().Error("reconcile is stuck", "key", stuck.Item.Key, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)
+		log().Error("reconcile is stuck", "key", stuck.Item.Key, "running", time.Since(stuck.Started).Round(time.Second),
+			"hint", logs.StuckHint, "stack", stuck.Stack)
 	}
 	o.OnAllBusy = func(runs []workqueue.Running[controller.Key]) {
 		busy := make([]logs.Run, len(runs))

@@ -188,7 +188,8 @@ func (r *untypedController) protectLane(lane func(context.Context, *Cache, Key) 
 			return nil
 		})
 		if err != nil {
-			r.log().Warn("lane failed", "error", err)
+			r.log().Warn("lane failed", "error", err,
+				"hint", "the namespace is used instead; fix Options.Queue.Lane")
 		}
 		return name
 	}
@@ -203,7 +204,8 @@ func (r *untypedController) reportLostCleanups(keys []controller.Key, reason err
 		reason = errors.New("this process has stopped working on the key")
 	}
 	for _, k := range keys {
-		r.log().Error("object is gone, and its clean-up is given up", "key", k.Key, "reason", reason)
+		r.log().Error("object is gone, and its clean-up is given up", "key", k.Key, "reason", reason,
+			"hint", "delete what the controller has created for it by hand")
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -219,6 +221,9 @@ func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 	logs.ReportFailure(r.cache.running, ended.Err)
 	log := r.log().With("key", ended.Item)
 	details := []any{"tries", ended.Tries, "outcome", ended.Outcome, "error", ended.Err}
+	if ended.Outcome == workqueue.Parked {
+		details = append(details, "hint", "it is retried when the object changes")
+	}
 	if p, ok := errors.AsType[*workqueue.PanicError](ended.Err); ok {
 		log.Error("reconcile panicked", append(details, "stack", string(p.Stack))...)
 		return

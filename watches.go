@@ -235,7 +235,8 @@ func (r *untypedController) passesFilter(w Watch, kind *kube.Kind, e informer.Ev
 		return nil
 	})
 	if err != nil {
-		r.log().Warn("filter failed", "error", err)
+		r.log().Warn("filter failed", "error", err,
+			"hint", "the update counts as accepted; fix the filter")
 	}
 	return passes
 }

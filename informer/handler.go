@@ -111,7 +111,8 @@ func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
 	}
 	object, err := i.decode(e.Object())
 	if err != nil {
-		i.factory.options.Logger.Error("object cannot be decoded", "watch", i.shared.Source.Name(), "error", err)
+		i.factory.options.Logger.Error("object cannot be decoded", "watch", i.shared.Source.Name(), "error", err,
+			"hint", "handlers of decoded objects have missed this change; fix the object or its Go type")
 		return
 	}
 	call(object)

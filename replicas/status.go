@@ -189,13 +189,16 @@ func (s *shard) logStatusChange(status LeaseStatus) {
 	case stoppedWorking && handedOver:
 		log(slog.LevelInfo, "lease released", "reason", s.releaseReason(s.machine.Record()).Message())
 	case stoppedWorking:
-		log(slog.LevelWarn, "lease lost, runs are suspended", "holder", status.Holder, "reason", status.Message)
+		log(slog.LevelWarn, "lease lost, runs are suspended", "holder", status.Holder, "reason", status.Message,
+			"hint", "they resume with the Lease; if this recurs, check the latency of the API server and the CPU limit of the pod")
 	case s.err != nil && status.Message != s.logged: // reading may succeed between writes that fail
 		s.logged = status.Message
-		log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message)
+		log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message,
+			"hint", "a single timeout is harmless; RBAC must allow get, create and update on leases")
 	case status.Working && status.Message == notSynced && !s.loggedOffer:
 		s.loggedOffer = true
-		log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas", "reason", s.notReadyReason())
+		log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas", "reason", s.notReadyReason(),
+			"hint", "fix the watch that fails")
 	case newHolder && !status.Working:
 		log(slog.LevelInfo, "standing by", "holder", status.Holder)
 	}

@@ -153,6 +153,7 @@ func newDepthGauge(provider clientqueue.MetricsProvider, name string, logger log
 			return gauge
 		}
 	}
-	logger.Error(nil, "workqueue_depth has an empty label priority with this version of controller-runtime")
+	logger.Error(nil, "workqueue_depth has an empty label priority with this version of controller-runtime",
+		"hint", "remove that label from your queries")
 	return plainGauge{provider.NewDepthMetric(name)}
 }

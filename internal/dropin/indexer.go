@@ -89,7 +89,8 @@ func (x indexer) addIndex(name string, f cache.IndexFunc) error {
 	err := i.core.AddIndex(name, func(dst []string, object *watch.Object) ([]string, error) {
 		values, err := i.callIndexFunc(f, i.Share(object))
 		if err != nil {
-			i.logger().Error(err, "An index function has failed, so that index lacks this object until it changes", "index", name, "object", object.Key())
+			i.logger().Error(err, "An index function has failed, so that index lacks this object until it changes", "index", name, "object", object.Key(),
+				"hint", "fix the function")
 		}
 		return append(dst, values...), err
 	})

@@ -196,7 +196,8 @@ func (s *source) accept(a arrival) (*watch.Object, error) {
 	case !i.HasSynced():
 		return nil, fmt.Errorf("%s: %w", a.key, err)
 	}
-	i.logger().Error(err, "An object cannot be stored, so the cache keeps its last known state", "object", a.key.String())
+	i.logger().Error(err, "An object cannot be stored, so the cache keeps its last known state", "object", a.key.String(),
+		"hint", "fix the object, its Go type or the transform")
 	return nil, nil
 }
 
@@ -250,7 +251,8 @@ func (w *watchStream) Next() (protocol.Event, error) {
 	case err == io.EOF:
 		return event, err
 	case isBadEvent(err) && !w.isListing:
-		w.source.informer.logger().Error(err, "An event cannot be read, so the informer will list again")
+		w.source.informer.logger().Error(err, "An event cannot be read, so the informer will list again",
+			"hint", "if this recurs, check any proxy in front of the API server")
 		return event, connection.Request{Verb: "watch", What: w.source.informer.Name()}.ReadError(err)
 	case err != nil:
 	case event.Type == protocol.EventError:

@@ -119,7 +119,8 @@ func (c *confirmations) send(ctx context.Context, id listID, list func(context.C
 		}
 		failures++
 		if failures == quietFailures+1 && ctx.Err() == nil {
-			c.log.Warn("cannot read the result of a write, retrying; reads of these objects wait", "key", id.key, "reason", err)
+			c.log.Warn("cannot read the result of a write, retrying; reads of these objects wait", "key", id.key, "reason", err,
+				"hint", "check the load of the API server, and the permission to list")
 		}
 		due := time.Now().Add(pauseAfter(failures, err))
 		if failures == 1 {

@@ -137,7 +137,8 @@ func (l *failureLog) stale(reason error, isAllowed bool) {
 	if isAllowed {
 		message = "cache is stale; its readers get old objects, because AllowStale is set"
 	}
-	l.log.Warn(message, "watch", l.watch, "reason", l.reason)
+	l.log.Warn(message, "watch", l.watch, "reason", l.reason,
+		"hint", "fix the reason; no restart is needed")
 }
 
 func (l *failureLog) failed(err error) {
@@ -157,7 +158,7 @@ func hintFor(err error) []any {
 	case reason == nil:
 		return nil
 	case reason.Type == watch.ErrorForbidden:
-		return []any{"hint", "grant the verbs list and watch on this resource by RBAC, and get if it is read on demand"}
+		return []any{"hint", "grant the verbs list and watch on this resource by RBAC"}
 	case reason.Type == watch.ErrorUnauthorized:
 		return []any{"hint", "the server does not accept the credentials; renew the token or the kubeconfig"}
 	}

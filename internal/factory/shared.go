@@ -61,7 +61,7 @@ func newShared(f *Factory, id identity) *Shared {
 		Restores:   s.Source.Restores(),
 		Indexes:    map[string]informer.IndexFunc{informer.NamespaceIndex: informer.IndexByNamespace},
 		OnPanic: func(p *informer.PanicError) {
-			f.log.Error("handler panicked", "error", p, "stack", string(p.Stack))
+			f.log.Error("handler panicked", "error", p, "hint", "it gets later events, but not this one again", "stack", string(p.Stack))
 		},
 		Reflector: reflector.Options{OnStatus: func(watch.Status) { logStatus() }, OnStale: logStatus},
 	})

@@ -53,7 +53,8 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOp
 		}
 		reason = errors.New("the OpenAPI document lacks the kind")
 	}
-	f.log.Warn("cannot check the fields of a view", "view", o.View.String(), "kind", kind.GVK.GroupKind().String(), "reason", reason)
+	f.log.Warn("cannot check the fields of a view", "view", o.View.String(), "kind", kind.GVK.GroupKind().String(), "reason", reason,
+		"hint", "a misspelled field would stay empty; compare the JSON names with the CRD")
 	return nil
 }
 

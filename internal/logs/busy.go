@@ -59,3 +59,6 @@ func ReportFailure(ctx context.Context, err error) {
 		report(err)
 	}
 }
+
+// StuckHint says what to do about a reconcile or other work that does not return.
+const StuckHint = "restart the process to free the worker, and pass the context to the call at the top of the stack"

@@ -213,7 +213,8 @@ func (d *Detector[T]) reportStuck(run *activeRun[T], profile []string) {
 	if !becameStuck {
 		return
 	}
-	d.options.Logger.Error("work is stuck", "item", stuck.Item, "running", time.Since(stuck.Started).Round(time.Second), "stack", stuck.Stack)
+	d.options.Logger.Error("work is stuck", "item", stuck.Item, "running", time.Since(stuck.Started).Round(time.Second),
+		"hint", logs.StuckHint, "stack", stuck.Stack)
 	if d.options.OnStuck != nil {
 		d.options.OnStuck(stuck)
 	}
