@@ -13,8 +13,8 @@ import (
 	"os/signal"
 	"time"
 
-	"github.com/gocampus/hark/lessons/04_workqueue/answer"
-	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
+	"github.com/gocampus/hark/lessons/04_workqueue/internal/answer"
+	"github.com/gocampus/hark/lessons/internal/miniqueue"
 )
 
 const workers = 2

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/internal/testing/randtest"
-	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
+	"github.com/gocampus/hark/lessons/internal/miniqueue"
 )
 
 // The test applies the same random operations to all queues. They must deliver the same keys in the

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/gocampus/hark/lessons/04_workqueue/answer"
-	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
+	"github.com/gocampus/hark/lessons/04_workqueue/internal/answer"
+	"github.com/gocampus/hark/lessons/internal/miniqueue"
 )
 
 // queues has the three queues of the lesson.

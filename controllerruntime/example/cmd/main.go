@@ -20,7 +20,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	ctrlwebhook "sigs.k8s.io/controller-runtime/pkg/webhook"
 
-	examplev1 "github.com/gocampus/hark/controllerruntime/example/api/v1"
+	examplev1 "github.com/gocampus/hark/controllerruntime/example/internal/api/v1"
 	"github.com/gocampus/hark/controllerruntime/example/internal/controller"
 	"github.com/gocampus/hark/controllerruntime/example/internal/webhook"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"

@@ -1,4 +1,4 @@
-// Package summary is the controller of Hark's examples/summary, written with
+// Package summary is the controller of Hark's examples/internal/summary, written with
 // controller-runtime. Both pass the same test.
 package summary
 

@@ -10,7 +10,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/gocampus/hark/e2e/conformance/summary"
-	"github.com/gocampus/hark/examples/summary/summarytest"
+	"github.com/gocampus/hark/internal/testing/summarytest"
 )
 
 func TestSummary(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
 	"github.com/gocampus/hark/lessons/internal/cluster"
+	"github.com/gocampus/hark/lessons/internal/miniqueue"
 )
 
 // handler 返回 informer 的回调。练习 4：让 AddFunc 把 key（命名空间/名称）加入队列 q。

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
+	"github.com/gocampus/hark/lessons/internal/miniqueue"
 )
 
 func TestClassifyEvent(t *testing.T) {

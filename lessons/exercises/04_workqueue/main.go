@@ -7,7 +7,7 @@ import (
 	"os"
 	"os/signal"
 
-	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
+	"github.com/gocampus/hark/lessons/internal/miniqueue"
 )
 
 // process 处理一个 key。练习 3：让 default/nginx-1 返回 error，观察"重新入队"的日志。

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gocampus/hark/lessons/04_workqueue/miniqueue"
+	"github.com/gocampus/hark/lessons/internal/miniqueue"
 )
 
 // timeout 是测试最多等待的时间；正确的答案只需要一两秒。

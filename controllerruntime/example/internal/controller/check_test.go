@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
-	examplev1 "github.com/gocampus/hark/controllerruntime/example/api/v1"
+	examplev1 "github.com/gocampus/hark/controllerruntime/example/internal/api/v1"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
 )

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	examplev1 "github.com/gocampus/hark/controllerruntime/example/api/v1"
+	examplev1 "github.com/gocampus/hark/controllerruntime/example/internal/api/v1"
 )
 
 // The labels of a pod have the UID of its Pool, and the revision that it was made for.

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	examplev1 "github.com/gocampus/hark/controllerruntime/example/api/v1"
+	examplev1 "github.com/gocampus/hark/controllerruntime/example/internal/api/v1"
 )
 
 // This test has no manager, so it is the same with and without Hark.

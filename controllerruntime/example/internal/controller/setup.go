@@ -6,7 +6,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 
-	examplev1 "github.com/gocampus/hark/controllerruntime/example/api/v1"
+	examplev1 "github.com/gocampus/hark/controllerruntime/example/internal/api/v1"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 

@@ -8,8 +8,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/examples/summary"
-	"github.com/gocampus/hark/examples/summary/summarytest"
+	"github.com/gocampus/hark/examples/internal/summary"
+	"github.com/gocampus/hark/internal/testing/summarytest"
 	"github.com/gocampus/hark/kube"
 )
 

@@ -1,3 +1,0 @@
-// Package controller tests the library's controller as a whole, through its public API, on harktest in virtual time.
-// Each file has one subject.
-package controller
