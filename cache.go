@@ -240,7 +240,8 @@ func (c *Cache) queueKey(k Key) controller.Key {
 // failed.
 //
 // Get blocks in two cases: while it fetches an object of Watch.OnDemand, and briefly after a write whose response did
-// not have the new state, such as an eviction. It returns when ctx ends. See docs/guide/reads.md.
+// not have the new state, such as an eviction. It returns when ctx ends. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 func Get[T any](ctx context.Context, c *Cache, k Key) (*T, error) {
 	return get(ctx, c, k, decoded.Take[T])
 }

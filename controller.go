@@ -36,7 +36,7 @@ type Result = workqueue.Result
 // "parked": it is not retried until another writer changes it or a related object, or until Unpark is called.
 //
 // There is one exception: if each failing reconcile patches something new into an object, such as a timestamp, it is
-// still repeated after a minute or more. See docs/guide/reads.md.
+// still repeated after a minute or more. See https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 func Permanent(err error) error { return workqueue.Permanent(err) }
 
 // RetryAfter marks an error so that the object is retried after the given pause, and not after QueueOptions.Backoff. If
@@ -56,7 +56,7 @@ func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAf
 // Write with clients that are made from kube.Client.Config, and pass ctx to them. The cache then shows your writes at
 // once, and writing the status after an error does not bypass the backoff. Return the errors of Get and List:
 // ErrNotSynced is not counted as a failure, and the object is requeued as soon as the cache can answer. See
-// docs/guide/reads.md.
+// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Result, error)
 
 // Options of a Controller for objects of the Go type T, such as appsv1.Deployment. Reconcile is required. What all
@@ -100,7 +100,8 @@ type Options[T any] struct {
 	EveryReplica bool
 }
 
-// QueueOptions are the options of a controller's work queue. The zero value is ready to use. See docs/guide/order.md.
+// QueueOptions are the options of a controller's work queue. The zero value is ready to use. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/order.md.
 type QueueOptions struct {
 	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s. Jitter makes each pause longer by
 	// up to 10 %, and by 1 minute at most.

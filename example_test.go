@@ -91,3 +91,9 @@ func Example() {
 	// web has 3 replicas
 	// ended: <nil>
 }
+
+// This controller caches only its own Secrets, and the content of only those that it reads.
+func ExampleWatch() {
+	secrets := hark.Owns[corev1.Secret]().WithLabelSelector("app.kubernetes.io/managed-by=me").OnDemand()
+	_ = hark.Options[appsv1.Deployment]{Watches: []hark.Watch{secrets}}
+}

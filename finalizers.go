@@ -12,7 +12,8 @@ import (
 )
 
 // Finalizer keeps a deleted object in Terminating until your Cleanup has succeeded, so that no deletion is missed, even
-// while the controller is down. The zero value means no finalizer. See docs/guide/finalizers.md.
+// while the controller is down. The zero value means no finalizer. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/finalizers.md.
 //
 // The controller adds the finalizer to an object before the first reconcile, so it needs the RBAC verb patch. Reconcile
 // then gets only objects that are not being deleted, and never nil.

@@ -23,10 +23,12 @@ import (
 
 // ManagerOptions apply to all controllers of a Manager. The zero value is ready to use.
 type ManagerOptions struct {
-	// Namespaces to watch, such as informer.NamedNamespaces("shop", "blog"). The zero value means all. See docs/guide/namespaces.md.
+	// Namespaces to watch, such as informer.NamedNamespaces("shop", "blog"). The zero value means all. See
+	// https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
 	Namespaces informer.Namespaces
 	// Replicas turns on leader election, or divides the objects among several processes. Nil means that this process
-	// reconciles all objects, without a Lease. The Manager runs the Elector. See docs/guide/replicas.md.
+	// reconciles all objects, without a Lease. The Manager runs the Elector. See
+	// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
 	Replicas *replicas.Elector
 	// Observers, such as a dashboard, metrics or traces.
 	Observers []observe.Observer

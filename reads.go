@@ -23,7 +23,8 @@ import (
 // read changes or is deleted, when one that was not found is created, and when one enters or leaves the result of a
 // List. An update does so only if all filters return true: see Options.Filter.
 //
-// The reads that count are those of the last successful reconcile, and of the failed ones since. See docs/guide/reads.md.
+// The reads that count are those of the last successful reconcile, and of the failed ones since. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 func Reads[T any](filters ...func(old, new *T) bool) Watch {
 	return Watch{goType: reflect.TypeFor[T](), reads: true, filter: combineFilters(filters...)}
 }
@@ -77,7 +78,7 @@ func (r *untypedController) connectReads(k *cachedKind, own []*factory.Shared) *
 //
 // The watch then receives only metadata, and Get and List fetch an object from the server when it is first read. So they
 // may block, and may return the error of that request. The content is kept until the object changes, or no reconciled
-// object depends on it any more. See docs/guide/reads.md.
+// object depends on it any more. See https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 //
 // New panics if the type has an index, or a Watch with a filter or a mapping function, because these need the content of
 // every object.

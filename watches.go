@@ -26,9 +26,7 @@ import (
 )
 
 // Watch is another kind that a controller watches. Reconcile reads its objects with List and Get. Make a Watch with Owns,
-// Reads or Watches, and refine it with its methods, each of which returns a changed copy:
-//
-//	hark.Owns[corev1.Secret]().WithLabelSelector("app.kubernetes.io/managed-by=me").OnDemand()
+// Reads or Watches, and refine it with its methods, each of which returns a changed copy.
 //
 // Several Watches of one type may select different objects: the cache has them all.
 type Watch struct {
@@ -103,7 +101,8 @@ func (k *cachedKind) checkAnyOwner() {
 
 // Optional returns a Watch for a kind whose CRD may not be installed, such as a PodMonitor. The controller starts
 // without it, and Get and List return ErrKindMissing. If RBAC forbids the kind, they return ErrNotSynced with the
-// reason. All objects are reconciled again when the CRD is installed or removed. See docs/guide/namespaces.md.
+// reason. All objects are reconciled again when the CRD is installed or removed. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
 func (w Watch) Optional() Watch {
 	w.optional = true
 	return w

@@ -1,12 +1,6 @@
 // Package harktest is a Kubernetes API server in memory, for tests and
 // demonstrations. It runs in the process, serves HTTP on a loopback port, and
-// starts within milliseconds:
-//
-//	func TestController(t *testing.T) {
-//		server := harktest.Start(t)
-//		client := kubernetes.NewForConfigOrDie(server.Config())
-//		…
-//	}
+// starts within milliseconds. In a test, call [Start], and make your clients from [Server.Config].
 //
 // [Server.Create], [Server.Get], [Server.Change], [List] and further methods read and write objects
 // without a client. [Options].Story simulates nodes and some controllers.
@@ -15,7 +9,7 @@
 // as the test in examples/operator does.
 //
 // [Check] tests a whole controller under crashes, failed writes and stale caches, without
-// assertions. docs/guide/check.md is its guide.
+// assertions. https://github.com/gocampus/hark/blob/main/docs/guide/check.md is its guide.
 //
 // # What it does
 //

@@ -1,12 +1,7 @@
 // Package informer keeps local copies of Kubernetes objects, and calls handlers when they change. It
-// works for any Go type:
+// works for any Go type. Make a [Factory], get an informer from it with [For], add a [Handler], and call [Factory.Run].
 //
-//	f := informer.NewFactory(client, informer.Options{Namespaces: []string{"default"}, Resync: 30 * time.Second})
-//	pods, err := informer.For[corev1.Pod](ctx, f)
-//	pods.AddHandler(informer.Handler[corev1.Pod]{OnAdd: func(pod *corev1.Pod) { … }})
-//	err = f.Run(ctx)
-//
-// All users of one kind and selection share one list, one watch and one store. A hark.Controller is such
+// All users of one kind and selection share one list, one watch and one store. A [github.com/gocampus/hark.Controller] is such
 // a user too: see hark.CacheOptions.Factory.
 //
 // # The path of an update
@@ -33,7 +28,7 @@
 //
 // Make your clients from kube.Client.Config. Reads then show each successful write at once, however late the watch is.
 // If the response to a write lacks the new state, as for an eviction, reads of that object block for a moment. Handlers
-// get the change from the watch. See docs/guide/reads.md.
+// get the change from the watch. See https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 //
 // The counterpart in client-go is https://pkg.go.dev/k8s.io/client-go/informers.
 package informer

@@ -10,7 +10,8 @@ import (
 
 // Namespaces says which namespaces informers and controllers watch. The zero value means all. Make other values with
 // NamedNamespaces, LabeledNamespaces or NamespaceSet.Namespaces. If RBAC forbids one namespace, the others are still
-// watched. If a namespace is no longer watched, its objects are not reported as deleted. See docs/guide/namespaces.md.
+// watched. If a namespace is no longer watched, its objects are not reported as deleted. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
 type Namespaces struct{ rule factory.Rule }
 
 // Internal returns the rule for the namespaces. Unstable: it is for Hark's own packages.

@@ -106,7 +106,8 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 }
 
 // Config returns a copy of the configuration, for other clients of the same server. Make every client that writes from
-// it, so that the caches of this Client show these writes at once. See docs/guide/reads.md. Add to its WrapTransport only by
+// it, so that the caches of this Client show these writes at once. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md. Add to its WrapTransport only by
 // Wrap, and do not change its Host.
 func (c *Client) Config() *rest.Config { return rest.CopyConfig(c.connection.Config) }
 

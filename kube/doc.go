@@ -1,9 +1,9 @@
 // Package kube connects Hark to a Kubernetes API server.
 //
-//	LoadConfig  reads a kubeconfig file or the configuration inside a cluster
-//	New         makes a Client
-//	Resolve     finds a Kind by a name such as "po" or "widgets.example.com"
-//	As, Decode  decode an object into a Go type
+//   - [LoadConfig] reads a kubeconfig file or the configuration inside a cluster
+//   - [New] makes a Client
+//   - [Client.Resolve] finds a Kind by a name such as "po" or "widgets.example.com"
+//   - [As] and [Decode] decode an object into a Go type
 //
 // The package informer lists and watches with a Client.
 // client-go does authentication, TLS, proxies, credential plugins, rate limits, discovery

@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -29,4 +32,14 @@ func Example() {
 	fmt.Println(kind, kind.GVK.Kind, kind.Namespaced)
 	// Output:
 	// configmaps ConfigMap true
+}
+
+func ExampleView() {
+	type Endpoint struct {
+		kube.View[corev1.Pod]
+		Status struct {
+			PodIP string `json:"podIP"`
+		} `json:"status"`
+	}
+	_ = informer.Handler[Endpoint]{OnAdd: func(pod *Endpoint) { fmt.Println(pod.Status.PodIP) }}
 }

@@ -30,7 +30,7 @@ type SourceOptions struct {
 	AnyVersion bool
 	// Optional lets the informer count as synced even if the CRD of the kind is not installed, or RBAC forbids it. Its reads
 	// then return an error. It begins to watch when the kind becomes available, and calls each handler's OnMissedChanges
-	// whenever the kind comes or goes. See docs/guide/namespaces.md.
+	// whenever the kind comes or goes. See https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
 	Optional bool
 	// AllowStale is for a program that must go on with a stale cache. Reads then also succeed while the watch has been
 	// failing for a long time, and the first list may come from the API server's cache if etcd does not answer.

@@ -1,11 +1,11 @@
 // Package observe is the interface between a controller and its observers: dashboard, metrics
 // and traces. Observers import this package. The controller imports none of them.
-//
-//	hark.ManagerOptions{Observers: []observe.Observer{board, collector}}
+// A program lists its observers in [github.com/gocampus/hark.ManagerOptions.Observers].
 //
 // Package standalone shows informers and a workqueue.Pool to the same observers, without a controller.
 //
-// This package is not stable: its API may change in any minor release. See docs/reference/compatibility.md.
+// This package is not stable: its API may change in any minor release. See
+// https://github.com/gocampus/hark/blob/main/docs/reference/compatibility.md.
 package observe
 
 import (

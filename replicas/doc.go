@@ -3,8 +3,8 @@
 // leader. The processes coordinate through Leases, in the format of client-go's leader election
 // (https://kubernetes.io/docs/concepts/architecture/leases/).
 //
-//	elector, err := replicas.New(client, replicas.Options{Name: "my-operator"})
-//	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector})
+// Pass the result of [New] as [github.com/gocampus/hark.ManagerOptions.Replicas].
 //
-// Other work can use the same Leases: see [Elector.Lead]. docs/guide/replicas.md has the guarantees and the RBAC permissions.
+// Other work can use the same Leases: see [Elector.Lead].
+// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md has the guarantees and the RBAC permissions.
 package replicas

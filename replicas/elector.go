@@ -39,7 +39,8 @@ type Options struct {
 	ByNamespace bool
 	// DivideCache makes each process cache only the namespaced objects of its own shards. So N replicas need about 1/N of
 	// the memory each, but all receive all events. It needs ByNamespace. A reconcile can then read only the namespace of its
-	// own object, cluster-scoped kinds, and Watches with their own Namespaces: see docs/guide/replicas.md.
+	// own object, cluster-scoped kinds, and Watches with their own Namespaces: see
+	// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
 	DivideCache bool
 	// LeaseDuration is how long a Lease must stay unchanged before another process may
 	// take it: 15 s by default.

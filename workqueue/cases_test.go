@@ -213,7 +213,7 @@ func TestClientGo_hasTheDocumentedDifferences(t *testing.T) {
 		if got := q.Len(); got != 1 {
 			t.Errorf("C33: Len = %d; want 1, else the documentation is out of date", got)
 		}
-		q.ShutDownWithDrain() // C31: returns although y is queued
+		q.ShutDownWithDrain() // returns although y is queued
 		q.ShutDown()
 	})
 }

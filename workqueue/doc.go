@@ -77,18 +77,17 @@
 // # Differences from client-go 0.37
 //
 // The counterpart is https://pkg.go.dev/k8s.io/client-go/util/workqueue.
-// contributing/cases.md names the tests of each difference.
 //
 //   - ShutDownWithDrain waits for queued items too, and any number of callers may wait
-//     at the same time (C31).
+//     at the same time.
 //   - Done of an item that is not being processed changes nothing and is counted. In
-//     client-go it queues a re-added item twice (C32).
-//   - AddAfter followed by Add is one delivery, not two (C33).
-//   - A delay can be postponed (C34).
+//     client-go it queues a re-added item twice.
+//   - AddAfter followed by Add is one delivery, not two.
+//   - A delay can be postponed.
 //   - Each item has its own backoff: 10 ms, 20 ms, 40 ms … 1000 s. A limit for all
-//     items is an option, and a retry takes its token only when it is due (C35).
+//     items is an option, and a retry takes its token only when it is due.
 //   - Get hands out delayed items as soon as they are due. In client-go a goroutine
-//     queues them first, which can be later (C39).
+//     queues them first, which can be later.
 //   - AddRateLimited counts one failure per pause. In client-go each call doubles the
-//     pause (C46). After ShutDown it counts nothing.
+//     pause. After ShutDown it counts nothing.
 package workqueue

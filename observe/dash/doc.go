@@ -1,10 +1,8 @@
 // Package dash serves a web dashboard that shows what the controllers of a program do: the state of each object, why it
 // was reconciled, and its errors. The command "hark inspect" prints the same in a terminal.
 //
-//	board := dash.New(dash.Options{})
-//	server := &http.Server{Addr: "127.0.0.1:8088", Handler: board, ReadTimeout: 10 * time.Second}
-//	go server.ListenAndServe()
-//	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{board}})
+// Put the result of [New] into [github.com/gocampus/hark.ManagerOptions.Observers], and serve it as an http.Handler, usually on
+// 127.0.0.1:8088.
 //
 // The Dashboard is read-only unless Options.Actions is set. It answers only requests to an IP
 // address, to localhost or to Options.Hosts. Pages of other sites cannot read it. Its page
@@ -16,15 +14,13 @@
 // estimated from a random sample.
 //
 // The overview also lists the problems, one for each cause, and below them what may be fine, such as a backlog that
-// shrinks. It says that all is well only if there is neither. See docs/operate/alerts.md.
+// shrinks. It says that all is well only if there is neither. See https://github.com/gocampus/hark/blob/main/docs/operate/alerts.md.
 //
 // A Dashboard knows only the reconciles of its own process. With leader election or shards, it names the replicas that
 // reconcile the other objects.
 //
-// Programs can read the same data as JSON, for example from /api/state. This command describes
-// the documents:
-//
-//	go doc github.com/gocampus/hark/internal/display/dashapi
+// Programs can read the same data as JSON, for example from /api/state.
+// [github.com/gocampus/hark/internal/display/dashapi] describes the documents.
 //
 // Package standalone shows informers and a workqueue.Pool without a controller.
 package dash

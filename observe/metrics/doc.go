@@ -1,13 +1,13 @@
 // Package metrics exports the state of controllers to Prometheus.
 //
-//	collector, err := metrics.New(registry, metrics.Options{}) // for hark.ManagerOptions.Observers
-//	config, err = metrics.CountRequests(config, registry)
+// Put the result of [New] into [github.com/gocampus/hark.ManagerOptions.Observers]. [CountRequests] adds the requests of a client.
 //
 // Package standalone gives informers and a workqueue.Pool the same metrics, without a controller. No label has the name,
 // the namespace or the tenant of an object, so the cardinality does not grow with the cluster.
 //
 // The names, labels, types and buckets of these metrics are those of controller-runtime, so existing dashboards and alerts
-// keep working. docs/start/from-controller-runtime.md lists the few differences. In a registry that has these names already, they get the
+// keep working.
+// https://github.com/gocampus/hark/blob/main/docs/start/from-controller-runtime.md lists the few differences. In a registry that has these names already, they get the
 // prefix "hark_":
 //
 //	controller_runtime_reconcile_total{controller,result}   result: success, error, requeue_after, requeue

@@ -1,12 +1,10 @@
 // Package standalone shows informers and a workqueue.Pool to observers, without a hark.Controller. They
 // get the dashboard, the metrics and the traces that a controller has.
 //
-//	shown := standalone.Options{Name: "pods", Informers: []standalone.Informer{pods}, Observers: observers}
-//	return standalone.NewPool(queue, work, workqueue.PoolOptions[watch.Key]{}, shown).Run(ctx)
+// A pool needs no informer, and its items may be of any type. For informers without a pool, use RunInformers.
 //
-// A pool needs no informer, and its items may be of any type. Unstable: do not implement it. For informers without a pool, use RunInformers.
-//
-// This package is not stable: its API may change in any minor release. See docs/reference/compatibility.md.
+// This package is not stable: its API may change in any minor release. See
+// https://github.com/gocampus/hark/blob/main/docs/reference/compatibility.md.
 package standalone
 
 import (

@@ -1,6 +1,5 @@
 // Package tracing makes an OpenTelemetry span of each reconcile of a controller.
-//
-//	Observers: []observe.Observer{tracing.New(provider)},
+// Put the result of [New] into [github.com/gocampus/hark.ManagerOptions.Observers].
 //
 // The reconcile's context carries the span, so that requests made with it belong to it.
 //

@@ -15,7 +15,6 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestDelete_freesTheMemoryOfRemovedObjects is case C21.
 func TestDelete_freesTheMemoryOfRemovedObjects(t *testing.T) {
 	const n = 20_000
 	var o Options
