@@ -24,8 +24,15 @@ func TestExercises_failUntilTheyAreSolved(t *testing.T) {
 		"04_workqueue/main.go": strings.Replace(read(t, "exercises/04_workqueue/main.go"),
 			"return nil", `if key == "default/nginx-1" { return os.ErrInvalid }; return nil`, 1),
 	}
-	if out, err := testExercises(t, solved, "./..."); err != nil {
+	if out, err := testExercises(t, solved, "-v", "./..."); err != nil || !strings.Contains(out, "SKIP: TestBuildInformer_onHark") {
 		t.Errorf("solved: %v\n%s", err, out)
+	}
+	solved["03_watch/solution.go"] = strings.NewReplacer(
+		"import (", `import ("github.com/gocampus/hark/clientgo"`,
+		"return factory", "_ = clientgo.Use(factory, client.CoreV1().Pods(namespace), nil); return factory",
+	).Replace(solved["03_watch/solution.go"])
+	if out, err := testExercises(t, solved, "-v", "./...", "-hark"); err != nil || !strings.Contains(out, "PASS: TestBuildInformer_onHark") {
+		t.Errorf("on Hark: %v\n%s", err, out)
 	}
 	solved["04_workqueue/solution.go"] = strings.Replace(solved["04_workqueue/solution.go"], "range n", "range 1", 1)
 	if out, err := testExercises(t, solved, "-run=ProcessAllItems", "./04_workqueue"); err == nil || !strings.Contains(out, "只有 1 个 key") {

@@ -83,6 +83,8 @@ type requestPrinter struct {
 	printed *output
 }
 
+func (p requestPrinter) WrappedRoundTripper() http.RoundTripper { return p.next }
+
 func (p requestPrinter) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch query := r.URL.Query(); {
 	case !strings.HasSuffix(r.URL.Path, "/pods"):

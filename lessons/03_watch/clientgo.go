@@ -33,7 +33,7 @@ func watchWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, 
 }
 
 // printingHandler returns the handlers of the chapter.
-// printingHandler 返回教程里的三个回调。
+// printingHandler 返回原文里的三个回调。
 func printingHandler(print func(line string)) cache.ResourceEventHandlerFuncs {
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc:    func(obj any) { print(formatEvent("Added", obj.(*corev1.Pod))) },

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"log"
 	"os"
@@ -13,12 +14,13 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/lessons/internal/cluster"
-	"github.com/gocampus/hark/lessons/internal/miniqueue"
+	"github.com/gocampus/hark/lessons/internal/exercise"
 )
 
 // handler 返回 informer 的回调。练习 4：让 AddFunc 把 key（命名空间/名称）加入队列 q。
-func handler(q *miniqueue.Queue) cache.ResourceEventHandlerFuncs {
+func handler(q exercise.Queue) cache.ResourceEventHandlerFuncs {
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc: func(obj any) {
 			pod := obj.(*corev1.Pod)
@@ -40,12 +42,13 @@ func handler(q *miniqueue.Queue) cache.ResourceEventHandlerFuncs {
 func clock() string { return time.Now().Format("15:04:05") }
 
 func main() {
+	flag.Parse()
 	log.SetFlags(0)
 	config, err := cluster.Config(context.Background(), "default")
 	if err != nil {
 		log.Fatal(err)
 	}
-	client, err := kubernetes.NewForConfig(config)
+	client, err := kubernetes.NewForConfig(clientgo.WrapConfig(config)) // 供 Hark 的 informer 使用，不影响 client-go 的
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -55,7 +58,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	q := miniqueue.New()
+	q := exercise.NewQueue()
 	context.AfterFunc(ctx, q.ShutDown)
 	if _, err := informer.AddEventHandler(handler(q)); err != nil {
 		log.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/gocampus/hark/clientgo"
 )
 
 // 下面这几行让 import 一直有用：写代码时不必改动 import。
@@ -14,6 +16,7 @@ var (
 	_ = strings.ToUpper
 	_ = time.Second
 	_ = informers.WithNamespace
+	_ = clientgo.WrapConfig
 )
 
 // EventType 是事件的类型。
@@ -49,6 +52,7 @@ func Summarize(events []string) []PodEvent {
 }
 
 // BuildInformer 返回监听一个命名空间的 Pod 的 informer，resync 周期为 30 秒。
+// 做完四个练习后，在这里加一次 clientgo.Use，换成 Hark 的 informer。
 func BuildInformer(client kubernetes.Interface, namespace string) (cache.SharedIndexInformer, error) {
 	return nil, nil // 练习 1
 }

@@ -3,15 +3,18 @@
 package main
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
 
+	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/lessons/internal/miniqueue"
+	"github.com/gocampus/hark/lessons/internal/exercise"
 )
 
 func TestClassifyEvent(t *testing.T) {
@@ -79,7 +82,7 @@ func TestBuildInformer(t *testing.T) {
 
 // 练习 4：informer 的回调把 key 加入队列。
 func TestHandler_addsTheKey(t *testing.T) {
-	q := miniqueue.New()
+	q := exercise.NewQueue()
 	handler(q).OnAdd(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "tmp"}}, false)
 	if q.Len() == 0 {
 		t.Skip("练习 4 还没有完成。提示：在 main.go 的 AddFunc 里调用 q.Add(pod.Namespace + \"/\" + pod.Name)")
@@ -88,6 +91,31 @@ func TestHandler_addsTheKey(t *testing.T) {
 		t.Errorf("key 是 %q，应为 default/tmp", key)
 	}
 	pass(t, "入队验证通过")
+}
+
+// 换成 Hark 的 informer 之后，即使 watch 迟到，缓存里也立刻有自己创建的 Pod。
+func TestBuildInformer_onHark(t *testing.T) {
+	server := harktest.Start(t)
+	server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
+	client := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(server.Config()))
+	informer, err := BuildInformer(client, "default")
+	if err != nil || informer == nil {
+		t.Skip("请先让 TestBuildInformer 通过")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	go informer.RunWithContext(ctx)
+	if !cache.WaitForCacheSync(ctx.Done(), informer.HasSynced) {
+		t.Fatal("informer 一直没有完成第一次 List")
+	}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "tmp"}}
+	if _, err := client.CoreV1().Pods("default").Create(ctx, pod, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if len(informer.GetStore().ListKeys()) == 0 {
+		t.Skip("缓存里还没有刚创建的 Pod：这是 client-go 的 informer。提示：在 Informer() 之前调用 clientgo.Use(factory, client.CoreV1().Pods(namespace), nil)")
+	}
+	pass(t, "Hark 的 informer 验证通过")
 }
 
 func pass(t *testing.T, text string) {

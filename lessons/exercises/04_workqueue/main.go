@@ -3,11 +3,12 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/signal"
 
-	"github.com/gocampus/hark/lessons/internal/miniqueue"
+	"github.com/gocampus/hark/lessons/internal/exercise"
 )
 
 // process 处理一个 key。练习 3：让 default/nginx-1 返回 error，观察"重新入队"的日志。
@@ -18,7 +19,8 @@ func process(key string) error {
 }
 
 func main() {
-	q := miniqueue.New()
+	flag.Parse()
+	q := exercise.NewQueue()
 	for _, key := range []string{"default/nginx-1", "default/nginx-2", "default/nginx-3"} {
 		q.Add(key)
 	}

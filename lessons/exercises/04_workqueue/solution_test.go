@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gocampus/hark/lessons/internal/miniqueue"
+	"github.com/gocampus/hark/lessons/internal/exercise"
 )
 
 // timeout 是测试最多等待的时间；正确的答案只需要一两秒。
@@ -128,7 +128,7 @@ func start(t *testing.T, q Queue, n int, fn ProcessFunc) (end func()) {
 
 // countingQueue 统计调用次数。
 type countingQueue struct {
-	*miniqueue.Queue
+	exercise.Queue
 	t *testing.T
 
 	mu                             sync.Mutex
@@ -136,7 +136,7 @@ type countingQueue struct {
 }
 
 func newCountingQueue(t *testing.T) *countingQueue {
-	return &countingQueue{Queue: miniqueue.New(), t: t}
+	return &countingQueue{Queue: exercise.NewQueue(), t: t}
 }
 
 func (c *countingQueue) Add(item string) {

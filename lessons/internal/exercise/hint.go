@@ -1,4 +1,4 @@
-// Package exercise 告诉读者怎样运行练习的测试。
+// Package exercise 为练习提供队列，并告诉读者怎样运行测试。
 package exercise
 
 import (

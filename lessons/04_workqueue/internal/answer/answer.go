@@ -45,7 +45,7 @@ func Hark() Queue {
 // ClientGo returns client-go's queue, set to the chapter's pauses. Its default limiter
 // starts at 5 ms, and also limits all keys together to ten retries a second.
 //
-// ClientGo 返回 client-go 的队列，这里特意设成教程的 10 ms。
+// ClientGo 返回 client-go 的队列，这里特意设成原文的 10 ms。
 // 它的默认限速器从 5 ms 开始，并且所有 key 合计每秒最多重试十次。
 func ClientGo() Queue {
 	limiter := clientgo.NewTypedItemExponentialFailureRateLimiter[string](10*time.Millisecond, 1000*time.Second)
