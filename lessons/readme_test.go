@@ -25,7 +25,7 @@ func TestREADMEs_nameOnlyExistingFilesAndTests(t *testing.T) {
 		t.Fatal(err)
 	}
 	var code strings.Builder
-	for _, file := range files {
+	for _, file := range append(files, "exercises/03_watch/solution_test.go") {
 		code.WriteString(read(t, file))
 	}
 	for _, name := range tests.FindAllStringSubmatch(text, -1) {

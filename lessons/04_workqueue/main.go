@@ -13,7 +13,7 @@ import (
 	"os/signal"
 	"time"
 
-	"github.com/gocampus/hark/lessons/04_workqueue/internal/answer"
+	"github.com/gocampus/hark/lessons/internal/answer"
 	"github.com/gocampus/hark/lessons/internal/miniqueue"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/gocampus/hark/lessons/04_workqueue/internal/answer"
+	"github.com/gocampus/hark/lessons/internal/answer"
 	"github.com/gocampus/hark/lessons/internal/miniqueue"
 )
 

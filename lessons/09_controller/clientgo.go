@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/lessons/04_workqueue/internal/answer"
+	"github.com/gocampus/hark/lessons/internal/answer"
 )
 
 // clientGoController does the same as controller with client-go's parts. client-go
