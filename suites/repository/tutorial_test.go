@@ -81,7 +81,7 @@ func TestRecipes_followTheTutorial(t *testing.T) {
 			if i+1 < len(blocks) && blocks[i+1].language == "text" {
 				output = blocks[i+1].text
 			}
-			if !hasHark && strings.HasPrefix(block.text, "go test") { // the text before it links to the recipe
+			if !hasHark && strings.HasPrefix(block.text, "go mod tidy") { // the section before it links to the recipe
 				runCommands(t, workDir, "{\n"+recipe(t)+"} 2>/dev/null", "")
 				hasHark = true
 			}
