@@ -49,7 +49,7 @@ type Alarm struct {
 //   - a lost update;
 //   - a controller that keeps failing or changes nothing without a fault, or that cannot run in virtual time.
 //
-// A difference must last for 15 minutes, in four more runs. All else that differs is logged as a note, together with what
+// A difference must last for 15 minutes, in at least four more runs. All else that differs is logged as a note, together with what
 // the controller has done in each step. A controller that makes the same mistake with and without a fault passes.
 //
 // A panic that neither the controller's library nor utilruntime.HandleCrash recovers from ends the test program. Do not call
@@ -102,6 +102,8 @@ const (
 	// confirmations is the number of runs that must show an alarm again, and of those without a fault that must not show it. A choice by
 	// the order of a Go map comes out the rare way in one of eight runs, and a check has a hundred.
 	confirmations = 4
+	// confirmationsOfValue is for a field, whose value may depend on which of two objects is reconciled first.
+	confirmationsOfValue = 10
 	// restlessRate is the time between two changes at which a controller counts as restless without a fault.
 	restlessRate = 3 * time.Second
 )
@@ -173,7 +175,8 @@ func (c *checker) giveUp(t *testing.T, o trialOptions, stall *bubble.StallError)
 	case stall.IsBusy():
 		advice = "It keeps computing without a pause or a request, as in an endless loop."
 	case stall.IsMutex():
-		advice = "It waits for a lock whose holder sleeps or has ended. Reset a lock in a package variable in Scenario.Controller."
+		advice = "It waits for a mutex whose holder sleeps, waits for a slow request or has ended. " +
+			"Hold none during requests, and reset one in a package variable in Scenario.Controller."
 	}
 	c.hasStalled = true
 	if o.plan.fault == noFault || stall.IsBusy() {
@@ -253,7 +256,11 @@ func (c *checker) confirm(t *testing.T, suspicion finding) finding {
 	o := trialOptions{plan: p, lastStep: step, patience: patience, maxChanges: changeLimit(baseline), conflictsByVersion: true}
 	var confirmed finding
 	excuse := fmt.Sprintf("it has lasted for %v, but not for %v more: it is repaired late, or is a race", c.scenario.Settle, patience)
-	for n := range confirmations {
+	runs := confirmations
+	if strings.HasPrefix(suspicion.symptoms[0].name, "differs ") {
+		runs = confirmationsOfValue
+	}
+	for n := range runs {
 		r := c.play(t, o)
 		again := c.find(t, r, c.compare(t, r, baseline), step)
 		if n == 0 {

@@ -1033,10 +1033,13 @@ func withALock() harktest.Scenario {
 			}
 			mu.Lock()
 			defer mu.Unlock()
+			isNew := j.app.Annotations == nil
 			go func() {
 				mu.Lock()
 				defer mu.Unlock()
-				utilruntime.HandleError(io.EOF) // it must not sleep
+				if isNew {
+					utilruntime.HandleError(io.EOF) // it must not sleep
+				}
 			}()
 			return copySize(j)
 		})(ctx, config)
@@ -1097,7 +1100,7 @@ var failingChecks = map[string]struct {
 			utilruntime.HandleError(err)
 			return err
 		})
-	}, []string{"failing without a fault", "the controller keeps failing: the Secret is not declared"}},
+	}, []string{"failing (the Secret is not declared) without a fault", "the controller keeps failing: the Secret is not declared"}},
 	"stall": {func() harktest.Scenario {
 		outside := make(chan struct{})
 		s := living(func(j job) error {

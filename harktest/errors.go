@@ -13,6 +13,8 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/gocampus/hark/workqueue"
 
+	"github.com/gocampus/hark/harktest/internal/history"
+	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/internal/logs"
 )
 
@@ -23,6 +25,8 @@ type controllerError struct {
 	step int
 	at   time.Duration // since the start of the run
 	text string
+	// isResponse is set for a rejected write, which the controller may have expected.
+	isResponse bool
 }
 
 // withErrorReports returns the context for the controller. Hark reports its failed reconciles to it, whatever its logger is.
@@ -41,9 +45,14 @@ func (r *trial) noteError(err error, message string) {
 	if err != nil {
 		message = err.Error()
 	}
+	r.addError(controllerError{text: message})
+}
+
+func (r *trial) addError(e controllerError) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e := controllerError{r.step, time.Since(r.began), message}
+	e.step = r.step
+	e.at = time.Since(r.began)
 	isRepeated := len(r.errors) > 0 && r.errors[len(r.errors)-1] == e
 	if !r.isOver && !isRepeated {
 		r.errors = append(r.errors, e)
@@ -54,12 +63,38 @@ func (r *trial) noteError(err error, message string) {
 func (r *trial) noteResponse(sent sentRequest, code int) {
 	isExpected := sent.id.verb == "create" && code == http.StatusConflict || sent.id.verb == "delete" && code == http.StatusNotFound
 	if code >= http.StatusBadRequest && !isExpected {
-		r.noteError(nil, fmt.Sprintf("the server has answered %v with %d %s", sent.id, code, http.StatusText(code)))
+		r.addError(controllerError{text: fmt.Sprintf("the server has answered %v with %d %s", sent.id, code, http.StatusText(code)), isResponse: true})
 	}
 }
 
 func (r *trial) errorsIn(step int) []controllerError {
 	return slices.DeleteFunc(slices.Clone(r.errors), func(e controllerError) bool { return e.step != step })
+}
+
+// errorAfterRestart returns the last error that the controller has reported after trialOptions.restartsAtEnd. It returns ""
+// if there is none, or if a successful write has followed.
+func (r *trial) errorAfterRestart() string {
+	since := r.restartedAt
+	for _, c := range r.history.Changes {
+		if c.Author == service.Controller {
+			since = max(since, c.At)
+		}
+	}
+	ofEachStart := r.errorsIn(0)
+	for _, e := range slices.Backward(r.errors) {
+		isExpected := e.isResponse || slices.ContainsFunc(ofEachStart, func(other controllerError) bool { return other.text == e.text })
+		if e.at >= since && !isExpected {
+			return e.text
+		}
+	}
+	return ""
+}
+
+// hasUnfinishedDeletion reports whether an object that a step has deleted is still there.
+func (r *trial) hasUnfinishedDeletion() bool {
+	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
+		return c.IsDeletionByUser() && !r.isGone[c.Old.Meta().GetUID()]
+	})
 }
 
 // callInStack matches the name of a function in a stack, without its import path.

@@ -357,16 +357,18 @@ func failedResponse(request *http.Request, code int, reason metav1.StatusReason)
 // openWatch is the body of a watch.
 type openWatch struct {
 	io.ReadCloser
+	process  *process
 	isBroken atomic.Bool
 	// ended is closed when the request's context ends.
 	ended <-chan struct{}
 }
 
-// Read ends a broken watch as a server does at its timeout. It does the same for one that its client has ended, because client-go
+// Read ends a broken watch, or that of a dead process, as a server does at its timeout. It does the same for one that its client has ended, because client-go
 // would log a warning for that.
 func (w *openWatch) Read(data []byte) (int, error) {
 	n, err := w.ReadCloser.Read(data)
-	if w.isBroken.Load() || chans.IsClosed(w.ended) {
+	isCut := w.isBroken.Load() || w.process.isDead.Load()
+	if isCut || chans.IsClosed(w.ended) {
 		return 0, io.EOF // the server may have sent one more event
 	}
 	return n, err
@@ -394,7 +396,7 @@ func (p *process) watch(request *http.Request, resource string) (*http.Response,
 	if err != nil {
 		return nil, err
 	}
-	w := &openWatch{ReadCloser: response.Body, ended: request.Context().Done()}
+	w := &openWatch{ReadCloser: response.Body, process: p, ended: request.Context().Done()}
 	response.Body = w
 	if mayBreak {
 		p.mu.Lock()

@@ -22,7 +22,8 @@ func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
 	case r.exit != nil: // a step may have failed because of it
 		t.Fatalf("harktest: without any fault, the controller has returned an error: %v", alone(r).HideSecrets(errors.Join(r.exit, r.failure).Error()))
 	case r.failure != nil:
-		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s", r.failure, strings.Join(alone(r).LastChanges(), "\n    "))
+		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s",
+			alone(r).HideSecrets(r.failure.Error()), strings.Join(alone(r).LastChanges(), "\n    "))
 	}
 	return r
 }
@@ -85,25 +86,29 @@ func (c *checker) collectEvidence(t *testing.T, r *trial) {
 	}
 }
 
-// checkRecovery reports a controller whose errors in a step do not end. That is a note if a later step may bring what it
-// needs, or if the step takes that away.
+// checkRecovery reports a controller whose errors in a step do not end. A restart decides that, because a terminal error
+// or a long backoff is silent. It is only a note if a later step may bring what the controller needs, or this one takes it away.
 func (c *checker) checkRecovery(t *testing.T, r *trial, step int) {
 	t.Helper()
-	longer := c.playReference(t, trialOptions{lastStep: step, patience: patience})
+	longer := c.playReference(t, trialOptions{lastStep: step, patience: patience, restartsAtEnd: true})
 	errs := longer.errorsIn(step)
 	if len(errs) == 0 || errs[len(errs)-1].at-errs[0].at < c.scenario.Settle {
 		return
 	}
-	text := "the controller keeps failing: " + alone(longer).HideSecrets(errs[len(errs)-1].text)
 	lastToBuild := r.lastStep
 	for lastToBuild > 1 && r.deletesIn(lastToBuild) {
 		lastToBuild--
 	}
-	if step != lastToBuild {
-		c.note("after %s, %s", c.scenario.describeStep(step), text)
+	mustSucceed := step == lastToBuild || step == r.lastStep && longer.hasUnfinishedDeletion()
+	comparison := alone(longer)
+	text := comparison.HideSecrets(longer.errorAfterRestart())
+	if text == "" || !mustSucceed {
+		c.note("after %s, the errors go on for a while: %s", c.scenario.describeStep(step), comparison.HideSecrets(errs[len(errs)-1].text))
 		return
 	}
-	c.raise(t, finding{trial: longer, step: step, symptoms: []symptom{{"failing", text}}, comparison: alone(longer)})
+	firstLine, _, _ := strings.Cut(comparison.Canonical(text), "\n")
+	s := symptom{"failing (" + firstLine + ")", "the controller keeps failing: " + text}
+	c.raise(t, finding{trial: longer, step: step, symptoms: []symptom{s}, comparison: comparison})
 }
 
 // patientBaseline returns the baseline that ends with a step, and then waits for patience.

@@ -50,6 +50,8 @@ type trialOptions struct {
 	patience time.Duration
 	// startsLate keeps the controller down until the last step is done. Steps that need it then fail, which is ignored.
 	startsLate bool
+	// restartsAtEnd starts the controller again after the last step, and gives it the time of one more.
+	restartsAtEnd bool
 	// maxChanges ends the run as a hot loop if the controller makes more; 0 means no limit.
 	maxChanges int
 	// variant shifts the clock and the resourceVersions.
@@ -97,6 +99,8 @@ type trial struct {
 	// faultAt is when the fault was injected, if hasFault is set.
 	faultAt  time.Duration
 	hasFault bool
+	// restartedAt is set by restartsAtEnd.
+	restartedAt time.Duration
 	// failure is set if a step, Setup or Outside has failed, and exit if the controller has returned an error.
 	failure, exit error
 	// problems has the panics and the violations of the invariant, each name once.
@@ -149,6 +153,13 @@ func (r *trial) play() {
 		r.startProcess()
 	}
 	for step := 0; step <= r.lastStep && r.playStep(step); step++ {
+	}
+	if r.restartsAtEnd {
+		r.killProcess()
+		time.Sleep(restartDelay)
+		r.restartedAt = time.Since(r.began)
+		r.startProcess()
+		r.wait(r.scenario.Settle)
 	}
 }
 

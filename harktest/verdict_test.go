@@ -14,7 +14,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/randtest"
@@ -130,7 +132,7 @@ func sharing(isMended bool) harktest.Scenario {
 			return nil
 		}
 		password = "hunter" + rand.Text()
-		if err := j.create("login", map[string]string{"password": password}); err != nil {
+		if err := j.create("login", map[string]string{"password": "db://" + password}); err != nil {
 			return err
 		}
 		if isMended {
@@ -138,7 +140,7 @@ func sharing(isMended bool) harktest.Scenario {
 			if err != nil {
 				return err
 			}
-			password = string(stored.Data["password"])
+			password = strings.TrimPrefix(string(stored.Data["password"]), "db://")
 		}
 		return copySize(j)
 	})
@@ -176,13 +178,66 @@ func TestCheck_tellsADefectFromItsMendedTwin(t *testing.T) {
 }
 
 func TestCheck_hidesTheValuesOfSecrets(t *testing.T) {
-	s := sharing(false)
+	const token = "hunter2-123e4567-e89b-12d3-a456-426614174000" // a part of it is masked
+	var tokens map[string]string
+	s := living(func(j job) error {
+		if j.create("login", map[string]string{"token": token}) == nil {
+			tokens[token] = token
+		}
+		return nil
+	})
+	s.Steps = s.Steps[:1]
+	s.Setup = func(*harktest.Server) error { tokens = map[string]string{}; return nil }
+	s.Outside = func() any { return tokens }
 	s.Accept = []string{"*"}
 	report := harktest.Check(t, s)
 	const inBase64 = "aHVudGVy"
 	if text := fmt.Sprint(report); len(report.Alarms) == 0 || strings.Contains(text, "hunter") || strings.Contains(text, inBase64) {
 		t.Errorf("got %s", text)
 	}
+}
+
+func TestCheck_tellsLastingErrorsFromSlowProgress(t *testing.T) {
+	for _, isTerminal := range []bool{false, true} {
+		s := living(func(j job) error {
+			err := errors.Join(copySize(j), errors.New("not ready"))
+			switch {
+			case isTerminal:
+				utilruntime.HandleError(err)
+				return nil
+			case time.Since(j.app.CreationTimestamp.Time) < 100*time.Second:
+				utilruntime.HandleError(err)
+				return err
+			}
+			return nil
+		})
+		s.Steps = s.Steps[:1]
+		s.Accept = []string{"*"}
+		isFailing := func(a harktest.Alarm) bool { return a.Name == "failing (not ready)" }
+		if slices.ContainsFunc(harktest.Check(t, s).Alarms, isFailing) != isTerminal {
+			t.Errorf("want the alarm: %t", isTerminal)
+		}
+	}
+}
+
+func TestCheck_sendsNoEventToADeadProcess(t *testing.T) {
+	s := living(copySize)
+	s.Steps = s.Steps[:1]
+	run := s.Controller
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		w, err := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default").Watch(context.WithoutCancel(ctx), metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		go func() {
+			defer w.Stop()
+			if _, isEvent := (<-w.ResultChan()).Object.(*corev1.ConfigMap); isEvent && ctx.Err() != nil {
+				t.Error("got an event after the crash")
+			}
+		}()
+		return run(ctx, config)
+	}
+	harktest.Check(t, s)
 }
 
 func TestCheck_saysWhatEachStepHasDone(t *testing.T) {

@@ -160,9 +160,13 @@ func (p pair) compareFields(id string, got, want map[string][]string) (found []D
 		case isRandom || slices.ContainsFunc(want[path], hasMask):
 			d.Text, d.Excuse = p.compareMasked(id, path)
 		}
-		if d.Text != "" {
-			found = append(found, d)
+		if d.Text == "" {
+			continue
 		}
+		if id == outsideID { // a token may be a key there
+			d.Path = p.HideSecrets(d.Path)
+		}
+		found = append(found, d)
 	}
 	return found
 }
@@ -217,25 +221,42 @@ func (p pair) compareMasked(id, path string) (text, excuse string) {
 	writer := reference.lastWrite(p.step, id, path).Author
 	_, hasPrevious := run.Checkpoints[p.step-1]
 	isRewritten := hasPrevious && !slices.Equal(want, reference.valuesAt(p.step-1, id, path))
+	isKept := !hasPrevious || slices.Equal(got, run.valuesAt(p.step-1, id, path))
 	switch {
 	case got == nil, writer == service.Cluster:
 		return "", ""
 	case writer == service.User && run.lastWrite(p.step, id, path).Author == service.Controller:
 		return "the controller has replaced the value that a step has set", ""
-	case isRewritten && slices.Equal(got, run.valuesAt(p.step-1, id, path)):
+	case isRewritten && isKept:
 		return "it keeps its old value; without the fault the step changes it", excuseIf(strings.Contains(path, "conditions["), byWording)
-	case !p.isRandom[id+" "+path] || len(strings.Join(want, "")) < minUniqueLength:
-		return "", ""
+	}
+	if other := p.brokenCopy(id, path); other != "" {
+		return "its copy in " + other + " differs; without the fault they agree", ""
+	}
+	if !isRewritten && !isKept {
+		return "it has a new value; without the fault the step leaves it alone", byChoice
+	}
+	return "", ""
+}
+
+// brokenCopy returns a field that contains the random value of another one only in the reference, or "".
+func (p pair) brokenCopy(id, path string) (subject string) {
+	textIn := func(v *view, id, path string) string {
+		return strings.Trim(strings.Join(v.verbatim.valuesAt(p.step, id, path), ","), `"`)
+	}
+	got, want := textIn(p.run, id, path), textIn(p.reference, id, path)
+	if !p.isRandom[id+" "+path] || len(want) < minUniqueLength {
+		return ""
 	}
 	for _, subject := range slices.Sorted(maps.Keys(p.isRandom)) {
 		otherID, otherPath, _ := strings.Cut(subject, " ")
-		other := run.valuesAt(p.step, otherID, otherPath)
-		isCopy := slices.Equal(want, reference.valuesAt(p.step, otherID, otherPath))
-		if isCopy && len(other) == len(got) && !slices.Equal(got, other) {
-			return "it differs from " + subject + "; without the fault they are equal", ""
+		other := textIn(p.run, otherID, otherPath)
+		isCopy := strings.Contains(textIn(p.reference, otherID, otherPath), want)
+		if isCopy && other != "" && !strings.Contains(other, got) {
+			return subject
 		}
 	}
-	return "", ""
+	return ""
 }
 
 // minUniqueLength is the length from which two random values are not equal by chance.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/harktest/internal/service"
@@ -205,7 +206,13 @@ func (c Comparison) HideSecrets(text string) string {
 	for _, change := range slices.Concat(c.run.Changes, c.runs[0].Changes) {
 		if change.Resource == "secrets" && change.New != nil {
 			secret, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(change.New.Object()) // a Secret always converts
-			secrets = append(secrets, secret)
+			masked := map[string]any{}
+			for name, value := range change.New.Object().(*corev1.Secret).Data {
+				if form := c.run.clean(string(value)); len(form) >= minUniqueLength { // more than a mask
+					masked[name] = form
+				}
+			}
+			secrets = append(secrets, secret, map[string]any{"stringData": masked})
 		}
 	}
 	return redact.Text(text, secrets...)
