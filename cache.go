@@ -246,8 +246,9 @@ func Get[T any](ctx context.Context, c *Cache, k Key) (*T, error) {
 	return get(ctx, c, k, decoded.Take[T])
 }
 
-// GetReadOnly is like Get, but makes no copy, so you must not modify the result. All readers share one decoded object
-// for as long as any of them holds it. For a kube.View, GetReadOnly decodes nothing.
+// GetReadOnly is like Get, but makes no copy, so you must not modify the result. All readers share one decoded object.
+// One that is read repeatedly stays decoded, until it has been idle for one to two minutes.
+// For a kube.View, GetReadOnly decodes nothing.
 func GetReadOnly[T any](ctx context.Context, c *Cache, k Key) (*T, error) {
 	return get(ctx, c, k, decoded.Get[T])
 }

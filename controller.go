@@ -36,7 +36,7 @@ type Result = workqueue.Result
 // "parked": it is not retried until another writer changes it or a related object, or until Unpark is called.
 //
 // There is one exception: if each failing reconcile patches something new into an object, such as a timestamp, it is
-// still repeated after a minute or more. See https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
+// still repeated after a minute or more. See https://github.com/gocampus/hark/blob/main/docs/guide/order.md#parked-objects.
 func Permanent(err error) error { return workqueue.Permanent(err) }
 
 // RetryAfter marks an error so that the object is retried after the given pause, and not after QueueOptions.Backoff. If
@@ -72,7 +72,7 @@ type Options[T any] struct {
 	// GVK is needed for types that the client's scheme does not have, such as unstructured.Unstructured.
 	GVK schema.GroupVersionKind
 	// LabelSelector and FieldSelector limit the watched objects, in kubectl's syntax, such as "app=web"; "" selects all.
-	// When an object stops matching, Reconcile is called once more with a nil object.
+	// When an object stops matching, Reconcile is called once more with a nil object, unless there is a Finalizer.
 	LabelSelector string
 	FieldSelector string
 	// Filter reports whether an update triggers a reconcile, like a predicate in controller-runtime: see GenerationChanged.

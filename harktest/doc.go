@@ -6,7 +6,7 @@
 // without a client. [Options].Story simulates nodes and some controllers.
 //
 // A controller needs the server to release its Lease. So wait for the end of its Run in t.Cleanup,
-// as the test in examples/operator does.
+// as the test in [github.com/gocampus/hark/examples/operator] does.
 //
 // [Check] tests a whole controller under crashes, failed writes and stale caches, without
 // assertions. https://github.com/gocampus/hark/blob/main/docs/guide/check.md is its guide.

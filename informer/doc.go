@@ -15,7 +15,7 @@
 // # Events
 //
 // Each handler has its own DeltaFIFO and goroutine, so a slow handler delays no other. A handler gets every change of the
-// store, in order. Several changes are merged into one event only if that is full: see Handler.MaxPending. The
+// store, in order. Several changes are merged into one event only if the DeltaFIFO is full: see Handler.MaxPending. The
 // handler always gets the newest state.
 //
 // An object that was deleted and created again, with another UID, gives a deletion and an addition,

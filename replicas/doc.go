@@ -6,5 +6,5 @@
 // Pass the result of [New] as [github.com/gocampus/hark.ManagerOptions.Replicas].
 //
 // Other work can use the same Leases: see [Elector.Lead].
-// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md has the guarantees and the RBAC permissions.
+// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md has the limits and the RBAC permissions.
 package replicas

@@ -7,7 +7,7 @@
 //
 // The names, labels, types and buckets of these metrics are those of controller-runtime, so existing dashboards and alerts
 // keep working.
-// https://github.com/gocampus/hark/blob/main/docs/start/from-controller-runtime.md lists the few differences. In a registry that has these names already, they get the
+// https://github.com/gocampus/hark/blob/main/docs/start/from-controller-runtime.md lists the few differences. In a registry that has these names already, the metrics get the
 // prefix "hark_":
 //
 //	controller_runtime_reconcile_total{controller,result}   result: success, error, requeue_after, requeue

@@ -93,7 +93,7 @@ func TestHandler_addsTheKey(t *testing.T) {
 	pass(t, "入队验证通过")
 }
 
-// 换成 Hark 的 informer 之后，即使 watch 迟到，缓存里也立刻有自己创建的 Pod。
+// 换成 Hark 的 informer 之后，即使 watch 有延迟，缓存里也立刻有自己创建的 Pod。
 func TestBuildInformer_onHark(t *testing.T) {
 	server := harktest.Start(t)
 	server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
