@@ -95,7 +95,8 @@ func (m *Manager) add(r *untypedController) {
 var ErrUnfinished = controller.ErrUnfinished
 
 // Run runs the controllers that New has made so far, until ctx ends. The workers of a controller start when all of its
-// kinds are listed. If the server does not answer, or a required CRD or RBAC permission is missing, Run logs the reason
+// kinds are listed, except a kind of Reads whose requests keep failing.
+// If the server does not answer, or a required CRD or RBAC permission is missing, Run logs the reason
 // and keeps trying; it does not fail. To start a controller later, or to stop it separately, use Controller.Run.
 //
 // When ctx ends, no further reconcile starts. The running ones may finish within ManagerOptions.DrainTimeout. Then their

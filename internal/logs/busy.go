@@ -61,4 +61,4 @@ func ReportFailure(ctx context.Context, err error) {
 }
 
 // StuckHint says what to do about a reconcile or other work that does not return.
-const StuckHint = "restart the process to free the worker, and pass the context to the call at the top of the stack"
+const StuckHint = "restart the process to free the worker; the stack shows the lock or the call without a context that blocks it"
