@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -185,9 +186,17 @@ func (c *Cache) findKind(t reflect.Type) (found *cachedKind, err error) {
 	case found != nil:
 		return found, nil
 	case !c.only.Empty():
-		return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]().OfKind(…) for %q to Options.Watches", ErrNotWatched, t, c.only)
+		return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]().OfKind(…) for %q to Options.Watches", ErrNotWatched, nameInSource(t), c.only)
 	}
-	return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]() to Options.Watches", ErrNotWatched, t)
+	return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]() to Options.Watches, and grant list and watch by RBAC", ErrNotWatched, nameInSource(t))
+}
+
+// nameInSource returns the name of a type with the usual name of its import, such as corev1.Pod instead of v1.Pod.
+func nameInSource(t reflect.Type) string {
+	if groupVersion, isBuiltIn := strings.CutPrefix(t.PkgPath(), "k8s.io/api/"); isBuiltIn {
+		return strings.ReplaceAll(groupVersion, "/", "") + "." + t.Name()
+	}
+	return t.String()
 }
 
 // findSyncedKind is like findKind, for a kind that can be read.

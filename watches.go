@@ -335,7 +335,7 @@ func OwnsObject(example runtime.Object) Watch {
 // Watches panics if keys is nil. To watch a kind without a mapping function, use Reads.
 func Watches[T any](keys func(ctx context.Context, c *Cache, object *T) ([]Key, error), filters ...func(old, new *T) bool) Watch {
 	if keys == nil {
-		panic(fmt.Sprintf("hark: Watches needs a mapping: use hark.Reads[%s]() for a kind that Reconcile reads", reflect.TypeFor[T]()))
+		panic(fmt.Sprintf("hark: Watches needs a mapping: use hark.Reads[%s]() for a kind that Reconcile reads", nameInSource(reflect.TypeFor[T]())))
 	}
 	w := Watch{goType: reflect.TypeFor[T](), filter: combineFilters(filters...)}
 	w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {

@@ -304,7 +304,7 @@ func TestNew_panicsAtMistakes(t *testing.T) {
 		"Reconcile is missing":            {},
 		"Owns, Reads or Watches":          {Reconcile: nothing, Watches: []hark.Watch{{}}},
 		"with and without a GVK":          {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
-		"add hark.Reads[v1.Pod]() to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
+		"add hark.Reads[corev1.Pod]() to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
 	}
 	manager := rig.New(t).Manager()
 	for want, o := range inputs {
@@ -341,8 +341,8 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 			want string
 		}{
 			{early, "not synced"},
-			{errorOf(hark.Get[corev1.Pod](t.Context(), c, keyA)), "add hark.Reads[v1.Pod]"},
-			{errorOf(hark.List[corev1.Pod](t.Context(), c)), "add hark.Reads[v1.Pod]"},
+			{errorOf(hark.Get[corev1.Pod](t.Context(), c, keyA)), "add hark.Reads[corev1.Pod]"},
+			{errorOf(hark.List[corev1.Pod](t.Context(), c)), "add hark.Reads[corev1.Pod]"},
 			{errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, hark.Key{Namespace: "other", Name: "a"})), "outside"},
 			{errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, hark.Key{Name: "a"})), "no namespace"},
 			{errorOf(hark.List[corev1.ConfigMap](t.Context(), c, hark.InNamespace("other"))), "outside"},

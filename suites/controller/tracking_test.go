@@ -268,7 +268,7 @@ func TestReads_goWithTheTerm(t *testing.T) {
 
 func TestWatches_namesReadsIfTheMappingIsNil(t *testing.T) {
 	defer func() {
-		if text := fmt.Sprint(recover()); !strings.Contains(text, "hark.Reads[v1.Secret]()") {
+		if text := fmt.Sprint(recover()); !strings.Contains(text, "hark.Reads[corev1.Secret]()") {
 			t.Errorf("got %s", text)
 		}
 	}()
