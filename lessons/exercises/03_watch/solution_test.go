@@ -64,7 +64,7 @@ func TestBuildInformer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	informer, err := BuildInformer(kubernetes.NewForConfigOrDie(server.Config()), "default")
+	informer, err := BuildInformer(kubernetes.NewForConfigOrDie(clientgo.WrapConfig(server.Config())), "default")
 	if err != nil || informer == nil {
 		t.Fatalf("BuildInformer 返回 %v, %v。提示：informers.NewSharedInformerFactoryWithOptions(…).Core().V1().Pods().Informer()", informer, err)
 	}
