@@ -301,9 +301,9 @@ func panicsWith(text string) bool { panic(errors.New(text)) }
 // Each message must say what to do.
 func TestNew_panicsAtMistakes(t *testing.T) {
 	inputs := map[string]hark.Options[corev1.ConfigMap]{
-		"Reconcile is missing":            {},
-		"Owns, Reads or Watches":          {Reconcile: nothing, Watches: []hark.Watch{{}}},
-		"with and without a GVK":          {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
+		"Reconcile is missing":                {},
+		"Owns, Reads or Watches":              {Reconcile: nothing, Watches: []hark.Watch{{}}},
+		"with and without a GVK":              {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
 		"add hark.Reads[corev1.Pod]() to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
 	}
 	manager := rig.New(t).Manager()
