@@ -87,7 +87,8 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 	}
 }
 
-// The pauses between requeues of all keys do not apply.
+// The pauses between requeues of all keys do not apply, only the informer's backoff. Whatever the jitter, its second
+// retry comes between 1 s and 3 s after the kind has gone.
 func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
@@ -101,9 +102,9 @@ func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
 			rig.Must(t, w.Create(t.Context(), definition))
 			rig.Settle(2 * time.Second)
 			seen.want(t, "not found")
-			rig.Settle(4 * time.Second) // the end of a shorter watch is a failure, with a backoff
+			rig.Settle(8 * time.Second) // the longest pause before a fourth relist
 			rig.Must(t, w.Delete(t.Context(), definition))
-			rig.Settle(2 * time.Second)
+			rig.Settle(time.Second)
 			seen.want(t, "missing")
 		}
 	})
