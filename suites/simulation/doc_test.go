@@ -8,7 +8,7 @@
 // (scenario_test.go). Each replica (replica_test.go) has its own connection (network_test.go). Further
 // controllers come and go on its informers and its Elector (guest_test.go). In a quarter of the seeds, namespaces
 // or the shards of a divided cache come and go too (scope_test.go). The flag -scoped adds them to each seed.
-// Some seeds begin with a probe, which measures exact times and requests (probe_test.go).
+// Some seeds begin with probes, which measure exact times and requests (probe_test.go).
 // Only adapter_test.go uses the controller's API.
 //
 // The checker (check_test.go) compares what the reconciles have read with what the server has
@@ -54,6 +54,7 @@
 //   - The pace slows down a key that keeps waking itself, but neither its first steps nor another writer's changes.
 //   - A key that fails and patches its object runs at most twice as often as its backoff says. A parked one pauses for a minute.
 //   - A key that fails and changes a child runs again at once.
+//   - A change right after a read runs the reader again.
 //   - A write causes no list of a kind, and ends no watch. Only a lost response costs a small list, which is
 //     repeated after Retry-After. Other keys do not wait for that.
 //   - A stale cache refuses reads, unless AllowStale is set.

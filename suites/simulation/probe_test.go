@@ -11,13 +11,15 @@ import (
 // the history begins: the controller is at rest, reconciles take no time, and one key follows a script.
 
 var (
-	probed    = id{parents, namespaces[0], "n0"}
-	bystander = id{parents, namespaces[0], "other"}
+	probed      = id{parents, namespaces[0], "n0"}
+	bystander   = id{parents, namespaces[0], "other"}
+	probedChild = id{children, probed.namespace, probed.name}
+	probedInput = id{inputs, probed.namespace, probed.name}
 
 	probes = []func(*probe){
 		(*probe).requeue, (*probe).loop, (*probe).flap, (*probe).failAndWrite, (*probe).loseResponse, (*probe).failWatch,
-		(*probe).stepByChild, (*probe).loseResponseOfChild,
 	}
+	childProbes = []func(*probe){(*probe).stepByChild, (*probe).loseResponseOfChild}
 )
 
 // paceRest is the rest of a key after combination.PaceBurst reconciles for its own changes.
@@ -27,22 +29,24 @@ const paceRest = time.Second
 type script struct {
 	runs    int // that are left
 	outcome string
-	// write is the sort by which each of them changes the parent, or with writesChild a child. It may be "".
+	lasts   time.Duration // after its reads
+	// write is the sort by which each of them changes the parent, or with writesChild probedChild. It may be "".
 	write         string
 	writesChild   bool
 	losesResponse bool
+	responseDelay time.Duration
 
 	calls []*reconcile // that have followed the script
 }
 
-// outcomeOf returns the outcome of a reconcile that begins.
-func (s *script) outcomeOf(call *reconcile) string {
+// begin returns the outcome of a reconcile, and how long it lasts.
+func (s *script) begin(call *reconcile) (outcome string, lasts time.Duration) {
 	if call.parent.id != probed || s.runs == 0 {
-		return succeeded
+		return succeeded, 0
 	}
 	s.runs--
 	s.calls = append(s.calls, call)
-	return s.outcome
+	return s.outcome, s.lasts
 }
 
 func (s *script) writesOf(call *reconcile, related []state) []*ownWrite {
@@ -51,9 +55,9 @@ func (s *script) writesOf(call *reconcile, related []state) []*ownWrite {
 	}
 	object := call.parent
 	if s.writesChild {
-		object = related[slices.IndexFunc(related, isManaged)]
+		object = related[slices.IndexFunc(related, func(o state) bool { return o.id == probedChild })]
 	}
-	w := &ownWrite{sort: s.write, from: object, to: object, losesResponse: s.losesResponse}
+	w := &ownWrite{sort: s.write, from: object, to: object, losesResponse: s.losesResponse, responseDelay: s.responseDelay}
 	flip(&w.to)
 	return []*ownWrite{w}
 }
@@ -69,15 +73,31 @@ type probe struct {
 	smallRequests int
 }
 
-// probe runs one of the probes, unless requeues of all keys or moving shards would disturb it.
+// probe runs one probe for each kind that the controller reads, unless requeues of all keys or moving shards would disturb it.
 func (s *scenario) probe() {
 	sharesShards := s.Shards > 1 && s.Replicas > 1
 	mayRequeueAll := s.Resync > 0 || s.FailingMapping && s.Writes
 	if mayRequeueAll || sharesShards || !s.inScope(probed.namespace) {
 		return
 	}
-	for _, i := range []id{probed, bystander} {
-		s.edit(i, func(o *state) { o.excluded = false })
+	if s.Mapping != "" {
+		s.measure((*probe).changeInputAfterRead, probedInput)
+	}
+	if hasSlowFilter := slices.Contains(s.Filters, children) && s.MappingTime > 0; s.Owns && !hasSlowFilter {
+		s.measure(pick(s.random, childProbes...), probedChild)
+	}
+	s.measure(pick(s.random, probes...))
+}
+
+// measure relates some objects to the probed key, waits for rest, and runs a probe.
+func (s *scenario) measure(run func(*probe), related ...id) {
+	s.locked(func() { s.calm = true }) // or a reconcile might delete them
+	for _, i := range append([]id{probed, bystander}, related...) {
+		s.edit(i, func(o *state) {
+			flip(o) // another writer's change resets the pace
+			o.excluded = false
+			o.target = i.name
+		})
 	}
 	s.rest()
 	if s.hasFailed() {
@@ -97,7 +117,7 @@ func (s *scenario) probe() {
 		s.script = &script{}
 		sent = len(s.sent)
 	})
-	pick(s.random, probes...)(p)
+	run(p)
 	s.locked(func() {
 		s.logf("the probe ends")
 		s.script = nil
@@ -281,16 +301,25 @@ func (p *probe) failWatch() {
 	p.expectReconcile(probed, asked, "late end of a wait")
 }
 
-// hasPlainChild reports whether the probed key has created a child, whose events take no time to reach it.
-func (p *probe) hasPlainChild() bool { return p.Writes && p.Owns && p.MappingTime == 0 }
+// changeInputAfterRead demands that a key runs again if an input changes between its read and the end of the reconcile.
+func (p *probe) changeInputAfterRead() {
+	p.smallRequests = -1
+	p.locked(func() { p.script = &script{runs: 1, outcome: succeeded, lasts: time.Second} })
+	p.enqueueAt(p.worker, probed, 0)
+	time.Sleep(p.latency + time.Millisecond)
+	p.edit(probedInput, flip)
+	p.rest()
+}
 
-// stepByChild demands that a key that changes a child and fails runs again at once.
+// stepByChild demands that a key that changes a child and fails runs again at once, also if the event overtakes
+// the response.
 func (p *probe) stepByChild() {
-	if !p.hasPlainChild() || p.MaxTries > 0 {
+	if p.MaxTries > 0 {
 		return
 	}
 	p.smallRequests = -1
-	pauses := pausesOf(p.play(script{runs: p.PaceBurst, outcome: failed, write: mergePatch, writesChild: true}))
+	delay := pick(p.random, 0, time.Millisecond)
+	pauses := pausesOf(p.play(script{runs: p.PaceBurst, outcome: failed, write: mergePatch, writesChild: true, responseDelay: delay}))
 	if len(pauses) > 0 && slices.Max(pauses) > p.latency {
 		p.fail("honest steps are slowed", "the pauses are %v", pauses)
 	}
@@ -298,7 +327,7 @@ func (p *probe) stepByChild() {
 
 // loseResponseOfChild demands that another key can list the children while the result of a write to one is not known.
 func (p *probe) loseResponseOfChild() {
-	if !p.hasPlainChild() || p.OnDemand {
+	if p.OnDemand {
 		return
 	}
 	p.smallRequests = -1

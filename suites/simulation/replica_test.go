@@ -162,7 +162,8 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 func (r *replica) outcomeAfter(readErr error, call *reconcile, drawn string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	mayWait := r.Writes || r.Optional || r.mayBeStale() && !r.AllowStale || r.mayLeaveOutNamespace() || r.mayStartWithoutKind()
+	mayHavePendingWrite := r.Writes || call.script != nil && call.script.writesChild
+	mayWait := mayHavePendingWrite || r.Optional || r.mayBeStale() && !r.AllowStale || r.mayLeaveOutNamespace() || r.mayStartWithoutKind()
 	switch {
 	case r.dead:
 	case isNotSynced(readErr) && isKindMissing(readErr): // both together would be a failure, so it goes on
@@ -201,7 +202,8 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 	r.calls++
 	if r.script != nil {
 		call.script = r.script
-		return r.script.outcomeOf(call), 0, 0
+		outcome, after = r.script.begin(call)
+		return outcome, 0, after
 	}
 	if r.Failures && !r.calm && r.random.oneIn(4) {
 		outcome = pick(r.random, failed, failed, failed, panicked, requeued, requeued, parked, postponed)

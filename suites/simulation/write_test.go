@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -62,6 +63,8 @@ type ownWrite struct {
 	stored state
 	// losesResponse makes the request fail although the server has stored the write.
 	losesResponse bool
+	// responseDelay lets the event of the write overtake its response.
+	responseDelay time.Duration
 }
 
 // written is an object that a process has written. If the response lacked its state, only the lists of the writer must show it.
@@ -186,6 +189,7 @@ func (r *replica) storeWrite(next http.RoundTripper, request *http.Request) (*ht
 	if w == nil || request.Method == http.MethodGet {
 		return next.RoundTrip(request)
 	}
+	defer time.Sleep(w.responseDelay) // without the lock
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.dead || request.Context().Err() != nil {
