@@ -4,6 +4,7 @@ package root
 
 import (
 	"bufio"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -62,7 +63,8 @@ func TestRun_givesTheProgramItsConnection(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	c.do(err)
 	t.Chdir(dir)
-	write(t, "ca", string(c.Config().CAData))
+	ca := "ca-" + rand.Text() // client-go keeps one transport for each path, also from an earlier run
+	write(t, ca, string(c.Config().CAData))
 	token, plugin := filepath.Join(filepath.Dir(c.kubeconfig), "token"), filepath.Join(filepath.Dir(c.kubeconfig), "login")
 	write(t, token, "t")
 	c.do(os.WriteFile(plugin, []byte(`#!/bin/sh
@@ -78,8 +80,8 @@ echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","s
 		"--cluster harktest --user file":                  func(r *rest.Config) bool { return r.BearerTokenFile == token },
 		"--cluster harktest --user plugin":                func(r *rest.Config) bool { return r.ExecProvider.Command == plugin },
 		"--insecure-skip-tls-verify --token t -s " + host: func(r *rest.Config) bool { return r.Insecure && r.BearerToken == "t" },
-		"--certificate-authority ca --tls-server-name localhost -s " + host: func(r *rest.Config) bool {
-			return r.CAFile == filepath.Join(dir, "ca") && r.ServerName == "localhost"
+		"--certificate-authority " + ca + " --tls-server-name localhost -s " + host: func(r *rest.Config) bool {
+			return r.CAFile == filepath.Join(dir, ca) && r.ServerName == "localhost"
 		},
 		"--context harktest --as ann --as-group ops --as-uid 7": func(r *rest.Config) bool {
 			return r.Impersonate.UserName == "ann" && r.Impersonate.UID == "7" && reflect.DeepEqual(r.Impersonate.Groups, []string{"ops"})
