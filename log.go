@@ -57,8 +57,11 @@ const maxLoggedFields = 5
 func logReports(o *controller.Options, log func() *slog.Logger) {
 	o.OnProblem = func(what string, err error) {
 		hint := "fix the function of hark.Watches; if a change affects nothing, return no keys instead of an error"
-		if what == controller.RequestsFail {
+		switch what {
+		case controller.RequestsFail:
 			hint = "check the API server; the request is retried"
+		case controller.WriteMissed:
+			hint = "check the load of the API server, and the permission to list"
 		}
 		log().Warn(what, "error", err, "hint", hint)
 	}

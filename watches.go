@@ -175,6 +175,7 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 	for i, w := range k.watches {
 		for _, shared := range k.informers {
 			source := &controller.Source{Informer: shared.Informer, Selection: shared.Source, Form: &k.kind}
+			source.Expect = shared.ExpectEvent
 			source.IsDispensable = shared != own[i] || w.isDispensable()
 			switch isOwn := shared == own[i]; {
 			case isOwn && w.primary:

@@ -116,11 +116,11 @@ func (i *Informer[T]) checkRunning() error {
 
 // readOf returns the read of a key. A key without a name stands for a list.
 func readOf(k watch.Key) untyped.Read {
-	return untyped.Read{Key: k, Timeout: factory.ReadTimeout, Partial: true}
+	return untyped.Read{Key: k, Timeout: factory.ReadTimeout, AsksServer: true, Partial: true}
 }
 
 // Get returns a copy of one object, which the caller may modify. It blocks only after a write of this process to that
-// object, if the response did not show the new state: for 5 s at most, or until ctx ends.
+// object, if the response did not show the new state: for 10 s at most, or until ctx ends.
 //
 // If the store has no such object, apierrors.IsNotFound reports true for the error, as for client-go's listers. If the
 // informer has a selector, the object may exist and not match, so the error then also wraps ErrOutsideSelection. For a

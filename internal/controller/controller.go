@@ -109,6 +109,9 @@ type Controller struct {
 	waits    waits
 	// expected has the events that the next reconcile of each key must see: see forms.go.
 	expected map[Key]map[formObject]informer.PendingWrite
+	// refusedSince has the keys whose last reconcile had a read refused by a
+	// pending write, and the end of the first such reconcile in a row.
+	refusedSince map[Key]time.Time
 	// requestsFailReported is when RequestsFail was last reported, or zero.
 	requestsFailReported time.Time
 	// termChanged is when each element of terms was last set or cleared.
@@ -124,12 +127,13 @@ type Controller struct {
 // New returns a controller. It does nothing before Run.
 func New(o Options) *Controller {
 	c := &Controller{
-		options:  o,
-		synced:   make(chan struct{}),
-		newTerms: make(chan struct{}, 1),
-		parts:    partTable{changes: informer.NewChanges(), flushes: make(chan chan struct{})},
-		running:  map[Key]*Reconcile{},
-		expected: map[Key]map[formObject]informer.PendingWrite{},
+		options:      o,
+		synced:       make(chan struct{}),
+		newTerms:     make(chan struct{}, 1),
+		parts:        partTable{changes: informer.NewChanges(), flushes: make(chan chan struct{})},
+		running:      map[Key]*Reconcile{},
+		expected:     map[Key]map[formObject]informer.PendingWrite{},
+		refusedSince: map[Key]time.Time{},
 	}
 	c.observers.init()
 	c.requeueAll.init()

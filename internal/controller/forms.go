@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
@@ -12,17 +14,20 @@ import (
 
 // formObject is an object in the informer of one form.
 type formObject struct {
-	informer *informer.Informer
-	key      watch.Key
+	source *Source
+	key    watch.Key
 }
 
-// otherFormsOf returns the sources that have the kind of s in another form.
+// otherFormsOf returns one source for each informer that has the kind of s in
+// another form.
 func (c *Controller) otherFormsOf(s *Source) []*Source {
 	var others []*Source
 	for _, other := range c.allSources() {
 		isSameKind := other.Selection.Kind().GVK.GroupKind() == s.Selection.Kind().GVK.GroupKind()
 		isOtherForm := other.Form != nil && other.Form != s.Form
-		if isSameKind && isOtherForm && other.Informer != s.Informer {
+		hasItsInformer := func(known *Source) bool { return known.Informer == other.Informer }
+		isNew := !hasItsInformer(s) && !slices.ContainsFunc(others, hasItsInformer)
+		if isSameKind && isOtherForm && isNew {
 			others = append(others, other)
 		}
 	}
@@ -48,7 +53,7 @@ func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key
 			if c.expected[k] == nil {
 				c.expected[k] = map[formObject]informer.PendingWrite{}
 			}
-			c.expected[k][formObject{other.Informer, write.Key}] = write
+			c.expected[k][formObject{other, write.Key}] = write
 		}
 		c.mu.Unlock()
 	}
@@ -81,6 +86,6 @@ func (c *Controller) awaitOtherForms(r *Reconcile) {
 	c.mu.Unlock()
 	for object, write := range expected {
 		write.Writer = r.ID
-		object.informer.AddPendingWrite(write)
+		object.source.Expect(write)
 	}
 }

@@ -35,6 +35,8 @@ type Reconcile struct {
 
 	// awaited has the channels of the reads that had no answer. Controller.mu guards it.
 	awaited []<-chan struct{}
+	// wasRefused is set if a pending write has refused a read. Controller.mu guards it.
+	wasRefused bool
 
 	source *Source // that has or would have the object
 	// unpin lets the namespace of the key leave the stores. endReconcile calls it.
@@ -56,6 +58,11 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	if r == nil {
 		return workqueue.Result{}, outcome.ErrSkipped
 	}
+
+	ctx = c.markRepetition(ctx, r)
+	c.awaitOtherForms(r)
+	r.readObject(ctx)
+
 	c.followLoop(r)
 	ctx = c.observers.started(ctx, r) // before the gate: a blocked observer must not keep the Lease
 	g := t.enter(r)
@@ -125,19 +132,26 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 	c.running[k] = r
 	c.waits.forget(k)
 	c.mu.Unlock()
+	return r, t
+}
 
-	c.awaitOtherForms(r)
+// readObject sets the object of a reconcile. It blocks only in a repetition.
+func (r *Reconcile) readObject(ctx context.Context) {
 	if s := r.source; s != nil {
 		r.Kind = new(s.Selection.Kind())
-		if err := s.Informer.Check(informer.Read{Key: k.Key, Reader: r.ID}); isNotYet(err) {
+		end, err := s.Informer.BeginRead(ctx, informer.Read{Key: r.Key.Key, Reader: r.ID})
+		switch {
+		case err == nil:
+			defer end()
+		case isNotYet(err):
 			r.NotYet = fmt.Errorf("%s: %w", r.Kind, err)
 		}
-		r.Object, _ = s.Informer.Store().Get(k.Key)
+		r.Object, _ = s.Informer.Store().Get(r.Key.Key)
 	}
+
 	if r.Object == nil {
 		r.Absence = observe.NotFound
 	}
-	return r, t
 }
 
 // ResetTries makes a running reconcile the first try of its key. A layer calls it when other work begins.
@@ -169,6 +183,7 @@ func (c *Controller) keysWithState() []Key {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	keys = slices.AppendSeq(keys, maps.Keys(c.expected))
+	keys = slices.AppendSeq(keys, maps.Keys(c.refusedSince))
 	return slices.AppendSeq(keys, maps.Keys(c.waits.byKey))
 }
 
@@ -186,6 +201,7 @@ func (c *Controller) forgetLocked(k Key) {
 	c.unfinishedAbsent.Delete(k)
 	c.dropped.Delete(k)
 	delete(c.expected, k)
+	delete(c.refusedSince, k)
 	c.queue.Remove(k)
 	c.observers.forget(k)
 	c.waits.forget(k)
@@ -204,6 +220,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		if isUnfinishedAbsent {
 			c.unfinishedAbsent.Set(k, struct{}{})
 		}
+		c.recordRefusal(r, isFinished)
 		delete(c.running, k)
 	}
 	c.mu.Unlock()
@@ -255,6 +272,7 @@ func (c *Controller) limitParkedAbsent(k Key) {
 		c.observers.forget(oldest)
 		c.mu.Lock()
 		c.unfinishedAbsent.Delete(oldest)
+		delete(c.refusedSince, oldest)
 		c.mu.Unlock()
 	}
 }

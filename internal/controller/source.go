@@ -35,6 +35,8 @@ type Source struct {
 	// Form is equal for the sources of a kind that Reconcile reads as one cache: see forms.go. It is nil for a source
 	// that Reconcile does not read.
 	Form any
+	// Expect is factory.Shared.ExpectEvent. A source with a Form needs it.
+	Expect func(informer.PendingWrite)
 	// Read is a note for observers: see observe.Cause.
 	Read bool
 

@@ -3,11 +3,15 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"sync"
+	"time"
 
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -17,6 +21,11 @@ import (
 // A cache may answer a read with "not yet": see watch.NotYetError. A reconcile that returns nothing but that has the outcome
 // Waiting, which is no failure. Its key is queued when the cache can answer. So is the key of a reconcile that has gone
 // on without the answer, or has also failed.
+//
+// A pending write differs from the other reasons, because the repetition of a
+// reconcile may meet a new one, often its own. So that this cannot go on for ever,
+// a repetition asks the server, and informer.WaitLimit counts from the first
+// refusal of the key and not from each write.
 
 // waits has the keys to queue when the channel of a NotYetError is closed. Controller.mu guards it.
 type waits struct {
@@ -43,6 +52,62 @@ func (r *Reconcile) NoteRead(err error) {
 	if !slices.Contains(r.awaited, notYet.Done) {
 		r.awaited = append(r.awaited, notYet.Done)
 	}
+	if notYet.Reason == watch.PendingWrite {
+		r.wasRefused = true
+	}
+}
+
+// recordRefusal updates refusedSince after a reconcile. The error of the
+// reconcile does not matter, because the user's code may hide that of the read.
+// The caller holds mu.
+func (c *Controller) recordRefusal(r *Reconcile, isFinished bool) {
+	runsAgain := !isFinished || r.Object != nil || r.Last != nil
+	switch {
+	case !r.wasRefused, !runsAgain:
+		delete(c.refusedSince, r.Key)
+	case c.refusedSince[r.Key].IsZero():
+		c.refusedSince[r.Key] = time.Now()
+	}
+}
+
+// WriteMissed is the first argument of Options.OnProblem if a reconcile stops
+// waiting for pending writes.
+const WriteMissed = "a reconcile has waited too long and goes on, so its reads may miss a write"
+
+// markRepetition returns the context for the reads of a reconcile. See
+// informer.WithRepetition.
+func (c *Controller) markRepetition(ctx context.Context, r *Reconcile) context.Context {
+	c.mu.Lock()
+	since, isRepetition := c.refusedSince[r.Key]
+	c.mu.Unlock()
+	if !isRepetition {
+		return ctx
+	}
+
+	var report sync.Once
+	o := workqueue.AddOptions{Lane: r.Lane}
+	return informer.WithRepetition(ctx, func(missing []*informer.PendingWrite) bool {
+		// A goroutine may keep the context after the reconcile has ended.
+		if time.Since(since) < informer.WaitLimit || !c.IsRunning(r.Key) {
+			return false
+		}
+
+		report.Do(func() {
+			const format = "%s: neither the watch nor a list has confirmed the write to %s"
+			c.options.OnProblem(WriteMissed, fmt.Errorf(format, r.Key, missing[0].Key))
+		})
+
+		// The event of another form does not come again, so its change would be
+		// lost without a further reconcile.
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, write := range missing {
+			if write.IsEvent {
+				c.addWait(r.Key, write.Done(), o)
+			}
+		}
+		return true
+	})
 }
 
 // waitingError marks the error of a reconcile as one that is no failure.

@@ -63,8 +63,8 @@ func (c *confirmations) start(write *informer.PendingWrite, id listID, forWatch 
 	if ctx == nil {
 		return
 	}
-	if write.Version == 0 {
-		c.running.Go(func() { expire(ctx, write) })
+	if write.Version == 0 && !write.IsEvent {
+		c.running.Go(func() { c.expire(ctx, write) })
 	}
 	c.running.Go(func() {
 		write.AwaitWatch(ctx, forWatch)
@@ -184,23 +184,44 @@ func (c *confirmations) close() {
 	c.ctx = nil
 }
 
-// confirmationLimit is how long a write stays pending while its list does not succeed. A watch that works is trusted to be
-// no later than that, as it is for all other changes.
-const confirmationLimit = 40 * time.Second
-
-// expire ends a pending write after confirmationLimit, unless the watch fails. Without a version the write may never have
-// been stored, so no event may come.
-func expire(ctx context.Context, write *informer.PendingWrite) {
+// expire ends a pending write after informer.WaitLimit, unless the watch fails.
+// Without a version the write may never have been stored, so no event may come.
+func (c *confirmations) expire(ctx context.Context, write *informer.PendingWrite) {
 	for {
 		select {
 		case <-write.Done():
 			return
 		case <-ctx.Done():
 			return
-		case <-time.After(confirmationLimit):
+		case <-time.After(informer.WaitLimit):
 		}
 		if !write.IsWatchFailing() {
-			write.Settle()
+			c.giveUp(write)
 		}
 	}
+}
+
+// giveUp ends a pending write whose result is still unknown, and logs that.
+func (c *confirmations) giveUp(write *informer.PendingWrite) {
+	if chans.IsClosed(write.Done()) {
+		return
+	}
+
+	write.Settle()
+	c.log.Warn("the result of a write is still unknown; reads go on, and miss it if the watch is late",
+		"key", write.Key, "hint", "check the load of the API server, and the permission to list")
+}
+
+// ExpectEvent makes readers wait until the informer shows an event that the
+// informer of another form has delivered. It sends a list only if a reader asks.
+func (s *Shared) ExpectEvent(event informer.PendingWrite) {
+	event.IsEvent = true
+	p := s.Informer.AddPendingWrite(event)
+	if p == nil || !s.selectionCovers(p.Key) {
+		return
+	}
+
+	s.confirmations.start(p, listID{key: p.Key}, unlessFailing, func(ctx context.Context) error {
+		return s.Source.ReadThrough(ctx, s.Informer, p.Key)
+	})
 }

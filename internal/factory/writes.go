@@ -17,7 +17,8 @@ import (
 // write it takes the first of three ways that works:
 //
 //   - The response shows the new state. The store gets it at once.
-//   - The watch is certain to bring it. Its readers wait for that, or for a small list if the watch fails.
+//   - The watch is certain to bring it. Its readers wait for that, or for a small list if the watch fails
+//     or a reader asks for it.
 //   - Only the server knows it. Its readers wait for a small list (see confirm.go), or until the watch shows it.
 type subscriber struct{ *Shared }
 
@@ -184,7 +185,7 @@ func (s subscriber) addPending(w *writes.Write, pending informer.PendingWrite, f
 		})
 	case w.Effect == writes.Lost: // only a list of the namespace could tell, and a server that fails must not get that
 		p.Delay()
-		time.AfterFunc(watchGrace, p.Settle)
+		time.AfterFunc(watchGrace, func() { s.confirmations.giveUp(p) })
 	default:
 		s.confirmations.start(p, listID{key: k, collection: w}, forWatch, func(ctx context.Context) error {
 			var deleted []watch.Key

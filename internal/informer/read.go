@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
@@ -16,8 +17,8 @@ import (
 //	stale          its requests have been failing, or it must catch up with the server: see stale.go
 //	pending write  the Store lacks the result of a write: see writes_pending.go
 //
-// The first two return at once. For a pending write the read first blocks, up to Read.Timeout: 200 ms in a reconcile,
-// and 5 s in its repetition and for other readers.
+// The first two return at once. For a pending write the read first blocks: see
+// PendingWrite.await.
 
 // Read is a read of the Store.
 type Read struct {
@@ -29,10 +30,26 @@ type Read struct {
 	// Timeout limits how long the read blocks for a pending write. The time starts at the write, so all its readers
 	// share one deadline.
 	Timeout time.Duration
+	// AsksServer lets the read ask for the result of a pending write when Timeout
+	// has ended, and block for the answer. It is for readers that nobody repeats.
+	AsksServer bool
 	// AsIs accepts a Store that is stale, or lacks a write. It is for handlers, which get an event for all that is missing.
 	AsIs bool
 	// Partial lets a list of all namespaces go without those that are not listed yet.
 	Partial bool
+}
+
+// repetitionKey is the context key of WithRepetition.
+var repetitionKey = new(byte)
+
+// WithRepetition returns the context for work that is repeated because a
+// pending write has refused its read. Each repetition may meet a new write, so
+// waiting for the watch again might never end. Its reads ask the server instead.
+//
+// If that brings no answer, a read calls goOnWithout with the writes that the
+// Store lacks. It is refused unless that returns true.
+func WithRepetition(ctx context.Context, goOnWithout func([]*PendingWrite) bool) context.Context {
+	return context.WithValue(ctx, repetitionKey, goOnWithout)
 }
 
 // These errors say that waiting will not bring an answer. Package informer documents them.
@@ -81,10 +98,34 @@ func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite
 	if r.AsIs {
 		return nil
 	}
-	for _, p := range i.pendingWrites() {
-		if p.concerns(r) && !p.watcher.isAllowedToBeStale() && !p.await(ctx, r) {
+
+	// Writes that begin during the read do not concern it, so a busy writer
+	// cannot keep it waiting. The newest goes first, because a late watch ends the
+	// older ones one by one, and each would begin a new timeout.
+	var awaited []*PendingWrite
+	for _, p := range slices.Backward(i.pendingWrites()) {
+		if p.concerns(r) && !p.watcher.isAllowedToBeStale() {
+			awaited = append(awaited, p)
+		}
+	}
+	if len(awaited) == 0 {
+		return nil
+	}
+
+	goOnWithout, isRepetition := ctx.Value(repetitionKey).(func([]*PendingWrite) bool)
+	for _, p := range awaited {
+		if p.await(ctx, r, isRepetition) {
+			continue
+		}
+		if !isRepetition {
 			return p
 		}
+
+		missing := slices.DeleteFunc(awaited, (*PendingWrite).hasEnded)
+		if len(missing) > 0 && !goOnWithout(missing) {
+			return missing[0]
+		}
+		break
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package informer
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
@@ -22,6 +23,9 @@ type PendingWrite struct {
 	IsShownBy func(*watch.Object) bool
 	// IsAmbiguous says that IsShownBy may also be true for an older state. It then counts only after Delay.
 	IsAmbiguous bool
+	// IsEvent says that the process knows of the write from an event of another
+	// informer, and not from a response.
+	IsEvent bool
 
 	// AddPendingWrite sets these fields.
 	watcher *watcher
@@ -29,7 +33,18 @@ type PendingWrite struct {
 	list    uint64        // the number of the first consistent list that has the result: see watcher.listsBegun
 	done    chan struct{} // closed when the write has left Informer.pending
 	delayed chan struct{} // closed by Delay
+	asked   chan struct{} // closed by ask
+	// ask ends AwaitWatch. It returns the time of its first call.
+	ask func() time.Time
 }
+
+// WaitLimit is how long readers wait for writes that the server does not
+// confirm. A watch that works is trusted to be no later than that, as it is for
+// all other changes.
+const WaitLimit = 40 * time.Second
+
+// answerTimeout is how long a read blocks after it has asked the server.
+const answerTimeout = 5 * time.Second
 
 // maxPendingWrites bounds Informer.pending. Beyond it the informer lists again.
 const maxPendingWrites = 4096
@@ -43,6 +58,11 @@ func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 	p.since = time.Now()
 	p.done = make(chan struct{})
 	p.delayed = make(chan struct{})
+	p.asked = make(chan struct{})
+	p.ask = sync.OnceValue(func() time.Time {
+		close(p.asked)
+		return time.Now()
+	})
 
 	i.waitMu.Lock()
 	all := append(slices.Clip(i.pendingWrites()), p)
@@ -113,24 +133,64 @@ func (p *PendingWrite) isOver() bool {
 	return hasReached || isAsNew
 }
 
-// await blocks a read until the write has ended, and reports false if its Timeout ends first. Other keys wait for the
-// worker of a reconcile. So that does not block after Delay, or for a watch that is late with an earlier write.
-func (p *PendingWrite) await(ctx context.Context, r Read) bool {
-	since := p.since
-	var delayed <-chan struct{}
-	if r.Reader != nil {
-		since = p.oldestOfSameWatch().since
-		delayed = p.delayed
+func (p *PendingWrite) hasEnded() bool { return chans.IsClosed(p.done) || p.isOver() }
+
+// await blocks a read for a limited time, and returns true if the write has ended.
+//
+// Other keys wait for the worker of a reconcile. So that does not block for a
+// list that has failed, or for a watch that is late with an earlier write.
+func (p *PendingWrite) await(ctx context.Context, r Read, isRepetition bool) bool {
+	switch {
+	case p.hasEnded():
+		return true
+
+	case isRepetition:
+		if p.askServer(ctx) {
+			return true
+		}
+		// Only a write with a version is certain to have been stored, so that
+		// the watch may still bring it.
+		deadline := p.oldestOfSameWatch().since.Add(answerTimeout)
+		return p.Version != 0 && p.block(ctx, deadline, nil)
+
+	case r.Reader != nil:
+		return p.block(ctx, p.oldestOfSameWatch().since.Add(r.Timeout), p.delayed)
+
+	default:
+		if p.block(ctx, p.since.Add(r.Timeout), nil) {
+			return true
+		}
+		return r.AsksServer && p.askServer(ctx)
 	}
-	if !p.isOver() {
-		select {
-		case <-p.done:
-		case <-delayed:
-		case <-time.After(time.Until(since.Add(r.Timeout))):
-		case <-ctx.Done():
+}
+
+// askServer has the result of the write listed now, and blocks for the answer.
+// It returns true if the write has ended.
+func (p *PendingWrite) askServer(ctx context.Context) bool {
+	since := p.ask()
+
+	// The unanswered lists of a namespace share one deadline. Otherwise a server
+	// that hangs would cost the whole timeout for each key.
+	for _, other := range p.watcher.informer.pendingWrites() {
+		isUnanswered := chans.IsClosed(other.asked) && !chans.IsClosed(other.delayed)
+		if isUnanswered && other.Key.Namespace == p.Key.Namespace {
+			since = other.ask()
+			break
 		}
 	}
-	return chans.IsClosed(p.done) || p.isOver()
+	return p.block(ctx, since.Add(answerTimeout), p.delayed)
+}
+
+// block returns true when the write has ended, or false at the deadline or when
+// giveUp is closed.
+func (p *PendingWrite) block(ctx context.Context, deadline time.Time, giveUp <-chan struct{}) bool {
+	select {
+	case <-p.done:
+	case <-giveUp:
+	case <-time.After(time.Until(deadline)):
+	case <-ctx.Done():
+	}
+	return p.hasEnded()
 }
 
 // oldestOfSameWatch returns the oldest write that waits for a version from the same watch as p, or else p.
@@ -146,19 +206,21 @@ func (p *PendingWrite) oldestOfSameWatch() *PendingWrite {
 	return p
 }
 
-// AwaitWatch gives the watch some time to deliver the result. It returns earlier when the write or ctx has ended, or the
-// watch fails.
+// AwaitWatch gives the watch some time to deliver the result. It returns
+// earlier when the write or ctx has ended, a reader asks for the server's answer,
+// or the watch fails. The last does not apply to events, which are too many.
 func (p *PendingWrite) AwaitWatch(ctx context.Context, limit time.Duration) {
 	timeout := time.After(limit)
 	for {
 		changed := p.watcher.informer.nextChange()
-		if p.IsWatchFailing() {
+		if !p.IsEvent && p.IsWatchFailing() {
 			return
 		}
 		select {
 		case <-changed:
 			continue
 		case <-p.done:
+		case <-p.asked:
 		case <-timeout:
 		case <-ctx.Done():
 		}

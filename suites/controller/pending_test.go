@@ -187,9 +187,7 @@ func TestPendingWrite_waitsForTheWatchWithoutARequest(t *testing.T) {
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 		rig.Must(t, updateScale(t.Context(), api, d, 7))
 		rig.Must(t, c.Enqueue(keyA, 0))
-		if _, err := hark.Get[appsv1.Deployment](t.Context(), c.Cache(), keyA); !errors.Is(err, hark.ErrNotSynced) {
-			t.Errorf("Get returned %v; want ErrNotSynced", err)
-		}
+		rig.Settle(5 * time.Second)
 		seen.want(t, "")
 		rig.Settle(time.Minute)
 		seen.dropRepeats()

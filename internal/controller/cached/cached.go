@@ -40,7 +40,7 @@ type Reader struct {
 
 // The readers outside of a reconcile. A mapping must not hold up the events.
 var (
-	Program = Reader{Read: informer.Read{Timeout: factory.ReadTimeout, Partial: true}}
+	Program = Reader{Read: informer.Read{Timeout: factory.ReadTimeout, AsksServer: true, Partial: true}}
 	Mapping = Reader{Read: informer.Read{AsIs: true, Partial: true}}
 )
 
@@ -54,11 +54,7 @@ const reconcileTimeout = 200 * time.Millisecond
 
 // ReaderFor returns the Reader of a reconcile.
 func ReaderFor(r *controller.Reconcile, run reads.Run) Reader {
-	reader := Reader{Read: informer.Read{Reader: r.ID, Timeout: reconcileTimeout}, Run: run}
-	if r.Waits > 0 { // otherwise a reconcile that reads each of its writes back might never get past the read
-		reader.Read.Timeout = factory.ReadTimeout
-	}
-	return reader
+	return Reader{Read: informer.Read{Reader: r.ID, Timeout: reconcileTimeout}, Run: run}
 }
 
 // Namespaced reports whether the kind is namespaced. It asks an informer, because for an optional kind the field Kind

@@ -151,7 +151,10 @@ func (k *Kind) Source(i *factory.Shared, passes func(*kube.Kind, informer.Event)
 		}
 		return keys, err
 	}
-	return &controller.Source{Informer: i.Informer, Selection: i.Source, Map: mapReaders, Read: true, IsDispensable: true, Form: k.options.Kind}
+	return &controller.Source{
+		Informer: i.Informer, Selection: i.Source, Map: mapReaders, Read: true, IsDispensable: true,
+		Form: k.options.Kind, Expect: i.ExpectEvent,
+	}
 }
 
 // Readers returns the keys that depend on the object of an event, sorted. After the error of an index they
