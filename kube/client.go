@@ -81,8 +81,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		return nil, fmt.Errorf("kube: server address %q: %w", config.Host, err)
 	}
 	prefix := strings.TrimRight(base.Path, "/")
-	hub := writes.NewHub(base.Host, prefix)
-	config.Wrap(hub.Wrap)
+	hub := writes.Install(config)
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, fmt.Errorf("kube: connection to %s: %w", base.Host, err)

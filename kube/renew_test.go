@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+
+	"github.com/gocampus/hark/internal/informer/writes"
 )
 
 // guarded serves an empty list over TLS for requests with the current token.
@@ -83,5 +86,41 @@ func TestLoadConfig_followsRenewedCredentials(t *testing.T) {
 	before := server.requests.Load()
 	if err := list(t, client); err != nil || server.requests.Load() != before+1 {
 		t.Errorf("the next list: %v after %d requests; want 1", err, server.requests.Load()-before)
+	}
+}
+
+func TestLoadConfig_observesRequestsAfterTheCertificatesHaveChanged(t *testing.T) {
+	isolate(t)
+	server := guard(t, "second")
+	path := filepath.Join(t.TempDir(), "config")
+	server.kubeconfig(t, path, "first")
+	config, _, err := LoadConfig(ConfigOptions{Kubeconfig: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	client := connect(t, config, Options{})
+
+	// This kubeconfig names another file of certificates, so it needs new connections.
+	server.kubeconfig(t, path+".new", "second")
+	if err := os.Rename(path+".new", path); err != nil {
+		t.Fatal(err)
+	}
+	if err := list(t, client); err != nil {
+		t.Fatal(err)
+	}
+
+	isObserved := false
+	ctx := writes.FindHub(t.Context(), func(*writes.Hub, writes.Collection) { isObserved = true })
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL+"/api/v1/pods", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := client.HTTP().Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if !isObserved {
+		t.Error("the request has bypassed the hub")
 	}
 }

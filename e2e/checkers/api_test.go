@@ -111,7 +111,7 @@ func keyOf(object metav1.Object) hark.Key {
 // connect returns a client for Hark, whose requests pass a new network.
 func (c *checker) connect(config *rest.Config) (*kube.Client, *network) {
 	n := newNetwork(c.random("requests"), c.amounts.increment)
-	config.Wrap(flaky.Intercept(n.intercept))
+	flaky.Install(config, flaky.Intercept(n.intercept))
 	client, err := kube.New(config, kube.Options{})
 	c.must(err)
 	return client, n

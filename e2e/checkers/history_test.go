@@ -79,7 +79,7 @@ func newHistoryChecker(t *testing.T) *historyChecker {
 	h.history = h.recordHistory(historyResources)
 
 	config := h.config()
-	config.Wrap(flaky.Intercept(recordResponses))
+	flaky.Install(config, flaky.Intercept(recordResponses))
 	h.otherWriter = newAPI(config)
 	client, network := h.connect(config)
 	h.network = network

@@ -121,7 +121,7 @@ func (r *replica) connect(n *network) (*kube.Client, error) {
 	}
 	config.QPS = -1
 	config.Impersonate.UserName = replicaUser
-	config.Wrap(flaky.Intercept(n.intercept))
+	flaky.Install(config, flaky.Intercept(n.intercept))
 	return kube.New(config, kube.Options{})
 }
 

@@ -92,7 +92,7 @@ func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 			server.Inject(harktest.Fault{Verb: "watch", EventDelay: watchDelay})
 		}
 		config := server.Config()
-		config.Wrap(flaky.Intercept(w.network.intercept))
+		flaky.Install(config, flaky.Intercept(w.network.intercept))
 		if c.rateLimit {
 			config.QPS = rest.DefaultQPS
 			config.Burst = rest.DefaultBurst

@@ -4,8 +4,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/url"
-	"strings"
 
 	"k8s.io/client-go/rest"
 
@@ -17,14 +15,8 @@ import (
 // informers. The hub lies below the configuration's own wrappers, so it sees where a request really goes. The responses
 // are lent above them, as the client would get them.
 func WrapConfig(config *rest.Config) (*rest.Config, *writes.Hub) {
-	server, _, err := rest.DefaultServerUrlFor(config)
-	if err != nil { // the constructor of each client returns it
-		server = new(url.URL)
-	}
-	hub := writes.NewHub(server.Host, strings.TrimRight(server.Path, "/"))
 	wrapped := rest.CopyConfig(config)
-	wrapped.WrapTransport = hub.Wrap
-	wrapped.Wrap(config.WrapTransport)
+	hub := writes.Install(wrapped)
 	wrapped.Wrap(LendBodies)
 	return wrapped, hub
 }

@@ -67,7 +67,7 @@ func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
 }
 
 func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandled bool) {
-	if w.MayBeRemoved() {
+	if w.MayBeRemoved() || s.contradictsDeletion(w) {
 		return false
 	}
 	selected, certain := s.Source.SelectsResponse(w, w.Object)
@@ -82,6 +82,19 @@ func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandle
 		s.Informer.Assume(s.Source.ApplyView(w.Object))
 	}
 	return true
+}
+
+// contradictsDeletion reports whether the store has a deleted object as living,
+// at the version of the response or a later one. The server answers the loser of
+// two concurrent deletions with the version from before both.
+func (s subscriber) contradictsDeletion(w *writes.Write) bool {
+	if !w.Deletes() || w.Version == 0 {
+		return false
+	}
+
+	current := s.Current(w.Key)
+	isLiving := current != nil && current.UID() == w.UID && !current.Deleting()
+	return isLiving && (*wire.Object)(current).Version().Number() >= w.Version
 }
 
 // The times that a watch gets to deliver the result of a write, before a list asks for it.

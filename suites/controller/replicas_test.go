@@ -61,7 +61,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		network := flaky.New(flaky.Options{Seed: rng.Uint64(), Delay: time.Duration(rng.IntN(300)+1) * time.Millisecond, Loss: 0.1})
 		t.Cleanup(network.Wait)
 		config := w.Config()
-		config.WrapTransport = network.Wrap
+		flaky.Install(config, network.Wrap)
 		client := rig.Connect(t, config)
 		elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet})
 		rig.Must(t, err)

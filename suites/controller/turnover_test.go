@@ -59,7 +59,7 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 		rig.Must(t, server.Create(t.Context(), rig.ConfigMap("a")))
 		var watches, calls atomic.Int32
 		config := server.Config()
-		config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		flaky.Install(config, flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 			if r.URL.Query().Has("watch") {
 				watches.Add(1)
 				context.AfterFunc(r.Context(), func() { watches.Add(-1) })

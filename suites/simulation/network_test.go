@@ -98,9 +98,9 @@ func (l *link) freeze(kind string, length time.Duration) {
 }
 
 func (l *link) connect(config *rest.Config) {
-	config.Wrap(flaky.Intercept(l.delayReads))
-	config.Wrap(l.network.Wrap)
-	config.Wrap(flaky.Intercept(l.admit))
+	flaky.Install(config, flaky.Intercept(l.delayReads))
+	flaky.Install(config, l.network.Wrap)
+	flaky.Install(config, flaky.Intercept(l.admit))
 }
 
 func (l *link) admit(next http.RoundTripper, r *http.Request) (*http.Response, error) {

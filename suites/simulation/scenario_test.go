@@ -299,10 +299,10 @@ func (s *scenario) startReplica(l *link) *replica {
 	r := &replica{history: s.history, name: fmt.Sprint("r", len(s.all)+1), link: l,
 		started: s.now(), cancel: cancel, done: make(chan struct{}), written: map[written]int{}, random: newRandom(s.random.Uint64(), 1)}
 	config := s.server.Config()
-	config.Wrap(flaky.Intercept(r.storeWrite))
-	config.Wrap(flaky.Intercept(s.gate.admit))
+	flaky.Install(config, flaky.Intercept(r.storeWrite))
+	flaky.Install(config, flaky.Intercept(s.gate.admit))
 	l.connect(config)
-	config.Wrap(flaky.Intercept(r.countRequest))
+	flaky.Install(config, flaky.Intercept(r.countRequest))
 	var err error
 	r.controller, err = newController(r, config)
 	if err != nil {

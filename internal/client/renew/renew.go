@@ -11,6 +11,8 @@ import (
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/internal/informer/writes"
 )
 
 // pause is the least time between two calls of load.
@@ -112,7 +114,13 @@ func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper
 	if config.ExecProvider == nil && reflect.DeepEqual(config.TLSClientConfig, t.login.config.TLSClientConfig) {
 		return rest.HTTPWrappersForConfig(config, t.base)
 	}
-	return rest.TransportFor(config)
+
+	fresh, err := rest.TransportFor(config)
+	if err != nil {
+		return nil, err
+	}
+	// The new connections bypass base, which tells the caches of the writes.
+	return writes.WrapLike(t.base, fresh), nil
 }
 
 func sameCredentials(a, b *rest.Config) bool {

@@ -11,6 +11,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
@@ -85,6 +86,30 @@ func (h *Hub) parseURL(sent *http.Request) *Request {
 	}
 	return r
 }
+
+// logOtherAddress logs the first request to a Kubernetes API that is not at the
+// hub's address. Nothing tells whether that is the same cluster, so the hub must
+// ignore such requests.
+func (h *Hub) logOtherAddress(sent *http.Request) {
+	path, isBelowPrefix := strings.CutPrefix(sent.URL.Path, h.prefix+"/")
+	root, _, _ := strings.Cut(path, "/")
+	isAtOwnAddress := sent.URL.Host == h.host && isBelowPrefix && slices.Contains(apiRoots, root)
+	isForAPI := strings.Contains(sent.URL.Path, "/api/") || strings.Contains(sent.URL.Path, "/apis/")
+	if isAtOwnAddress || !isForAPI {
+		return
+	}
+
+	if hasLogged := h.hasLoggedOtherAddress.Swap(true); !hasLogged {
+		klog.FromContext(sent.Context()).Info(
+			"A request goes to another address than the config's Host; "+
+				"read-your-writes does not cover the informers and writes that use it",
+			"host", h.host+h.prefix, "request", sent.URL.Host+sent.URL.Path,
+			"hint", "if it is the same cluster, choose the address in the config's Dial or Transport")
+	}
+}
+
+// apiRoots are the first segments of the paths that name an API group.
+var apiRoots = []string{"api", "apis", "openapi"}
 
 // hasNamespace reports whether the segments of a path begin with a namespace, and not with an object Namespace.
 func hasNamespace(group string, segments []string) bool {

@@ -9,9 +9,12 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/watch"
 )
@@ -46,16 +49,34 @@ func WithRecorder(ctx context.Context, r Recorder) context.Context {
 
 // Hub passes the writes to one server on to its subscribers. It is safe for concurrent use.
 type Hub struct {
-	host, prefix string
+	host string
+	// prefix is the path before /api and /apis, without a slash at its end.
+	prefix string
+	// hasLoggedOtherAddress is set by the first request for another host or prefix.
+	hasLoggedOtherAddress atomic.Bool
 
 	mu sync.Mutex
 	// subscribers are by API group. It has no empty slices. A slice is replaced, never modified.
 	subscribers map[string][]Subscriber
 }
 
-// NewHub returns the hub of a server. prefix is the path before /api and /apis, without a slash at its end.
-func NewHub(host, prefix string) *Hub {
-	return &Hub{host: host, prefix: prefix, subscribers: map[string][]Subscriber{}}
+// Install returns a new hub, and changes a configuration so that its clients
+// report to it. The hub lies below the configuration's own wrappers, so it sees
+// what the server really gets: a wrapper may make a request a dry run, or send it
+// to another cluster.
+func Install(config *rest.Config) *Hub {
+	h := &Hub{subscribers: map[string][]Subscriber{}}
+
+	// The constructor of each client returns the error of an invalid address.
+	if server, _, err := rest.DefaultServerUrlFor(config); err == nil {
+		h.host = server.Host
+		h.prefix = strings.TrimRight(server.Path, "/")
+	}
+
+	wrappers := config.WrapTransport
+	config.WrapTransport = h.Wrap
+	config.Wrap(wrappers)
+	return h
 }
 
 // Subscribe passes the writes of a resource in an API group to s, in any version, until cancel is called. s must be
@@ -91,6 +112,15 @@ func (h *Hub) subscribersOf(r *Request) []Subscriber {
 // Wrap returns a transport that reports to the hub. It is for rest.Config.Wrap.
 func (h *Hub) Wrap(next http.RoundTripper) http.RoundTripper { return &transport{h, next} }
 
+// WrapLike returns a transport over next that reports to the same hubs as old. It
+// is for a wrapper that replaces the transport below it.
+func WrapLike(old, next http.RoundTripper) http.RoundTripper {
+	if t, ok := old.(*transport); ok {
+		return t.hub.Wrap(WrapLike(t.next, next))
+	}
+	return next
+}
+
 type transport struct {
 	hub  *Hub
 	next http.RoundTripper
@@ -118,6 +148,7 @@ func (t *transport) RoundTrip(sent *http.Request) (response *http.Response, err 
 func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	request := t.hub.parseRequest(sent)
 	if request == nil {
+		t.hub.logOtherAddress(sent)
 		t.hub.reportIfSought(sent)
 		return t.next.RoundTrip(sent)
 	}

@@ -71,7 +71,7 @@ func (n *Network) Streams() []*Stream {
 	return slices.Clone(n.streams)
 }
 
-// Wrap is for rest.Config.Wrap.
+// Wrap is for Install or rest.Config.Wrap.
 func (n *Network) Wrap(next http.RoundTripper) http.RoundTripper { return transport{n.roundTrip, next} }
 
 // waitUntilConnected waits until the network works, or returns the error of ctx.

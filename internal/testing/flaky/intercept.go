@@ -8,14 +8,33 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 )
 
 // Interceptor handles a request on its way to next.
 type Interceptor func(next http.RoundTripper, r *http.Request) (*http.Response, error)
 
-// Intercept returns a value for rest.Config.Wrap. The wrapper that is added last gets a request first.
+// Intercept returns a wrapper for Install or rest.Config.Wrap. The wrapper that is added last gets a request first.
 func Intercept(intercept Interceptor) func(http.RoundTripper) http.RoundTripper {
 	return func(next http.RoundTripper) http.RoundTripper { return transport{intercept, next} }
+}
+
+// Install makes a wrapper a part of a configuration's network. Hark observes
+// writes below the wrappers of rest.Config.Wrap, so it would see a response that
+// one of those loses. The wrapper that is installed last gets a request first.
+// Install panics if the TLS settings are invalid.
+func Install(config *rest.Config, wrap func(http.RoundTripper) http.RoundTripper) {
+	network, err := rest.TransportFor(&rest.Config{
+		Transport: config.Transport, TLSClientConfig: config.TLSClientConfig,
+		Dial: config.Dial, Proxy: config.Proxy, DisableCompression: config.DisableCompression,
+	})
+	if err != nil {
+		panic(err)
+	}
+
+	// client-go refuses TLS settings beside a transport.
+	config.TLSClientConfig = rest.TLSClientConfig{}
+	config.Transport = wrap(network)
 }
 
 type transport struct {

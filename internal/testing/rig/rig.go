@@ -49,7 +49,7 @@ func NewWith(t *testing.T, o harktest.Options) Rig {
 // Through returns the rig of another process, whose requests pass an interceptor.
 func (r Rig) Through(intercept flaky.Interceptor) Rig {
 	config := r.Config()
-	config.Wrap(flaky.Intercept(intercept))
+	flaky.Install(config, flaky.Intercept(intercept))
 	r.Client = Connect(r.t, config)
 	return r
 }

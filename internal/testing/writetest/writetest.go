@@ -113,7 +113,7 @@ func newProcess(t *testing.T, config *rest.Config, o Options) *process {
 	config = rest.CopyConfig(config)
 	config.QPS = -1
 	p := &process{t: t, ctx: t.Context(), namespace: o.Namespace, network: &network{}, foreign: dynamic.NewForConfigOrDie(config)}
-	config.Wrap(flaky.Intercept(p.network.intercept))
+	flaky.Install(config, flaky.Intercept(p.network.intercept))
 	client, err := kube.New(config, kube.Options{RediscoverInterval: time.Millisecond})
 	p.must(err)
 	t.Cleanup(client.CloseIdle)
