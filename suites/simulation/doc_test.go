@@ -59,6 +59,8 @@
 //     repeated after Retry-After. Other keys do not wait for that.
 //   - A stale cache refuses reads, unless AllowStale is set.
 //   - A key runs as soon as its wait ends.
+//   - A reconcile that finishes on controller-runtime also finishes here, while the
+//     fault lasts (liveness_test.go). A stale cache is the deliberate exception.
 //
 // A seed does not fix the order of goroutines, or the jitter of backoffs. So SEED runs its seed up
 // to 20 times, until it fails.

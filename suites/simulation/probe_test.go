@@ -37,6 +37,8 @@ type script struct {
 	responseDelay time.Duration
 
 	calls []*reconcile // that have followed the script
+	// hasWarned is set when the log says that a reconcile goes on without a write.
+	hasWarned bool
 }
 
 // begin returns the outcome of a reconcile, and how long it lasts.
@@ -87,6 +89,7 @@ func (s *scenario) probe() {
 		s.measure(pick(s.random, childProbes...), probedChild)
 	}
 	s.measure(pick(s.random, probes...))
+	s.probeLiveness()
 }
 
 // measure relates some objects to the probed key, waits for rest, and runs a probe.

@@ -292,6 +292,7 @@ func (l logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 func (l logHandler) Handle(_ context.Context, record slog.Record) error {
+	l.noteMissedWrite(record.Message)
 	attrs := slices.AppendSeq(slices.Clone(l.attrs), record.Attrs)
 	attrs = slices.DeleteFunc(attrs, func(a slog.Attr) bool { return a.Key == "stack" || a.Key == "controller" })
 	l.mu.Lock()

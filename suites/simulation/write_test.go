@@ -271,7 +271,9 @@ func (h *history) checkFirstChild(child state) {
 }
 
 // mayIgnoreWrites reports whether a read may lack a write of its process.
-func (h *history) mayIgnoreWrites() bool { return h.AllowStale && h.mayBeStale() }
+func (h *history) mayIgnoreWrites() bool {
+	return h.AllowStale && h.mayBeStale() || h.script != nil && h.script.hasWarned
+}
 
 // confirmedWrites returns the serials of the stored writes of the process, by object.
 func (r *replica) confirmedWrites() map[written]int {
