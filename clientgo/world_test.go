@@ -184,11 +184,15 @@ func (w *world) put(texts ...string) {
 			o.ResourceVersion = w.versions[w.writes%len(w.versions)]
 			w.writes++
 		}
-		api := w.client.CoreV1().ConfigMaps(o.Namespace)
-		if _, err := api.Create(w.Context(), o, metav1.CreateOptions{}); err != nil {
-			_, err = api.Update(w.Context(), o, metav1.UpdateOptions{})
-			rig.Must(w, err)
-		}
+		w.putObject(o)
+	}
+}
+
+func (w *world) putObject(o *corev1.ConfigMap) {
+	api := w.client.CoreV1().ConfigMaps(o.Namespace)
+	if _, err := api.Create(w.Context(), o, metav1.CreateOptions{}); err != nil {
+		_, err = api.Update(w.Context(), o, metav1.UpdateOptions{})
+		rig.Must(w, err)
 	}
 }
 

@@ -107,13 +107,13 @@ func (p *eventList) markMissedChanges() {
 func (e *entry) updateLastState(c Change) {
 	switch {
 	case e.seen == nil:
-	case c.New != nil && c.New.UID() == e.seen.UID():
+	case c.New != nil && !c.New.HasOtherUID(e.seen):
 		e.last = nil // it exists
 		e.final = false
-	case c.Final != nil && c.Final.UID() == e.seen.UID():
+	case c.Final != nil && !c.Final.HasOtherUID(e.seen):
 		e.last = c.Final
 		e.final = true
-	case c.Old != nil && c.Old.UID() == e.seen.UID():
+	case c.Old != nil && !c.Old.HasOtherUID(e.seen):
 		e.last = c.Old
 		e.final = false
 	}
@@ -194,7 +194,7 @@ func (p *eventList) popEvent(e *entry) Event {
 		event.New = e.now
 	case e.now == nil:
 		event.setDeleted(e.last, e.final)
-	case e.seen.UID() != e.now.UID():
+	case e.now.HasOtherUID(e.seen):
 		event.setDeleted(e.last, e.final)
 		event.Merged = 0
 		e.seen = nil

@@ -123,6 +123,13 @@ func (o *Object) Key() struct{ Namespace, Name string } {
 // UID returns metadata.uid.
 func (o *Object) UID() string { return o.identity[o.uidAt:] }
 
+// HasOtherUID reports whether two states of a key are known to belong to
+// different objects. An empty UID proves nothing: a fake clientset, for example,
+// drops the UID when a test updates an object with one that it has just built.
+func (o *Object) HasOtherUID(other *Object) bool {
+	return o.UID() != other.UID() && o.UID() != "" && other.UID() != ""
+}
+
 // Owner returns the controlling owner, or the zero Owner.
 func (o *Object) Owner() (owner Owner) {
 	o.withMetadata(func(raw []byte) {
