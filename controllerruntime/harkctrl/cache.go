@@ -26,7 +26,6 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/internal/dropin"
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
@@ -48,7 +47,6 @@ func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 	}
 	c := &harkCache{options: o, byObject: map[schema.GroupVersionKind]cache.ByObject{}, metrics: collector}
 	c.failed = map[schema.GroupVersionKind]failedKind{}
-	c.forms = map[schema.GroupKind][]*cachedInformer{}
 	c.client, err = newClient(config, o.HTTPClient)
 	if err != nil {
 		return nil, fmt.Errorf("harkctrl: %w", err)
@@ -81,8 +79,6 @@ type harkCache struct {
 	mu        sync.Mutex
 	informers []*dropin.SharedIndexInformer // until their Run returns
 	failed    map[schema.GroupVersionKind]failedKind
-	// forms has the same informers by their kind. Its slices are only appended to or replaced.
-	forms map[schema.GroupKind][]*cachedInformer
 }
 
 // setDefaults sets the defaults of cache.New that this package needs too.
@@ -131,12 +127,7 @@ func (c *harkCache) newInformer(lw toolscache.ListerWatcher, example runtime.Obj
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.informers = append(c.informers, i)
-	cached := &cachedInformer{SharedIndexInformer: i, cache: c}
-	if kind := i.Kind().GVK.GroupKind(); !kind.Empty() {
-		c.forms[kind] = append(c.forms[kind], cached)
-		i.BeforeEvents(cached.awaitOtherForms)
-	}
-	return cached
+	return &cachedInformer{SharedIndexInformer: i, cache: c}
 }
 
 // kindOf returns the kind of an example, or zero for a Go type with several kinds.
@@ -159,25 +150,16 @@ func (c *harkCache) kindOf(example runtime.Object) kube.Kind {
 type cachedInformer struct {
 	*dropin.SharedIndexInformer
 	cache *harkCache
-	// hasReaders is set by the first read or field index. From then on, the events of other forms wait for this one.
-	hasReaders atomic.Bool
-	// overdue is the last resourceVersion for which an event has waited in vain. None waits until the watch has reached it.
-	overdue atomic.Uint64
-
-	lateMu sync.Mutex
-	// late has the events that have gone ahead of another form. Unless it is nil, a call of resyncCaughtUp is due.
-	late map[lateObject]informer.Event
 }
 
 // RunWithContext implements toolscache.SharedInformer.
 func (i *cachedInformer) RunWithContext(ctx context.Context) {
 	i.SharedIndexInformer.RunWithContext(ctx)
+
 	c := i.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.informers = slices.DeleteFunc(c.informers, (*dropin.SharedIndexInformer).IsStopped)
-	kind := i.Kind().GVK.GroupKind()
-	c.forms[kind] = slices.DeleteFunc(slices.Clone(c.forms[kind]), (*cachedInformer).IsStopped)
 }
 
 // NeedLeaderElection makes a manager treat this cache like the stock one.

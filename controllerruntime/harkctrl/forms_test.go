@@ -1,148 +1,125 @@
 package harkctrl_test
 
+// A cache has several watches of one kind if it has several namespaces, or
+// several forms such as metadata and whole objects. These tests show that the
+// watches are independent, as they are in the stock cache.
+
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	toolscache "k8s.io/client-go/tools/cache"
 	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
-// twoForms has a controller that watches the metadata of ConfigMaps, and a typed informer with faults.
-type twoForms struct {
-	ctrl.Manager
-	isLate, isForbidden atomic.Bool
+func configMapMetadata() client.Object {
+	return withKind(&metav1.PartialObjectMetadata{}, "ConfigMap")
 }
 
-func (w *world) newTwoForms(lag time.Duration) *twoForms {
-	f := new(twoForms)
+// delayWholeObjects makes all watches late, except for those of metadata.
+func (w *world) delayWholeObjects(lag time.Duration) {
+	late := flaky.New(flaky.Options{WatchLag: func() time.Duration { return lag }})
 	w.config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-		if !strings.HasSuffix(r.URL.Path, "/configmaps") || strings.Contains(r.Header.Get("Accept"), "PartialObjectMetadata") {
+		if strings.Contains(r.Header.Get("Accept"), "PartialObjectMetadata") {
 			return next.RoundTrip(r)
 		}
-		if f.isForbidden.Load() {
-			return flaky.Refuse(r, http.StatusForbidden, metav1.StatusReasonForbidden), nil
-		}
-		response, err := next.RoundTrip(r)
-		if err == nil {
-			flaky.OnRead(response, func(int) {
-				if f.isLate.Load() {
-					select {
-					case <-time.After(lag):
-					case <-r.Context().Done():
-					}
-				}
-			})
-		}
-		return response, err
+		return late.Wrap(next).RoundTrip(r)
 	}))
-	f.Manager = w.newManager(ctrl.Options{})
-	must(f.GetCache().GetInformer(w.Context(), &corev1.ConfigMap{}))
-	return f
 }
 
-var labelsOnly = setup{forOptions: []builder.ForOption{builder.OnlyMetadata}, filter: predicate.LabelChangedPredicate{}}
+// noteLifeOfConfigMap creates, changes and deletes a ConfigMap. It adds the
+// events of one form to world.seen, each with its time.
+func (w *world) noteLifeOfConfigMap(c cache.Cache, form client.Object) {
+	informer := must(c.GetInformer(w.Context(), form))
+	w.check(c.List(w.Context(), &corev1.ConfigMapList{}))
 
-func TestForms_reconcileReadsTheStateOfItsEvent(t *testing.T) {
-	inWorld(t, func(w *world) {
-		f := w.newTwoForms(200 * time.Millisecond)
-		w.build(f, labelsOnly, func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-			var read corev1.ConfigMap
-			err := f.GetClient().Get(ctx, r.NamespacedName, &read)
-			w.seen.add("%s %v %v", r.Name, err == nil, read.Labels)
-			return ctrl.Result{}, client.IgnoreNotFound(err)
-		})
-		a := w.createConfigMap("a")
-		w.start(f)
-		w.expect("a true map[]")
-		w.server.ForgetRequests()
-		f.isLate.Store(true)
+	began := time.Now()
+	must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+		AddFunc:    func(any) { w.seen.add("add after %v", time.Since(began)) },
+		UpdateFunc: func(_, _ any) { w.seen.add("update after %v", time.Since(began)) },
+		DeleteFunc: func(o any) { w.seen.add("delete %T after %v", o, time.Since(began)) },
+	}))
 
-		w.label(a, "step", "1")
-		w.expect("a true map[step:1]")
-		w.createConfigMap("b")
-		w.expect("b true map[]")
-		w.check(w.server.Delete(w.Context(), a))
-		w.expect("a false map[]")
-		w.expect()
-		if sent := w.server.Requests(); len(sent) > 0 {
-			w.Errorf("requests %v, want none", sent)
-		}
+	a := w.createConfigMap("a")
+	w.pass(2 * time.Minute)
+	w.label(a, "step", "1")
+	w.pass(2 * time.Minute)
+	w.check(w.server.Delete(w.Context(), a))
+	w.pass(2 * time.Minute)
+}
+
+func TestNewCache_deliversEachEventOnceWithSeveralNamespaces(t *testing.T) {
+	likeStock(t, func(w *world) {
+		var o ctrl.Options
+		o.Cache.DefaultNamespaces = namespaces{"default": {}, "a": {}, "b": {}, "c": {}}
+		o.Metrics.BindAddress = "0"
+		o.NewCache = w.newCache
+		mgr := must(ctrl.NewManager(w.config, o)) // Hark does not wrap this config.
+		w.start(mgr)
+
+		w.noteLifeOfConfigMap(mgr.GetCache(), &corev1.ConfigMap{})
 	})
 }
 
-func TestForms_faultyFormDelaysOthersOnceAtMost(t *testing.T) {
-	for name, test := range map[string]struct {
-		isRead, isForbidden bool
-		delay               time.Duration
-	}{
-		"late and unread": {},
-		"forbidden":       {isRead: true, isForbidden: true},
-		"late":            {isRead: true, delay: time.Second},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
-				f := w.newTwoForms(time.Hour)
-				w.build(f, labelsOnly, w.note)
-				w.start(f)
-				if test.isRead {
-					w.check(f.GetClient().List(w.Context(), &corev1.ConfigMapList{}))
-				}
-				if test.isForbidden {
-					f.isForbidden.Store(true)
-					w.server.CloseWatches()
-					w.pass(5 * time.Second)
-				}
-				f.isLate.Store(true)
-				w.createConfigMap("a")
-				w.createConfigMap("b")
-				w.pass(test.delay)
-				w.createConfigMap("c")
-				w.pass(0)
-				if got := w.seen.take(); len(got) != 3 {
-					w.Errorf("reconciled %q, want a, b and c", got)
-				}
-			})
-		})
-	}
+func TestCache_deliversEachEventOnceDespiteALateForm(t *testing.T) {
+	likeStock(t, func(w *world) {
+		w.delayWholeObjects(2 * time.Second)
+		mgr := w.newManager(ctrl.Options{})
+		w.start(mgr)
+
+		w.noteLifeOfConfigMap(mgr.GetCache(), configMapMetadata())
+	})
 }
 
-func TestForms_veryLateFormCausesAnotherReconcile(t *testing.T) {
+func TestWrap_reconcilesAgainWhenALateFormCatchesUp(t *testing.T) {
+	const lag = 3 * time.Second
 	inWorld(t, func(w *world) {
-		f := w.newTwoForms(10 * time.Second)
-		w.build(f, setup{forOptions: labelsOnly.forOptions}, func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-			var read corev1.ConfigMap
-			err := f.GetClient().Get(ctx, r.NamespacedName, &read)
-			w.seen.add("%v %v", err == nil, read.Labels)
+		w.delayWholeObjects(lag)
+		mgr := w.newManager(ctrl.Options{})
+		read := reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+			var whole corev1.ConfigMap
+			err := mgr.GetClient().Get(ctx, r.NamespacedName, &whole)
+			w.seen.add("%v %v", err == nil, whole.Labels)
 			return ctrl.Result{}, client.IgnoreNotFound(err)
 		})
+		wrapper := must(harkctrl.Wrap(mgr, read, harkctrl.WrapOptions{
+			For:   configMapMetadata(),
+			Reads: []client.Object{&corev1.ConfigMap{}},
+		}))
+		w.check(ctrl.NewControllerManagedBy(mgr).
+			For(configMapMetadata()).
+			WithEventFilter(predicate.LabelChangedPredicate{}).
+			WatchesRawSource(wrapper.Source()).
+			Complete(wrapper.Reconciler()))
+		w.start(mgr)
+		w.check(mgr.GetClient().List(w.Context(), &corev1.ConfigMapList{}))
+		w.pass(lag)
+
 		a := w.createConfigMap("a")
-		w.start(f)
+		w.expect("false map[]")
+		w.pass(lag)
 		w.expect("true map[]")
-		f.isLate.Store(true)
-		for _, step := range []struct {
-			change func()
-			want   string
-		}{
-			{func() { w.label(a, "step", "1") }, "true map[step:1]"},
-			{func() { w.check(w.server.Delete(w.Context(), a)) }, "false map[]"},
-		} {
-			step.change()
-			w.pass(time.Minute)
-			if got := w.seen.take(); len(got) != 2 || !slices.Contains(got, step.want) {
-				w.Errorf("reconciles %q; want an early one, and %q", got, step.want)
-			}
-		}
+
+		w.label(a, "step", "1")
+		w.expect("true map[]")
+		w.pass(lag)
+		w.expect("true map[step:1]")
+
+		w.check(w.server.Delete(w.Context(), a))
+		w.expect("true map[step:1]")
+		w.pass(lag)
+		w.expect("false map[]")
 	})
 }

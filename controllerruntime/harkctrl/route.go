@@ -47,18 +47,17 @@ func (c *harkCache) informerFor(ctx context.Context, example client.Object, name
 
 // GetIndexer implements toolscache.SharedIndexInformer.
 func (i *cachedInformer) GetIndexer() toolscache.Indexer {
-	return routingIndexer{i.SharedIndexInformer.GetIndexer(), i}
+	return routingIndexer{i.SharedIndexInformer.GetIndexer(), i.SharedIndexInformer}
 }
 
 type routingIndexer struct {
 	toolscache.Indexer
-	informer *cachedInformer
+	informer *dropin.SharedIndexInformer
 }
 
 func (x routingIndexer) GetByKey(key string) (item any, exists bool, err error) {
 	if strings.HasSuffix(key, routeName) {
-		x.informer.hasReaders.Store(true)
-		return nil, false, routeError{x.informer.SharedIndexInformer}
+		return nil, false, routeError{x.informer}
 	}
 	return x.Indexer.GetByKey(key)
 }
@@ -130,6 +129,5 @@ func (i *cachedInformer) AddIndexers(indexers toolscache.Indexers) error {
 		_, err := report(i.SharedIndexInformer)
 		return err
 	}
-	i.hasReaders.Store(true)
 	return i.SharedIndexInformer.AddIndexers(indexers)
 }

@@ -31,9 +31,6 @@ func (i *SharedIndexInformer) AddEventHandlerWithOptions(h cache.ResourceEventHa
 	log := ptr.Deref(o.Logger, klog.Background())
 	handle := func(e informer.Event) {
 		defer utilruntime.HandleCrashWithLogger(log)
-		if i.beforeEvent != nil {
-			i.beforeEvent(e)
-		}
 		i.deliver(h, e)
 	}
 	added, err := i.core.Handle(handle, informer.HandlerOptions{MaxPending: delta.Unbounded, Resync: i.resyncFor(o)})

@@ -34,8 +34,6 @@ type SharedIndexInformer struct {
 	encoder   encoder
 	callbacks callbacks
 	ownWrites ownWrites
-	// beforeEvent is the argument of BeforeEvents, or nil.
-	beforeEvent func(informer.Event)
 	// values is an allocation of its own, because its timer outlasts the informer.
 	values       *decoded.Values
 	labelIndexes selectors.Indexes
@@ -84,9 +82,6 @@ func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, i
 
 // RequireNamespace treats an object of another namespace like one that cannot be decoded. "" allows all. Call it before Run.
 func (i *SharedIndexInformer) RequireNamespace(namespace string) { i.namespace = namespace }
-
-// BeforeEvents makes each handler call wait before it gets an event, in its own goroutine. Call it before Run.
-func (i *SharedIndexInformer) BeforeEvents(wait func(informer.Event)) { i.beforeEvent = wait }
 
 // Run implements cache.SharedInformer.
 func (i *SharedIndexInformer) Run(stop <-chan struct{}) {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/delta"
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -52,18 +51,4 @@ func (h *Handler) resyncKeys(keys []watch.Key) {
 		}
 	}
 	h.fifo.Wake()
-}
-
-// ResyncObject gives all handlers the object of an earlier event again. If the event was its deletion, they get that again,
-// with FinalStateUnknown.
-func (i *Informer) ResyncObject(e Event) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	switch object := i.store.GetStored(e.Key); {
-	case object != nil:
-		i.pushChange(delta.Change{Key: e.Key, Old: object, New: object, Cause: watch.CauseResync})
-	case e.New == nil:
-		i.pushChange(delta.Change{Key: e.Key, Old: (*wire.Object)(e.Old), Cause: watch.CauseRelist})
-	}
-	i.wakeHandlers()
 }

@@ -147,7 +147,6 @@ var bugs = []bug{
 	{"withdrawal-not-replayed", informer + "writes_replay.go", "w.replay(withdrawn.Key, stored, append(withdrawn.States, stored))", omit},
 	{"read-overtakes-write", "internal/dropin/read.go", "i.ownWrites.await(k)", omit},
 	{"deselected-write-not-shown", "internal/dropin/writes.go", "i.core.AssumeAbsence(w.Key, w.Version)", omit},
-	{"event-overtakes-other-form", "controllerruntime/harkctrl/forms.go", "other.await(e)", omit},
 
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "inst.selected = true", "RIGHT\nif BUG { inst.causes = nil }"},
@@ -163,7 +162,6 @@ var bugs = []bug{
 var beyondSimulation = map[string]string{
 	"batch-ignored":              "suites/controller",
 	"deselected-write-not-shown": "controllerruntime/harkctrl",
-	"event-overtakes-other-form": "controllerruntime/harkctrl",
 	"dropped-write-forgotten":    informer,
 	"floor-ignored":              informer,
 	"read-overtakes-write":       "controllerruntime/harkctrl",
