@@ -34,10 +34,46 @@ func runOf(ctx context.Context) *run {
 	return r
 }
 
-// noteRead lets the run hide the values of objects in its error, if they are Secrets.
+// noteRead is called with the objects that a read has found.
 func (r *run) noteRead(i *dropin.SharedIndexInformer, objects ...*watch.Object) {
-	if r != nil && r.secrets != nil {
+	if r == nil {
+		return
+	}
+
+	// The run's error must not show the values of Secrets.
+	if r.secrets != nil {
 		r.secrets.Add(new(i.Kind()), objects...)
+	}
+
+	w := r.wrapper
+	isOwn := func(o *watch.Object) bool { return o.Key() == r.key }
+	hasOwnObject := i.Kind().GVK.GroupKind() == w.kind.GroupKind() && slices.ContainsFunc(objects, isOwn)
+	if hasOwnObject && !slices.Contains(w.primaryInformers(), i) {
+		w.followDeletion(i, r.key)
+	}
+}
+
+// followDeletion has a key reconciled when its object leaves an informer of
+// another form than For. The tracker cannot do that if this form is late,
+// because it forgets the key as soon as the informer of For loses the object.
+func (w *Wrapper) followDeletion(i *dropin.SharedIndexInformer, name watch.Key) {
+	w.mu.Lock()
+	tracked := w.followed[i]
+	w.mu.Unlock()
+	if tracked == nil {
+		return
+	}
+
+	// The deletion may have passed the handler since the read.
+	tracked.ownReaders.Store(name, nil)
+	if _, exists := i.Core().Store().Get(name); !exists {
+		w.requeueOwnReader(tracked, name)
+	}
+}
+
+func (w *Wrapper) requeueOwnReader(t *trackedInformer, name watch.Key) {
+	if _, hasRead := t.ownReaders.LoadAndDelete(name); hasRead {
+		w.started.Load().queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(name)})
 	}
 }
 
@@ -103,6 +139,7 @@ type trackedInformer struct {
 	informer      *dropin.SharedIndexInformer
 	reads         *reads.Kind
 	indexes       sync.Map // the *reads.Index of each field
+	ownReaders    sync.Map // the keys of followDeletion, while their objects exist
 	removeHandler func()
 }
 
@@ -120,6 +157,10 @@ func (w *Wrapper) follow(c *harkCache, i *dropin.SharedIndexInformer) *trackedIn
 		w.observed.Load().noteReaders(i, e, readers)
 		for _, reader := range readers {
 			queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(reader.Key)})
+		}
+
+		if e.Type == watch.EventDeleted {
+			w.requeueOwnReader(t, e.Key)
 		}
 	})
 	return t
