@@ -1,6 +1,7 @@
 package listwatch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/url"
@@ -65,27 +66,50 @@ func (s *Source) resolveResource(ctx context.Context, gvr schema.GroupVersionRes
 // openOptional opens a request for a kind whose CRD may not be installed. It runs discovery before the first request
 // and after each 403 or 404, because without RBAC permission a missing kind gives 403 too.
 func (s *Source) openOptional(ctx context.Context, r connection.Request, parameters url.Values) (*responseBody, error) {
-	if !s.confirmed.Load() {
-		kind, err := s.discoverKind(ctx)
-		if missing, ok := errors.AsType[*kube.NoKindError](err); ok {
-			return nil, kindGoneError(r, missing)
-		}
-		if failure, ok := errors.AsType[*watch.Error](err); ok && failure.Type == watch.ErrorForbidden {
-			marked := *failure
-			marked.Err = errors.Join(protocol.ErrDiscovery, failure.Err)
-			return nil, &marked
-		}
-		if err != nil {
-			return nil, err
-		}
-		s.kind.Store(&kind)
-		s.confirmed.Store(true)
+	// A discovery that fails says nothing against a kind that has worked.
+	unconfirmed := s.confirmKind(ctx, r)
+	mayWork := s.hasWorked() && !errors.Is(unconfirmed, protocol.ErrKindGone)
+	if unconfirmed != nil && !mayWork {
+		return nil, unconfirmed
 	}
+
 	b, err := s.openWithPlainFallback(ctx, r, s.Kind(), parameters)
 	if code := statusCode(err); code == 403 || code == 404 {
 		s.confirmed.Store(false)
+
+		// Without discovery, the code does not tell whether the kind is missing.
+		return nil, cmp.Or(unconfirmed, err)
+	}
+	if err == nil {
+		s.confirmed.Store(true)
 	}
 	return b, err
+}
+
+// confirmKind asks discovery for the optional kind, unless it is confirmed.
+func (s *Source) confirmKind(ctx context.Context, r connection.Request) error {
+	if s.confirmed.Load() {
+		return nil
+	}
+	ctx, finish := s.limitDiscovery(ctx)
+	defer finish()
+
+	kind, err := s.discoverKind(ctx)
+	if missing, ok := errors.AsType[*kube.NoKindError](err); ok {
+		return kindGoneError(r, missing)
+	}
+	if failure, ok := errors.AsType[*watch.Error](err); ok && failure.Type == watch.ErrorForbidden {
+		marked := *failure
+		marked.Err = errors.Join(protocol.ErrDiscovery, failure.Err)
+		return &marked
+	}
+	if err != nil {
+		return err
+	}
+
+	s.kind.Store(&kind)
+	s.confirmed.Store(true)
+	return nil
 }
 
 // kindGoneError returns the error of a request for a kind that discovery lacks.

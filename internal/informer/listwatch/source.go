@@ -24,16 +24,17 @@ import (
 // Source lists and watches the objects of one kind. It implements protocol.Source.
 type Source struct {
 	*Selection
-	client         *kube.Client
-	connection     connection.Connection // of client; see NewUnlimited
-	confirmed      atomic.Bool           // with Optional: the server has named kind, and has not refused a request since
-	reading        wire.Options
-	secrets        bool                     // the objects are Secrets
-	configMaps     bool                     // the objects are ConfigMaps
-	jsonOnly       atomic.Bool              // the server refused protobuf or metadata only
-	readable       atomic.Bool              // an object was read, so the encoding works
-	fallback       atomic.Pointer[fallback] // the last one, or nil
-	lists, watches plainRequestFallback
+	client          *kube.Client
+	connection      connection.Connection // of client; see NewUnlimited
+	confirmed       atomic.Bool           // with Optional: the server has named kind, and has not refused a request since
+	reading         wire.Options
+	secrets         bool                     // the objects are Secrets
+	configMaps      bool                     // the objects are ConfigMaps
+	jsonOnly        atomic.Bool              // the server refused protobuf or metadata only
+	readable        atomic.Bool              // an object was read, so the encoding works
+	fallback        atomic.Pointer[fallback] // the last one, or nil
+	slowDiscoveries atomic.Int32             // how many have exceeded limitDiscovery
+	lists, watches  plainRequestFallback
 }
 
 var _ protocol.Source = (*Source)(nil)
@@ -141,10 +142,17 @@ func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Reque
 	if !ok || !s.mayBeRemoved(r, missing) {
 		return b, err
 	}
-	other, found := s.findOtherVersion(ctx, kind)
+
+	limited, finish := s.limitDiscovery(ctx)
+	other, found := s.findOtherVersion(limited, kind)
+	if !found {
+		missing = s.markIfGone(limited, r, missing)
+	}
+	finish()
+
 	switch {
 	case !found:
-		return nil, s.markIfGone(ctx, r, missing)
+		return nil, missing
 	case s.options.AnyVersion:
 		s.kind.Store(&other)
 		return s.openWithPlainFallback(ctx, r, other, parameters)
@@ -160,10 +168,33 @@ func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Reque
 func (s *Source) mayBeRemoved(r connection.Request, err *watch.Error) bool {
 	group := s.Kind().GVR.Group
 	if err.Type == watch.ErrorForbidden && r.Verb == "list" {
-		hasWorked := s.lists.worked.Load() || s.watches.worked.Load()
-		return hasWorked && strings.Contains(group, ".")
+		return s.hasWorked() && strings.Contains(group, ".")
 	}
 	return err.Type == watch.ErrorNotFound && group != ""
+}
+
+// hasWorked reports whether the server has ever served the kind to this Source.
+func (s *Source) hasWorked() bool { return s.lists.worked.Load() || s.watches.worked.Load() }
+
+// minDiscoveryLimit is the first limit of limitDiscovery.
+const minDiscoveryLimit = 5 * time.Second
+
+// limitDiscovery returns the context for a discovery that only explains a failed
+// request, and so must not hold up the next try for long. The limit doubles each
+// time that it is exceeded, so that a slow server gets to answer in the end.
+func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, finish func()) {
+	if !s.hasWorked() { // Another try is unlikely to succeed without the answer.
+		return ctx, func() {}
+	}
+
+	limit := minDiscoveryLimit << min(s.slowDiscoveries.Load(), 5)
+	limited, cancel := context.WithTimeout(ctx, limit)
+	return limited, func() {
+		if errors.Is(limited.Err(), context.DeadlineExceeded) {
+			s.slowDiscoveries.Add(1)
+		}
+		cancel()
+	}
 }
 
 // markIfGone asks discovery for the kind. It returns the failure of a request as it is, unless the kind is gone.
