@@ -29,24 +29,32 @@ func (i *SharedIndexInformer) AddEventHandlerWithResyncPeriod(h cache.ResourceEv
 // AddEventHandlerWithOptions implements cache.SharedInformer.
 func (i *SharedIndexInformer) AddEventHandlerWithOptions(h cache.ResourceEventHandler, o cache.HandlerOptions) (cache.ResourceEventHandlerRegistration, error) {
 	log := ptr.Deref(o.Logger, klog.Background())
+
+	hasPanicked := false
 	handle := func(e informer.Event) {
+		// With ReallyCrash off, client-go slows down a handler that panics.
+		if hasPanicked {
+			time.Sleep(time.Second)
+		}
+
+		hasPanicked = true
 		defer utilruntime.HandleCrashWithLogger(log)
 		i.deliver(h, e)
+		hasPanicked = false
 	}
-	added, err := i.core.Handle(handle, informer.HandlerOptions{MaxPending: delta.Unbounded, Resync: i.resyncFor(o)})
+
+	added, err := i.core.Handle(handle, informer.HandlerOptions{MaxPending: delta.Unbounded})
 	if err != nil {
 		return nil, fmt.Errorf("handler %v was not added to shared informer because it has stopped already", h)
 	}
-	return &registration{i, added}, nil
-}
 
-// resyncFor returns a handler's period of resyncs by client-go's rules, or 0 for none.
-func (i *SharedIndexInformer) resyncFor(o cache.HandlerOptions) time.Duration {
-	period := ptr.Deref(o.ResyncPeriod, i.resync)
-	if period <= 0 || i.resync <= 0 {
-		return 0
+	r := &registration{informer: i, handler: added}
+	wanted := ptr.Deref(o.ResyncPeriod, i.resync)
+	if period := i.scheduleResyncs(r, wanted); wanted > 0 && period != wanted {
+		log.Info("The informer does not resync as often as a handler asks for",
+			"informer", i.Name(), "requested", wanted, "resyncPeriod", period)
 	}
-	return max(period, time.Second)
+	return r, nil
 }
 
 func (i *SharedIndexInformer) deliver(h cache.ResourceEventHandler, e informer.Event) {
@@ -79,6 +87,7 @@ func (i *SharedIndexInformer) RemoveEventHandler(handle cache.ResourceEventHandl
 	}
 	if r.informer == i {
 		r.handler.Close()
+		i.cancelResyncs(r)
 	}
 	return nil
 }
@@ -87,6 +96,8 @@ func (i *SharedIndexInformer) RemoveEventHandler(handle cache.ResourceEventHandl
 type registration struct {
 	informer *SharedIndexInformer
 	handler  *informer.Handler
+	// resyncPeriod is the least time between two resyncs, or 0 for none.
+	resyncPeriod time.Duration
 }
 
 func (r *registration) HasSynced() bool { return chans.IsClosed(r.handler.Synced()) }

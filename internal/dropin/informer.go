@@ -51,6 +51,11 @@ type SharedIndexInformer struct {
 	shardErr     error          // the result of SetShardSelector
 	indexers     cache.Indexers // replaced, never modified
 	bookmark     bookmark
+	// resyncCheckPeriod is how often runResyncs looks for handlers that are due.
+	// It does not change once isStarted is set.
+	resyncCheckPeriod time.Duration
+	// nextResyncs has the time from which each handler with resyncs is due.
+	nextResyncs map[*registration]time.Time
 }
 
 var _ cache.SharedIndexInformer = (*SharedIndexInformer)(nil)
@@ -59,7 +64,9 @@ var _ cache.SharedIndexInformer = (*SharedIndexInformer)(nil)
 func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers) *SharedIndexInformer {
 	i := &SharedIndexInformer{
 		example: example, resync: resync, values: new(decoded.Values), log: klog.Background(), indexers: cache.Indexers{},
-		mutations: cache.NewCacheMutationDetector(fmt.Sprintf("%T", example)),
+		mutations:         cache.NewCacheMutationDetector(fmt.Sprintf("%T", example)),
+		resyncCheckPeriod: resync,
+		nextResyncs:       map[*registration]time.Time{},
 	}
 	i.source = newSource(i, lw)
 	i.selection.Store(i.source.selectionOf(writes.Collection{}))
@@ -94,6 +101,7 @@ func (i *SharedIndexInformer) RunWithContext(ctx context.Context) {
 	err := i.beforeStart(func() {
 		i.isStarted = true
 		i.log = log
+		i.source.run = ctx
 	})
 	if err != nil {
 		log.Info("The informer was run before, so this call does nothing", "informer", i.Name())
@@ -101,6 +109,7 @@ func (i *SharedIndexInformer) RunWithContext(ctx context.Context) {
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
+	running.Go(func() { i.runResyncs(ctx) })
 	running.Go(func() { i.mutations.Run(ctx.Done()) })
 	running.Go(func() { i.ownWrites.run(ctx) })
 	_ = i.core.Run(ctx) // only a second call fails
@@ -150,6 +159,14 @@ func (i *SharedIndexInformer) SetWatchErrorHandler(handler cache.WatchErrorHandl
 // SetWatchErrorHandlerWithContext implements cache.SharedInformer.
 func (i *SharedIndexInformer) SetWatchErrorHandlerWithContext(handler cache.WatchErrorHandlerWithContext) error {
 	return i.beforeStart(func() { i.onWatchError = handler })
+}
+
+// HasStarted reports whether Run was called. client-go's informer has this
+// method too, although its interface does not.
+func (i *SharedIndexInformer) HasStarted() bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.isStarted
 }
 
 // HasSynced implements cache.SharedInformer.

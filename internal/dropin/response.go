@@ -51,18 +51,21 @@ type events interface {
 }
 
 func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, error) {
+	request := ctx
 	var lent <-chan *lentBody
 	if !s.hasBrokenOff {
-		ctx, lent = s.askForBody(ctx)
+		request, lent = s.askForBody(ctx)
 	}
 	s.hasBrokenOff = false
+
 	var list runtime.Object
 	failed := make(chan error, 1)
 	go func() { // it returns only after the end of a lent body
 		var err error
-		list, err = s.lw.ListWithContext(ctx, o)
+		list, err = callListerWatcher(request, s.lw.ListWithContext, o)
 		failed <- err
 	}()
+
 	select {
 	case body := <-lent:
 		s.informer.ownWrites.logIfUnseen()
@@ -79,8 +82,8 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 }
 
 func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, error) {
-	ctx, lent := s.askForBody(ctx)
-	w, err := s.lw.WatchWithContext(ctx, o)
+	request, lent := s.askForBody(ctx)
+	w, err := callListerWatcher(request, s.lw.WatchWithContext, o)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +99,7 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 // askForBody returns the context of a request, and a channel that may get its body.
 func (s *source) askForBody(ctx context.Context) (context.Context, <-chan *lentBody) {
 	if !s.isDirect {
-		return ctx, nil
+		return s.run, nil
 	}
 	return borrowBody(writes.FindHub(ctx, s.informer.ownWrites.follow))
 }
@@ -255,12 +258,25 @@ func (e *decodedEvents) translate(received apiwatch.Event) (protocol.Event, arri
 		event.Err = e.source.failure("watch", apierrors.FromObject(received.Object))
 	case example != nil && reflect.TypeOf(received.Object) != reflect.TypeOf(example):
 		a = arrival{err: fmt.Errorf("the watch has sent a %T instead of a %T", received.Object, example)}
+	case isOtherKind(received.Object, example):
+		a = arrival{err: fmt.Errorf("the watch has sent the kind %q instead of %q",
+			guessKind(received.Object), guessKind(example))}
 	case received.Type == apiwatch.Bookmark && a.err == nil:
 		bookmark, _ := meta.Accessor(received.Object)
 		event.ResourceVersion = a.version
 		event.InitialEventsEnd = bookmark.GetAnnotations()[metav1.InitialEventsAnnotationKey] == "true"
 	}
 	return event, a
+}
+
+// isOtherKind reports whether an object lacks the kind that an unstructured
+// example names.
+func isOtherKind(object, example runtime.Object) bool {
+	wanted, ok := example.(*unstructured.Unstructured)
+	if !ok || wanted.GroupVersionKind().Empty() {
+		return false
+	}
+	return object.GetObjectKind().GroupVersionKind() != wanted.GroupVersionKind()
 }
 
 func (e *decodedEvents) Close() error {

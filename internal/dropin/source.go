@@ -11,10 +11,12 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/features"
 	"k8s.io/client-go/tools/cache"
@@ -48,7 +50,8 @@ func (d Direct) Watch(o metav1.ListOptions) (apiwatch.Interface, error) {
 	return d.WatchWithContext(context.Background(), o)
 }
 
-// source implements protocol.Source. Only the reflector's goroutine calls its methods.
+// source implements protocol.Source. Only the reflector's goroutine calls its
+// methods, except for lists with VersionOnly.
 type source struct {
 	informer  *SharedIndexInformer
 	lw        cache.ListerWatcherWithContext
@@ -60,6 +63,9 @@ type source struct {
 	hasBrokenOff bool
 	// standIn is for the handler of watch errors, which may ask it for its name. It never runs.
 	standIn *cache.Reflector
+	// run is the context of RunWithContext, and is set before the first request.
+	// client-go gives it to the user's functions, which may keep it.
+	run context.Context
 }
 
 func newSource(i *SharedIndexInformer, lw cache.ListerWatcher) *source {
@@ -98,45 +104,75 @@ func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 	return listwatch.NewSelection(kind, o)
 }
 
-const (
-	// minWatchTimeout is that of client-go.
-	minWatchTimeout = 5 * time.Minute
-	never           = 365 * 24 * time.Hour
-)
+// minWatchTimeout is that of client-go.
+const minWatchTimeout = 5 * time.Minute
 
 func (s *source) reflectorOptions() reflector.Options {
-	o := reflector.Options{
-		NoStreaming: !s.canStream,
-		PageSize:    20_000, // client-go gets most kinds in one response, and each further page delays the start
+	return reflector.Options{
+		LikeClientGo: true,
+		CustomSource: !s.isDirect,
+		NoStreaming:  !s.canStream,
+		// client-go gets most kinds in one response, and each further page delays
+		// the start.
+		PageSize: 20_000,
 	}
-	if !s.isDirect { // a fake has no bookmarks, and its watch may not be opened twice
-		o.IdleTimeout = never
-		o.WatchTimeout = never
-	}
-	return o
 }
 
 // List implements protocol.Source.
 func (s *source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
-	l := &listStream{source: s, isProbe: o.Limit == 1}
-	l.fail = func(err error) error {
+	options := metav1.ListOptions{
+		ResourceVersion: o.ResourceVersion, Limit: o.Limit, Continue: o.Continue,
+	}
+	if o.VersionOnly {
+		return s.listVersion(ctx, options)
+	}
+
+	fail := func(err error) error {
 		failure := s.failure("list", err)
-		isRetried := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion || s.hasBrokenOff
-		if !l.isProbe && !isRetried {
+
+		// If the server refuses a version, client-go silently tries without one.
+		hasVersion := o.ResourceVersion != "" || o.Continue != ""
+		isRefused := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion
+		isRetried := hasVersion && isRefused || s.hasBrokenOff
+		if !isRetried {
 			s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.standIn.TypeDescription(), err))
 		}
 		return failure
 	}
-	if l.isProbe && !s.isDirect { // its versions may mean nothing, so it may always have changed
-		l.items = &decodedItems{version: "unknown"}
-		return l, nil
-	}
-	var err error
-	l.items, err = s.openList(ctx, metav1.ListOptions{ResourceVersion: o.ResourceVersion, Limit: o.Limit, Continue: o.Continue})
+
+	items, err := s.openList(ctx, options)
 	if err != nil {
-		return nil, l.fail(err)
+		return nil, fail(err)
 	}
-	return l, nil
+	return &listStream{items: items, source: s, fail: fail}, nil
+}
+
+// listVersion returns a list without its objects. client-go makes no such
+// request, so neither the transform nor the handler of errors learns of it.
+func (s *source) listVersion(ctx context.Context, o metav1.ListOptions) (protocol.ListStream, error) {
+	list, err := callListerWatcher(ctx, s.lw.ListWithContext, o)
+	if err != nil {
+		return nil, s.failure("list", err)
+	}
+
+	metadata, err := meta.ListAccessor(list)
+	if err != nil {
+		return nil, s.failure("list", err)
+	}
+	return &listStream{items: &decodedItems{version: metadata.GetResourceVersion()}}, nil
+}
+
+var errListerWatcherPanicked = errors.New("the ListerWatcher has panicked")
+
+// callListerWatcher lists or watches. As in client-go, a panic goes to the
+// PanicHandlers, and ends the process unless ReallyCrash is off.
+func callListerWatcher[R any](
+	ctx context.Context, f func(context.Context, metav1.ListOptions) (R, error), o metav1.ListOptions,
+) (result R, err error) {
+	defer utilruntime.HandleCrashWithContext(ctx)
+	err = errListerWatcherPanicked // It remains unless f returns.
+	result, err = f(ctx, o)
+	return result, err
 }
 
 // Watch implements protocol.Source.
@@ -161,12 +197,14 @@ func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 // reportError calls the handler of watch errors. Some handlers end the process, so it gets only the errors that
 // client-go would give it.
 func (s *source) reportError(ctx context.Context, err error) {
+	defer utilruntime.HandleCrashWithContext(s.run)
+
 	switch handler := s.informer.onWatchError; {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil, errors.Is(err, errListerWatcherPanicked):
 	case handler != nil:
-		handler(ctx, s.standIn, err)
+		handler(s.run, s.standIn, err)
 	default:
-		cache.DefaultWatchErrorHandler(ctx, s.standIn, err)
+		cache.DefaultWatchErrorHandler(s.run, s.standIn, err)
 	}
 }
 
@@ -213,9 +251,8 @@ func (s *source) acceptListed(a arrival) (*watch.Object, error) {
 // listStream implements protocol.ListStream.
 type listStream struct {
 	items
-	source  *source
-	isProbe bool // the reflector asks only for the server's version
-	fail    func(error) error
+	source *source
+	fail   func(error) error
 }
 
 func (l *listStream) Next() (*watch.Object, error) {
@@ -225,7 +262,7 @@ func (l *listStream) Next() (*watch.Object, error) {
 			return nil, err
 		}
 		var object *watch.Object
-		if err == nil && !l.isProbe {
+		if err == nil {
 			object, err = l.source.acceptListed(a)
 		}
 		if err != nil {

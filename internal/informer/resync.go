@@ -8,14 +8,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// resyncLoop calls resync at each interval, until ctx ends or the handler is closed.
+// resyncLoop calls Resync at each interval, until ctx ends or the handler is closed.
 func (h *Handler) resyncLoop(ctx context.Context) {
 	ticker := time.NewTicker(h.options.Resync)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
-			h.resync()
+			h.Resync()
 		case <-h.closing:
 			return
 		case <-ctx.Done():
@@ -24,12 +24,12 @@ func (h *Handler) resyncLoop(ctx context.Context) {
 	}
 }
 
-// resyncBatch is the number of keys for which resync holds the informer's lock.
+// resyncBatch is the number of keys for which Resync holds the informer's lock.
 const resyncBatch = 256
 
-// resync adds all objects to the handler's queue. It holds the informer's lock meanwhile, so that it
+// Resync adds all objects to the handler's queue. It holds the informer's lock meanwhile, so that it
 // never adds an outdated version.
-func (h *Handler) resync() {
+func (h *Handler) Resync() {
 	var keys []watch.Key
 	for _, object := range h.informer.store.allStored() {
 		keys = append(keys, object.Key())

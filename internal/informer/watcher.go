@@ -38,7 +38,7 @@ type watcher struct {
 	// The scope: see scope_watcher.go.
 	set  *partSet
 	name string // its namespace, or placement.Shared
-	// all is the source of all its objects. source is what the reflector reads, and only its goroutine uses it. It
+	// all is the source of all its objects. source is what the reflector reads, and changes only in Begin. It
 	// selects nothing while the watcher has no part, so a process without shards receives no objects.
 	all, source protocol.Source
 	// isRetired is set when other watchers get its namespaces from now on: it has stopped, or is the forbidden shared one.

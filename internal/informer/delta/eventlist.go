@@ -54,11 +54,11 @@ func newEventList(bound int) *eventList {
 func (p *eventList) push(c Change) {
 	waiting := p.last[c.Key]
 	switch {
-	case waiting == nil:
-		p.append(c, nil)
+	case waiting == nil, p.bound == Unbounded:
+		p.append(c, waiting)
 	case c.Cause == watch.CauseResync:
 		// The waiting event has the newest state.
-	case p.bound == Unbounded, p.length-len(p.last) < p.bound && p.old < maxOld:
+	case p.length-len(p.last) < p.bound && p.old < maxOld:
 		p.append(c, waiting)
 	default:
 		p.merge(waiting, c)

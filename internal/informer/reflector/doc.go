@@ -17,9 +17,11 @@
 //   - After a watch of a second or more the next one starts at once, else after a pause.
 //   - If watches fail and lists work, a list follows each failed watch.
 //   - If a later page fails, a list without pages follows.
-//   - If lists have no version, a list precedes each watch.
+//   - If lists have no version, a list precedes each watch. The drop-ins differ:
+//     see Options.LikeClientGo.
 //   - 401, 403, 404 and broken connections: retry with a growing pause. The status has the reason.
 //   - After a refused connection the reflector asks for the server's version, which a restore from a backup lowers.
+//     If that check fails or takes over a second, it is repeated beside the watch.
 //   - After 40 s of failures, whatever their code, the sink is stale: see watch.Status.Stale.
 //   - An optional kind counts as synced while it is missing or forbidden: see Options.OnUnavailable.
 //

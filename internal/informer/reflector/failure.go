@@ -15,10 +15,8 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	switch {
 	case m.phase == watch.PhaseWatching:
 		m.handleWatchFailure(err, now, out)
-	case m.isStillUnreachable(err):
-		m.retryAfterFailure(err, out)
 	case m.phase == watch.PhaseChecking && !isKindGone(err):
-		m.skipVersionCheck(now, out)
+		m.handleCheckFailure(err, now, out)
 	case m.needsListFallback(err):
 		m.noStream = err.Type == watch.ErrorInvalid
 		m.openList(now, out)
@@ -55,12 +53,6 @@ func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
 		return allowsEarlyRetry(err)
 	}
 	return err.Type != watch.ErrorTooManyRequests || m.failures > 0
-}
-
-// isStillUnreachable reports whether err ends the check that follows a refused connection. The check is then repeated.
-func (m *machine) isStillUnreachable(err *watch.Error) bool {
-	isCheck := m.phase == watch.PhaseChecking && m.refusal == nil
-	return isCheck && m.wasUnreachable && errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // suspendIfOptional lets the users of an optional kind go on without it.
@@ -184,9 +176,15 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 	if healthy {
 		m.resetFailures()
 	}
+
+	if m.isWatchLost(err, now) {
+		m.polling = true
+		healthy = false
+	}
 	if !m.due.IsZero() || m.listHadNoVersion() || m.polling {
 		m.scheduleRelist(now, m.tuning.backoff)
 	}
+
 	switch {
 	case healthy:
 		if !m.progress {
@@ -198,9 +196,25 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 		m.openAfter(capRetryAfter(err.RetryAfter), now, out)
 	case m.polling || m.listHadNoVersion():
 		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
+	case m.tuning.customSource:
+		m.retryAfterFailure(err, out)
 	default:
 		m.retryWatchOrCheck(err, now, out)
 	}
+}
+
+// isWatchLost reports whether a drop-in must list after a watch has ended with
+// err. That is so if client-go would list, and if a new watch is not certain to
+// bring what this one has missed.
+func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
+	hasHistory := m.hasVersion() && !m.tuning.customSource
+	switch {
+	case !m.tuning.likeClientGo, hasHistory:
+		return false
+	case err == errEnded, err == errSilent:
+		return !m.progress && !m.watchEndIsNormal(now)
+	}
+	return err.Type != watch.ErrorTooManyRequests && !errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // checkInterval is how long watches may fail before the machine checks whether lists work. It leaves time for a list
@@ -223,7 +237,14 @@ func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effect
 	}
 	m.uncheckedSince = now
 	m.refusal = err
-	m.openVersionCheck(now, out)
+
+	// After a passing fault, client-go only retries the watch, so a drop-in must
+	// not wait for a slow check. Other sinks need lists before they are stale.
+	limit := checkTimeout
+	if m.tuning.likeClientGo && !m.isWatchRefused() {
+		limit = checkHeadStart
+	}
+	m.openVersionCheck(limit, now, out)
 }
 
 // isTransient reports whether the next watch is likely to succeed.

@@ -51,6 +51,10 @@ func (m *machine) scheduleRelist(now time.Time, pause func(times int) time.Durat
 		m.relists++
 	}
 	due := m.listed.Add(pause(m.relists))
+	if m.polling {
+		// Lists are the only news now, so a slow one must not also delay the next.
+		due = due.Add(-m.listDuration)
+	}
 	if due.Before(now) {
 		due = now
 	}
@@ -104,7 +108,7 @@ func (m *machine) handleUnreadable(now time.Time) {
 }
 
 func (m *machine) openStreamingList(now time.Time, out *effects) {
-	m.startDeadlines(watch.PhaseStreaming, now, m.tuning.idle, m.tuning.initialLimit)
+	m.startDeadlines(watch.PhaseStreaming, now, m.tuning.listIdle, m.tuning.initialLimit)
 	m.timeout = m.tuning.watchTimeout()
 	m.beginList(out)
 	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{
@@ -113,7 +117,7 @@ func (m *machine) openStreamingList(now time.Time, out *effects) {
 }
 
 func (m *machine) openList(now time.Time, out *effects) {
-	m.startDeadlines(watch.PhaseListing, now, m.tuning.idle, m.tuning.initialLimit)
+	m.startDeadlines(watch.PhaseListing, now, m.tuning.listIdle, m.tuning.initialLimit)
 	m.beginList(out)
 	m.openPage(now, out)
 }
@@ -137,7 +141,7 @@ func (m *machine) beginList(out *effects) {
 
 // openPage asks for the first or next page.
 func (m *machine) openPage(now time.Time, out *effects) {
-	m.extendDeadline(now, m.tuning.idle)
+	m.extendDeadline(now, m.tuning.listIdle)
 	options := protocol.ListOptions{ResourceVersion: m.list.read, Continue: m.list.token}
 	if options.Continue != "" {
 		options.ResourceVersion = "" // it is part of the token
@@ -212,7 +216,7 @@ func (m *machine) acceptListOrRelist(version wire.Version, stale bool, now time.
 // finishList handles the end of a list at a version.
 func (m *machine) finishList(version wire.Version, now time.Time, out *effects) {
 	incomplete := m.list.incomplete
-	if version.String() == "0" { // it means "any"
+	if version == anyVersion && !m.tuning.likeClientGo {
 		version = wire.Version{}
 	}
 	m.resume = version
@@ -228,6 +232,7 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 	m.retries = 0
 	m.silence = 0
 	m.wasUnreachable = false
+	m.checkFailure = nil
 	m.graceEnd = time.Time{}
 	m.wasMissing = false
 	if incomplete {

@@ -16,7 +16,7 @@ type machine struct {
 
 	phase watch.Phase
 	// resume is the version up to which the sink has every change. A watch starts there.
-	// It stays zero if the server's lists have no version.
+	// It stays zero while listHadNoVersion.
 	resume wire.Version
 	// noStream is set when a streaming list has failed in a way that will repeat. From then
 	// on the machine uses LIST and WATCH.
@@ -70,6 +70,9 @@ type machine struct {
 	// wasUnreachable is set from a watch whose connection was refused until the server's version is known again. A restore
 	// from a backup restarts the server, and its versions may soon pass the old ones.
 	wasUnreachable bool
+	// checkFailure is the error of a check that could not rule out a restore. It
+	// is set until a check or list succeeds, or takeFailedCheck passes it on.
+	checkFailure *watch.Error
 	// polling is set while lists work and watches do not. A list then follows each failed watch.
 	polling bool
 	// opened is when the running request was sent.
@@ -103,6 +106,7 @@ type settings struct {
 	watchTimeout   func() time.Duration
 	grace          time.Duration // after a watch's timeout, until the request is closed
 	idle           time.Duration
+	listIdle       time.Duration // the idle time of a LIST, and the wait for any list's response
 	initialIdle    time.Duration // the idle time of a streaming list
 	initialLimit   time.Duration // the longest time of a list
 	backoff        func(failures int) time.Duration
@@ -113,6 +117,8 @@ type settings struct {
 	forbiddenGrace time.Duration
 	dispensable    bool
 	streaming      bool
+	likeClientGo   bool
+	customSource   bool
 	smallList      int64 // see maxSmallList
 }
 
@@ -239,7 +245,7 @@ func (m *machine) openNextRequest(now time.Time, out *effects) {
 	case m.listDue(now):
 		m.openList(now, out)
 	case m.versionCheckDue():
-		m.openVersionCheck(now, out)
+		m.openVersionCheck(checkHeadStart, now, out)
 	default:
 		m.openWatch(now, out)
 	}

@@ -42,6 +42,14 @@ type Options struct {
 	Dispensable bool
 	// Consistent makes the first list a consistent read, with no fallback to resourceVersion=0 after a failure.
 	Consistent bool
+	// LikeClientGo is for the drop-ins. Lists have no timeouts, because their time
+	// includes the user's callbacks. After a list with the version "" or "0",
+	// watches resume from their events.
+	LikeClientGo bool
+	// CustomSource, with LikeClientGo, says that the source may be no API server.
+	// Its versions may mean nothing and its watch may have no history, so it gets
+	// no checks, its watches have no timeouts, and a list follows a failed watch.
+	CustomSource bool
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
 	OnStatus func(watch.Status)
 	// OnStale is called when watch.Status.Stale may have changed, also from another goroutine than OnStatus. It must return soon.
@@ -50,6 +58,9 @@ type Options struct {
 	// It must return soon.
 	OnBadObject func(*watch.Error)
 }
+
+// never is a timeout that does not expire.
+const never = 365 * 24 * time.Hour
 
 func settingsOf(o Options) settings {
 	least := positiveOr(o.MinBackoff, 800*time.Millisecond)
@@ -60,7 +71,8 @@ func settingsOf(o Options) settings {
 		pageSize = 500
 		pageGrowth = 8
 	}
-	return settings{
+
+	s := settings{
 		pageSize:       max(pageSize, 0),
 		pageGrowth:     pageGrowth,
 		watchTimeout:   func() time.Duration { return timeout + rand.N(timeout) },
@@ -77,7 +89,21 @@ func settingsOf(o Options) settings {
 		dispensable:    o.Dispensable,
 		streaming:      !o.NoStreaming,
 		smallList:      maxSmallList,
+		likeClientGo:   o.LikeClientGo,
+		customSource:   o.CustomSource,
 	}
+	s.listIdle = s.idle
+
+	if o.LikeClientGo {
+		s.listIdle = never
+		s.initialIdle = never
+		s.initialLimit = never
+	}
+	if o.CustomSource {
+		s.idle = never
+		s.grace = never
+	}
+	return s
 }
 
 // jitter varies a pause, so that clients that failed together do not retry together.

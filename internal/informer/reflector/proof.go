@@ -79,8 +79,9 @@ func (m *machine) shouldTryProof(now time.Time) bool {
 
 // askForVersion lists one object. The request has the selectors of the watch, so it needs no further permission.
 func (m *machine) askForVersion(now time.Time, out *effects) {
-	m.startDeadlines(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
-	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1, SkipRateLimit: true}})
+	m.startDeadlines(watch.PhaseChecking, now, checkTimeout, checkTimeout)
+	options := protocol.ListOptions{Limit: 1, VersionOnly: true, SkipRateLimit: true}
+	out.add(effect{kind: openList, list: options})
 }
 
 // stepProof handles an input during a proof.

@@ -52,6 +52,7 @@ func (r *Reflector) Run(ctx context.Context) error {
 	r.markStarted()
 	defer func() {
 		l.flushAndCloseRequest()
+		l.stopRepeatingCheck()
 		if l.endFailure != nil {
 			l.endFailure()
 		}
@@ -96,6 +97,10 @@ type loop struct {
 	followsByLists bool
 	// endFailure is set from a failure until the next success. It stops the timer that makes the sink stale.
 	endFailure func()
+	// cancelCheck ends the last goroutine of repeatFailedCheck, which then closes
+	// checkEnded. Both are nil before the first one.
+	cancelCheck context.CancelFunc
+	checkEnded  chan struct{}
 }
 
 // nextInput waits for the next input of the running request or pause.
@@ -182,6 +187,9 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 	case openWatch:
 		l.openWatch(ctx, e.watch)
 	case begin:
+		// The list makes the check needless, and Begin may change the source.
+		l.stopRepeatingCheck()
+
 		l.stale = false
 		l.isConsistent = e.newest
 		l.r.noteListBegins(e.newest)

@@ -27,7 +27,7 @@ func (l *loop) nextItem() input {
 		case err == nil && object != nil:
 			l.counts.Items++
 			l.last = time.Now()
-			l.m.extendDeadline(l.last, l.m.tuning.idle)
+			l.m.extendDeadline(l.last, l.m.tuning.listIdle)
 			l.guard.setDeadline(l.m.deadline)
 			if l.m.phase == watch.PhaseListing {
 				l.m.recordListed(watch.EventAdded, object)
@@ -123,6 +123,7 @@ func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
 	}
 	if l.failure == nil {
 		l.m.recordResponse(time.Now())
+		l.repeatFailedCheck(ctx)
 	}
 }
 

@@ -20,7 +20,8 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	case e.Type == protocol.EventBookmark:
 		m.bookmarks = true
 		m.noBookmarks = false
-		if version := wire.ParseVersion(e.ResourceVersion); version.Older(m.resume) {
+		version := wire.ParseVersion(e.ResourceVersion)
+		if version.Older(m.resume) && !m.tuning.customSource {
 			m.handleInconsistentEvent(now, out)
 		} else {
 			m.recordProgress(version, now, out)
@@ -41,18 +42,31 @@ func (m *machine) handleChange(e *protocol.Event, now time.Time, out *effects) {
 	m.recordProgress(object.Version(), now, out)
 }
 
-// recordProgress records that the watch has delivered something, up to a version. A lower version is
-// ignored.
+// recordProgress records that the watch has delivered something, up to a version.
 func (m *machine) recordProgress(version wire.Version, now time.Time, out *effects) {
 	m.progress = true
 	m.silence = 0
 	m.wasUnreachable = false
 	m.resetFailures()
 	m.extendDeadline(now, m.tuning.idle)
-	if !m.listHadNoVersion() && version != (wire.Version{}) && version.Number() >= m.resume.Number() {
+
+	if m.canResumeFrom(version) {
 		m.resume = version
 		out.add(effect{kind: advance, version: version})
 	}
+}
+
+// canResumeFrom reports whether the next watch may start at the version of the
+// last event.
+func (m *machine) canResumeFrom(version wire.Version) bool {
+	switch {
+	case version == wire.Version{}:
+		return false
+	case !m.hasVersion():
+		// The watch begins with the existing objects, in any order.
+		return m.tuning.likeClientGo && !m.replaying
+	}
+	return version.Number() >= m.resume.Number() || m.tuning.customSource
 }
 
 func (m *machine) openWatch(now time.Time, out *effects) {
@@ -64,62 +78,15 @@ func (m *machine) openWatch(now time.Time, out *effects) {
 	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
 }
 
-// listHadNoVersion reports whether the last list had no version, as in some aggregated APIs. A watch
-// then begins with all objects and cannot resume, so a list precedes each one.
-func (m *machine) listHadNoVersion() bool { return m.resume == wire.Version{} }
+// listHadNoVersion reports whether a list must precede each watch, because the
+// last one had no version, as in some aggregated APIs. A watch then begins with
+// all objects, and lacks the deletions since the last one.
+func (m *machine) listHadNoVersion() bool { return !m.hasVersion() && !m.tuning.likeClientGo }
 
-// versionCheckDue reports whether a check precedes the next watch: after a long silence, or a server that was gone.
-func (m *machine) versionCheckDue() bool { return m.wasUnreachable || m.hasBeenSilent() }
+// hasVersion reports whether resume names a state of the server. "0" means any.
+func (m *machine) hasVersion() bool { return m.resume != wire.Version{} && m.resume != anyVersion }
 
-func (m *machine) hasBeenSilent() bool {
-	if m.noBookmarks {
-		return m.silence >= 12*m.tuning.idle
-	}
-	return m.silence >= m.tuning.idle*9/10 // the idle time includes the wait for the response
-}
-
-// openVersionCheck lists one object, to learn the server's version. After a restore from a backup
-// that version may be lower than the one to resume from. The server then keeps a watch open
-// and silent, as for a kind without changes. After failed watches a check shows whether lists work.
-func (m *machine) openVersionCheck(now time.Time, out *effects) {
-	m.noBookmarks = !m.bookmarks && m.refusal == nil && m.hasBeenSilent()
-	m.silence = 0
-	m.startDeadlines(watch.PhaseChecking, now, m.tuning.initialIdle, m.tuning.initialIdle)
-	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1}})
-}
-
-// handleVersionCheck handles the response of a check.
-func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *effects) {
-	m.wasUnreachable = false
-	switch {
-	case version.Older(m.resume):
-		m.consistent = true
-		m.scheduleRelist(now, m.tuning.backoff)
-		out.add(effect{kind: reportError, err: errContradiction})
-	case m.refusal != nil && version != m.resume:
-		m.polling = true
-		m.due = now
-	default:
-		m.skipVersionCheck(now, out)
-		return
-	}
-	m.refusal = nil
-	m.openNextRequest(now, out)
-}
-
-// skipVersionCheck continues after a check that has failed or has shown nothing new.
-func (m *machine) skipVersionCheck(now time.Time, out *effects) {
-	if refusal := m.refusal; refusal != nil {
-		m.refusal = nil
-		m.retryAfterFailure(refusal, out)
-		return
-	}
-	if m.listDue(now) {
-		m.openNextRequest(now, out)
-		return
-	}
-	m.openWatch(now, out)
-}
+var anyVersion = wire.ParseVersion("0")
 
 // handleWatchEnd handles the regular end of a watch.
 func (m *machine) handleWatchEnd(now time.Time, out *effects) {

@@ -33,6 +33,9 @@ type ListOptions struct {
 	Limit int64
 	// Continue is the continue token of the previous page.
 	Continue string
+	// VersionOnly says that the caller wants only the list's resourceVersion, so
+	// the Source may leave the objects out.
+	VersionOnly bool
 	// SkipRateLimit is for a request that replaces a streaming list, which does not wait for the client's limit either.
 	SkipRateLimit bool
 }

@@ -1,0 +1,135 @@
+package reflector
+
+import (
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/watch"
+)
+
+// A check lists one object to learn the server's version. After a restore from
+// a backup, that version may be lower than the one to resume from. The server
+// then keeps a watch open and silent, as for a kind without changes. After
+// failed watches, a check also shows whether lists can take their place.
+//
+// The machine makes the first try. If that fails, the loop repeats the check
+// beside the watch.
+
+// checkHeadStart is how long a watch that may work waits for a check. A
+// prompt answer keeps the events of a restored server out of the old state.
+const checkHeadStart = time.Second
+
+// checkTimeout limits a check after failed watches, and that of a proof.
+const checkTimeout = 15 * time.Second
+
+// versionCheckDue reports whether a check precedes the next watch: after a long
+// silence, or a server that was gone.
+func (m *machine) versionCheckDue() bool {
+	return !m.tuning.customSource && (m.wasUnreachable || m.hasBeenSilent())
+}
+
+func (m *machine) hasBeenSilent() bool {
+	if m.noBookmarks {
+		return m.silence >= 12*m.tuning.idle
+	}
+	return m.silence >= m.tuning.idle*9/10 // the idle time includes the wait for the response
+}
+
+// openVersionCheck begins a check, which fails unless it ends within limit.
+func (m *machine) openVersionCheck(limit time.Duration, now time.Time, out *effects) {
+	m.noBookmarks = !m.bookmarks && m.refusal == nil && m.hasBeenSilent()
+	m.silence = 0
+	m.startDeadlines(watch.PhaseChecking, now, limit, limit)
+	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1, VersionOnly: true}})
+}
+
+// handleVersionCheck handles the response of a check.
+func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *effects) {
+	m.wasUnreachable = false
+	m.checkFailure = nil
+
+	// Some aggregated servers give all their lists the same version. client-go
+	// follows them, because it lists after each refused watch.
+	mayHaveChanged := version != m.resume || m.tuning.likeClientGo && m.isWatchRefused()
+
+	switch {
+	case version.Older(m.resume):
+		m.consistent = true
+		m.scheduleRelist(now, m.tuning.backoff)
+		out.add(effect{kind: reportError, err: errContradiction})
+	case m.refusal != nil && mayHaveChanged:
+		m.polling = true
+		m.due = now
+	default:
+		m.continueAfterCheck(now, out)
+		return
+	}
+	m.refusal = nil
+	m.openNextRequest(now, out)
+}
+
+// isWatchRefused reports whether the running check follows a watch that has
+// failed neither for overload nor for a brief fault of the network.
+func (m *machine) isWatchRefused() bool {
+	if m.refusal == nil || m.refusal.Type == watch.ErrorTooManyRequests {
+		return false
+	}
+	return m.refusal.Code != 0 || !m.isTransient(m.refusal)
+}
+
+// handleCheckFailure handles a check that has no answer.
+func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effects) {
+	followsOutage := m.refusal == nil && m.wasUnreachable
+	if followsOutage && errors.Is(err, syscall.ECONNREFUSED) {
+		m.retryAfterFailure(err, out) // A watch would be refused too.
+		return
+	}
+
+	// Behind a load balancer, a server that is down for a restore refuses no
+	// connection, but is unavailable.
+	if m.refusal == nil || m.refusal.Type == watch.ErrorUnavailable {
+		m.checkFailure = err
+	}
+
+	// If the check has failed like the watch, both wait for the same fault to
+	// end, and the watch can then resume. Otherwise lists may well work, for
+	// example slowly, so one follows if the next watch fails too.
+	if m.isWatchRefused() {
+		isOnlySlow := err == errSilent && m.refusal != errSilent
+		m.polling = isOnlySlow || err.Type != m.refusal.Type
+		if err == errSilent && m.refusal.RetryAfter <= checkTimeout {
+			m.refusal = nil // The wait for the check has served as the pause.
+		}
+	}
+	m.continueAfterCheck(now, out)
+}
+
+// continueAfterCheck follows a check that has failed or has shown nothing new.
+func (m *machine) continueAfterCheck(now time.Time, out *effects) {
+	refusal := m.refusal
+	m.refusal = nil
+
+	switch {
+	case refusal != nil:
+		m.retryAfterFailure(refusal, out)
+	case m.listDue(now):
+		m.openNextRequest(now, out)
+	default:
+		m.openWatch(now, out)
+	}
+}
+
+// takeFailedCheck returns the error of a check that the caller must repeat
+// beside the running watch, or nil.
+func (m *machine) takeFailedCheck() *watch.Error {
+	failure := m.checkFailure
+	if failure == nil || m.phase != watch.PhaseWatching {
+		return nil
+	}
+	m.checkFailure = nil
+	m.wasUnreachable = false
+	return failure
+}
