@@ -425,24 +425,24 @@ func TestRelist_deliversDeletionsFirst(t *testing.T) {
 	})
 }
 
+func TestRelist_deliversADeadObjectBeforeItsSuccessor(t *testing.T) {
+	onBoth(t, wrapped, func(w *world) {
+		events := w.handle()
+		w.start()
+		w.missEvents(func() {
+			w.put("z=1")
+			w.delete("z")
+			w.put("a=1")
+		})
+		expect(w, w.differs("[add:a=1]", "[add:z=1 delete:tombstone(default/z,z=1) add:a=1]"), events.take())
+	})
+}
+
 func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
 	onBoth(t, wrapped, func(w *world) {
 		w.put("a=1", "unwritten=1")
 		var found record
-		w.add(cache.ResourceEventHandlerFuncs{
-			AddFunc: func(any) { // a busy handler goes on in the middle of the relist
-				for strings.Contains(fmt.Sprint(w.cached()), "unwritten") {
-					time.Sleep(time.Second)
-				}
-			},
-			DeleteFunc: func(any) { found.add("%v", w.cached()) },
-		})
-		rig.Must(w, w.informer.AddIndexers(cache.Indexers{"slow": func(obj any) ([]string, error) {
-			if w.isHark && show(obj) == "b=1" { // the relist lasts longer than the handler; client-go would hold a mutex
-				time.Sleep(5 * time.Second)
-			}
-			return nil, nil
-		}}))
+		w.add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { found.add("%v", w.cached()) }})
 		w.start()
 		w.missEvents(func() {
 			w.put("a=2")
@@ -450,8 +450,29 @@ func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
 			rig.Must(w, w.server.Delete(w.Context(), object("unwritten")))
 			rig.Must(w, w.server.Create(w.Context(), object("b=1")))
 		})
-		seen := found.take()
-		expect(w, "2 false", len(seen), strings.Contains(fmt.Sprint(seen), "a="))
+		expect(w, "[[b=1] [b=1]]", found.take())
+	})
+}
+
+func TestIndexer_takesWritesThatFollowAWriteToTheServer(t *testing.T) {
+	onBoth(t, wrapped, func(w *world) {
+		w.put("a=1", "b=1", "c=1")
+		w.start()
+		deleted, err := w.lister.ConfigMaps("default").Get("c")
+		rig.Must(w, err)
+		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+
+		w.put("a=2", "b=2")
+		w.delete("c")
+		rig.Must(w, errors.Join(w.store.Delete(object("a")), w.store.Update(object("b=mine")), w.store.Add(deleted)))
+		expect(w, "[b=mine c=1]", w.cached())
+
+		w.put("d=2")
+		rig.Must(w, w.store.Replace([]any{object("b=only")}, ""))
+		expect(w, "[b=only]", w.cached())
+
+		rig.Settle(2 * time.Minute)
+		expect(w, "[a=2 b=2 d=2]", w.cached())
 	})
 }
 

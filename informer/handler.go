@@ -41,7 +41,7 @@ type Handler[T any] struct {
 	MaxPending int
 	// OnMissedChanges is called when Get or List may have returned a state for which the handler gets no event, so that you
 	// can requeue everything that depends on the informer. That happens after events were merged (see MaxPending), when a
-	// relist has replaced an object that this process has written, and when an optional kind is installed or removed. It
+	// relist has skipped many writes of this process to one object, and when an optional kind is installed or removed. It
 	// must not panic.
 	OnMissedChanges func()
 }

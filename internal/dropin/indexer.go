@@ -13,6 +13,7 @@ import (
 
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/encoding/flat"
+	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -195,20 +196,31 @@ func keysOf(objects []*watch.Object) []string {
 	return keys
 }
 
-// Tests fill the store of an informer by the methods below. Such an object stays decoded, because they expect its pointer.
+// Programs and their tests may write to the store of an informer. Such an object
+// stays decoded, because they expect to read its pointer back. Each method first
+// waits for earlier writes to the server, which would otherwise undo its change.
 
 func (x indexer) Update(obj any) error { return x.Add(obj) }
 func (x indexer) Resync() error        { return nil }
 
 func (x indexer) Add(obj any) error {
+	object, err := wrap(obj)
+	if err != nil {
+		return err
+	}
+
+	x.informer.ownWrites.await(object.Key())
+	x.informer.core.Overwrite([]*wire.Object{object}, nil)
+	x.Bookmark(object.ResourceVersion())
+	return nil
+}
+
+func wrap(obj any) (*wire.Object, error) {
 	metadata, err := meta.Accessor(obj)
 	if err != nil {
-		return cache.KeyError{Obj: obj, Err: err}
+		return nil, cache.KeyError{Obj: obj, Err: err}
 	}
-	object := (*watch.Object)(flat.Wrap(flat.HeaderOf(metadata), obj))
-	x.informer.core.Overwrite(object.Key(), object)
-	x.Bookmark(metadata.GetResourceVersion())
-	return nil
+	return flat.Wrap(flat.HeaderOf(metadata), obj), nil
 }
 
 func (x indexer) Delete(obj any) error {
@@ -216,7 +228,9 @@ func (x indexer) Delete(obj any) error {
 	if err != nil {
 		return cache.KeyError{Obj: obj, Err: err}
 	}
-	x.informer.core.Overwrite(parseKey(key), nil)
+
+	x.informer.ownWrites.await(parseKey(key))
+	x.informer.core.Overwrite(nil, []watch.Key{parseKey(key)})
 	if metadata, err := meta.Accessor(obj); err == nil {
 		x.Bookmark(metadata.GetResourceVersion())
 	}
@@ -224,24 +238,20 @@ func (x indexer) Delete(obj any) error {
 }
 
 func (x indexer) Replace(objs []any, version string) error {
-	byKey := map[string]any{}
+	byKey := map[watch.Key]*wire.Object{}
 	for _, obj := range objs {
-		key, err := cache.MetaNamespaceKeyFunc(obj)
+		object, err := wrap(obj)
 		if err != nil {
-			return cache.KeyError{Obj: obj, Err: err}
-		}
-		byKey[key] = obj
-	}
-	for _, obj := range byKey {
-		if err := x.Add(obj); err != nil {
 			return err
 		}
+		byKey[object.Key()] = object
 	}
+
+	var replaced []watch.Key
 	for _, object := range x.all() {
-		if byKey[object.Key().String()] == nil {
-			x.informer.core.Overwrite(object.Key(), nil)
-		}
+		replaced = append(replaced, object.Key())
 	}
+	x.informer.core.Overwrite(slices.Collect(maps.Values(byKey)), replaced)
 	x.Bookmark(version)
 	return nil
 }

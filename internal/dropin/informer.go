@@ -81,7 +81,7 @@ func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, i
 	options.OnStale = i.logStale
 	options.OnStatus = func(watch.Status) { i.logStale() }
 	i.core = informer.New(i.source, informer.Options{
-		Reflector: options, AllowStale: true, TrustsWatch: true, DefersRelist: true, ReplaysAssumed: true, OnPanic: crash,
+		Reflector: options, AllowStale: true, TrustsWatch: true, OnPanic: crash,
 	})
 	_ = i.AddIndexers(indexers) // no name is taken yet
 	return i

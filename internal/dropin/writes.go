@@ -122,6 +122,9 @@ func (o *ownWrites) showQueued() {
 
 func (o *ownWrites) show(w *writes.Write) {
 	i := o.informer
+	if i.core.OverlayIsFull(w.Key.Namespace) {
+		return
+	}
 	known := uint64(0) // the version that readers have of the written object
 	if current := o.Current(w.Key); current != nil && current.UID() == w.UID {
 		known = (*wire.Object)(current).Version().Number()

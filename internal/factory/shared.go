@@ -9,6 +9,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"golang.org/x/time/rate"
+
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
@@ -28,7 +30,8 @@ type Shared struct {
 	statusChanged chan struct{} // has a value after a change of the status
 	goroutines    sync.WaitGroup
 
-	confirmations confirmations
+	confirmations  confirmations
+	fullOverlayLog rate.Sometimes
 
 	// Factory.mu guards these fields.
 	users int                // calls of Acquire without a Release
@@ -50,6 +53,7 @@ func newShared(f *Factory, id identity) *Shared {
 		statusChanged: make(chan struct{}, 1),
 		indexUsers:    map[string]int{},
 	}
+	s.fullOverlayLog.Interval = time.Minute
 	s.confirmations.log = f.log.With("watch", s.Source.Name())
 	s.confirmations.pending = map[listID][]*informer.PendingWrite{}
 	s.confirmations.retries = map[string]*retries{}

@@ -59,7 +59,7 @@ func (s subscriber) covers(k watch.Key) bool {
 
 // applyRemoval hides a removed object. Without any of its versions, the watch may still bring earlier objects of the name.
 func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
-	if w.Version == 0 {
+	if w.Version == 0 || s.warnIfOverlayIsFull(w.Key.Namespace) {
 		return false
 	}
 	s.Informer.AssumeRemoval(w.Key, w.UID, w.Version)
@@ -72,6 +72,8 @@ func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandle
 	}
 	selected, certain := s.Source.SelectsResponse(w, w.Object)
 	switch {
+	case s.warnIfOverlayIsFull(w.Key.Namespace):
+		return s.awaitVersion(w, before, certain && selected)
 	case certain && !selected:
 		s.Informer.AssumeAbsence(w.Key, w.Version)
 	case !certain || !s.Source.CanStore(w, w.Object):
@@ -95,6 +97,18 @@ func (s subscriber) contradictsDeletion(w *writes.Write) bool {
 	current := s.Current(w.Key)
 	isLiving := current != nil && current.UID() == w.UID && !current.Deleting()
 	return isLiving && (*wire.Object)(current).Version().Number() >= w.Version
+}
+
+// warnIfOverlayIsFull logs if the store has no room for the result of a write.
+func (s subscriber) warnIfOverlayIsFull(namespace string) (isFull bool) {
+	if !s.Informer.OverlayIsFull(namespace) {
+		return false
+	}
+	s.fullOverlayLog.Do(func() {
+		s.factory.log.Warn("too many writes are waiting for the watch, so reads wait for further ones",
+			"watch", s.Source.Name(), "hint", "find out why the watch is late; this ends when it has caught up")
+	})
+	return true
 }
 
 // The times that a watch gets to deliver the result of a write, before a list asks for it.

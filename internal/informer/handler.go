@@ -28,8 +28,8 @@ type HandlerOptions struct {
 	// completely if its creation and its deletion are merged. delta.Unbounded lifts both bounds.
 	MaxPending int
 	// OnMissedChanges is called in the handler's goroutine when readers of the Store may have seen
-	// states that the handler has missed: after a merge, when a list has replaced an object from
-	// Informer.Assume, and when an optional kind comes or goes. It may be nil, and must not panic.
+	// states that the handler has missed: after a merge, when a list has skipped more states of
+	// Informer.Assume than could be kept, and when an optional kind comes or goes. It may be nil, and must not panic.
 	OnMissedChanges func()
 	// Resync is the interval at which the handler gets all objects again, as Modified events
 	// with CauseResync. It causes no requests. 0 means never.

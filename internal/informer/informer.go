@@ -29,12 +29,6 @@ type Options struct {
 	// TrustsWatch stores each event of the watch as it comes, as client-go does. Otherwise one that contradicts the Store
 	// causes a list. It is for sources whose versions may mean nothing, such as a fake clientset.
 	TrustsWatch bool
-	// DefersRelist stores the changes of a relist at its end, after its deletions, as client-go does. Handlers that keep
-	// objects by an address or the like rely on that order.
-	DefersRelist bool
-	// ReplaysAssumed gives the handlers each state of Assume that the watch does not deliver. It is for users that neither
-	// call BeginRead nor have OnMissedChanges.
-	ReplaysAssumed bool
 	// Restores is told when the server has gone back, and makes the informer list when another one reports that. It may be nil.
 	Restores *restore.Notifier
 	// Indexes of the store, by name.

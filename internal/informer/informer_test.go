@@ -300,7 +300,7 @@ func TestInformer_dropsEventsRepeatedDuringAList(t *testing.T) {
 		time.Sleep(time.Minute)
 		expect(t, "events", l.take(), []string{
 			"ADDED - > a@5 initial", "ADDED - > b@9 initial", "MODIFIED b@9 > b@10 watch", "DELETED a@11 > - watch",
-			"MODIFIED b@10 > b@12 watch", "ADDED - > c@13 relist"})
+			"MODIFIED b@10 > b@12 relist", "ADDED - > c@13 relist"})
 		expect(t, "store", content(i.Store()), []string{"b@12", "c@13"})
 		expect(t, "requests", source.Requests(), []string{`watch rv="" initial`, `watch rv="11" initial`, `list rv="12"`, `watch rv="13"`})
 		if n := i.Status().Reflector.Counts.Contradictions; n != 1 {
@@ -415,7 +415,7 @@ func TestInformer_doesNotTakeAnUnreadableItemForADeletion(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		expect(t, "store after a clean one", content(i.Store()), []string{"a@3", "b@8"})
-		expect(t, "events", l.take()[3:], []string{"MODIFIED b@4 > b@8 relist", "DELETED c@5 > - relist final state unknown"})
+		expect(t, "events", l.take()[3:], []string{"DELETED c@5 > - relist final state unknown", "MODIFIED b@4 > b@8 relist"})
 		if s := i.Status().Reflector; s.Reason != nil {
 			t.Errorf("reason %v; want none", s.Reason)
 		}

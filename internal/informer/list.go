@@ -1,6 +1,7 @@
 package informer
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -11,7 +12,21 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file stores a list: the first one, and each relist. Handlers get the difference as events.
+// This file stores a list. Handlers get the difference to the Store as events.
+//
+// A relist is one step for readers: its changes wait in watcher.deferred, and are
+// stored together when the list is complete. Otherwise a worker might see the old
+// pods gone and the new ones missing. A list that fails changes nothing.
+//
+// The first list is stored as it arrives. There is no earlier state to mix it
+// with, and its handlers and indexes can use each object while it is decoded.
+
+// deferredChange is the last state that the running list has given for a key.
+type deferredChange struct {
+	object    *wire.Object
+	isDeleted bool // object is from a DELETED event in a streaming list
+	position  int  // of the key in the list
+}
 
 // Begin implements reflector.Sink.
 func (w *watcher) Begin(newest bool) {
@@ -39,8 +54,20 @@ func (w *watcher) begin(newest bool) {
 	w.isConsistent = newest
 	w.hasReturned = false
 	w.hasOlder = false
-	w.deferred.beginList(w.writer.Version())
 	w.writer.BeginList(newest)
+
+	// A first list that has broken off may have left objects behind.
+	w.deferred = nil
+	if w.synced || w.writer.HasObjects() {
+		w.startDeferring()
+	}
+}
+
+// startDeferring lets the rest of the running list wait for its end.
+func (w *watcher) startDeferring() {
+	if w.deferred == nil {
+		w.deferred = map[watch.Key]deferredChange{}
+	}
 }
 
 // Put implements reflector.Sink.
@@ -54,29 +81,63 @@ func (w *watcher) put(object *wire.Object) (stale bool) {
 	if w.writer.IsRemoved(object) {
 		w.hasReturned = true
 	}
-	plan := w.writer.Prepare(object, true)
-	isDeferred := plan.Outcome == store.Stored && w.deferred.deferIfStale(plan.Old, plan.New)
-	switch {
-	case isDeferred:
-		w.hasOlder = w.hasOlder || plan.Old != nil
-	case plan.Outcome == store.Stored && w.defersChanges():
-		w.deferred.add(plan.New)
-	default:
-		w.storeAndNotify(plan, w.listCause())
+
+	// The list may skip states of own writes. Handlers must get those before
+	// their successors, and only the end of the list tells which they are.
+	if w.writer.HasAssumptions() {
+		w.startDeferring()
+	}
+
+	if w.deferred != nil {
+		w.deferObject(object)
+	} else {
+		const listed = true
+		w.storeAndNotify(w.writer.Prepare(object, listed), w.listCause())
 	}
 	return w.hasReturned || w.hasOlder
 }
 
-func (w *watcher) defersChanges() bool { return w.synced && w.informer.options.DefersRelist }
-
-// leavesToList reports whether a list must decide about an event that is older than the Store: the running list, or else a
-// new one. An unknown object may have been deleted since.
-func (w *watcher) leavesToList(plan store.Plan) bool {
-	if w.deferred.listing {
-		return w.deferred.deferIfStale(plan.Old, plan.New)
+// deferEvent handles a change that a streaming list delivers before its end. It
+// is a part of that list.
+func (w *watcher) deferEvent(t watch.EventType, object *wire.Object) {
+	w.startDeferring()
+	switch t {
+	case watch.EventAdded, watch.EventModified:
+		w.deferObject(object)
+	case watch.EventDeleted:
+		if !w.hasDeferredNewer(object) {
+			w.deferChange(deferredChange{object: object.Clone(), isDeleted: true})
+		}
 	}
-	isOldAndUnknown := plan.Old == nil && plan.New.Version().Older(w.writer.Version())
-	return isOldAndUnknown && !w.writer.HasFixedVersion(plan.New)
+}
+
+// deferObject keeps an object for the end of the list, unless it is unchanged.
+func (w *watcher) deferObject(object *wire.Object) {
+	if w.hasDeferredNewer(object) {
+		return
+	}
+	plan := w.writer.NoteListed(object)
+	if plan.Outcome != store.Stored {
+		delete(w.deferred, object.Key())
+		return
+	}
+
+	// Either the list is old, or the server was restored from a backup. The
+	// reflector finds out which before it commits the list.
+	if plan.Old != nil && object.Version().Older(plan.Old.Version()) {
+		w.hasOlder = true
+	}
+	w.deferChange(deferredChange{object: plan.New})
+}
+
+func (w *watcher) hasDeferredNewer(object *wire.Object) bool {
+	change, exists := w.deferred[object.Key()]
+	return exists && object.Version().Older(change.object.Version())
+}
+
+func (w *watcher) deferChange(change deferredChange) {
+	change.position = len(w.deferred)
+	w.deferred[change.object.Key()] = change
 }
 
 // listCause returns the cause of changes in a list.
@@ -102,45 +163,79 @@ func (w *watcher) Commit(version wire.Version, keep bool) {
 }
 
 func (w *watcher) commit(version wire.Version, keep bool) {
+	i := w.informer
 	wentBack := w.hasReturned || w.hasOlder || version.Older(w.writer.Version())
-	if restores := w.informer.options.Restores; restores != nil && w.isConsistent && wentBack {
+	if restores := i.options.Restores; restores != nil && w.isConsistent && wentBack {
 		restores.Report()
 	}
-	w.informer.writing.RLock()
-	defer w.informer.writing.RUnlock()
-	cause := w.listCause()
-	w.writer.AnnounceVersion(version)
-	deferred := w.deferred.endList()
-	for _, k := range w.writer.Unlisted() {
-		if !keep && deferred[k] == nil {
-			w.deleteUnlisted(k, version, cause)
-		}
-	}
-	for _, object := range deferred {
-		w.storeAndNotify(w.writer.Prepare(object, true), cause)
-	}
-	assumed := w.writer.ShowsUndelivered() // no event may follow for these
-	w.writer.EndList(version)
-	w.writer.Advance(version)
-	w.replayWithdrawn()
+
+	// The index functions are the user's code, so they run before mu is taken.
+	i.writing.RLock()
+	defer i.writing.RUnlock()
+	deleted := w.deletedKeys(keep)
+	plans := w.writer.PrepareAll(w.changedObjects())
+	changes := w.changesOf(deleted, plans)
+	w.deferred = nil
+
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	skipped, hasForgotten := w.writer.EndList(version, deleted, plans)
+	w.notifyInOrder(changes, skipped)
+
+	// In these cases reads have changed in a way that no event describes.
 	wasUnavailable := w.unavailable.Swap(nil) != nil
-	w.synced = true
-	if assumed || wasUnavailable || w.hasReturned { // reads have changed without an event
-		w.informer.mu.Lock()
-		w.informer.markMissedChanges()
-		w.informer.mu.Unlock()
+	if hasForgotten || wasUnavailable || w.hasReturned {
+		i.markMissedChanges()
 	}
+
+	w.synced = true
 	if w.isConsistent {
 		w.listsEnded.Store(w.listsBegun.Load())
 	}
 }
 
-func (w *watcher) deleteUnlisted(k watch.Key, version wire.Version, cause watch.Cause) {
-	i := w.informer
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	old := w.writer.Delete(k)
-	w.notify(delta.Change{Key: k, Old: old, Cause: cause}, version)
+// deletedKeys returns the sorted keys that a complete list removes from the
+// store. keepUnlisted is set if the list had an object that could not be read.
+func (w *watcher) deletedKeys(keepUnlisted bool) (deleted []watch.Key) {
+	for _, k := range w.writer.Unlisted() {
+		if _, isDeferred := w.deferred[k]; !isDeferred && !keepUnlisted {
+			deleted = append(deleted, k)
+		}
+	}
+	for k, change := range w.deferred {
+		if change.isDeleted {
+			deleted = append(deleted, k)
+		}
+	}
+
+	slices.SortFunc(deleted, watch.Key.Compare)
+	return deleted
+}
+
+// changedObjects returns the new and changed objects in the order of the list.
+func (w *watcher) changedObjects() (objects []*wire.Object) {
+	byPosition := func(a, b deferredChange) int {
+		return cmp.Or(a.position-b.position, watch.Key(a.object.Key()).Compare(b.object.Key()))
+	}
+	for _, change := range slices.SortedFunc(maps.Values(w.deferred), byPosition) {
+		if !change.isDeleted {
+			objects = append(objects, change.object)
+		}
+	}
+	return objects
+}
+
+// changesOf describes what the end of the list is about to do to the store.
+func (w *watcher) changesOf(deleted []watch.Key, plans []store.Plan) (changes []delta.Change) {
+	cause := w.listCause()
+	for _, k := range deleted {
+		final := w.deferred[k].object
+		changes = append(changes, delta.Change{Key: k, Old: w.writer.GetStored(k), Final: final, Cause: cause})
+	}
+	for _, p := range plans {
+		changes = append(changes, delta.Change{Key: p.New.Key(), Old: p.Old, New: p.New, Cause: cause})
+	}
+	return changes
 }
 
 // suspend handles a list that has found an optional kind unavailable. It is called in a step.
@@ -153,77 +248,4 @@ func (w *watcher) suspend(reason *watch.Error) {
 		w.informer.markMissedChanges()
 	}
 	w.synced = true
-}
-
-// deferredItems has the objects of the running list that are older than the store: the store has a newer
-// version, or has deleted the object. Either the list is old, or the store is wrong because the
-// watch missed a change or the server was restored from a backup. The end of the list decides.
-// Until then the store and the handlers do not get these objects. With Options.DefersRelist it has all changed objects.
-type deferredItems struct {
-	listing      bool
-	startVersion wire.Version // the store's version when the list began
-	lastDeletion wire.Version // the highest version of a deletion since the last complete list
-	objects      map[watch.Key]*wire.Object
-}
-
-// beginList starts a list. version is the store's version.
-func (d *deferredItems) beginList(version wire.Version) {
-	if version.Number() < d.lastDeletion.Number() {
-		version = d.lastDeletion
-	}
-	*d = deferredItems{listing: true, startVersion: version, lastDeletion: d.lastDeletion}
-}
-
-// deferIfStale defers an object to the end of the list if it is older than the store. It reports
-// whether it has done so. old is the store's version of it, or nil.
-func (d *deferredItems) deferIfStale(old, object *wire.Object) bool {
-	k := object.Key()
-	if !d.isStale(old, object) {
-		delete(d.objects, k)
-		return false
-	}
-	d.add(object)
-	return true
-}
-
-// add defers an object, unless a newer version is deferred.
-func (d *deferredItems) add(object *wire.Object) {
-	k := object.Key()
-	if d.objects == nil {
-		d.objects = map[watch.Key]*wire.Object{}
-	}
-	if before := d.objects[k]; before == nil || !object.Version().Older(before.Version()) {
-		d.objects[k] = object
-	}
-}
-
-// isStale reports whether an object is older than the store.
-func (d *deferredItems) isStale(old, object *wire.Object) bool {
-	if old != nil {
-		return object.Version().Older(old.Version())
-	}
-	return object.Version().Older(d.startVersion)
-}
-
-// has reports whether the object of a key is deferred.
-func (d *deferredItems) has(k watch.Key) bool {
-	_, ok := d.objects[k]
-	return ok
-}
-
-// recordDeletion handles a deletion: older versions of the object are dropped.
-func (d *deferredItems) recordDeletion(final *wire.Object) {
-	if version := final.Version(); version.Number() > d.lastDeletion.Number() {
-		d.lastDeletion = version
-	}
-	if object := d.objects[final.Key()]; object != nil && !final.Version().Older(object.Version()) {
-		delete(d.objects, final.Key())
-	}
-}
-
-// endList returns the deferred objects at the end of the list.
-func (d *deferredItems) endList() map[watch.Key]*wire.Object {
-	objects := d.objects
-	*d = deferredItems{}
-	return objects
 }

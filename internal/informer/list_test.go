@@ -1,11 +1,15 @@
 package informer
 
 import (
+	"fmt"
 	"io"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
@@ -47,8 +51,8 @@ func TestInformer_restoresDeletedObjectsOnlyFromACompleteList(t *testing.T) {
 	}
 }
 
-// TestInformer_acceptsNoOlderListAfterAnUnfinishedOne checks the list after one that broke. Handlers already know the
-// changes in the first one, so the next must not be older.
+// TestInformer_acceptsNoOlderListAfterAnUnfinishedOne checks the list after one that broke. The server has
+// shown the changes in the first one, so the next must not be older.
 func TestInformer_acceptsNoOlderListAfterAnUnfinishedOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
@@ -66,11 +70,11 @@ func TestInformer_acceptsNoOlderListAfterAnUnfinishedOne(t *testing.T) {
 		expect(t, "requests", source.Requests(), []string{`watch rv="" initial`,
 			`watch rv="9" initial`, `list rv="13"`, `list rv="15"`, `list rv="" limit=500`, `watch rv="15"`})
 		expect(t, "events", l.take(), []string{"ADDED - > a@5 initial", "ADDED - > b@9 initial",
-			"MODIFIED b@9 > b@12 relist", "DELETED a@13 > - watch", "ADDED - > c@15 relist"})
+			"DELETED a@5 > - relist final state unknown", "MODIFIED b@9 > b@12 relist", "ADDED - > c@15 relist"})
 	})
 }
 
-// Items that are older than the store are held until the list is complete. Here they change before.
+// The items of a relist are held until the list is complete. Here they change before.
 func TestStoreSink_appliesChangesOfHeldItemsDuringAList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	var l recorder
@@ -83,13 +87,12 @@ func TestStoreSink_appliesChangesOfHeldItemsDuringAList(t *testing.T) {
 			t.Errorf("%s is stale before the end of the list", text)
 		}
 	}
-	expect(t, "store", content(i.Store()), []string{"new@21"})
 	sinkOf(i).Apply(watch.EventModified, watchtest.Object("a@15"))
 	sinkOf(i).Apply(watch.EventModified, watchtest.Object("a@14"))
 	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("b@16"))
 	sinkOf(i).Apply(watch.EventModified, watchtest.Object("c@22"))
 	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("d/D0@3"))
-	expect(t, "store", content(i.Store()), []string{"c@22", "new@21"})
+	expect(t, "store", content(i.Store()), nil)
 	sinkOf(i).Commit(wire.ParseVersion("22"), false)
 	expect(t, "store", content(i.Store()), []string{"a@15", "c@22", "d/D1@8", "new@21"})
 	if n := r.Status().Pending; n != 4 {
@@ -97,17 +100,112 @@ func TestStoreSink_appliesChangesOfHeldItemsDuringAList(t *testing.T) {
 	}
 }
 
-// A store has no version before its first complete list.
-func TestStoreSink_keepsADeletionFromBeforeTheFirstCompleteList(t *testing.T) {
+func TestFirstList_isReplacedInOneStepAfterItHasBrokenOff(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	sinkOf(i).Begin(true)
 	sinkOf(i).Put(watchtest.Object("a@5"))
-	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("a@7"))
-	for range 2 {
-		sinkOf(i).Begin(true)
-		sinkOf(i).Put(watchtest.Object("a@5"))
-		sinkOf(i).Put(watchtest.Object("b@8"))
-		expect(t, "store", content(i.Store()), []string{"b@8"})
+
+	sinkOf(i).Begin(true)
+	sinkOf(i).Put(watchtest.Object("b@8"))
+	expect(t, "store", content(i.Store()), []string{"a@5"})
+
+	sinkOf(i).Commit(wire.ParseVersion("8"), false)
+	expect(t, "store", content(i.Store()), []string{"b@8"})
+}
+
+// list passes a consistent list to an informer that does not run.
+func list(i *Informer, version string, objects ...string) {
+	sinkOf(i).Begin(true)
+	for _, text := range objects {
+		sinkOf(i).Put(watchtest.Object(text))
+	}
+	sinkOf(i).Commit(wire.ParseVersion(version), false)
+}
+
+// An index function runs in the middle of a relist, so it can play a concurrent
+// reader and writer.
+func TestRelist_isOneStepForReaders(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	list(i, "3", "a@1", "b@2", "c@3")
+	calls := 0
+	err := i.AddIndex("reader", func(dst []string, _ *watch.Object) ([]string, error) {
+		calls++
+		expect(t, "store during the list", content(i.Store()), []string{"a@1", "b@2", "c@3"})
+		return append(dst, "all"), nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	list(i, "9", "c@7", "d@8", "e@9")
+	expect(t, "store", content(i.Store()), []string{"c@7", "d@8", "e@9"})
+	if calls != 6 {
+		t.Errorf("%d calls of the index function; want one for each version", calls)
+	}
+}
+
+// takeEvents empties the FIFO of a handler whose informer does not run.
+func takeEvents(t *testing.T, h *Handler) string {
+	var events []string
+	for h.fifo.Len() > 0 {
+		e, _ := h.fifo.Pop(t.Context())
+		if e.Type != delta.Mark {
+			events = append(events, watchtest.Text(e.Old)+">"+watchtest.Text(e.New))
+		}
+	}
+	return strings.Join(events, " ")
+}
+
+func TestRelist_deliversDeletionsThenSkippedStatesThenCurrentOnes(t *testing.T) {
+	for _, test := range []struct{ name, known, written, listed, want string }{
+		{"no writes", "z@1 y@2 m@3", "", "n@12 m@11", "y@2>- z@1>- ->n@12 m@3>m@11"},
+		{"created again", "z/U1@1", "", "a@12 z/U2@13", "z/U1@1>- ->a@12 ->z/U2@13"},
+		{"a listed write", "a@1", "a@11", "a@11", "a@1>a@11"},
+		{"a dead object", "old@1", "z@11 b@13", "b@13", "old@1>- ->z@11 z@11>- ->b@13"},
+		{"changed, then deleted", "z@1", "z@11 a@13", "a@14", "z@1>z@11 z@11>- ->a@13 a@13>a@14"},
+		{"keys in turn", "", "b@11 a@12 b@13", "a@14 b@15", "->b@11 ->a@12 b@11>b@13 a@12>a@14 b@13>b@15"},
+		{"one name twice", "", "a/U1@11 b@13 a/U2@15", "", "->a/U1@11 a/U1@11>- ->b@13 b@13>- ->a/U2@15 a/U2@15>-"},
+	} {
+		i := New(watchtest.New(), Options{})
+		h := handle(t, i, func(Event) {}, HandlerOptions{})
+		list(i, "10", strings.Fields(test.known)...)
+		takeEvents(t, h)
+
+		for text := range strings.FieldsSeq(test.written) {
+			i.Assume((*watch.Object)(watchtest.Object(text)))
+		}
+		list(i, "20", strings.Fields(test.listed)...)
+		if got := takeEvents(t, h); got != test.want {
+			t.Errorf("%s:\ngot  %s\nwant %s", test.name, got, test.want)
+		}
+	}
+}
+
+func TestRelist_reportsMissedChangesOnlyAfterALongOutage(t *testing.T) {
+	for writes, want := range map[int]string{3: "3 updates, missed: false", 500: "16 updates, missed: true"} {
+		synctest.Test(t, func(t *testing.T) {
+			expired := watchtest.Error(watch.ErrorExpired)
+			expired.Wait = time.Second
+			last := fmt.Sprint(1 + writes)
+			i := New(watchtest.New(
+				watchtest.Stream("1", []string{"a@1"}, expired),
+				watchtest.Stream(last, []string{"a@" + last}),
+			), Options{})
+			var events recorder
+			var hasMissed atomic.Bool
+			handle(t, i, events.handle, HandlerOptions{OnMissedChanges: func() { hasMissed.Store(true) }})
+			run(t, i)
+			synctest.Wait()
+			events.take()
+
+			for n := range writes {
+				i.Assume((*watch.Object)(watchtest.Object(fmt.Sprint("a@", 2+n))))
+			}
+			time.Sleep(time.Minute)
+			if got := fmt.Sprint(len(events.take()), " updates, missed: ", hasMissed.Load()); got != want {
+				t.Errorf("%d writes: %s; want %s", writes, got, want)
+			}
+		})
 	}
 }
 
@@ -140,7 +238,7 @@ func TestStoreSink_replacesNewerObjectsAtTheEndOfAConsistentList(t *testing.T) {
 		sinkOf(i).Commit(wire.ParseVersion("9"), false)
 	}
 	expect(t, "store", content(i.Store()), []string{"a@1", "b@7", "d/D2@4", "e@20"})
-	if n := r.Status().Pending; n != 5+4 {
-		t.Errorf("%d events wait for the handler; want 5 and one each for a, b, c and d", n)
+	if n := r.Status().Pending; n != 5+5 {
+		t.Errorf("%d events wait for the handler; want 5, one each for a, b and c, and two for d", n)
 	}
 }

@@ -133,7 +133,7 @@ func (w *watcher) drop(parts []string) {
 		w.writer.Delete(object.Key())
 	}
 	w.writer.Shrink()
-	maps.DeleteFunc(w.deferred.objects, func(k watch.Key, _ *wire.Object) bool {
+	maps.DeleteFunc(w.deferred, func(k watch.Key, _ deferredChange) bool {
 		return slices.Contains(parts, w.set.partOf(k.Namespace))
 	})
 }

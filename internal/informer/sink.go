@@ -30,14 +30,14 @@ func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 }
 
 func (w *watcher) apply(t watch.EventType, object *wire.Object) (follows bool) {
-	if w.informer.options.TrustsWatch && !w.deferred.listing {
+	switch {
+	case w.isListing:
+		w.deferEvent(t, object)
+	case w.informer.options.TrustsWatch:
 		w.applyUnchecked(t, object)
-		return true
-	}
-	switch t {
-	case watch.EventAdded, watch.EventModified:
+	case t == watch.EventAdded, t == watch.EventModified:
 		return w.applyAddOrUpdate(t, object)
-	case watch.EventDeleted:
+	case t == watch.EventDeleted:
 		return w.applyDelete(object)
 	}
 	return true
@@ -45,15 +45,21 @@ func (w *watcher) apply(t watch.EventType, object *wire.Object) (follows bool) {
 
 // applyAddOrUpdate handles an ADDED or MODIFIED event.
 func (w *watcher) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
-	plan := w.writer.Prepare(object, w.deferred.has(object.Key())) // compares versions, and computes the indexes
-	switch {
-	case plan.Outcome != store.Stored:
+	const listed = false
+	plan := w.writer.Prepare(object, listed)
+	if plan.Outcome != store.Stored {
 		return false
-	case w.leavesToList(plan):
-		return w.deferred.listing
 	}
-	w.storeAndNotify(plan, watch.CauseWatch)
+
+	// An unknown object that is older than the Store may have been deleted since.
+	// Only a list can tell.
 	isNew := plan.Old == nil
+	isOld := object.Version().Older(w.writer.Version())
+	if isNew && isOld && !w.writer.HasFixedVersion(object) {
+		return false
+	}
+
+	w.storeAndNotify(plan, watch.CauseWatch)
 	return isNew == (t == watch.EventAdded)
 }
 
@@ -66,14 +72,20 @@ func (w *watcher) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	i := w.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	w.writer.Store(plan)
-	w.notify(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause}, plan.New.Version())
+	skipped := w.writer.Confirm(plan.New.Key(), plan.New.Version())
+	w.notify(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause}, skipped)
 }
 
-// notify passes a change with a version to the handlers, after the assumed states that it skips. The caller holds
-// Informer.mu.
-func (w *watcher) notify(change delta.Change, version wire.Version) {
-	w.informer.notifyHandlers(w.replaySkipped(change, version))
+// notify passes a change to the handlers, after the states of own writes that
+// the watch has skipped. Usually there are none. The caller holds Informer.mu.
+func (w *watcher) notify(change delta.Change, skipped []store.Skipped) {
+	if len(skipped) == 0 {
+		w.informer.notifyHandlers(change)
+		return
+	}
+	w.notifyInOrder([]delta.Change{change}, skipped)
 }
 
 // notifyHandlers pushes a change, unless its namespace is still entering the Scope. The caller holds writing and mu.
@@ -111,14 +123,14 @@ func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
 	i := w.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	w.deferred.recordDeletion(final)
+
 	current := w.writer.GetStored(final.Key())
 	if current == nil || current.UID() != final.UID() && final.Version().Older(current.Version()) {
 		return false
 	}
-	w.writer.AnnounceVersion(final.Version())
-	w.writer.Delete(current.Key())
-	w.notify(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch}, final.Version())
+
+	_, skipped := w.writer.DeleteAt(current.Key(), final.Version())
+	w.notify(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch}, skipped)
 	return current.UID() == final.UID()
 }
 
@@ -126,12 +138,17 @@ func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
 func (w *watcher) Advance(version wire.Version) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()
+
 	w.reached = max(w.reached, version.Number())
-	w.writer.Advance(version)
+	if skipped := w.writer.Advance(version); len(skipped) > 0 {
+		w.informer.mu.Lock()
+		w.notifyInOrder(nil, skipped)
+		w.informer.mu.Unlock()
+	}
+
 	if w.writer.NoteProgress(time.Now()) {
 		w.relist(nil)
 	}
-	w.replayWithdrawn()
 }
 
 // markMissedChanges has the handlers' OnMissedChanges called. The caller holds mu.

@@ -67,7 +67,7 @@ func (i *Informer) storeOptions() store.Options {
 	for name, values := range i.indexes {
 		indexes[name] = values.indexWireObject
 	}
-	return store.Options{Indexes: indexes, KeepsUndelivered: i.options.ReplaysAssumed}
+	return store.Options{Indexes: indexes}
 }
 
 // Get returns the newest version of an object, and whether it exists.

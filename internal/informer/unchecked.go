@@ -1,11 +1,12 @@
 package informer
 
 import (
-	"cmp"
+	"slices"
 
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/scope/placement"
+	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -14,48 +15,67 @@ import (
 // applyUnchecked handles an event under Options.TrustsWatch.
 func (w *watcher) applyUnchecked(t watch.EventType, object *wire.Object) {
 	i := w.informer
+	object = object.Clone()
 	change := delta.Change{Key: object.Key(), Cause: watch.CauseWatch}
+	var skipped []store.Skipped
+
 	switch t {
 	case watch.EventAdded, watch.EventModified:
 		plan := w.writer.PrepareOverwrite(object)
 		i.mu.Lock()
 		defer i.mu.Unlock()
 		w.writer.Store(plan)
+		skipped = w.writer.Confirm(change.Key, object.Version())
 		change.Old = plan.Old
 		change.New = plan.New
+
 	case watch.EventDeleted:
 		i.mu.Lock()
 		defer i.mu.Unlock()
-		w.writer.AnnounceVersion(object.Version())
-		change.Old = w.writer.Delete(object.Key())
-		change.Final = object.Clone()
+		change.Old, skipped = w.writer.DeleteAt(change.Key, object.Version())
+		change.Final = object
+
+		// client-go also reports the deletion of an object that it does not know.
+		if change.Old == nil && len(skipped) == 0 {
+			change.Old = object
+		}
+
 	default:
 		return
 	}
-	change = w.replaySkipped(change, object.Version())
-	change.Old = cmp.Or(change.Old, change.Final)   // client-go also reports the deletion of an unknown object
-	if w.writer.Version().Older(object.Version()) { // a handler may ask for the Version
-		w.writer.Advance(object.Version())
+
+	// The handler of this event may ask for the Version, so it cannot wait for the
+	// reflector's call of Advance.
+	if w.writer.Version().Older(object.Version()) {
+		skipped = append(skipped, w.writer.Advance(object.Version())...)
 	}
-	i.notifyHandlers(change)
+	w.notify(change, skipped)
 }
 
-// Overwrite sets the object of a key, or deletes it if that is nil. It also works before Run. Handlers get no event, and
-// the next event or list replaces the object.
-func (i *Informer) Overwrite(k watch.Key, object *watch.Object) {
+// Overwrite stores objects and deletes keys, in one step for readers. An object
+// wins over the deletion of its key, and no two objects may have the same key.
+//
+// It also works before Run. Handlers get no event, and the next event or list
+// replaces the result.
+func (i *Informer) Overwrite(objects []*wire.Object, deleted []watch.Key) {
 	i.writing.Lock()
 	defer i.writing.Unlock()
+
+	// Before Run there is no store yet.
 	s := i.parts
-	if !i.isVisible(k) {
+	if !i.isVisible(watch.Key{}) {
 		s.stepLocked(s.followScope)
 		s.stepLocked(func() []placement.Effect { return s.machine.ListBegan(placement.Shared, true) })
 	}
-	writer := s.watchers[placement.Shared].writer
-	if object == nil {
-		writer.Delete(k)
-	} else {
-		writer.Store(writer.PrepareOverwrite((*wire.Object)(object)))
+
+	isStored := map[watch.Key]bool{}
+	for _, object := range objects {
+		isStored[object.Key()] = true
 	}
+	deleted = slices.DeleteFunc(slices.Clone(deleted), func(k watch.Key) bool { return isStored[k] })
+
+	writer := s.watchers[placement.Shared].writer
+	writer.Overwrite(deleted, writer.PrepareAll(objects))
 }
 
 // Version returns the resourceVersion up to which the Store has every change, or "" before the first list.

@@ -22,8 +22,10 @@ type watcher struct {
 	writer    *store.Writer // of store
 
 	// Lists: see list.go. Only the reflector's goroutine changes these fields.
-	deferred deferredItems
-	synced   bool // it has had one list
+	synced bool // it has had one list
+	// deferred has the changes that wait for the end of the running list. It is
+	// nil between lists, and while a first list is being stored as it arrives.
+	deferred map[watch.Key]deferredChange
 	// listsBegun counts the consistent lists. listsEnded is the number of the last one that was complete, or has found
 	// an optional kind unavailable.
 	listsBegun, listsEnded atomic.Uint64

@@ -1,6 +1,8 @@
 package informer
 
 import (
+	"slices"
+
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/watch"
@@ -10,7 +12,7 @@ import (
 
 // Assume adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
 // before the watch delivers it. Assume ignores a state that is not newer than the Store, and returns false.
-// Handlers get the change from the watch.
+// Handlers get the change from the watch, or from the relist that skips it.
 func (i *Informer) Assume(object *watch.Object) bool {
 	return i.assume(object.Key(), func(w *store.Writer) bool { return w.Assume((*wire.Object)(object)) })
 }
@@ -29,23 +31,24 @@ func (i *Informer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	})
 }
 
-// assume changes the overlay of each watcher of a key. A full overlay is replaced by a list, or with ReplaysAssumed
-// takes no more.
+// assume changes the overlay of each watcher of a key.
 func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
 	i.writing.RLock()
 	defer i.writing.RUnlock()
+
 	for _, w := range i.parts.watchersFor(k.Namespace) {
-		if i.options.ReplaysAssumed && w.writer.OverlayIsFull() {
-			continue
-		}
 		if add(w.writer) {
 			isNews = true
 		}
-		if !i.options.ReplaysAssumed && w.writer.OverlayIsFull() {
-			w.relist(w.writer.DropOverlay)
-		}
 	}
 	return isNews
+}
+
+// OverlayIsFull reports whether so many writes are waiting for the watch of a
+// namespace that the caller must not assume further ones.
+func (i *Informer) OverlayIsFull(namespace string) bool {
+	isFull := func(w *watcher) bool { return w.writer.OverlayIsFull() }
+	return slices.ContainsFunc(i.parts.watchersFor(namespace), isFull)
 }
 
 // CanAssume reports whether Assume can have an effect in a namespace.

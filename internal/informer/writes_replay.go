@@ -1,39 +1,113 @@
 package informer
 
 import (
+	"cmp"
+	"math"
+	"slices"
+
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/watch"
 )
 
-// Readers see the states of Informer.Assume before the handlers do. This file handles those that the watch never delivers.
+// Readers see the writes of the process before handlers do. If a relist then
+// skips such a state, handlers must still get it, because a worker may have acted
+// on it. This file puts those states and the changes of the list into one order.
+//
+// Suppose that handlers know the pod "old". While the watch is down, somebody
+// deletes it, and the process creates "a", deletes "a", and creates "b". All
+// three have the same IP address in turn. The list has only "b". Handlers get:
+//
+//	delete old   first, the deletions of objects that they know
+//	add a        then the skipped states, in the order of their versions,
+//	delete a     each followed by its deletion, if it was its object's last
+//	add b        at last, the current objects, in the order of the list
+//
+// A list does not say when an object was deleted, so each deletion comes as early
+// as it can. A handler that keeps pods by their address then never removes a
+// successor.
 
-// replaySkipped passes on the assumed states that a change skips, and returns the change from the last of them.
-func (w *watcher) replaySkipped(change delta.Change, version wire.Version) delta.Change {
-	if w.informer.options.ReplaysAssumed {
-		change.Old = w.replay(change.Key, change.Old, w.writer.TakeSkipped(change.Key, version.Number()))
-	}
-	return change
+// rankedChange is a change with its place in that order.
+type rankedChange struct {
+	delta.Change
+	// rank is rankKnown, the version of a skipped state, or rankCurrent. A deletion
+	// has the rank of the state that it ends.
+	rank uint64
 }
 
-// replayWithdrawn leads the handlers through the assumed states that were dropped, and back to the stored ones.
-func (w *watcher) replayWithdrawn() {
-	if !w.informer.options.ReplaysAssumed {
-		return
+const (
+	rankKnown   = 0
+	rankCurrent = math.MaxUint64
+)
+
+// notifyInOrder passes the changes that were just stored to the handlers, along
+// with the skipped states. A key has at most one change. The caller holds
+// Informer.writing and Informer.mu.
+func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped) {
+	// A watch of all namespaces also gets the writes to those that another
+	// watcher serves. It drops their events, so it has not skipped anything.
+	skipped = slices.DeleteFunc(skipped, func(s store.Skipped) bool {
+		return !w.stateOf(s.Key.Namespace).IsStored()
+	})
+	slices.SortFunc(skipped, func(a, b store.Skipped) int {
+		return cmp.Or(cmp.Compare(a.Version, b.Version), a.Key.Compare(b.Key))
+	})
+	byKey := map[watch.Key][]store.Skipped{}
+	for _, s := range skipped {
+		byKey[s.Key] = append(byKey[s.Key], s)
 	}
-	w.informer.mu.Lock()
-	defer w.informer.mu.Unlock()
-	for _, withdrawn := range w.writer.TakeWithdrawn() {
-		stored := w.writer.GetStored(withdrawn.Key)
-		w.replay(withdrawn.Key, stored, append(withdrawn.States, stored))
+
+	var ranked []rankedChange
+	for _, change := range changes {
+		ranked = appendHistory(ranked, change, byKey[change.Key])
+		delete(byKey, change.Key)
+	}
+
+	// The other keys end where they began, usually without an object.
+	for _, s := range skipped {
+		if states := byKey[s.Key]; states != nil {
+			stored := w.writer.GetStored(s.Key)
+			unchanged := delta.Change{Key: s.Key, Old: stored, New: stored, Cause: w.listCause()}
+			ranked = appendHistory(ranked, unchanged, states)
+			delete(byKey, s.Key)
+		}
+	}
+
+	slices.SortStableFunc(ranked, func(a, b rankedChange) int { return cmp.Compare(a.rank, b.rank) })
+	for _, r := range ranked {
+		w.informer.notifyHandlers(r.Change)
 	}
 }
 
-// replay passes states of a key to the handlers, which know an earlier one. It returns the last state.
-func (w *watcher) replay(k watch.Key, known *wire.Object, states []*wire.Object) *wire.Object {
-	for _, next := range states {
-		w.informer.notifyHandlers(delta.Change{Key: k, Old: known, New: next, Cause: w.listCause()})
-		known = next
+// appendHistory divides the change of one key into the steps that lead through
+// its skipped states.
+func appendHistory(ranked []rankedChange, whole delta.Change, skipped []store.Skipped) []rankedChange {
+	known := whole.Old
+	rankOfKnown := uint64(rankKnown)
+
+	moveTo := func(next *wire.Object, rank uint64) {
+		hasEnded := known != nil && (next == nil || next.HasOtherUID(known))
+		if hasEnded {
+			deletion := delta.Change{Key: whole.Key, Old: known, Cause: whole.Cause}
+			if rank == rankCurrent {
+				deletion.Final = whole.Final
+			}
+			ranked = append(ranked, rankedChange{deletion, rankOfKnown})
+			known = nil
+		}
+
+		if next != nil {
+			step := delta.Change{Key: whole.Key, Old: known, New: next, Cause: whole.Cause}
+			ranked = append(ranked, rankedChange{step, rank})
+			known = next
+			rankOfKnown = rank
+		}
 	}
-	return known
+
+	for _, s := range skipped {
+		moveTo(s.Object, s.Version)
+	}
+	moveTo(whole.New, rankCurrent)
+	return ranked
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt also checks that handlers get only the events of the
-// watch.
+// TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt also checks that handlers get a write only when
+// the watch has reached it.
 func TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
@@ -36,8 +36,11 @@ func TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt(t *testing.T) {
 		expect(t, "early handler", early.take(), []string{"MODIFIED o@5 > o@7 watch"})
 		expect(t, "store", content(i.Store()), []string{"new@8", "o@7"})
 		time.Sleep(2 * time.Minute)
-		expect(t, "late handler", late.take(), []string{"MODIFIED o@5 > o@7 watch", "DELETED o@9 > - watch"})
-		// The watch is past version 8 without the object, so the selector excludes it.
+		expect(t, "late handler", late.take(), []string{
+			"MODIFIED o@5 > o@7 watch", "DELETED o@9 > - watch",
+			// The watch is past version 8 without the object, which readers have seen.
+			"ADDED - > new@8 relist", "DELETED new@8 > - relist final state unknown",
+		})
 		expect(t, "store", content(i.Store()), nil)
 	})
 }
@@ -78,28 +81,26 @@ func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
 }
 
 func TestAssume_endsIfAWorkingWatchNeverConfirmsIt(t *testing.T) {
-	for _, replays := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			i := New(watchtest.New(), Options{ReplaysAssumed: replays})
-			w := sinkOf(i)
-			w.Begin(true)
-			w.Put(watchtest.Object("o@5"))
-			w.Commit(wire.ParseVersion("5"), false)
-			i.Assume((*watch.Object)(watchtest.Object("foreign@900")))
-			isBelieved := func() bool { return i.Store().Len() == 2 && i.HasCaughtUp() }
+	synctest.Test(t, func(t *testing.T) {
+		i := New(watchtest.New(), Options{})
+		w := sinkOf(i)
+		w.Begin(true)
+		w.Put(watchtest.Object("o@5"))
+		w.Commit(wire.ParseVersion("5"), false)
+		i.Assume((*watch.Object)(watchtest.Object("foreign@900")))
+		isBelieved := func() bool { return i.Store().Len() == 2 && i.HasCaughtUp() }
 
-			time.Sleep(24 * time.Hour)
+		time.Sleep(24 * time.Hour)
+		w.Advance(wire.ParseVersion("6"))
+		if !isBelieved() {
+			t.Error("an outage has ended the assumption")
+		}
+		for range 10 {
+			time.Sleep(time.Minute)
 			w.Advance(wire.ParseVersion("6"))
-			if !isBelieved() {
-				t.Errorf("replays %v: an outage has ended the assumption", replays)
-			}
-			for range 10 {
-				time.Sleep(time.Minute)
-				w.Advance(wire.ParseVersion("6"))
-			}
-			if isBelieved() {
-				t.Errorf("replays %v: the assumption has outlasted ten bookmarks", replays)
-			}
-		})
-	}
+		}
+		if isBelieved() {
+			t.Error("the assumption has outlasted ten bookmarks")
+		}
+	})
 }

@@ -131,8 +131,8 @@ func TestCase09_ExpiredContinueTokenStartsAFullList(t *testing.T) {
 				w.Compact()
 				rig.Settle(time.Minute)
 				events := l.take()
-				if got := events[len(events)-1]; got != "DELETED b=1 initial?" {
-					t.Errorf("the last event is %s; want the deletion of b, which was in the first page", got)
+				if slices.Index(events, "DELETED b=1 initial?") > slices.Index(events, "ADDED aa=1 initial") {
+					t.Errorf("got %q; want the deletion of b before the objects of the second list", events)
 				}
 				slices.Sort(events)
 				expect(t, "events", events, "ADDED a=1 initial, ADDED aa=1 initial, ADDED b=1 initial, ADDED c=1 initial, "+

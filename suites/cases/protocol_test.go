@@ -113,7 +113,7 @@ func TestCase08_TooLargeVersionLeadsToAConsistentRead(t *testing.T) {
 			fault.Verb, fault.Skip = "watch", 1 // the first watch gets 410
 		}
 		w.gap(true, func() { w.set("a=2"); w.delete("b") }, fault)
-		expect(t, "events", l.take(), "MODIFIED a=1>2 relist, DELETED b=1 relist?")
+		expect(t, "events", l.take(), "DELETED b=1 relist?, MODIFIED a=1>2 relist")
 		want := []string{"watch rv=" + old, "list rv=" + old, "list rv= limit=500", "watch rv=" + w.rv()}
 		if w.way.streaming {
 			want = []string{"watch rv=" + old, "watch rv=" + old + " initial", "watch rv= initial"}

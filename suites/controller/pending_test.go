@@ -292,10 +292,11 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 	const megabytes = 80
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		var log starts
+		c := hark.New(loggingManager(w, log.logger()), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
-		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
+		w.Inject(harktest.Fault{Verb: "watch", EventDelay: 20 * time.Second})
 		api := w.Clientset().CoreV1().ConfigMaps("default")
 		content := strings.Repeat("x", 1_000_000)
 		for i := range megabytes {
@@ -304,13 +305,16 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 			get := func() error {
 				return errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: m.Name}))
 			}
-			if notYet, ok := errors.AsType[*watch.NotYetError](get()); ok && notYet.Reason == watch.Stale {
+			if notYet, ok := errors.AsType[*watch.NotYetError](get()); ok {
 				<-notYet.Done
 			}
 			rig.Must(t, get())
 		}
 		if s := c.Status().Informers[0]; s.Objects != megabytes || s.Assumed > megabytes/2 {
 			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Assumed)
+		}
+		if lines := log.logged("too many writes"); len(lines) != 1 {
+			t.Errorf("logged %q; want one warning", lines)
 		}
 	})
 }

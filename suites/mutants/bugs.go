@@ -51,7 +51,7 @@ var bugs = []bug{
 
 	// Requeues of all keys.
 	{"missed-changes-ignored", core + "requeueall.go", "\t\tc.RequeueAll()\n", omit + "\n"},
-	{"assumed-write-replaced", informer + "list.go", "w.writer.ShowsUndelivered()", never},
+	{"assumed-write-replaced", informer + "list.go", "w.notifyInOrder(changes, skipped)", "if BUG { skipped = nil }\nRIGHT"},
 
 	// The finalizer.
 	{"patch-without-version", finalizer + "source.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
@@ -79,12 +79,12 @@ var bugs = []bug{
 	{"first-user-stops-informer", factory + "shared.go", "s.users > 0", never},
 
 	// Optional kinds.
-	{"returning-kind-wakes-nothing", informer + "list.go", "assumed || wasUnavailable", "assumed && !wasUnavailable || !BUG && wasUnavailable"},
+	{"returning-kind-wakes-nothing", informer + "list.go", "hasForgotten || wasUnavailable", "hasForgotten || !BUG && wasUnavailable"},
 
 	// Own writes.
 	{"write-not-shown", factory + "writes.go", "s.Informer.Assume(s.Source.ApplyView(w.Object))", omit},
 	{"deletion-not-shown", factory + "writes.go", "s.Informer.AssumeRemoval(w.Key, w.UID, w.Version)", omit},
-	{"overlay-dropped-early", "internal/informer/store/overlay.go", "o.byVersion[0].version <= version", always},
+	{"overlay-dropped-early", informer + "store/undelivered.go", "o.byVersion[0].version <= version", always},
 	{"overtaking-change-lost", "internal/controller/authorship/authorship.go", "t.decided(r.key, cause, author)", omit},
 	{"own-write-wakes", "internal/controller/authorship/authorship.go", "cause.Merged > 0", always},
 	{"pending-write-not-added", factory + "writes.go", "if !isHandled {", "if !BUG && !isHandled {"},
@@ -143,8 +143,8 @@ var bugs = []bug{
 	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
 
 	// Own writes behind the interfaces of client-go.
-	{"skipped-state-not-replayed", informer + "store/undelivered.go", "skipped := s.overlay.takeUndelivered(e, version-1)", "RIGHT\nif BUG { skipped = nil }"},
-	{"withdrawal-not-replayed", informer + "writes_replay.go", "w.replay(withdrawn.Key, stored, append(withdrawn.States, stored))", omit},
+	{"skipped-state-not-replayed", informer + "writes_replay.go", "ranked = appendHistory(ranked, change, byKey[change.Key])", "if BUG { delete(byKey, change.Key) }\nRIGHT"},
+	{"withdrawal-not-replayed", informer + "writes_replay.go", "ranked = appendHistory(ranked, unchanged, states)", omit},
 	{"read-overtakes-write", "internal/dropin/read.go", "i.ownWrites.await(k)", omit},
 	{"deselected-write-not-shown", "internal/dropin/writes.go", "i.core.AssumeAbsence(w.Key, w.Version)", omit},
 

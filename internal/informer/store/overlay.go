@@ -1,9 +1,9 @@
 package store
 
 import (
-	"cmp"
 	"math"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
@@ -15,18 +15,18 @@ import (
 //
 // Guarded by Store.mu.
 type overlay struct {
-	reached uint64 // the records have, or are getting, every change up to it; 0: unknown
+	reached uint64 // the records have every change up to it; 0: unknown
 	listed  bool   // Advance was called; if reached is 0 then, the server's versions are no integers
 	lists   uint64 // number of consistent lists that have begun
-	// wasDropped is set from DropOverlay until the end of the next list.
-	wasDropped bool
+	// forgotten is the highest version that limitHistory has dropped, or 0.
+	forgotten uint64
 
 	// entries has the newest assumption of each key. An entry is dropped when the records reach its version:
 	// they then have that state, or a later one.
 	entries map[watch.Key]*assumption
-	// byVersion has the entries, the oldest version first. It also has entries that newer ones have replaced.
+	// byVersion has the entries and their older states, the lowest version first.
 	byVersion []*assumption
-	// bytes is the size of the objects of entries.
+	// bytes is the size of the objects in byVersion.
 	bytes int
 
 	// tombstones has the newest removal of each key, and byAge has them too, the oldest first. The response to a
@@ -41,23 +41,58 @@ type assumption struct {
 	key     watch.Key
 	object  *wire.Object // nil if the key has no object in the selection
 	version uint64
-	lists   uint64     // overlay.lists at that time
-	indexed [][]string // the values of object, by index
-	// shown is set if this entry, or one that it has replaced, has an object.
-	shown bool
-	// undelivered has this state and those that it has replaced, the oldest first, until the watch passes them. It is
-	// empty without Options.KeepsUndelivered.
-	undelivered []assumedState
-	period      uint64 // Store.period at that time
+	lists   uint64 // overlay.lists at that time
+	period  uint64 // Store.period at that time
+
+	// older and newer link the assumptions of one key. Readers see only the
+	// newest. The others are kept for the handlers, in case the watch skips them.
+	older, newer *assumption
+	// indexed has the values of object in each index. It is nil once newer is set.
+	indexed [][]string
 }
 
-// dropEntry removes an entry. It stays in byVersion, which must not keep its objects in memory.
-func (s *Store) dropEntry(e *assumption) {
-	o := &s.overlay
-	s.noteWithdrawn(e.key, o.takeUndelivered(e, math.MaxUint64)...)
+// add makes an assumption the newest of its key.
+func (o *overlay) add(e *assumption) {
+	if o.entries == nil {
+		o.entries = map[watch.Key]*assumption{}
+	}
+	if replaced := o.entries[e.key]; replaced != nil {
+		e.older = replaced
+		replaced.newer = e
+		replaced.indexed = nil
+	}
+
+	o.entries[e.key] = e
+	o.byVersion = slices.Insert(o.byVersion, o.positionOf(e.version+1), e)
+	o.bytes += sizeOf(e.object)
+}
+
+// removeOldest removes an assumption that is the oldest of its key.
+func (o *overlay) removeOldest(e *assumption) {
+	if e.newer != nil {
+		e.newer.older = nil
+	} else {
+		delete(o.entries, e.key)
+	}
 	o.bytes -= sizeOf(e.object)
-	e.object = nil
-	delete(o.entries, e.key)
+
+	// A watch confirms assumptions in the order of their versions, so removing
+	// the first one must not move all the others.
+	at := o.positionOf(e.version)
+	at += slices.Index(o.byVersion[at:], e)
+	if at == 0 {
+		o.byVersion[0] = nil
+		o.byVersion = o.byVersion[1:]
+	} else {
+		o.byVersion = slices.Delete(o.byVersion, at, at+1)
+	}
+}
+
+// positionOf returns the first place in byVersion that has at least a version.
+func (o *overlay) positionOf(version uint64) int {
+	return sort.Search(len(o.byVersion), func(at int) bool {
+		return o.byVersion[at].version >= version
+	})
 }
 
 func sizeOf(object *wire.Object) int {
@@ -74,7 +109,8 @@ const (
 	entryBytes = 256
 )
 
-// OverlayIsFull reports whether the assumptions have reached their bound. The caller should then call DropOverlay.
+// OverlayIsFull reports whether the assumptions have reached their bound.
+// The caller should then leave further writes to the watch.
 func (w *Writer) OverlayIsFull() bool {
 	s := w.store
 	s.mu.RLock()
@@ -90,7 +126,7 @@ func (w *Writer) DropOverlay() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := &s.overlay
-	*o = overlay{reached: o.reached, listed: o.listed, lists: o.lists, wasDropped: true}
+	*o = overlay{reached: o.reached, listed: o.listed, lists: o.lists}
 }
 
 // tombstone hides an object that is gone, and all earlier objects of its key.
@@ -118,7 +154,7 @@ func (w *Writer) Assume(object *wire.Object) bool {
 		return false
 	}
 	object = object.Clone()
-	e := &assumption{key: object.Key(), object: object, version: versionOf(object), shown: true}
+	e := &assumption{key: object.Key(), object: object, version: versionOf(object)}
 	var failures []error
 	for _, x := range s.indexes {
 		values, err := x.computeValues(nil, object)
@@ -154,32 +190,19 @@ func (s *Store) isNewerLocked(k watch.Key, version uint64) bool {
 	return version > versionOf(s.recordedObject(k))
 }
 
-func (s *Store) addAssumption(e *assumption, indexFailures []error) bool {
+// addAssumption adds a state, unless the store has got a newer one while the
+// index functions were running.
+func (s *Store) addAssumption(e *assumption, indexFailures []error) (isAdded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.isNewerLocked(e.key, e.version) {
 		return false
 	}
-	o := &s.overlay
-	if o.entries == nil {
-		o.entries = map[watch.Key]*assumption{}
-	}
-	if replaced := o.entries[e.key]; replaced != nil {
-		e.shown = e.shown || replaced.shown
-		e.undelivered = replaced.undelivered
-		replaced.undelivered = nil
-		s.dropEntry(replaced)
-	}
-	o.bytes += sizeOf(e.object)
-	if s.keepsUndelivered {
-		e.undelivered = append(e.undelivered, assumedState{e.version, e.object})
-		o.bytes += sizeOf(e.object)
-	}
+
 	e.period = s.period
-	e.lists = o.lists
-	o.entries[e.key] = e
-	at, _ := slices.BinarySearchFunc(o.byVersion, e.version+1, func(e *assumption, version uint64) int { return cmp.Compare(e.version, version) })
-	o.byVersion = slices.Insert(o.byVersion, at, e)
+	e.lists = s.overlay.lists
+	s.overlay.add(e)
+	s.overlay.limitHistory(e)
 	s.countIndexFailures(indexFailures)
 	return true
 }
@@ -224,28 +247,6 @@ func (s *Store) pruneTombstones() {
 	}
 }
 
-// AnnounceVersion announces a change at a version. From now on Assume ignores states up to it. Advance
-// follows when the store has the change.
-func (w *Writer) AnnounceVersion(version wire.Version) {
-	s := w.store
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.overlay.reached = max(s.overlay.reached, version.Number())
-}
-
-// ShowsUndelivered reports whether readers may have seen a state that the watch has not delivered.
-func (w *Writer) ShowsUndelivered() bool {
-	s := w.store
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for _, e := range s.overlay.entries {
-		if e.shown {
-			return true
-		}
-	}
-	return s.overlay.wasDropped
-}
-
 // IsRemoved reports whether an object of the running list is known to be removed. Either the list is old, or the
 // server was restored from a backup. A removal during a consistent list does not count.
 func (w *Writer) IsRemoved(object *wire.Object) bool {
@@ -259,55 +260,55 @@ func (w *Writer) IsRemoved(object *wire.Object) bool {
 	return !w.consistent || t.lists < s.overlay.lists
 }
 
-// pruneOverlayAfterList handles the end of a list. A consistent list includes all that was assumed before it began.
-// If it contradicts that, the server was restored from a backup, and the list is right.
-func (w *Writer) pruneOverlayAfterList(version uint64) {
+// dropContradicted handles the end of a consistent list, which includes all
+// writes from before its start. If it contradicts one, the server was restored
+// from a backup, and the list is right. The caller holds mu.
+func (w *Writer) dropContradicted(version uint64) (skipped []Skipped) {
 	s := w.store
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	o := &s.overlay
-	o.reached = max(o.reached, version)
-	o.wasDropped = false
-	if !w.consistent {
-		return
-	}
-	for _, e := range o.entries {
+	for k, e := range o.entries {
 		if e.lists < o.lists && e.version > version {
-			s.dropEntry(e)
+			skipped = append(skipped, o.takeUpTo(k, math.MaxUint64)...)
 		}
 	}
+
 	for k, t := range o.tombstones {
 		r := s.records[k]
 		isListed := r != nil && r.round == w.round
 		if t.lists < o.lists && (isListed || t.version > version) {
-			s.withdrawTombstone(t)
+			skipped = append(skipped, s.withdrawTombstone(t)...)
 		}
 	}
+	return skipped
 }
 
-// pruneOverlay drops the assumptions up to version, which the watch has reached. The caller holds mu.
-func (s *Store) pruneOverlay(version uint64) {
+// advance implements Writer.Advance. The caller holds mu.
+func (s *Store) advance(to wire.Version) (skipped []Skipped) {
 	o := &s.overlay
-	if version < o.reached || version == 0 { // the server was restored from a backup, or has no usable versions
-		for _, e := range o.entries {
-			s.dropEntry(e)
+	version := to.Number()
+
+	// If the server was restored from a backup, or its versions are no integers,
+	// the watch will never confirm what has been assumed.
+	if version < o.reached || version == 0 {
+		skipped = o.takeAllUpTo(math.MaxUint64)
+		for _, t := range o.tombstones {
+			skipped = append(skipped, s.withdrawTombstone(t)...)
 		}
 		*o = overlay{lists: o.lists}
 	}
+
+	s.version = to
 	o.listed = true
 	o.reached = version
-	for len(o.byVersion) > 0 && o.byVersion[0].version <= version {
-		if e := o.byVersion[0]; o.entries[e.key] == e {
-			s.dropEntry(e)
-		}
-		o.byVersion[0] = nil
-		o.byVersion = o.byVersion[1:]
-	}
-	if len(o.entries) == 0 { // a Go map never becomes smaller
+	skipped = append(skipped, o.takeAllUpTo(version)...)
+
+	// A Go map never becomes smaller.
+	if len(o.entries) == 0 {
 		o.entries = nil
 		o.byVersion = nil
 	}
 	s.pruneTombstones()
+	return skipped
 }
 
 func (s *Store) recordedObject(k watch.Key) *wire.Object {

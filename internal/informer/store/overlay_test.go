@@ -86,8 +86,7 @@ func do(w *Writer, word string) {
 		w.Advance(watchtest.Object(text).Version())
 	case '-':
 		final := watchtest.Object(text)
-		w.AnnounceVersion(final.Version())
-		w.Delete(final.Key())
+		w.DeleteAt(final.Key(), final.Version())
 		w.Advance(final.Version())
 	case '!':
 		w.AssumeAbsence(watchtest.Object(text).Key(), versionOf(watchtest.Object(text)))
@@ -274,8 +273,7 @@ func (m *assuming) deliver() {
 	if p.object != nil {
 		m.writer.Put(p.object, false)
 	} else {
-		m.writer.AnnounceVersion(wire.ParseVersion(fmt.Sprint(p.version)))
-		m.writer.Delete(p.key)
+		m.writer.DeleteAt(p.key, wire.ParseVersion(fmt.Sprint(p.version)))
 	}
 	m.writer.Advance(wire.ParseVersion(fmt.Sprint(p.version)))
 }
@@ -295,11 +293,7 @@ func (m *assuming) relist() {
 	for _, object := range state(m.history[:version]) {
 		m.writer.Put(object, consistent)
 	}
-	for _, k := range m.writer.Unlisted() {
-		m.writer.Delete(k)
-	}
-	m.writer.EndList(wire.ParseVersion(fmt.Sprint(version)))
-	m.writer.Advance(wire.ParseVersion(fmt.Sprint(version)))
+	m.writer.EndList(wire.ParseVersion(fmt.Sprint(version)), m.writer.Unlisted(), nil)
 	m.watched = version
 }
 
@@ -420,8 +414,7 @@ func TestAssumeRemoval_yieldsToALaterConsistentList(t *testing.T) {
 	do(w, "~o@5")
 	w.BeginList(true)
 	w.Put(watchtest.Object("o@5"), true)
-	w.EndList(wire.ParseVersion("9"))
-	w.Advance(wire.ParseVersion("9"))
+	w.EndList(wire.ParseVersion("9"), nil, nil)
 	if got := visible(s); got != "o@5" {
 		t.Errorf("reads see %s; want the listed object", got)
 	}

@@ -32,6 +32,9 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 		return len(objects) < limit
 	}
 	for _, e := range s.overlay.byVersion { // the terms come first, because they need no lookup of the key
+		if e.newer != nil {
+			continue
+		}
 		isMatch := e.object != nil && s.assumptionMatches(e, terms) && s.visibleObject(e.key) == e.object
 		if isMatch && !add(e.object) {
 			return objects

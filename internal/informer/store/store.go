@@ -22,14 +22,10 @@ type record struct {
 type Options struct {
 	// Indexes by name.
 	Indexes map[string]IndexFunc
-	// KeepsUndelivered keeps the results of Writer.TakeSkipped and TakeWithdrawn. The writer must then call both.
-	KeepsUndelivered bool
 }
 
 // Store is the read side of the cache; Writer is the write side. It is safe for concurrent use.
 type Store struct {
-	keepsUndelivered bool
-
 	mu      sync.RWMutex
 	version wire.Version // records has every change up to it
 	records map[watch.Key]*record
@@ -40,7 +36,6 @@ type Store struct {
 	failed  uint64 // failed calls of index functions
 	lastErr error
 
-	withdrawn []Withdrawn
 	// period counts the periods in which the watch has made progress: see Writer.NoteProgress.
 	period      uint64
 	periodBegan time.Time // only the writer uses it
@@ -48,7 +43,7 @@ type Store struct {
 
 // New returns an empty store and its Writer.
 func New(o Options) (*Store, *Writer) {
-	s := &Store{keepsUndelivered: o.KeepsUndelivered, records: map[watch.Key]*record{}}
+	s := &Store{records: map[watch.Key]*record{}}
 	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
 		s.indexes = append(s.indexes, &index{name: name, values: o.Indexes[name], sets: map[string]*indexBucket{}})
 	}

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"slices"
+	"math"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
@@ -11,71 +11,94 @@ import (
 // This file is about assumptions that the watch does not deliver. A relist may skip them. Or they are wrong, for example
 // because a proxy has sent the write to another cluster.
 
-// assumedState is an assumed state of a key. Its object is nil for an absence.
-type assumedState struct {
-	version uint64
-	object  *wire.Object
+// Skipped is an assumed state that has left the overlay without an event of the
+// watch. Readers may have seen it.
+type Skipped struct {
+	Key watch.Key
+	// Object is nil if the key was assumed to have no object.
+	Object *wire.Object
+	// Version orders the states of all keys.
+	Version uint64
 }
 
-// Withdrawn lists assumed states of a key that were dropped without a watch event, although readers may have seen them.
-// A nil state means that the object was assumed absent.
-type Withdrawn struct {
-	Key    watch.Key
-	States []*wire.Object
+// Confirm drops the assumptions of a key after an event of the watch has been
+// stored. It returns those that are older than the event.
+func (w *Writer) Confirm(k watch.Key, version wire.Version) []Skipped {
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	return w.store.overlay.confirm(k, version.Number())
 }
 
-// TakeSkipped handles a change of a key that has just been stored, with its version. It returns the earlier states
-// that readers may have seen and the watch has not delivered, the oldest first. nil stands for an absence.
-func (w *Writer) TakeSkipped(k watch.Key, version uint64) []*wire.Object {
-	s := w.store
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.overlay.entries[k]
-	if e == nil || version == 0 {
+func (o *overlay) confirm(k watch.Key, version uint64) []Skipped {
+	if version == 0 {
 		return nil
 	}
-	skipped := s.overlay.takeUndelivered(e, version-1)
-	s.overlay.takeUndelivered(e, version)
-	if e.version <= version { // a handler of the change must not read it
-		s.dropEntry(e)
-	}
+	skipped := o.takeUpTo(k, version-1)
+	o.takeUpTo(k, version)
 	return skipped
 }
 
-// takeUndelivered removes and returns the states of an entry up to a version.
-func (o *overlay) takeUndelivered(e *assumption, version uint64) (objects []*wire.Object) {
-	for _, s := range e.undelivered {
-		if s.version > version {
-			break
+// takeUpTo removes and returns the assumptions of a key up to a version.
+func (o *overlay) takeUpTo(k watch.Key, version uint64) (taken []Skipped) {
+	e := o.entries[k]
+	for e != nil && e.older != nil {
+		e = e.older
+	}
+
+	for ; e != nil && e.version <= version; e = e.newer {
+		taken = append(taken, Skipped{Key: e.key, Object: e.object, Version: e.version})
+		o.removeOldest(e)
+	}
+	return taken
+}
+
+// takeAllUpTo is takeUpTo for all keys.
+func (o *overlay) takeAllUpTo(version uint64) (taken []Skipped) {
+	for len(o.byVersion) > 0 && o.byVersion[0].version <= version {
+		first := o.byVersion[0]
+		taken = append(taken, o.takeUpTo(first.key, first.version)...)
+	}
+	return taken
+}
+
+// These bounds keep a long outage from filling the overlay with the history of
+// a few objects. Beyond maxHistoryBytes, a key keeps only its last state.
+const (
+	maxStatesOfKey  = 16
+	maxHistoryBytes = 1 << 20
+)
+
+// limitHistory forgets the oldest states of a key after a new one was added.
+func (o *overlay) limitHistory(newest *assumption) {
+	limit := maxStatesOfKey
+	if o.bytes > maxHistoryBytes {
+		limit = 1
+	}
+
+	// The last state with an object always stays, even if an absence follows it.
+	// A controller that has created the object may be waiting for its event.
+	kept := 0
+	for e := newest; e != nil; e = e.older {
+		if kept == limit {
+			o.forgotten = max(o.forgotten, e.version)
+			o.takeUpTo(e.key, e.version)
+			return
 		}
-		objects = append(objects, s.object)
-		o.bytes -= sizeOf(s.object)
-	}
-	e.undelivered = slices.Delete(e.undelivered, 0, len(objects))
-	return objects
-}
-
-// TakeWithdrawn returns what EndList and Advance have withdrawn since its last call.
-func (w *Writer) TakeWithdrawn() []Withdrawn {
-	s := w.store
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	withdrawn := s.withdrawn
-	s.withdrawn = nil
-	return withdrawn
-}
-
-func (s *Store) noteWithdrawn(k watch.Key, states ...*wire.Object) {
-	if s.keepsUndelivered && len(states) > 0 {
-		s.withdrawn = append(s.withdrawn, Withdrawn{k, states})
+		if e.object != nil {
+			kept++
+		}
 	}
 }
 
-func (s *Store) withdrawTombstone(t *tombstone) {
-	if t.hides(s.recordedObject(t.key)) {
-		s.noteWithdrawn(t.key, nil)
-	}
+// withdrawTombstone drops a tombstone that has turned out to be wrong. It
+// returns the absence that readers have seen instead of the stored object.
+func (s *Store) withdrawTombstone(t *tombstone) []Skipped {
 	delete(s.overlay.tombstones, t.key)
+	if !t.hides(s.recordedObject(t.key)) {
+		return nil
+	}
+	// A removal has no version, but it follows all other states of its object.
+	return []Skipped{{Key: t.key, Version: math.MaxUint64}}
 }
 
 // An assumption is overdue when the watch has made progress in overduePeriods later periods. That takes five to ten

@@ -2,6 +2,8 @@ package store
 
 import (
 	"bytes"
+	"math"
+	"slices"
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
@@ -42,6 +44,10 @@ type Plan struct {
 	New *wire.Object
 
 	record *record
+	// indexed and indexFailures are the results of the index functions. They are
+	// the Writer's scratch memory, except in the plans of PrepareAll.
+	indexed       [][]string
+	indexFailures []error
 }
 
 // Prepare compares an object with the store, and calls the index functions. These
@@ -54,6 +60,26 @@ type Plan struct {
 // listed says that the object comes from a list. It then also replaces a newer
 // version, unless the key has changed since BeginList.
 func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
+	p := w.compare(object, listed)
+	if p.Outcome != Stored {
+		return p
+	}
+	return w.complete(p)
+}
+
+// NoteListed is the first half of Prepare, for an object of a list that will be
+// stored later. If the Outcome is Stored, keep the plan's New for PrepareAll.
+func (w *Writer) NoteListed(object *wire.Object) Plan {
+	const listed = true
+	p := w.compare(object, listed)
+	if p.Outcome == Stored {
+		p.New = w.compactor.Compact(p.New, p.Old)
+	}
+	return p
+}
+
+// compare sets the Outcome of a plan, and marks a record that stays as listed.
+func (w *Writer) compare(object *wire.Object, listed bool) Plan {
 	p := Plan{New: object, record: w.store.records[object.Key()]} // only the writer writes: no lock to read
 	if p.record != nil {
 		p.Old = p.record.object
@@ -66,10 +92,9 @@ func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
 		}
 		if p.Outcome != Stored {
 			p.record.round = w.round
-			return p
 		}
 	}
-	return w.complete(p)
+	return p
 }
 
 // PrepareOverwrite is like Prepare, but stores the object whatever its version.
@@ -78,9 +103,25 @@ func (w *Writer) PrepareOverwrite(object *wire.Object) Plan {
 	return w.complete(Plan{Old: w.store.recordedObject(k), New: object, record: w.store.records[k]})
 }
 
+// PrepareAll is PrepareOverwrite for objects that are stored in one step. Their
+// keys must differ.
+func (w *Writer) PrepareAll(objects []*wire.Object) []Plan {
+	plans := make([]Plan, len(objects))
+	for at, object := range objects {
+		plans[at] = w.PrepareOverwrite(object)
+
+		// The plan keeps the scratch memory, so the next one needs its own.
+		w.scratch = make([][]string, len(w.scratch))
+		w.errs = nil
+	}
+	return plans
+}
+
 func (w *Writer) complete(p Plan) Plan {
 	p.New = w.compactor.Compact(p.New, p.Old)
 	w.computeIndexes(p.New)
+	p.indexed = w.scratch
+	p.indexFailures = w.errs
 	return p
 }
 
@@ -102,27 +143,48 @@ func (w *Writer) Store(p Plan) {
 	if p.Outcome != Stored {
 		return
 	}
-	s, r := w.store, p.record
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	w.storeLocked(p)
+}
+
+func (w *Writer) storeLocked(p Plan) {
+	s := w.store
+	r := p.record
 	if r == nil {
 		r = new(record)
-	}
-	r.round = w.round
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if p.Old != nil {
-		s.bytes -= p.Old.Size()
-	}
-	s.bytes += p.New.Size()
-	r.object = p.New
-	if p.record == nil {
 		s.records[p.New.Key()] = r
 		s.peak = max(s.peak, len(s.records))
 	}
-	if !r.hasIndexValues(s.indexes, w.scratch) {
-		r.setIndexValues(s.indexes, w.scratch)
+
+	r.object = p.New
+	r.round = w.round
+	s.bytes += p.New.Size() - sizeOf(p.Old)
+
+	if !r.hasIndexValues(s.indexes, p.indexed) {
+		r.setIndexValues(s.indexes, p.indexed)
 	}
-	if len(w.errs) > 0 {
-		s.countIndexFailures(w.errs)
+	s.countIndexFailures(p.indexFailures)
+}
+
+// Overwrite deletes keys and carries out plans, in one step for readers. It also
+// drops what was assumed of these keys, so that readers see exactly the result.
+func (w *Writer) Overwrite(deleted []watch.Key, plans []Plan) {
+	s := w.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	forget := func(k watch.Key) {
+		s.overlay.takeUpTo(k, math.MaxUint64)
+		delete(s.overlay.tombstones, k)
+	}
+	for _, k := range deleted {
+		s.deleteLocked(k)
+		forget(k)
+	}
+	for _, p := range plans {
+		w.storeLocked(p)
+		forget(p.New.Key())
 	}
 }
 
@@ -217,15 +279,31 @@ func (w *Writer) IndexedStored(name string, values ...string) (objects []*wire.O
 	return objects
 }
 
-// Delete removes a key and returns its version, or nil.
+// Delete removes a key and returns its object, or nil.
 func (w *Writer) Delete(k watch.Key) *wire.Object {
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	return w.store.deleteLocked(k)
+}
+
+// DeleteAt is Delete and Confirm for an event of the watch.
+func (w *Writer) DeleteAt(k watch.Key, version wire.Version) (old *wire.Object, skipped []Skipped) {
 	s := w.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	// No record is left to compare a late response with, and that response must
+	// not bring the object back before the caller gets to Advance.
+	s.overlay.reached = max(s.overlay.reached, version.Number())
+	return s.deleteLocked(k), s.overlay.confirm(k, version.Number())
+}
+
+func (s *Store) deleteLocked(k watch.Key) *wire.Object {
 	r := s.records[k]
 	if r == nil {
 		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+
 	delete(s.records, k)
 	s.bytes -= r.object.Size()
 	for under := range r.buckets.all {
@@ -271,8 +349,43 @@ func (w *Writer) BeginList(consistent bool) {
 	}
 }
 
-// EndList ends a list at a version. The caller also deletes the Unlisted keys, and then calls Advance.
-func (w *Writer) EndList(version wire.Version) { w.pruneOverlayAfterList(version.Number()) }
+// EndList deletes keys, carries out plans and advances to the version of a list,
+// all in one step for readers. It returns the assumed states that the list has
+// skipped. hasForgotten says that there were more than the overlay could keep.
+func (w *Writer) EndList(version wire.Version, deleted []watch.Key, plans []Plan) (skipped []Skipped, hasForgotten bool) {
+	s := w.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	hasForgotten = s.overlay.forgotten > s.version.Number()
+
+	for _, k := range deleted {
+		s.deleteLocked(k)
+	}
+	for _, p := range plans {
+		w.storeLocked(p)
+	}
+
+	if w.consistent {
+		skipped = w.dropContradicted(version.Number())
+	}
+	skipped = append(skipped, s.advance(version)...)
+
+	isListed := func(state Skipped) bool {
+		listed := s.recordedObject(state.Key)
+		return state.Object != nil && listed != nil && compareVersions(state.Object, listed) == 0
+	}
+	return slices.DeleteFunc(skipped, isListed), hasForgotten
+}
+
+// HasObjects reports whether any object is stored.
+func (w *Writer) HasObjects() bool { return len(w.store.records) > 0 }
+
+// HasAssumptions reports whether any assumed state waits for the watch.
+func (w *Writer) HasAssumptions() bool {
+	w.store.mu.RLock()
+	defer w.store.mu.RUnlock()
+	return len(w.store.overlay.entries) > 0
+}
 
 // Unlisted returns the keys that have not been stored or confirmed since BeginList.
 func (w *Writer) Unlisted() []watch.Key {
@@ -285,12 +398,11 @@ func (w *Writer) Unlisted() []watch.Key {
 	return keys
 }
 
-// Advance sets the version up to which the store has every change, and drops the assumptions up to it. The version may
-// become lower: a server may be restored from a backup.
-func (w *Writer) Advance(version wire.Version) {
-	s := w.store
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.version = version
-	s.pruneOverlay(version.Number())
+// Advance sets the version up to which the store has every change. It drops and
+// returns the assumptions up to that version, which no event has confirmed. The
+// version may become lower, because a server may be restored from a backup.
+func (w *Writer) Advance(version wire.Version) []Skipped {
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	return w.store.advance(version)
 }
