@@ -202,6 +202,29 @@ func TestCache_letsAWriterHoldTheLockOfACallback(t *testing.T) {
 	})
 }
 
+func TestCache_honoursDeadlinesAndThenGivesUpOnABlockedCallback(t *testing.T) {
+	inWorld(t, func(w *world) {
+		unlocked := make(chan struct{})
+		defer close(unlocked)
+		mgr, _ := w.startWithSecrets(cache.Options{DefaultTransform: func(o any) (any, error) {
+			<-unlocked
+			return o, nil
+		}})
+		list := func(namespace string) error {
+			ctx, cancel := context.WithTimeout(w.Context(), 2*time.Second)
+			defer cancel()
+			return mgr.GetClient().List(ctx, &corev1.SecretList{}, client.InNamespace(namespace))
+		}
+		w.check(mgr.GetClient().Create(w.Context(), &corev1.Secret{ObjectMeta: named("a")}))
+
+		got := []error{list("other"), list("default"), list("default"), list("default"), list("default")}
+		want := []error{nil, context.DeadlineExceeded, context.DeadlineExceeded, nil, nil}
+		if !slices.Equal(got, want) || cacheLog.count("read-your-writes has ended") != 1 {
+			w.Errorf("got %v and the log %q; want %v and one error", got, cacheLog.take(), want)
+		}
+	})
+}
+
 // The stock cache crashes.
 func TestCache_leavesAnObjectOutOfAnIndexThatPanicsForIt(t *testing.T) {
 	inWorld(t, func(w *world) {

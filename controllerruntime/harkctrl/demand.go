@@ -57,6 +57,9 @@ func (c *harkCache) getOnDemand(ctx context.Context, r *run, key client.ObjectKe
 	kind := i.Kind()
 	notFound := apierrors.NewNotFound(schema.GroupResource{Group: kind.GVK.Group, Resource: kind.GVK.Kind}, key.Name)
 	name := nameIn(i, key)
+	if err := i.AwaitWrites(ctx, name); err != nil {
+		return err
+	}
 	if i.Get(name) == nil {
 		return notFound
 	}
@@ -81,6 +84,9 @@ func (c *harkCache) listOnDemand(ctx context.Context, r *run, metadata, example 
 	}
 	var items []runtime.Object
 	for _, i := range informers {
+		if err := i.AwaitWrites(ctx, watch.Key{Namespace: o.Namespace}); err != nil {
+			return err
+		}
 		whole, err := r.track(c, i).fetch(ctx, r.recordList(c, i, o), o)
 		if err != nil {
 			return fmt.Errorf("harkctrl: list %s: %w", i.Kind(), err)

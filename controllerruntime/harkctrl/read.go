@@ -35,8 +35,15 @@ func (c *harkCache) Get(ctx context.Context, key client.ObjectKey, into client.O
 	if err != nil {
 		return err
 	}
+	if i == nil {
+		return c.Cache.Get(ctx, key, into, options...)
+	}
+
 	run.recordGet(c, i, key)
-	if i == nil || !c.get(run, i, key, into, new(client.GetOptions).ApplyOptions(options)) {
+	if err := i.AwaitWrites(ctx, nameIn(i, key)); err != nil {
+		return err
+	}
+	if !c.get(run, i, key, into, new(client.GetOptions).ApplyOptions(options)) {
 		return c.Cache.Get(ctx, key, into, options...)
 	}
 	return nil
@@ -88,7 +95,11 @@ func (c *harkCache) List(ctx context.Context, into client.ObjectList, options ..
 	}
 	for _, i := range informers {
 		run.recordList(c, i, o)
+		if err := i.AwaitWrites(ctx, watch.Key{Namespace: o.Namespace}); err != nil {
+			return err
+		}
 	}
+
 	items, isDone := c.list(run, informers, gvk, terms, o)
 	if !isDone {
 		return c.Cache.List(ctx, into, options...)

@@ -1,32 +1,32 @@
 package dropin
 
-import (
-	"sync/atomic"
-	"time"
-)
+import "sync/atomic"
 
-// callbacks runs the transform and the index functions one at a time. client-go never calls one of them concurrently.
-type callbacks struct {
-	// turn is the lock. A mutex would stop the clock of testing/synctest while a callback sleeps.
-	turn chan struct{}
-	// began is the start of the running call, or nil.
-	began atomic.Pointer[time.Time]
+// callbackLock makes the calls of the user's functions take turns, because the
+// watch and the writes of the process both need them. As in client-go, a call of
+// the transform excludes only other such calls, and so do the index functions.
+type callbackLock struct {
+	// held has a value while the lock is held. A mutex would stop the clock of
+	// testing/synctest while a callback sleeps.
+	held chan struct{}
+	// steps counts the starts and the ends of calls, so it is odd during a call.
+	steps atomic.Uint64
 }
 
-// blockedAfter is the time after which a callback counts as blocked. It may wait for a lock that a reader holds.
-const blockedAfter = 100 * time.Millisecond
+func newCallbackLock() *callbackLock { return &callbackLock{held: make(chan struct{}, 1)} }
 
-func (c *callbacks) lock()   { c.turn <- struct{}{} }
-func (c *callbacks) unlock() { <-c.turn }
+func (l *callbackLock) lock()   { l.held <- struct{}{} }
+func (l *callbackLock) unlock() { <-l.held }
 
 // call calls a function of the user. The caller holds the lock.
-func call[R any](c *callbacks, f func(any) (R, error), value any) (R, error) {
-	c.began.Store(new(time.Now()))
-	defer c.began.Store(nil)
+func call[R any](l *callbackLock, f func(any) (R, error), value any) (R, error) {
+	l.steps.Add(1)
+	defer l.steps.Add(1)
 	return f(value)
 }
 
-func (c *callbacks) isBlocked() bool {
-	began := c.began.Load()
-	return began != nil && time.Since(*began) >= blockedAfter
+// isStillIn reports whether the call that was running at an earlier value of
+// steps has not returned yet.
+func (l *callbackLock) isStillIn(step uint64) bool {
+	return step%2 == 1 && l.steps.Load() == step
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// encoder writes the objects that arrive as compact bytes. Only the holder of callbacks.turn uses it.
+// encoder writes the objects that arrive as compact bytes. Only the holder of
+// SharedIndexInformer.transforming uses it.
 type encoder struct {
 	pointer   reflect.Type // of the example; values of other types stay decoded
 	codec     *flat.Codec  // nil if all values stay decoded from now on
@@ -47,8 +48,8 @@ var (
 // accept returns what the store keeps of a value that has arrived: the result of the transform, with the UID and the
 // version of the server.
 func (i *SharedIndexInformer) accept(value any) (object *watch.Object, err error) {
-	i.callbacks.lock()
-	defer i.callbacks.unlock()
+	i.transforming.lock()
+	defer i.transforming.unlock()
 	defer utilruntime.HandleCrash()
 	err = errPanicked // unless the next call returns
 	object, err = i.transformAndEncode(value)
@@ -71,7 +72,7 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, erro
 	version := sent.GetResourceVersion()
 	sample := i.encoder.beginSample(value)
 	if i.transform != nil {
-		value, err = call(&i.callbacks, i.transform, value)
+		value, err = call(i.transforming, i.transform, value)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errTransform, err)
 		}

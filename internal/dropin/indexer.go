@@ -1,9 +1,11 @@
 package dropin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -49,18 +51,22 @@ func (i *SharedIndexInformer) IndexValues(name string, object *watch.Object) ([]
 }
 
 func (i *SharedIndexInformer) callIndexFunc(f cache.IndexFunc, value any) (values []string, err error) {
-	i.callbacks.lock()
-	defer i.callbacks.unlock()
+	i.indexing.lock()
+	defer i.indexing.unlock()
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("panic: %v\n%s", r, debug.Stack())
 		}
 	}()
-	return call(&i.callbacks, f, value)
+	return call(i.indexing, f, value)
 }
 
 // indexer implements cache.Indexer.
 type indexer struct{ informer *SharedIndexInformer }
+
+func (x indexer) awaitWrites(k watch.Key) {
+	_ = x.informer.AwaitWrites(context.Background(), k) // only a context can fail it
+}
 
 func (x indexer) GetIndexers() cache.Indexers {
 	x.informer.mu.Lock()
@@ -87,17 +93,22 @@ func conflictError(name string) error { return fmt.Errorf("indexer conflict: map
 
 func (x indexer) addIndex(name string, f cache.IndexFunc) error {
 	i := x.informer
-	err := i.core.AddIndex(name, func(dst []string, object *watch.Object) ([]string, error) {
+	valuesOf := func(dst []string, object *watch.Object) ([]string, error) {
 		values, err := i.callIndexFunc(f, i.Share(object))
 		if err != nil {
 			i.logger().Error(err, "An index function has failed, so that index lacks this object until it changes", "index", name, "object", object.Key(),
 				"hint", "fix the function")
 		}
 		return append(dst, values...), err
-	})
-	if err != nil {
+	}
+	if indexesNamespaces(f) {
+		valuesOf = informer.IndexByNamespace // it needs no decoding
+	}
+
+	if err := i.core.AddIndex(name, valuesOf); err != nil {
 		return conflictError(name)
 	}
+
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.indexers = maps.Clone(i.indexers)
@@ -114,7 +125,10 @@ func (x indexer) Get(obj any) (item any, exists bool, err error) {
 }
 
 func (x indexer) GetByKey(key string) (item any, exists bool, err error) {
-	object := x.informer.Get(parseKey(key))
+	k := parseKey(key)
+	x.awaitWrites(k)
+
+	object := x.informer.Get(k)
 	if object == nil {
 		return nil, false, nil
 	}
@@ -167,17 +181,30 @@ func (x indexer) Index(name string, obj any) ([]any, error) {
 }
 
 func (x indexer) ListIndexFuncValues(name string) []string {
-	x.informer.ownWrites.await(watch.Key{})
+	x.awaitWrites(watch.Key{})
 	return x.informer.core.Store().IndexValues(name)
 }
 
 func (x indexer) all() []*watch.Object {
+	x.awaitWrites(watch.Key{})
 	objects, _ := x.informer.Select(nil, nil, 0) // it needs no index
 	return objects
 }
 
 func (x indexer) find(index string, values ...string) ([]*watch.Object, error) {
+	// Any write may move its object into another index than that of namespaces.
+	var listed watch.Key
+	if len(values) == 1 && indexesNamespaces(x.GetIndexers()[index]) {
+		listed.Namespace = values[0]
+	}
+	x.awaitWrites(listed)
+
 	return x.informer.Select([]informer.Term{{Index: index, Values: values}}, nil, 0)
+}
+
+// indexesNamespaces reports whether f is cache.MetaNamespaceIndexFunc.
+func indexesNamespaces(f cache.IndexFunc) bool {
+	return reflect.ValueOf(f).Pointer() == reflect.ValueOf(cache.MetaNamespaceIndexFunc).Pointer()
 }
 
 func (x indexer) valuesOf(objects []*watch.Object) []any {
@@ -209,7 +236,7 @@ func (x indexer) Add(obj any) error {
 		return err
 	}
 
-	x.informer.ownWrites.await(object.Key())
+	x.awaitWrites(object.Key())
 	x.informer.core.Overwrite([]*wire.Object{object}, nil)
 	x.Bookmark(object.ResourceVersion())
 	return nil
@@ -229,7 +256,7 @@ func (x indexer) Delete(obj any) error {
 		return cache.KeyError{Obj: obj, Err: err}
 	}
 
-	x.informer.ownWrites.await(parseKey(key))
+	x.awaitWrites(parseKey(key))
 	x.informer.core.Overwrite(nil, []watch.Key{parseKey(key)})
 	if metadata, err := meta.Accessor(obj); err == nil {
 		x.Bookmark(metadata.GetResourceVersion())

@@ -32,8 +32,9 @@ type SharedIndexInformer struct {
 	resync    time.Duration
 	namespace string // of RequireNamespace
 	encoder   encoder
-	callbacks callbacks
-	ownWrites ownWrites
+	ownWrites *ownWrites
+	// transforming guards the transform and encoder, and indexing the index functions.
+	transforming, indexing *callbackLock
 	// values is an allocation of its own, because its timer outlasts the informer.
 	values       *decoded.Values
 	labelIndexes selectors.Indexes
@@ -74,9 +75,9 @@ func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, i
 	if i.encoder.kind == secrets { // they hardly shrink, so more indexes would make the cache larger than client-go's
 		i.labelIndexes.Limit = 1
 	}
-	i.callbacks.turn = make(chan struct{}, 1)
-	i.ownWrites.informer = i
-	i.ownWrites.added = make(chan struct{}, 1)
+	i.transforming = newCallbackLock()
+	i.indexing = newCallbackLock()
+	i.ownWrites = newOwnWrites(i)
 	options := i.source.reflectorOptions()
 	options.OnStale = i.logStale
 	options.OnStatus = func(watch.Status) { i.logStale() }

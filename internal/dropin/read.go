@@ -1,6 +1,7 @@
 package dropin
 
 import (
+	"context"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -12,22 +13,29 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Get returns the object of a key, or nil.
+// AwaitWrites returns when Get and Select show the writes of the process to a key.
+// A key without a name stands for all objects of its namespace, and the zero key
+// for all objects. It never waits for the server. The error is that of ctx.
+func (i *SharedIndexInformer) AwaitWrites(ctx context.Context, k watch.Key) error {
+	return i.ownWrites.await(ctx, k)
+}
+
+// Get returns the object of a key, or nil. A reader calls AwaitWrites first.
 func (i *SharedIndexInformer) Get(k watch.Key) *watch.Object {
-	i.ownWrites.await(k)
 	object, _ := i.core.Store().Get(k)
 	return object
 }
 
 // Select returns the objects that match all terms and a selector, in no particular order. The selector may be nil, and
 // the limit 0 means none. Select returns an error if the index of a term does not exist.
+// A reader calls AwaitWrites first.
 func (i *SharedIndexInformer) Select(terms []informer.Term, selector labels.Selector, limit int) ([]*watch.Object, error) {
 	for _, t := range terms {
 		if _, err := i.indexFunc(t.Index); err != nil {
 			return nil, err
 		}
 	}
-	i.ownWrites.await(watch.Key{})
+
 	if selector == nil || selector.Empty() {
 		return i.core.Store().Select(terms, limit), nil
 	}

@@ -4,7 +4,10 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
@@ -12,29 +15,48 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// ownWrites shows the responses to the writes of the process to the readers. It implements writes.Subscriber.
+// ownWrites shows the responses to the writes of the process to the readers. It
+// implements writes.Subscriber.
 //
-// A response needs the transform and the index functions, and these may take a lock that the writer holds. So the
-// writer only queues it for a goroutine of the informer, and a reader waits for that unless it is blocked. A response
+// A response needs the transform and the index functions, and these may take a
+// lock that the writer holds. So the writer only queues it for a goroutine of the
+// informer, and the readers of that object wait for the goroutine. A response
 // that lacks the new state is left to the watch.
 type ownWrites struct {
 	informer *SharedIndexInformer
 	added    chan struct{} // has a value after queue has grown
+	stopped  chan struct{} // closed under mu, when no further write will be shown
 	logOnce  sync.Once
+	fullLog  rate.Sometimes
+	// stalledChecks is what the last reader had counted when it stopped waiting.
+	// The next one goes on from there, or else readers with short deadlines would
+	// each fail before any of them gives up on a blocked callback.
+	stalledChecks atomic.Int32
 
 	mu          sync.Mutex
-	hub         *writes.Hub // the first that a request of the informer has passed, or nil
-	unsubscribe func()      // set with hub
-	isStopped   bool
-	queue       []queuedWrite // the oldest first; a write stays until it is done
+	hub         *writes.Hub    // the first that a request of the informer has passed, or nil
+	unsubscribe func()         // set with hub
+	queue       []*queuedWrite // the oldest first; a write stays until it is done
+}
+
+func newOwnWrites(i *SharedIndexInformer) *ownWrites {
+	return &ownWrites{
+		informer: i,
+		added:    make(chan struct{}, 1),
+		stopped:  make(chan struct{}),
+		fullLog:  rate.Sometimes{Interval: time.Minute},
+	}
 }
 
 type queuedWrite struct {
 	*writes.Write
 	done chan struct{}
+	// isAwaited is set under ownWrites.mu when a reader waits for the write.
+	isAwaited bool
 }
 
-// maxQueuedWrites is reached only while a callback is blocked. Further writes are left to the watch.
+// maxQueuedWrites is reached only if the callbacks are slower than the writers.
+// Further writes are left to the watch.
 const maxQueuedWrites = 4096
 
 // follow is the argument of writes.FindHub.
@@ -42,7 +64,7 @@ func (o *ownWrites) follow(hub *writes.Hub, c writes.Collection) {
 	o.informer.selection.Store(o.informer.source.selectionOf(c))
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.hub == nil && !o.isStopped {
+	if o.hub == nil && !chans.IsClosed(o.stopped) {
 		o.hub = hub
 		o.unsubscribe = hub.Subscribe(c.Resource.Group, o)
 	}
@@ -51,7 +73,7 @@ func (o *ownWrites) follow(hub *writes.Hub, c writes.Collection) {
 // logIfUnseen is called after a request has succeeded.
 func (o *ownWrites) logIfUnseen() {
 	o.mu.Lock()
-	isUnseen := o.hub == nil && !o.isStopped
+	isUnseen := o.hub == nil && !chans.IsClosed(o.stopped)
 	o.mu.Unlock()
 	if isUnseen && o.informer.source.isDirect {
 		o.logOnce.Do(func() {
@@ -76,55 +98,99 @@ func (o *ownWrites) Apply(w *writes.Write, _ *watch.Object) {
 	if !hasState || !o.informer.Selection().Covers(w.Key) {
 		return
 	}
+
+	if isFull := o.enqueue(w); isFull {
+		o.logFull("make the transform and the index functions faster")
+	}
+}
+
+func (o *ownWrites) enqueue(w *writes.Write) (isFull bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.isStopped && len(o.queue) < maxQueuedWrites {
-		o.queue = append(o.queue, queuedWrite{w, make(chan struct{})})
+	if len(o.queue) == maxQueuedWrites {
+		return true
+	}
+
+	if !chans.IsClosed(o.stopped) {
+		o.queue = append(o.queue, &queuedWrite{Write: w, done: make(chan struct{})})
 		chans.TrySignal(o.added)
 	}
+	return false
+}
+
+func (o *ownWrites) logFull(hint string) {
+	o.fullLog.Do(func() {
+		o.informer.logger().Error(nil, "Too many writes are waiting, so read-your-writes is suspended: "+
+			"reads show further writes only when the watch delivers them", "hint", hint)
+	})
 }
 
 // run shows the queued writes until ctx ends.
 func (o *ownWrites) run(ctx context.Context) {
-	for {
+	defer o.stop()
+	for ctx.Err() == nil {
+		if w := o.next(); w != nil {
+			o.show(w.Write)
+			o.finish(w)
+			continue
+		}
+
 		select {
 		case <-o.added:
-			o.showQueued()
 		case <-ctx.Done():
-			o.stop()
-			o.showQueued()
-			return
 		}
 	}
 }
 
-func (o *ownWrites) stop() {
+// stop leaves all further writes to the watch, and releases the waiting readers.
+func (o *ownWrites) stop() (wasRunning bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.isStopped = true
+	if chans.IsClosed(o.stopped) {
+		return false
+	}
+
+	close(o.stopped)
+	o.queue = nil
 	if o.hub != nil {
 		o.unsubscribe()
 	}
+	return true
 }
 
-func (o *ownWrites) showQueued() {
-	o.mu.Lock()
-	batch := o.queue
-	o.mu.Unlock()
-	for _, w := range batch {
-		o.show(w.Write)
-		close(w.done)
-	}
+// next returns the write to show next, or nil. Awaited writes go first, so that a
+// reader does not wait behind writes that it cannot see. The writes to one key
+// keep their order, because a reader awaits all of them.
+func (o *ownWrites) next() *queuedWrite {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.queue = slices.Delete(o.queue, 0, len(batch))
+	if len(o.queue) == 0 {
+		return nil
+	}
+
+	for _, w := range o.queue {
+		if w.isAwaited {
+			return w
+		}
+	}
+	return o.queue[0]
 }
 
+func (o *ownWrites) finish(w *queuedWrite) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.queue = slices.DeleteFunc(o.queue, func(other *queuedWrite) bool { return other == w })
+	close(w.done)
+}
+
+// show adds the result of a write to the store.
 func (o *ownWrites) show(w *writes.Write) {
 	i := o.informer
 	if i.core.OverlayIsFull(w.Key.Namespace) {
+		o.logFull("find out why the watch is late; this ends when it has caught up")
 		return
 	}
+
 	known := uint64(0) // the version that readers have of the written object
 	if current := o.Current(w.Key); current != nil && current.UID() == w.UID {
 		known = (*wire.Object)(current).Version().Number()
@@ -136,6 +202,7 @@ func (o *ownWrites) show(w *writes.Write) {
 	if known >= w.Version {
 		return
 	}
+
 	switch isSelected, isCertain := i.Selection().SelectsResponse(w, w.Object); {
 	case !isCertain:
 	case !isSelected:
@@ -155,25 +222,75 @@ func (o *ownWrites) assume(a arrival) {
 	}
 }
 
-// await returns when the store has the writes to a key that are queued now, or a callback is blocked. The zero key stands for all.
-func (o *ownWrites) await(k watch.Key) {
-	done := o.lastWriteTo(k)
-	for done != nil && !o.informer.callbacks.isBlocked() {
-		select {
-		case <-done:
-			return
-		case <-time.After(blockedAfter / 4):
-		}
-	}
-}
+// A callback may wait for a lock that a reader holds, or may itself be a reader.
+// That is harmless in client-go, so it must not be a deadlock here. A reader gives
+// up when it has found the same call running at maxStalledChecks checks in a row.
+//
+// It counts checks instead of reading the clock. A process that is throttled or
+// paused stops the reader along with the callback, so a pause of any length
+// counts as one check.
+const (
+	checkInterval    = 100 * time.Millisecond
+	maxStalledChecks = 50
+)
 
-func (o *ownWrites) lastWriteTo(k watch.Key) (done <-chan struct{}) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, w := range slices.Backward(o.queue) {
-		if k == w.Key || k == (watch.Key{}) {
-			return w.done
+// await returns when the store has the queued writes that a read can see. A key
+// without a name stands for a list of its namespace, and the zero key for a list
+// of all. The error is that of ctx.
+func (o *ownWrites) await(ctx context.Context, k watch.Key) error {
+	for _, w := range o.markAwaited(k) {
+		if err := o.awaitWrite(ctx, w); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
+	i := o.informer
+	for stalled := o.stalledChecks.Load(); stalled < maxStalledChecks; {
+		transformStep := i.transforming.steps.Load()
+		indexStep := i.indexing.steps.Load()
+
+		select {
+		case <-w.done:
+			o.stalledChecks.Store(0)
+			return nil
+		case <-o.stopped:
+			return nil
+		case <-ctx.Done():
+			o.stalledChecks.Store(stalled)
+			return ctx.Err()
+		case <-time.After(checkInterval):
+		}
+
+		if i.transforming.isStillIn(transformStep) || i.indexing.isStillIn(indexStep) {
+			stalled++
+		} else {
+			stalled = 0
+		}
+	}
+
+	// The next write would most likely block in the same way.
+	if wasRunning := o.stop(); wasRunning {
+		i.logger().Error(nil, "A transform or index function is blocked, so read-your-writes has ended for this informer: "+
+			"from now on, reads show a write only when the watch delivers it",
+			"hint", "such a function must not read this cache, or wait for a lock that a reader holds")
+	}
+	return nil
+}
+
+// markAwaited marks and returns the queued writes that the read of a key can see.
+func (o *ownWrites) markAwaited(k watch.Key) (awaited []*queuedWrite) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	for _, w := range o.queue {
+		isListed := k.Name == "" && (k.Namespace == "" || k.Namespace == w.Key.Namespace)
+		if isListed || k == w.Key {
+			w.isAwaited = true
+			awaited = append(awaited, w)
+		}
+	}
+	return awaited
 }
