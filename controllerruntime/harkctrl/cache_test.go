@@ -2,10 +2,12 @@ package harkctrl_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net/http"
 	goruntime "runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"

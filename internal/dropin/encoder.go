@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,10 +21,9 @@ import (
 // SharedIndexInformer.transforming uses it.
 type encoder struct {
 	pointer   reflect.Type // of the example; values of other types stay decoded
-	codec     *flat.Codec  // nil if all values stay decoded from now on
+	codec     *flat.Codec  // nil if all values stay decoded
 	kind      schema.GroupKind
 	compactor wire.Compactor
-	arrivals  int
 	hasLogged bool // that a value stays decoded
 }
 
@@ -68,9 +68,11 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, erro
 	if isRestricted && sent.GetNamespace() != i.namespace {
 		return nil, fmt.Errorf("the factory is for the namespace %q: pass clientgo.Use a client for that namespace", i.namespace)
 	}
+
+	// The transform may drop these, but the store needs them to order states.
 	uid := sent.GetUID()
 	version := sent.GetResourceVersion()
-	sample := i.encoder.beginSample(value)
+
 	if i.transform != nil {
 		value, err = call(i.transforming, i.transform, value)
 		if err != nil {
@@ -81,10 +83,7 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, erro
 	if err != nil {
 		return nil, fmt.Errorf("the transform has returned a %T: %w", value, err)
 	}
-	if reason := i.encoder.endSample(sample, value); reason != "" {
-		i.encoder.codec = nil
-		i.logDecoded(reason)
-	}
+
 	i.mutations.AddObject(value)
 	header := flat.HeaderOf(result)
 	header.UID = uid
@@ -95,18 +94,21 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, erro
 // encode returns the stored form of a value. Its indexes and handlers get the value itself, if they come soon.
 func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch.Object {
 	e := &i.encoder
-	var encoded *wire.Object
-	if e.canEncode(value) {
-		encoded = e.codec.EncodeWith(header, value.(metav1.Object))
-	}
+	encoded := e.flatten(header, value)
 	if encoded == nil {
 		i.logDecoded("it has another type than the informer, or a part that cannot be copied, such as a private pointer")
 		return (*watch.Object)(flat.Wrap(header, value))
 	}
+	if !e.copiesExactly(header, value, encoded) {
+		i.logDecoded("its DeepCopyObject makes no exact copy")
+		return (*watch.Object)(flat.Wrap(header, value))
+	}
+
 	stored := i.core.Store().GetStored(encoded.Key())
 	if stored != nil && stored.Equal(encoded) {
 		return (*watch.Object)(stored)
 	}
+
 	switch e.kind {
 	case secrets:
 		encoded.MarkSecret()
@@ -118,8 +120,23 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch
 	return object
 }
 
-func (e *encoder) canEncode(value any) bool {
-	return e.codec != nil && reflect.TypeOf(value) == e.pointer
+// flatten returns the flat form of a value, or nil if it has none.
+func (e *encoder) flatten(header metav1.ObjectMeta, value any) *wire.Object {
+	if e.codec == nil || reflect.TypeOf(value) != e.pointer {
+		return nil
+	}
+	return e.codec.EncodeWith(header, value.(metav1.Object))
+}
+
+// copiesExactly reports whether decoding the flat form of a value gives the same
+// as its DeepCopyObject, which the peer's readers call. A handwritten one may
+// leave fields out. Those of Kubernetes' own types are generated.
+func (e *encoder) copiesExactly(header metav1.ObjectMeta, value any, encoded *wire.Object) bool {
+	if strings.HasPrefix(e.pointer.Elem().PkgPath(), "k8s.io/") {
+		return true
+	}
+	copied := e.flatten(header, value.(runtime.Object).DeepCopyObject())
+	return copied != nil && copied.Equal(encoded)
 }
 
 func (i *SharedIndexInformer) logDecoded(reason string) {
@@ -127,51 +144,4 @@ func (i *SharedIndexInformer) logDecoded(reason string) {
 		i.encoder.hasLogged = true
 		i.logger().Info("An object stays decoded as in client-go, so it saves no memory; further ones are not logged", "reason", reason)
 	}
-}
-
-// Bytes would be worse than decoded values if a transform lets objects share memory, and would read differently if
-// DeepCopyObject is not exact. Finding that out costs several encodings, so the encoder takes samples.
-const (
-	firstSamples   = 16
-	sampleInterval = 61 // a prime, because lists have patterns
-	// maxAddedText is the number of bytes in strings and byte slices that a transform may add to an object. Encoding
-	// saves about as much for a Secret, and more for other kinds.
-	maxAddedText = 512
-)
-
-// sample has the address of each text that came with an object, and how often it occurs.
-type sample map[*byte]int
-
-// beginSample returns nil for most values.
-func (e *encoder) beginSample(value any) sample {
-	e.arrivals++
-	isDue := e.arrivals <= firstSamples || e.arrivals%sampleInterval == 0
-	if !isDue || !e.canEncode(value) {
-		return nil
-	}
-	texts := sample{}
-	e.codec.EachText(value.(metav1.Object), func(first *byte, _ int) { texts[first]++ })
-	return texts
-}
-
-// endSample returns why all further values must stay decoded, or "".
-func (e *encoder) endSample(texts sample, result any) (reason string) {
-	if texts == nil || !e.canEncode(result) {
-		return ""
-	}
-	added := 0
-	e.codec.EachText(result.(metav1.Object), func(first *byte, length int) {
-		if texts[first] > 0 {
-			texts[first]--
-		} else {
-			added += length
-		}
-	})
-	switch {
-	case added > maxAddedText:
-		return "the transform adds text that objects might share, as interning does"
-	case !reflect.DeepEqual(result, result.(runtime.Object).DeepCopyObject()):
-		return "its DeepCopyObject makes no exact copy"
-	}
-	return ""
 }

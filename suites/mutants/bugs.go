@@ -145,7 +145,7 @@ var bugs = []bug{
 	// Own writes behind the interfaces of client-go.
 	{"skipped-state-not-replayed", informer + "writes_replay.go", "ranked = appendHistory(ranked, change, byKey[change.Key])", "if BUG { delete(byKey, change.Key) }\nRIGHT"},
 	{"withdrawal-not-replayed", informer + "writes_replay.go", "ranked = appendHistory(ranked, unchanged, states)", omit},
-	{"read-overtakes-write", "internal/dropin/read.go", "i.ownWrites.await(k)", omit},
+	{"read-overtakes-write", "internal/dropin/read.go", "return i.ownWrites.await(ctx, k)", "if BUG { return nil }\nRIGHT"},
 	{"deselected-write-not-shown", "internal/dropin/writes.go", "i.core.AssumeAbsence(w.Key, w.Version)", omit},
 
 	// The mailboxes of "hark run".

@@ -300,6 +300,8 @@ func TestNewInformer_doesNotBypassTheUsersListerWatcher(t *testing.T) {
 	}
 }
 
+var processStart = time.Now()
+
 func TestCache_logsOnceWhyAKindStaysDecoded(t *testing.T) {
 	expect := func(name, reason string, o cache.Options, history func(*world)) {
 		logged.lines = nil
@@ -310,7 +312,10 @@ func TestCache_logsOnceWhyAKindStaysDecoded(t *testing.T) {
 	}
 	expect("default", "", cache.Options{}, changeAndRelist)
 	expect("own informer", "NewInformer", cache.Options{NewInformer: toolscache.NewSharedIndexInformer}, changeAndRelist)
-	expect("transform", "transform", transforming(func(o client.Object) { o.SetGenerateName(strings.Repeat("x", 1000)) }), changeAndRelist)
+	expect("transform", "cannot be copied", transforming(func(o client.Object) {
+		// A time with a monotonic clock has no flat form.
+		o.SetCreationTimestamp(metav1.NewTime(processStart))
+	}), changeAndRelist)
 }
 
 func TestCache_readsWithAndWithoutACopyAtOnce(t *testing.T) {

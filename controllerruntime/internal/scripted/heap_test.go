@@ -10,7 +10,6 @@ import (
 	"net/http"
 	goruntime "runtime"
 	"runtime/metrics"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -273,36 +272,23 @@ func randomBytes(seed, size int) []byte {
 	return data
 }
 
-func TestHeap_isNearStockIfATransformSharesMemory(t *testing.T) {
-	var bundles [][]byte
-	for n := range 4 {
-		bundles = append(bundles, randomBytes(n, 8<<10))
-	}
-	text := fmt.Sprintf("%x", bundles[0])
-	settings := map[string]string{}
-	for n := range 100 {
-		settings[fmt.Sprint("setting-", n)] = text[20*n:][:20]
-	}
-	server := serveSecrets(500, func(n int, s *corev1.Secret) { s.Data = map[string][]byte{"ca.crt": bundles[n%len(bundles)]} })
-
-	for name, share := range map[string]func(*corev1.Secret){
-		"interned bytes": func(s *corev1.Secret) {
-			s.Data["ca.crt"] = bundles[slices.IndexFunc(bundles, func(b []byte) bool { return bytes.Equal(b, s.Data["ca.crt"]) })]
-		},
-		"a string": func(s *corev1.Secret) {
-			s.Data = nil
-			s.StringData = map[string]string{"ca.crt": text}
-		},
-		"a map of short strings": func(s *corev1.Secret) {
-			s.Data = nil
-			s.Annotations = settings
+func TestHeap_isSmallWhateverTheStyleOfATransform(t *testing.T) {
+	text := strings.Repeat("x", 1000)
+	for name, change := range map[string]func(*corev1.Pod) *corev1.Pod{
+		"in place":  func(p *corev1.Pod) *corev1.Pod { return p },
+		"on a copy": (*corev1.Pod).DeepCopy,
+		"with shared text": func(p *corev1.Pod) *corev1.Pod {
+			p.Annotations = map[string]string{"note": text}
+			return p
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			// Both sides store the same objects, which are small. Hark adds a header to each.
-			server.expectHeap(t, 1.3, transforming(func(o client.Object) { share(o.(*corev1.Secret)) }), func(ctx context.Context, c cache.Cache) {
-				utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.Limit(1)))
-			})
+			o := cache.Options{DefaultTransform: func(o any) (any, error) {
+				pod := o.(*corev1.Pod)
+				pod.ManagedFields[0].FieldsV1 = metav1.NewFieldsV1(text)
+				return change(pod), nil
+			}}
+			servePods(1).expectHeap(t, 0.2, o, listPods())
 		})
 	}
 }

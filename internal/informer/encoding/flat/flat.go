@@ -124,16 +124,6 @@ func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
 	return object.Interface().(metav1.Object)
 }
 
-// EachText calls visit with the first byte and the length of each string and byte slice in an object, unless that
-// is empty. It stops at a part that Encode refuses, and panics as Encode does. visit must not change the bytes.
-func (c *Codec) EachText(object metav1.Object, visit func(first *byte, length int)) {
-	buffer := buffers.Get().(*[]byte)
-	defer release(buffer)
-	w := writer{data: (*buffer)[:0], onText: visit}
-	w.write(c.plan, c.target(object).UnsafePointer())
-	*buffer = w.data
-}
-
 // target checks the type of an object. A plan must never meet the memory of another type.
 func (c *Codec) target(object metav1.Object) reflect.Value {
 	value := reflect.ValueOf(object)

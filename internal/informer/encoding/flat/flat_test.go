@@ -1,7 +1,6 @@
 package flat_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"math/big"
@@ -12,7 +11,6 @@ import (
 	"testing"
 	"time"
 	"unique"
-	"unsafe"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -246,22 +244,5 @@ func BenchmarkCodec(b *testing.B) {
 				run()
 			}
 		})
-	}
-}
-
-func TestEachText_visitsStringsAndBytesInTheirOwnMemory(t *testing.T) {
-	data := []byte("data")
-	object := hold(struct {
-		Data  []byte
-		Empty []string
-		Any   any
-	}{data, []string{""}, map[string]any{"key": "value"}})
-	var texts [][]byte
-	flat.NewCodec(reflect.TypeOf(object)).EachText(object, func(first *byte, length int) {
-		texts = append(texts, unsafe.Slice(first, length))
-	})
-	copy(data, "DATA")
-	if got, want := string(bytes.Join(texts, []byte(","))), "a,DATA,key,value"; got != want {
-		t.Errorf("got %s; want %s", got, want)
 	}
 }

@@ -19,9 +19,8 @@ const (
 
 // writer appends values to data. Its methods return false if they refuse a value.
 type writer struct {
-	data   []byte
-	depth  int
-	onText func(first *byte, length int) // see EachText; may be nil
+	data  []byte
+	depth int
 }
 
 func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint64(n)) }
@@ -29,13 +28,6 @@ func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint
 func (w *writer) writeString(s string) {
 	w.writeNumber(len(s))
 	w.data = append(w.data, s...)
-	w.noteText(unsafe.StringData(s), len(s))
-}
-
-func (w *writer) noteText(first *byte, length int) {
-	if w.onText != nil && length > 0 {
-		w.onText(first, length)
-	}
 }
 
 // writeLength begins a slice or map.
@@ -77,7 +69,6 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 		slice := *(*[]byte)(at)
 		w.writeLength(len(slice), slice == nil)
 		w.data = append(w.data, slice...)
-		w.noteText(unsafe.SliceData(slice), len(slice))
 	case formMap:
 		ok = w.writeMap(p, reflect.NewAt(p.goType, at).Elem())
 	case formStringMap:
@@ -190,7 +181,6 @@ func (w *writer) writeHandle(handle unique.Handle[string]) {
 	text := handle.Value()
 	w.writeLength(len(text), false)
 	w.data = append(w.data, text...)
-	w.noteText(unsafe.StringData(text), len(text))
 }
 
 // writeTime keeps the identity of time.UTC and time.Local, which a copy of the pointer's target would lose.
