@@ -204,6 +204,7 @@ func count(c *workqueue.Counts, outcome workqueue.Outcome, hasPanicked bool) {
 // versionAfter returns the version that a read of an object shows now, or "" if it has not changed.
 func (o *observedController) versionAfter(before *watch.Object) string {
 	for _, i := range o.wrapper.primaryInformers() {
+		_ = i.AwaitWrites(context.Background(), before.Key()) // only a context can fail it
 		if now := i.Get(before.Key()); now != nil && now.ResourceVersion() != before.ResourceVersion() {
 			return now.ResourceVersion()
 		}

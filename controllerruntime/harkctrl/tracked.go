@@ -147,17 +147,24 @@ func (w *Wrapper) follow(c *harkCache, i *dropin.SharedIndexInformer) *trackedIn
 	t := &trackedInformer{informer: i}
 	content := listwatch.New(c.client, i.Kind(), contentOptions(i))
 	t.reads = w.tracker.AddKind(reads.KindOptions{Kind: new(i.Kind()), Stores: t, Informers: []*reads.Source{{Informer: i.Core(), Content: content}}})
+
 	queue := w.started.Load().queue
-	t.removeHandler = w.handle(i, func(e informer.Event) {
+	enqueue := func(readers []controller.Key) {
+		for _, reader := range readers {
+			queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(reader.Key)})
+		}
+	}
+	// After a long outage, a reconcile may have read a write that no event shows.
+	enqueueAll := func() { enqueue(w.tracker.AllReaders()) }
+
+	t.removeHandler = w.handle(i, enqueueAll, func(e informer.Event) {
 		if e.Cause == watch.CauseInitial { // it is no change
 			return
 		}
 		t.reads.DropOutdated(e.Key)
 		readers, _ := t.reads.Readers(e) // the informer has logged the failure of an index
 		w.observed.Load().noteReaders(i, e, readers)
-		for _, reader := range readers {
-			queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(reader.Key)})
-		}
+		enqueue(readers)
 
 		if e.Type == watch.EventDeleted {
 			w.requeueOwnReader(t, e.Key)

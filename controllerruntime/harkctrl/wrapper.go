@@ -186,7 +186,7 @@ func (w *Wrapper) findPrimary(ctx context.Context) error {
 		return nil
 	}
 	for _, i := range informers {
-		w.handle(i, func(e informer.Event) {
+		w.handle(i, nil, func(e informer.Event) {
 			w.observed.Load().reportChange(i, e)
 			if e.Type == watch.EventDeleted {
 				w.forgetIfGone(e.Key)
@@ -200,8 +200,10 @@ func (w *Wrapper) findPrimary(ctx context.Context) error {
 }
 
 // handle adds a handler to an informer until the controller stops, or remove is called.
-func (w *Wrapper) handle(i *dropin.SharedIndexInformer, handler func(informer.Event)) (remove func()) {
-	added, err := i.Core().Handle(handler, informer.HandlerOptions{Name: w.options.Name, MaxPending: delta.Unbounded})
+func (w *Wrapper) handle(i *dropin.SharedIndexInformer, onMissedChanges func(), handler func(informer.Event)) (remove func()) {
+	added, err := i.Core().Handle(handler, informer.HandlerOptions{
+		Name: w.options.Name, MaxPending: delta.Unbounded, OnMissedChanges: onMissedChanges,
+	})
 	if err != nil { // the informer has stopped, and has no further events
 		return func() {}
 	}

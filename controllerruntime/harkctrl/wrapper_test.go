@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/harktest"
 )
 
 var (
@@ -180,4 +181,37 @@ func TestWrapper_namesWhatASetupLacks(t *testing.T) {
 			w.pass(time.Minute)
 		})
 	}
+}
+
+func TestWrapper_reconcilesTheReaderOfAWriteThatALongOutageHasDropped(t *testing.T) {
+	inWorld(t, func(w *world) {
+		secret := w.createSecret("s")
+		mgr := w.newManager(ctrl.Options{})
+		w.buildWrapped(mgr, readsSecrets, func(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
+			var found corev1.SecretList
+			err := mgr.GetClient().List(ctx, &found, client.MatchingLabels{"n": "0"})
+			w.seen.add("%d", len(found.Items))
+			return ctrl.Result{}, err
+		})
+		w.start(mgr)
+		w.check(mgr.GetClient().List(w.Context(), &corev1.SecretList{}))
+		write := func(n int) {
+			secret.Labels = map[string]string{"n": fmt.Sprint(n)}
+			w.check(mgr.GetClient().Update(w.Context(), secret))
+		}
+
+		lift := w.server.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: time.Hour})
+		write(0)
+		w.createConfigMap("a")
+		w.expect("1")
+
+		for n := range 50 {
+			write(1 + n)
+		}
+		w.server.Compact()
+		w.server.CloseWatches()
+		lift()
+		w.pass(time.Minute)
+		w.expect("0")
+	})
 }

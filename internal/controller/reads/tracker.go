@@ -333,6 +333,16 @@ func compareReads(a, b observe.Read) int {
 	return cmp.Or(cmp.Compare(a.Kind.GVK.Kind, b.Kind.GVK.Kind), a.Key.Compare(b.Key), cmp.Compare(a.Selector, b.Selector))
 }
 
+// AllReaders returns the keys that depend on any read.
+func (t *Tracker) AllReaders() (keys []controller.Key) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for k := range t.readers.All() {
+		keys = append(keys, k)
+	}
+	return keys
+}
+
 // MissingObjects is observe.ReadTracker.MissingObjects. It asks the stores, so reconciles pay nothing for it. A nil *Tracker has none.
 func (t *Tracker) MissingObjects() map[watch.Key]observe.Read {
 	if t == nil {
