@@ -252,14 +252,15 @@ func (c *Cache) queueKey(k Key) controller.Key {
 // not have the new state, such as an eviction. It returns when ctx ends. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 func Get[T any](ctx context.Context, c *Cache, k Key) (*T, error) {
-	return get(ctx, c, k, decoded.Take[T])
+	return get[T](ctx, c, k, decoded.ReadWrite)
 }
 
 // GetReadOnly is like Get, but makes no copy, so you must not modify the result. All readers share one decoded object.
-// One that is read repeatedly stays decoded, until it has been idle for one to two minutes.
+// One that is read very often stays decoded for a while: see
+// https://github.com/gocampus/hark/blob/main/docs/reference/performance.md#which-objects-stay-decoded.
 // For a kube.View, GetReadOnly decodes nothing.
 func GetReadOnly[T any](ctx context.Context, c *Cache, k Key) (*T, error) {
-	return get(ctx, c, k, decoded.Get[T])
+	return get[T](ctx, c, k, decoded.ReadOnly)
 }
 
 // Get is like the function Get, for a kind that is known only at run time. It replaces the content of into, which points
@@ -298,12 +299,12 @@ func (c *Cache) ofNamedKind(gvk schema.GroupVersionKind) *Cache {
 	return c.OfKind(gvk)
 }
 
-func get[T any](ctx context.Context, c *Cache, k Key, how decodeFunc[T]) (*T, error) {
+func get[T any](ctx context.Context, c *Cache, k Key, access decoded.Access) (*T, error) {
 	kind, raw, err := c.getEncoded(ctx, reflect.TypeFor[T](), k)
 	if err != nil {
 		return nil, err
 	}
-	return decode(c, kind, raw, how)
+	return decode[T](c, kind, raw, access, decoded.NoList)
 }
 
 func (c *Cache) getEncoded(ctx context.Context, t reflect.Type, k Key) (*cachedKind, *watch.Object, error) {
@@ -316,12 +317,9 @@ func (c *Cache) getEncoded(ctx context.Context, t reflect.Type, k Key) (*cachedK
 	return kind, raw, err
 }
 
-// decodeFunc is decoded.Take for a copy, or decoded.Get for a read-only result.
-type decodeFunc[T any] func(*decoded.Cache, kube.Kind, *watch.Object) (*T, error)
-
-func decode[T any](c *Cache, k *cachedKind, raw *watch.Object, how decodeFunc[T]) (*T, error) {
+func decode[T any](c *Cache, k *cachedKind, raw *watch.Object, access decoded.Access, listLength int) (*T, error) {
 	c.secrets.Add(&k.kind, raw)
-	return how(c.decodes, k.kind, raw)
+	return decoded.Read[T](c.decodes, k.kind, raw, access, listLength)
 }
 
 // decodeCopy returns a pointer to a new value of the kind's Go type.

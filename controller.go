@@ -239,7 +239,7 @@ func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.
 	var object *T
 	if raw != nil {
 		var err error
-		object, err = decode(cache, cache.kinds[0], raw, decoded.Take[T])
+		object, err = decode[T](cache, cache.kinds[0], raw, decoded.ReadWrite, decoded.NoList)
 		if err != nil {
 			return Result{}, Permanent(err) // a change of the object wakes the key
 		}

@@ -34,12 +34,12 @@ import (
 // cannot be decoded or indexed, List returns the others and an error. If a request of Watch.OnDemand fails, it returns
 // only the error. List blocks as Get does.
 func List[T any](ctx context.Context, c *Cache, options ...ListOption) ([]*T, error) {
-	return list(ctx, c, options, decoded.Take[T])
+	return list[T](ctx, c, options, decoded.ReadWrite)
 }
 
 // ListReadOnly is like List, but readers share the objects, so do not modify them: see GetReadOnly.
 func ListReadOnly[T any](ctx context.Context, c *Cache, options ...ListOption) ([]*T, error) {
-	return list(ctx, c, options, decoded.Get[T])
+	return list[T](ctx, c, options, decoded.ReadOnly)
 }
 
 // List is like the function List, for a kind that is known only at run time. It replaces the items of into, which is a
@@ -68,11 +68,11 @@ func (c *Cache) List(ctx context.Context, into runtime.Object, options ...ListOp
 	return nil
 }
 
-func list[T any](ctx context.Context, c *Cache, options []ListOption, how decodeFunc[T]) ([]*T, error) {
+func list[T any](ctx context.Context, c *Cache, options []ListOption, access decoded.Access) ([]*T, error) {
 	kind, found, failure := c.listEncoded(ctx, reflect.TypeFor[T](), options)
 	objects := slices.Grow([]*T(nil), len(found))
 	for _, raw := range found {
-		object, err := decode(c, kind, raw, how)
+		object, err := decode[T](c, kind, raw, access, len(found))
 		if err != nil {
 			failure = cmp.Or(failure, err)
 			continue

@@ -103,9 +103,6 @@ func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
 	return object, nil
 }
 
-// decodeFunc is decoded.Take for a copy, or decoded.Get for a read-only result.
-type decodeFunc[T any] func(*decoded.Cache, kube.Kind, *watch.Object) (*T, error)
-
 // checkRunning returns an error after the end of the factory's Run. The shared informer may go on for others.
 func (i *Informer[T]) checkRunning() error {
 	if i.factory.isStopped() {
@@ -127,15 +124,15 @@ func readOf(k watch.Key) untyped.Read {
 // namespace or name that is not watched, the error wraps only ErrOutsideSelection. Other errors wrap ErrNotSynced,
 // ErrKindMissing or ErrStopped, or say that the object cannot be decoded.
 func (i *Informer[T]) Get(ctx context.Context, k watch.Key) (*T, error) {
-	return i.get(ctx, k, decoded.Take[T])
+	return i.get(ctx, k, decoded.ReadWrite)
 }
 
 // GetReadOnly is like Get, but readers share the result, so do not modify it. For a kube.View it decodes nothing.
 func (i *Informer[T]) GetReadOnly(ctx context.Context, k watch.Key) (*T, error) {
-	return i.get(ctx, k, decoded.Get[T])
+	return i.get(ctx, k, decoded.ReadOnly)
 }
 
-func (i *Informer[T]) get(ctx context.Context, k watch.Key, decode decodeFunc[T]) (*T, error) {
+func (i *Informer[T]) get(ctx context.Context, k watch.Key, access decoded.Access) (*T, error) {
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
@@ -143,7 +140,7 @@ func (i *Informer[T]) get(ctx context.Context, k watch.Key, decode decodeFunc[T]
 	if err != nil {
 		return nil, err
 	}
-	return decode(&i.decodes, i.shared.Source.Kind(), raw)
+	return decoded.Read[T](&i.decodes, i.shared.Source.Kind(), raw, access, decoded.NoList)
 }
 
 // List returns copies of the objects of a namespace that match a selector, sorted by namespace and name. "" and nil
@@ -153,22 +150,22 @@ func (i *Informer[T]) get(ctx context.Context, k watch.Key, decode decodeFunc[T]
 // watched. If an object cannot be decoded, or one of several namespaces is not listed yet, List returns the others
 // and an error.
 func (i *Informer[T]) List(ctx context.Context, namespace string, selector labels.Selector) ([]*T, error) {
-	return i.list(ctx, namespace, selector, decoded.Take[T])
+	return i.list(ctx, namespace, selector, decoded.ReadWrite)
 }
 
 // ListReadOnly is like List, but readers share the objects, so do not modify them. For a kube.View it decodes nothing.
 func (i *Informer[T]) ListReadOnly(ctx context.Context, namespace string, selector labels.Selector) ([]*T, error) {
-	return i.list(ctx, namespace, selector, decoded.Get[T])
+	return i.list(ctx, namespace, selector, decoded.ReadOnly)
 }
 
-func (i *Informer[T]) list(ctx context.Context, namespace string, selector labels.Selector, decode decodeFunc[T]) ([]*T, error) {
+func (i *Informer[T]) list(ctx context.Context, namespace string, selector labels.Selector, access decoded.Access) ([]*T, error) {
 	source := i.shared.Source
 	if selector == nil {
 		selector = labels.Everything()
 	}
 	switch {
 	case namespace == "" || !source.Kind().Namespaced:
-		return i.listAll(ctx, i.shared.Candidates("", "", nil, selector), selector, decode)
+		return i.listAll(ctx, i.shared.Candidates("", "", nil, selector), selector, access)
 	case !source.CoversNamespace(namespace):
 		return nil, fmt.Errorf("list %s in namespace %q: %w", source.Kind(), namespace, ErrOutsideSelection)
 	}
@@ -183,11 +180,11 @@ func (i *Informer[T]) list(ctx context.Context, namespace string, selector label
 		return nil, err
 	}
 	defer end()
-	return i.decodeMatching(i.shared.Candidates(namespace, "", nil, selector), selector, decode)
+	return i.decodeMatching(i.shared.Candidates(namespace, "", nil, selector), selector, access)
 }
 
 // listAll is like decodeMatching for candidates of all namespaces.
-func (i *Informer[T]) listAll(ctx context.Context, candidates iter.Seq[*watch.Object], selector labels.Selector, decode decodeFunc[T]) ([]*T, error) {
+func (i *Informer[T]) listAll(ctx context.Context, candidates iter.Seq[*watch.Object], selector labels.Selector, access decoded.Access) ([]*T, error) {
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
@@ -203,12 +200,12 @@ func (i *Informer[T]) listAll(ctx context.Context, candidates iter.Seq[*watch.Ob
 	if incomplete == nil {
 		defer end()
 	}
-	objects, err := i.decodeMatching(candidates, selector, decode)
+	objects, err := i.decodeMatching(candidates, selector, access)
 	return objects, cmp.Or(err, incomplete)
 }
 
 // decodeMatching returns the candidates that match, sorted by key.
-func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector, decode decodeFunc[T]) ([]*T, error) {
+func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector, access decoded.Access) ([]*T, error) {
 	var matching []*watch.Object
 	selectsAll := selector == nil || selector.Empty()
 	for raw := range candidates {
@@ -222,7 +219,7 @@ func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selecto
 	objects := slices.Grow([]*T(nil), len(matching))
 	var failure error
 	for _, raw := range matching {
-		object, err := decode(&i.decodes, kind, raw)
+		object, err := decoded.Read[T](&i.decodes, kind, raw, access, len(matching))
 		if err != nil {
 			failure = cmp.Or(failure, err)
 			continue
@@ -266,17 +263,17 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 // fails while an object is missing from the index: it cannot be decoded, or the index function has
 // panicked.
 func (x *Index[T]) List(ctx context.Context, value string) ([]*T, error) {
-	return x.list(ctx, value, decoded.Take[T])
+	return x.list(ctx, value, decoded.ReadWrite)
 }
 
 // ListReadOnly is like List, but readers share the objects, so do not modify them.
 func (x *Index[T]) ListReadOnly(ctx context.Context, value string) ([]*T, error) {
-	return x.list(ctx, value, decoded.Get[T])
+	return x.list(ctx, value, decoded.ReadOnly)
 }
 
-func (x *Index[T]) list(ctx context.Context, value string, decode decodeFunc[T]) ([]*T, error) {
+func (x *Index[T]) list(ctx context.Context, value string, access decoded.Access) ([]*T, error) {
 	shared := x.informer.shared
-	objects, err := x.informer.listAll(ctx, shared.Informer.Store().Indexed(x.name, value), nil, decode)
+	objects, err := x.informer.listAll(ctx, shared.Informer.Store().Indexed(x.name, value), nil, access)
 	for raw := range shared.Informer.Store().Unindexed(x.name) {
 		return objects, fmt.Errorf("index %q lacks %s; the last failure was: %w", x.name, raw.Key(), shared.Informer.Status().LastIndexError)
 	}

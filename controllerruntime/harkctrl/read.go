@@ -20,6 +20,7 @@ import (
 
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/encoding/decoded"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -56,7 +57,8 @@ func (c *harkCache) get(r *run, i *dropin.SharedIndexInformer, key client.Object
 	}
 	r.noteRead(i, object)
 	gvk, _ := apiutil.GVKForObject(into, c.options.Scheme) // the stock cache has found it
-	value := valueOf(i, gvk, object, ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, key.Namespace))
+	isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, key.Namespace)
+	value := valueOf(i, gvk, object, isShared, decoded.NoList)
 	if reflect.TypeOf(value) != reflect.TypeOf(into) {
 		return false
 	}
@@ -65,12 +67,12 @@ func (c *harkCache) get(r *run, i *dropin.SharedIndexInformer, key client.Object
 }
 
 // valueOf returns what a read gets for an object, or nil if a transform has made that no runtime.Object.
-func valueOf(i *dropin.SharedIndexInformer, gvk schema.GroupVersionKind, object *watch.Object, isShared bool) runtime.Object {
+func valueOf(i *dropin.SharedIndexInformer, gvk schema.GroupVersionKind, object *watch.Object, isShared bool, listLength int) runtime.Object {
 	if isShared {
-		value, _ := i.Read(object).(runtime.Object)
+		value, _ := i.Read(object, listLength).(runtime.Object)
 		return value
 	}
-	value, ok := i.Copy(object).(runtime.Object)
+	value, ok := i.Copy(object, listLength).(runtime.Object)
 	if ok {
 		value.GetObjectKind().SetGroupVersionKind(gvk)
 	}
@@ -116,8 +118,12 @@ func setItems(into client.ObjectList, items []runtime.Object) error {
 }
 
 func (c *harkCache) list(r *run, informers []*dropin.SharedIndexInformer, gvk schema.GroupVersionKind, terms []informer.Term, o *client.ListOptions) (items []runtime.Object, isDone bool) {
-	for _, i := range informers {
-		left := max(int(o.Limit)-len(items), 0)
+	// The length of the whole list decides what stays decoded, so the objects of
+	// all namespaces are found before any is decoded.
+	byInformer := make([][]*watch.Object, len(informers))
+	length := 0
+	for at, i := range informers {
+		left := max(int(o.Limit)-length, 0)
 		if o.Limit > 0 && left == 0 {
 			break
 		}
@@ -125,14 +131,20 @@ func (c *harkCache) list(r *run, informers []*dropin.SharedIndexInformer, gvk sc
 		if err != nil {
 			return nil, false
 		}
+		byInformer[at] = found
+		length += len(found)
+	}
+
+	items = make([]runtime.Object, 0, length)
+	for at, i := range informers {
+		found := byInformer[at]
 		if len(found) == 0 {
 			continue
 		}
 		r.noteRead(i, found...)
 		isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, found[0].Key().Namespace)
-		items = slices.Grow(items, len(found))
 		for _, object := range found {
-			items = append(items, valueOf(i, gvk, object, isShared))
+			items = append(items, valueOf(i, gvk, object, isShared, length))
 		}
 	}
 	return items, len(informers) > 0 && !slices.Contains(items, nil)

@@ -27,10 +27,7 @@ type encoder struct {
 	hasLogged bool // that a value stays decoded
 }
 
-var (
-	secrets    = schema.GroupKind{Kind: "Secret"}
-	configMaps = schema.GroupKind{Kind: "ConfigMap"}
-)
+var secrets = schema.GroupKind{Kind: "Secret"}
 
 func newEncoder(example runtime.Object, kind schema.GroupKind) encoder {
 	e := encoder{pointer: reflect.TypeOf(example), kind: kind}
@@ -94,7 +91,7 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, erro
 // encode returns the stored form of a value. Its indexes and handlers get the value itself, if they come soon.
 func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch.Object {
 	e := &i.encoder
-	encoded := e.flatten(header, value)
+	encoded, isText := e.flatten(header, value)
 	if encoded == nil {
 		i.logDecoded("it has another type than the informer, or a part that cannot be copied, such as a private pointer")
 		return (*watch.Object)(flat.Wrap(header, value))
@@ -109,21 +106,21 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch
 		return (*watch.Object)(stored)
 	}
 
-	switch e.kind {
-	case secrets:
+	if e.kind == secrets {
 		encoded.MarkSecret()
-	case configMaps:
+	}
+	if isText {
 		encoded.MarkText()
 	}
 	object := (*watch.Object)(e.compactor.Compact(encoded, stored))
-	_, _, _ = i.values.Borrow(object, func(*watch.Object) (any, error) { return value, nil })
+	_, _ = i.values.Share(object, func(*watch.Object) (any, error) { return value, nil })
 	return object
 }
 
 // flatten returns the flat form of a value, or nil if it has none.
-func (e *encoder) flatten(header metav1.ObjectMeta, value any) *wire.Object {
+func (e *encoder) flatten(header metav1.ObjectMeta, value any) (encoded *wire.Object, isText bool) {
 	if e.codec == nil || reflect.TypeOf(value) != e.pointer {
-		return nil
+		return nil, false
 	}
 	return e.codec.EncodeWith(header, value.(metav1.Object))
 }
@@ -135,7 +132,7 @@ func (e *encoder) copiesExactly(header metav1.ObjectMeta, value any, encoded *wi
 	if strings.HasPrefix(e.pointer.Elem().PkgPath(), "k8s.io/") {
 		return true
 	}
-	copied := e.flatten(header, value.(runtime.Object).DeepCopyObject())
+	copied, _ := e.flatten(header, value.(runtime.Object).DeepCopyObject())
 	return copied != nil && copied.Equal(encoded)
 }
 

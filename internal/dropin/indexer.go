@@ -11,9 +11,11 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/encoding/decoded"
 	"github.com/gocampus/hark/internal/informer/encoding/flat"
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
@@ -132,7 +134,7 @@ func (x indexer) GetByKey(key string) (item any, exists bool, err error) {
 	if object == nil {
 		return nil, false, nil
 	}
-	return x.informer.Read(object), true, nil
+	return x.informer.Read(object, decoded.NoList), true, nil
 }
 
 func parseKey(key string) watch.Key {
@@ -202,6 +204,29 @@ func (x indexer) find(index string, values ...string) ([]*watch.Object, error) {
 	return x.informer.Select([]informer.Term{{Index: index, Values: values}}, nil, 0)
 }
 
+// List returns what cache.ListAllByNamespace finds. If the indexer is Hark's, it
+// decodes only these objects.
+func List(from cache.Indexer, namespace string, selector labels.Selector) (values []any, err error) {
+	x, isHarks := from.(indexer)
+	if !isHarks {
+		err = cache.ListAllByNamespace(from, namespace, selector, func(value any) { values = append(values, value) })
+		return values, err
+	}
+
+	var terms []informer.Term
+	if namespace != "" && indexesNamespaces(x.GetIndexers()[cache.NamespaceIndex]) {
+		terms = []informer.Term{{Index: cache.NamespaceIndex, Values: []string{namespace}}}
+	}
+	x.awaitWrites(watch.Key{Namespace: namespace})
+	found, err := x.informer.Select(terms, selector, 0)
+
+	// An informer need not have an index of namespaces.
+	found = slices.DeleteFunc(found, func(object *watch.Object) bool {
+		return namespace != "" && object.Key().Namespace != namespace
+	})
+	return x.valuesOf(found), err
+}
+
 // indexesNamespaces reports whether f is cache.MetaNamespaceIndexFunc.
 func indexesNamespaces(f cache.IndexFunc) bool {
 	return reflect.ValueOf(f).Pointer() == reflect.ValueOf(cache.MetaNamespaceIndexFunc).Pointer()
@@ -210,7 +235,7 @@ func indexesNamespaces(f cache.IndexFunc) bool {
 func (x indexer) valuesOf(objects []*watch.Object) []any {
 	values := make([]any, len(objects))
 	for at, object := range objects {
-		values[at] = x.informer.Read(object)
+		values[at] = x.informer.Read(object, len(objects))
 	}
 	return values
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,11 +36,12 @@ type SharedIndexInformer struct {
 	ownWrites *ownWrites
 	// transforming guards the transform and encoder, and indexing the index functions.
 	transforming, indexing *callbackLock
-	// values is an allocation of its own, because its timer outlasts the informer.
-	values       *decoded.Values
-	labelIndexes selectors.Indexes
-	mutations    cache.MutationDetector
-	isStale      atomic.Bool // as the log has it
+	// values has the decoded objects. texts has the expanded bytes of those that
+	// are mostly text, each as the address of its first byte.
+	values, texts *decoded.Values
+	labelIndexes  selectors.Indexes
+	mutations     cache.MutationDetector
+	isStale       atomic.Bool // as the log has it
 	// selection lacks the namespace and the selectors until a request has shown them. It is never nil.
 	selection atomic.Pointer[listwatch.Selection]
 
@@ -64,7 +66,9 @@ var _ cache.SharedIndexInformer = (*SharedIndexInformer)(nil)
 // New is like cache.NewSharedIndexInformer. The informer shows the writes of the process only if lw is a Direct.
 func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers) *SharedIndexInformer {
 	i := &SharedIndexInformer{
-		example: example, resync: resync, values: new(decoded.Values), log: klog.Background(), indexers: cache.Indexers{},
+		example: example, resync: resync, log: klog.Background(), indexers: cache.Indexers{},
+		values:            decoded.NewValues(reflect.TypeOf(example)),
+		texts:             decoded.NewValues(reflect.TypeFor[*byte]()),
 		mutations:         cache.NewCacheMutationDetector(fmt.Sprintf("%T", example)),
 		resyncCheckPeriod: resync,
 		nextResyncs:       map[*registration]time.Time{},

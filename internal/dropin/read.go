@@ -3,6 +3,7 @@ package dropin
 import (
 	"context"
 	"slices"
+	"unsafe"
 
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -53,12 +54,13 @@ func (i *SharedIndexInformer) Select(terms []informer.Term, selector labels.Sele
 	return found, nil
 }
 
-// Read returns the shared value of an object for a read without a copy. It stays decoded while such reads go on.
-func (i *SharedIndexInformer) Read(object *watch.Object) any {
+// Read returns the shared value of an object for a read without a copy.
+// listLength is the number of objects that the reader gets, or decoded.NoList.
+func (i *SharedIndexInformer) Read(object *watch.Object, listLength int) any {
 	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
 		return value
 	}
-	value, _ := i.values.Read(object, i.decodeShared)
+	value, _ := i.values.Read(object, listLength, i.decodeShared)
 	return value
 }
 
@@ -67,7 +69,7 @@ func (i *SharedIndexInformer) Share(object *watch.Object) any {
 	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
 		return value
 	}
-	value, _, _ := i.values.Borrow(object, i.decodeShared) // no release, because a handler may keep it
+	value, _ := i.values.Share(object, i.decodeShared)
 	return value
 }
 
@@ -78,14 +80,30 @@ func (i *SharedIndexInformer) decodeShared(object *watch.Object) (any, error) {
 	return value, nil
 }
 
-// Copy returns a value that the caller may modify, unless a transform has made it no runtime.Object.
-func (i *SharedIndexInformer) Copy(object *watch.Object) any {
-	shared := flat.Unwrap((*wire.Object)(object))
+// Copy is like Read, but the caller may modify the value, unless a transform has
+// made it something other than a runtime.Object.
+func (i *SharedIndexInformer) Copy(object *watch.Object, listLength int) any {
+	stored := (*wire.Object)(object)
+	shared := flat.Unwrap(stored)
 	if shared == nil {
 		shared = i.values.Peek(object)
 	}
 	if copyable, ok := shared.(runtime.Object); ok {
 		return copyable.DeepCopyObject()
 	}
-	return flat.Value((*wire.Object)(object))
+
+	// The peer's copies share their strings with the cache. Without that, eight
+	// workers that list large ConfigMaps would need eight times the peer's memory.
+	if stored.IsText() {
+		first, _ := i.texts.Read(object, listLength, expand)
+		return i.encoder.codec.DecodeText(unsafe.Slice(first.(*byte), stored.Size()))
+	}
+	return flat.Value(stored)
+}
+
+// expand is the decoded.DecodeFunc of SharedIndexInformer.texts. It returns the
+// address of the bytes themselves, so the weak pointer to them stays valid for as
+// long as anybody holds one of their strings.
+func expand(object *watch.Object) (any, error) {
+	return &(*wire.Object)(object).AppendBytes(nil)[0], nil
 }

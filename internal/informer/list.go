@@ -174,12 +174,15 @@ func (w *watcher) commit(version wire.Version, keep bool) {
 	defer i.writing.RUnlock()
 	deleted := w.deletedKeys(keep)
 	plans := w.writer.PrepareAll(w.changedObjects())
-	changes := w.changesOf(deleted, plans)
+	changes := w.deletionsOf(deleted)
 	w.deferred = nil
 
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	skipped, hasForgotten := w.writer.EndList(version, deleted, plans)
+	for _, p := range plans {
+		changes = append(changes, delta.Change{Key: p.New.Key(), Old: p.Old, New: p.New, Cause: w.listCause()})
+	}
 	w.notifyInOrder(changes, skipped)
 
 	// In these cases reads have changed in a way that no event describes.
@@ -225,15 +228,12 @@ func (w *watcher) changedObjects() (objects []*wire.Object) {
 	return objects
 }
 
-// changesOf describes what the end of the list is about to do to the store.
-func (w *watcher) changesOf(deleted []watch.Key, plans []store.Plan) (changes []delta.Change) {
-	cause := w.listCause()
+// deletionsOf returns the changes for keys that are about to be deleted.
+func (w *watcher) deletionsOf(deleted []watch.Key) (changes []delta.Change) {
 	for _, k := range deleted {
-		final := w.deferred[k].object
-		changes = append(changes, delta.Change{Key: k, Old: w.writer.GetStored(k), Final: final, Cause: cause})
-	}
-	for _, p := range plans {
-		changes = append(changes, delta.Change{Key: p.New.Key(), Old: p.Old, New: p.New, Cause: cause})
+		changes = append(changes, delta.Change{
+			Key: k, Old: w.writer.GetStored(k), Final: w.deferred[k].object, Cause: w.listCause(),
+		})
 	}
 	return changes
 }

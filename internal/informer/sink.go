@@ -73,7 +73,7 @@ func (w *watcher) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	w.writer.Store(plan)
+	w.writer.Store(&plan)
 	skipped := w.writer.Confirm(plan.New.Key(), plan.New.Version())
 	w.notify(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause}, skipped)
 }

@@ -24,7 +24,7 @@ func (w *watcher) applyUnchecked(t watch.EventType, object *wire.Object) {
 		plan := w.writer.PrepareOverwrite(object)
 		i.mu.Lock()
 		defer i.mu.Unlock()
-		w.writer.Store(plan)
+		w.writer.Store(&plan)
 		skipped = w.writer.Confirm(change.Key, object.Version())
 		change.Old = plan.Old
 		change.New = plan.New

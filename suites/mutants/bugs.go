@@ -127,7 +127,7 @@ var bugs = []bug{
 
 	// Views and shared decodes.
 	{"views-always-equal", "internal/informer/encoding/view/view.go", "reflect.DeepEqual(before, after)", always},
-	{"taken-object-stays-shared", "internal/informer/encoding/decoded/values.go", "delete(recent.byObject, object)\n\treturn r.value", "if !BUG { delete(recent.byObject, object) }\nreturn r.value"},
+	{"taken-object-stays-shared", informer + "encoding/decoded/values.go", "s.value = weak.Pointer[byte]{}", omit},
 
 	// The scope.
 	{"reconcile-pins-no-part", core + "reconcile.go", "r.unpin = unpin", "if BUG { unpin(); unpin = func() {} }\nRIGHT"},

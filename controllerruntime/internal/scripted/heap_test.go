@@ -153,7 +153,7 @@ func servePods(labels int) *listServer {
 	list := &corev1.PodList{}
 	for n := range 1000 {
 		pod := corev1.Pod{ObjectMeta: uniqueMeta(n, labels), Spec: corev1.PodSpec{Containers: []corev1.Container{container}}}
-		pod.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: strings.Repeat("fields", 400)}}
+		pod.ManagedFields = []metav1.ManagedFieldsEntry{{FieldsV1: metav1.NewFieldsV1(strings.Repeat("fields", 400))}}
 		list.Items = append(list.Items, pod)
 	}
 	return serveProtobuf("Pod", list)
@@ -254,6 +254,31 @@ func TestHeap_isSmallerForTextInConfigMaps(t *testing.T) {
 	})
 }
 
+func TestHeap_isNearStockWhileListsOfLongStringsAreHeld(t *testing.T) {
+	list := &corev1.PodList{}
+	for n := range 50 {
+		pod := corev1.Pod{ObjectMeta: uniqueMeta(n, 1)}
+		pod.Annotations = map[string]string{"text": strings.Repeat(fmt.Sprintf("%x", randomBytes(n, 1000)), 30)}
+		list.Items = append(list.Items, pod)
+	}
+	server := serveProtobuf("Pod", list)
+
+	heapWithLists := func(newCache cache.NewCacheFunc) float64 {
+		var held [8]corev1.PodList
+		defer goruntime.KeepAlive(&held)
+		return server.heapAfter(t, newCache, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+			must(c.GetInformer(ctx, &corev1.Pod{}))
+			for n := range held {
+				goruntime.GC()
+				utilruntime.Must(c.List(ctx, &held[n]))
+			}
+		})
+	}
+	if share := heapWithLists(harkctrl.NewCache) / heapWithLists(cache.New); share > 1.3 {
+		t.Errorf("%.2f of the stock cache's heap; want at most 1.3", share)
+	}
+}
+
 // serveSecrets has Secrets in as many namespaces, so that none is stored as a patch of another.
 func serveSecrets(count int, fill func(n int, secret *corev1.Secret)) *listServer {
 	list := &corev1.SecretList{Items: make([]corev1.Secret, count)}
@@ -284,9 +309,7 @@ func TestHeap_isSmallWhateverTheStyleOfATransform(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := cache.Options{DefaultTransform: func(o any) (any, error) {
-				pod := o.(*corev1.Pod)
-				pod.ManagedFields[0].FieldsV1 = metav1.NewFieldsV1(text)
-				return change(pod), nil
+				return change(o.(*corev1.Pod)), nil
 			}}
 			servePods(1).expectHeap(t, 0.2, o, listPods())
 		})

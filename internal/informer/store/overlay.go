@@ -2,6 +2,7 @@ package store
 
 import (
 	"math"
+	"reflect"
 	"slices"
 	"sort"
 	"strings"
@@ -86,6 +87,20 @@ func (o *overlay) removeOldest(e *assumption) {
 	} else {
 		o.byVersion = slices.Delete(o.byVersion, at, at+1)
 	}
+}
+
+// reuse returns the assumed object that equals one from the watch, or else the
+// latter. Readers may hold the decoded value of the assumed one, and one version
+// must have one pointer. This is decided under the lock, because the response to
+// a write and its event often arrive at the same time.
+func (o *overlay) reuse(object *wire.Object) *wire.Object {
+	for e := o.entries[object.Key()]; e != nil; e = e.older {
+		canBeStored := e.object != nil && e.object.IsCompact()
+		if canBeStored && e.object.Equal(object) && reflect.DeepEqual(e.object.View(), object.View()) {
+			return e.object
+		}
+	}
+	return object
 }
 
 // positionOf returns the first place in byVersion that has at least a version.

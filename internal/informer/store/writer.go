@@ -139,13 +139,15 @@ func (w *Writer) HasFixedVersion(object *wire.Object) bool {
 }
 
 // Store carries out a plan. It changes nothing unless the Outcome is Stored.
-func (w *Writer) Store(p Plan) {
+// It may replace the plan's New by an equal object, as EndList does too.
+func (w *Writer) Store(p *Plan) {
 	if p.Outcome != Stored {
 		return
 	}
 	w.store.mu.Lock()
 	defer w.store.mu.Unlock()
-	w.storeLocked(p)
+	p.New = w.store.overlay.reuse(p.New)
+	w.storeLocked(*p)
 }
 
 func (w *Writer) storeLocked(p Plan) {
@@ -191,7 +193,7 @@ func (w *Writer) Overwrite(deleted []watch.Key, plans []Plan) {
 // Put calls Prepare and Store.
 func (w *Writer) Put(object *wire.Object, listed bool) Plan {
 	p := w.Prepare(object, listed)
-	w.Store(p)
+	w.Store(&p)
 	return p
 }
 
@@ -361,8 +363,9 @@ func (w *Writer) EndList(version wire.Version, deleted []watch.Key, plans []Plan
 	for _, k := range deleted {
 		s.deleteLocked(k)
 	}
-	for _, p := range plans {
-		w.storeLocked(p)
+	for at := range plans {
+		plans[at].New = s.overlay.reuse(plans[at].New)
+		w.storeLocked(plans[at])
 	}
 
 	if w.consistent {

@@ -34,7 +34,7 @@ func BenchmarkGet(b *testing.B) {
 	b.Run("hot/hark", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := Get[corev1.Pod](&views, podKind, (*watch.Object)(object)); err != nil {
+			if _, err := get[corev1.Pod](&views, podKind, (*watch.Object)(object)); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -59,7 +59,7 @@ func BenchmarkGet(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			if _, err := Get[corev1.Pod](&views, podKind, (*watch.Object)(again)); err != nil {
+			if _, err := get[corev1.Pod](&views, podKind, (*watch.Object)(again)); err != nil {
 				b.Fatal(err)
 			}
 		}

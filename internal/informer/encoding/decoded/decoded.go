@@ -1,5 +1,5 @@
-// Package decoded lets the readers of one version of an object share its decoding, and keeps it while they read
-// without a copy: see contributing/decisions/0010-shared-decode.md.
+// Package decoded lets the readers of one version of an object share its decoding, and keeps it while the
+// object is hot: see contributing/decisions/0010-shared-decode.md.
 package decoded
 
 import (
@@ -19,7 +19,7 @@ import (
 // Cache has the Values of several kinds and Go types. The zero value is ready to use. It is safe for concurrent use, and
 // must not be copied.
 type Cache struct {
-	copies copies.Cache // for Take
+	copies copies.Cache // for ReadWrite
 	// forms is a list that only grows. A controller has a few.
 	forms atomic.Pointer[form]
 }
@@ -39,7 +39,7 @@ func valuesOf[T any](c *Cache, gvk schema.GroupVersionKind) *Values {
 				return f.values
 			}
 		}
-		c.forms.CompareAndSwap(first, &form{reflect.TypeFor[T](), gvk, new(Values), first})
+		c.forms.CompareAndSwap(first, &form{reflect.TypeFor[T](), gvk, NewValues(reflect.TypeFor[*T]()), first})
 	}
 }
 
@@ -50,20 +50,37 @@ func decode[T any](kind *kube.Kind, object *watch.Object) (any, error) {
 
 var errNoObject = errors.New("decode: there is no object")
 
-// Get decodes an object into a shared, read-only T. Do not modify it. Get returns the errors of kube.Kind.Decode.
-func Get[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
+// Access says what a reader may do with its result.
+type Access int
+
+const (
+	// ReadWrite gives the reader a value of its own.
+	ReadWrite Access = iota
+	// ReadOnly gives it a value that all such readers share.
+	ReadOnly
+)
+
+// Read decodes an object for a Get or a List. listLength is the number of objects
+// that the reader gets, or NoList. Read returns the errors of kube.Kind.Decode.
+func Read[T any](c *Cache, kind kube.Kind, object *watch.Object, access Access, listLength int) (*T, error) {
 	if object == nil {
 		return nil, errNoObject
+	}
+	if access == ReadWrite {
+		return take[T](c, kind, object)
 	}
 	if kept := view.Kept[T](object); kept != nil {
 		return kept, nil
 	}
-	value, err := valuesOf[T](c, kind.GVK).Read(protocol.Clone(object), func(o *watch.Object) (any, error) { return decode[T](&kind, o) })
+
+	decodeT := func(o *watch.Object) (any, error) { return decode[T](&kind, o) }
+	value, err := valuesOf[T](c, kind.GVK).Read(protocol.Clone(object), listLength, decodeT)
 	result, _ := value.(*T)
 	return result, err
 }
 
-// Borrow is like Get, but the result is valid only during a call of read. After that, Take may give it away.
+// Borrow calls read with a shared value that is valid only during the call. After
+// that, the next Read with ReadWrite may get it.
 func Borrow[T any](c *Cache, kind kube.Kind, object *watch.Object, read func(*T) error) error {
 	if object == nil {
 		return errNoObject
@@ -71,27 +88,23 @@ func Borrow[T any](c *Cache, kind kube.Kind, object *watch.Object, read func(*T)
 	if kept := view.Kept[T](object); kept != nil {
 		return read(kept)
 	}
-	value, release, err := valuesOf[T](c, kind.GVK).Borrow(protocol.Clone(object), func(o *watch.Object) (any, error) { return decode[T](&kind, o) })
-	if err != nil {
-		return err
-	}
-	defer release()
-	return read(value.(*T))
+
+	decodeT := func(o *watch.Object) (any, error) { return decode[T](&kind, o) }
+	return valuesOf[T](c, kind.GVK).Borrow(protocol.Clone(object), decodeT, func(value any) error {
+		return read(value.(*T))
+	})
 }
 
-// Take returns a T that the caller may modify. That is the result of an earlier Borrow, if nobody
-// reads it any more. Take returns the errors of kube.Kind.Decode.
-func Take[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
-	if object == nil {
-		return nil, errNoObject
-	}
+// take returns a T that the caller may modify. That is the value of an earlier
+// Borrow, if nobody reads it any more.
+func take[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 	if unread := valuesOf[T](c, kind.GVK).Take(object); unread != nil {
 		return unread.(*T), nil
 	}
 	return copies.Decode[T](&c.copies, kind, object)
 }
 
-// Copy is like Take for a pointer type that is known only at run time.
+// Copy is like Read with ReadWrite, for a pointer type that is known only at run time.
 func (c *Cache) Copy(pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
 	return copies.DecodeAs(&c.copies, pointer, kind, object)
 }

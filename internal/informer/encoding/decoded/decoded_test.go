@@ -2,6 +2,7 @@ package decoded
 
 import (
 	"fmt"
+	"reflect"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -25,6 +26,10 @@ import (
 // views is the cache of the tests.
 var views Cache
 
+func get[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
+	return Read[T](c, kind, object, ReadOnly, NoList)
+}
+
 // mustView fails the test if view returns an error.
 func mustView[T any](t testing.TB, view func(*watch.Object) (*T, error), object *watch.Object) *T {
 	t.Helper()
@@ -36,7 +41,7 @@ func mustView[T any](t testing.TB, view func(*watch.Object) (*T, error), object 
 }
 
 // viewOfPod is Get with the kind of pods.
-func viewOfPod[T any](object *watch.Object) (*T, error) { return Get[T](&views, podKind, object) }
+func viewOfPod[T any](object *watch.Object) (*T, error) { return get[T](&views, podKind, object) }
 
 // collected runs the garbage collector until done returns true.
 func collected(t *testing.T, what string, done func() bool) {
@@ -50,7 +55,7 @@ func collected(t *testing.T, what string, done func() bool) {
 	}
 }
 
-func TestGet_returnsOneSharedResultEqualToAs(t *testing.T) {
+func TestRead_returnsOneSharedResultEqualToAs(t *testing.T) {
 	inBoth(t, func(t *testing.T, kept *watch.Object) {
 		first := mustView(t, viewOfPod[corev1.Pod], kept)
 		if diff := cmp.Diff(first, wantPod()); diff != "" {
@@ -67,7 +72,7 @@ func TestGet_returnsOneSharedResultEqualToAs(t *testing.T) {
 	})
 }
 
-func TestGet_keepsAResultForEachType(t *testing.T) {
+func TestRead_keepsAResultForEachType(t *testing.T) {
 	inBoth(t, func(t *testing.T, kept *watch.Object) {
 		for range 2 { // the second time the shared results exist
 			pod := mustView(t, viewOfPod[corev1.Pod], kept)
@@ -93,14 +98,14 @@ func TestGet_keepsAResultForEachType(t *testing.T) {
 	})
 }
 
-func TestGet_keepsAResultForEachVersionAndKind(t *testing.T) {
+func TestRead_keepsAResultForEachVersionAndKind(t *testing.T) {
 	seven, eight := object(t, wire.Protobuf, pod("a", "7")), object(t, wire.Protobuf, pod("a", "8"))
 	first, second := mustView(t, viewOfPod[corev1.Pod], seven), mustView(t, viewOfPod[corev1.Pod], eight)
 	if first.ResourceVersion != "7" || second.ResourceVersion != "8" {
 		t.Errorf("versions %s and %s; want 7 and 8", first.ResourceVersion, second.ResourceVersion)
 	}
 	unnamed := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
-	widget, err := Get[unstructured.Unstructured](&views, widgetKind, unnamed)
+	widget, err := get[unstructured.Unstructured](&views, widgetKind, unnamed)
 	if err != nil || widget.GetKind() != "Widget" {
 		t.Fatalf("Get = %v, %v; want a Widget", widget, err)
 	}
@@ -110,10 +115,10 @@ func TestGet_keepsAResultForEachVersionAndKind(t *testing.T) {
 	}
 }
 
-func TestGet_remembersNoError(t *testing.T) {
+func TestRead_remembersNoError(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	for range 2 {
-		if got, err := Get[corev1.Pod](&views, deploymentKind, kept); err == nil || got != nil {
+		if got, err := get[corev1.Pod](&views, deploymentKind, kept); err == nil || got != nil {
 			t.Errorf("Get = %v, %v; want an error", got, err)
 		}
 	}
@@ -125,7 +130,7 @@ func TestGet_remembersNoError(t *testing.T) {
 	}
 }
 
-func TestGet_doesNotKeepTheObjectAlive(t *testing.T) {
+func TestRead_doesNotKeepTheObjectAlive(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	watched := weak.Make(kept)
 	held := mustView(t, viewOfPod[corev1.Pod], kept)
@@ -136,7 +141,7 @@ func TestGet_doesNotKeepTheObjectAlive(t *testing.T) {
 }
 
 // The test keeps results and drops their objects, so that new objects get the same addresses.
-func TestGet_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
+func TestRead_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
 	var held []*corev1.Pod
 	addresses, again := map[uintptr]bool{}, 0
 	for i := 0; again < 20 && i < 20_000; i++ {
@@ -161,7 +166,7 @@ func TestGet_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
 	runtime.KeepAlive(held)
 }
 
-func TestGet_isSharedByConcurrentCallers(t *testing.T) {
+func TestRead_isSharedByConcurrentCallers(t *testing.T) {
 	for round := range 50 {
 		kept := object(t, wire.Protobuf, pod("a", fmt.Sprint(round)))
 		var asking sync.WaitGroup
@@ -188,11 +193,11 @@ func TestGet_isSharedByConcurrentCallers(t *testing.T) {
 	}
 }
 
-func TestGet_allocatesNothingForACachedResult(t *testing.T) {
+func TestRead_allocatesNothingForACachedResult(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	held, tree := mustView(t, viewOfPod[corev1.Pod], kept), mustView(t, viewOfPod[unstructured.Unstructured], kept)
 	if got := testing.AllocsPerRun(100, func() {
-		if again, err := Get[corev1.Pod](&views, podKind, kept); err != nil || again != held {
+		if again, err := get[corev1.Pod](&views, podKind, kept); err != nil || again != held {
 			t.Fatalf("Get = %p, %v; want %p", again, err, held)
 		}
 	}); got != 0 {
@@ -201,16 +206,16 @@ func TestGet_allocatesNothingForACachedResult(t *testing.T) {
 	runtime.KeepAlive(tree)
 }
 
-func TestGet_sharesNothingBetweenCaches(t *testing.T) {
+func TestRead_sharesNothingBetweenCaches(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	held := mustView(t, viewOfPod[corev1.Pod], kept)
-	if other, err := Get[corev1.Pod](new(Cache), podKind, kept); err != nil || other == held {
+	if other, err := get[corev1.Pod](new(Cache), podKind, kept); err != nil || other == held {
 		t.Errorf("Get = %p, %v; want another result than %p", other, err, held)
 	}
 }
 
 // A reader gives each object the address of the one before.
-func TestGet_ofABorrowedObjectStaysValid(t *testing.T) {
+func TestRead_ofABorrowedObjectStaysValid(t *testing.T) {
 	const list = `{"metadata":{},"items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]}`
 	reader := wire.NewListReader(strings.NewReader(list), wire.JSON, wire.Options{})
 	var pods []*corev1.Pod
@@ -230,7 +235,7 @@ func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection frees the recent values
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	take := func() *corev1.Pod {
-		return mustView(t, func(o *watch.Object) (*corev1.Pod, error) { return Take[corev1.Pod](&views, podKind, o) }, kept)
+		return mustView(t, func(o *watch.Object) (*corev1.Pod, error) { return take[corev1.Pod](&views, podKind, o) }, kept)
 	}
 	var borrowed *corev1.Pod
 	err := Borrow(&views, podKind, kept, func(p *corev1.Pod) error {
@@ -249,36 +254,76 @@ func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
 	}
 }
 
-func TestValues_keepWhatIsReadTwiceUntilItIsIdle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var values Values
-		var objects []*watch.Object
-		for n := range 100 {
-			objects = append(objects, object(t, wire.Protobuf, pod(fmt.Sprint("p", n), "7")))
-		}
-		for _, step := range []struct {
-			pause     time.Duration
-			decodings int
-		}{{0, 100}, {0, 100 - fewKeys}, {0, 0}, {59 * time.Second, 0}, {59 * time.Second, 0}, {59 * time.Second, 0}, {2*time.Minute + time.Second, 100}} {
-			time.Sleep(step.pause)
-			runtime.GC()
-			decodings := 0
-			for _, o := range objects {
-				_, _ = values.Read(o, func(*watch.Object) (any, error) {
-					decodings++
-					return new(corev1.Pod), nil
-				})
+func TestValues_keepOnlyWhatIsHot(t *testing.T) {
+	lengths := map[string]int{"get": NoList, "short": 40, "long": longList}
+	for _, test := range []struct {
+		name, steps string
+		want        string // for each read, D if it decodes
+	}{
+		{"a burst of updates", "get update get update get update get", "DDDD"},
+		{"resyncs", "get 30s get 30s get 30s get", "DDDD"},
+		{"handlers", "share share share share", "DDDD"},
+		{"rare short lists", "short 20s short 20s short 20s short", "DDDD"},
+		{"rare long lists", "long 130s long 130s long", "DDD"},
+		{"hot gets", "get get get get 59s get", "DDD--"},
+		{"resyncs after the start", "long long 50s get 50s get 50s get 50s get", "DD--DD"},
+		{"hot short lists", "short short short 59s short 59s short 59s short", "DDD---"},
+		{"long lists", "long 59s long 59s long 59s long 59s long 121s long", "DD---D"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			values := NewValues(reflect.TypeFor[*corev1.Pod]())
+			stored := object(t, wire.Protobuf, pod("a", "7"))
+			var got []byte
+			decode := func(*watch.Object) (any, error) {
+				got[len(got)-1] = 'D'
+				return new(corev1.Pod), nil
 			}
-			if decodings != step.decodings {
-				t.Errorf("%+v: %d decodings", step, decodings)
+
+			for step := range strings.FieldsSeq(test.steps) {
+				runtime.GC()
+				switch pause, err := time.ParseDuration(step); {
+				case err == nil:
+					time.Sleep(pause)
+				case step == "update":
+					stored = object(t, wire.Protobuf, pod("a", "8"))
+				case step == "share":
+					got = append(got, '-')
+					_, _ = values.Share(stored, decode)
+				default:
+					got = append(got, '-')
+					_, _ = values.Read(stored, lengths[step], decode)
+				}
 			}
-		}
-	})
+			if string(got) != test.want {
+				t.Errorf("%s: %s gave %s; want %s", test.name, test.steps, got, test.want)
+			}
+		})
+	}
 }
 
-func TestGet_freesTheValueOfADeletedObject(t *testing.T) {
+func TestValues_reuseTheSlotsOfPastControllers(t *testing.T) {
+	stored := object(t, wire.Protobuf, pod("a", "7"))
+	for range 10 {
+		_, _ = get[corev1.Pod](new(Cache), podKind, stored)
+		runtime.GC()
+	}
+
+	slots := 0
+	lockFirst(stored, func(*slot) bool {
+		slots++
+		return false
+	})
+	if slots > 3 {
+		t.Errorf("%d slots after ten controllers in turn", slots)
+	}
+}
+
+func TestRead_freesTheValueOfADeletedObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // no sweep helps
-		value, err := Get[corev1.Pod](new(Cache), podKind, object(t, wire.Protobuf, pod("a", "7")))
+		stored := object(t, wire.Protobuf, pod("a", "7"))
+		var cache Cache
+		_, _ = Read[corev1.Pod](&cache, podKind, stored, ReadOnly, longList)
+		value, err := Read[corev1.Pod](&cache, podKind, stored, ReadOnly, longList)
 		watched := weak.Make(value)
 		for n := 0; n < 1000 && watched.Value() != nil; n++ {
 			runtime.GC()

@@ -1,215 +1,237 @@
 package decoded
 
 import (
+	"reflect"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
+	"unsafe"
 	"weak"
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 
-// Values has the decoded values of one kind in one Go type. It keeps two groups:
+// Values shares the decoded values of one kind in one Go type.
 //
-//   - The values of objects that are read repeatedly without a copy, until they are idle for one or two idlePeriods.
-//   - The last few others, so that the indexes, the handlers and the reconcile of one event share a decoding.
+// A stored object has a weak pointer to its value. So as long as anybody holds
+// the value, everybody gets that same one, and otherwise the garbage collector
+// frees it. In addition, the value of a hot object is kept: see heat.go.
 //
-// The zero value is ready to use. It is safe for concurrent use, and must not be copied. Its objects must not be borrowed.
+// Values is safe for concurrent use. Its objects must not be borrowed from a
+// wire reader.
 type Values struct {
-	mu sync.RWMutex
-	// read has the keys of recent calls of Read. A sweep is due unless it is nil.
-	read map[watch.Key]*readKey
-	// recent is weak, so a kind without events has none.
-	recent weak.Pointer[recentValues]
+	pointer reflect.Type
+	self    weak.Pointer[Values]
+
+	// mu is taken before slot.mu. It also serializes addSlot.
+	mu sync.Mutex
+	// kept has the slots that keep their value. A sweep is due unless it is
+	// empty. Its pointers are weak, so an outdated object is freed at once.
+	kept []weak.Pointer[slot]
 }
 
-const (
-	idlePeriod = time.Minute
-	// fewKeys are kept from their first Read. Further ones are kept from their second, because most controllers read each
-	// object once when they start.
-	fewKeys = 32
-	// maxRecentBytes limits the encoded size of the recent objects. The newest one may be larger.
-	maxRecentBytes = 256 << 10
-)
-
-// readKey is a key that was read without a copy.
-type readKey struct {
-	isIdle atomic.Bool // set by a sweep, and cleared by a Read
-	// These are zero unless a value is kept. The cleanup drops the value when its object has been freed.
-	value   any
-	object  weak.Pointer[watch.Object]
-	cleanup runtime.Cleanup
+// NewValues returns the Values for a pointer type.
+func NewValues(pointer reflect.Type) *Values {
+	v := &Values{pointer: pointer}
+	v.self = weak.Make(v)
+	return v
 }
 
-type recentValues struct {
-	byObject map[*watch.Object]*recentValue
-	byAge    []*watch.Object // the oldest first; it also has those that Take has removed
-	bytes    int             // of byAge
+// slot is what one Values knows of one stored object. The object has a list of
+// them, because controllers that share an informer do not share their values.
+type slot struct {
+	next *slot // does not change once the slot is in the list
+
+	mu    sync.Mutex
+	owner weak.Pointer[Values]
+	slotState
 }
 
-type recentValue struct {
-	value   any
-	readers atomic.Int32 // grows only under Values.mu
+// slotState is reset when a slot gets another owner.
+type slotState struct {
+	// value is the address of the decoded value, until that is freed or taken.
+	value weak.Pointer[byte]
+	// kept is the same value while the object is hot, and otherwise nil.
+	kept any
+	heat heat
+
+	// Take may give the value away only if both of these are zero.
+	isShared  bool  // a caller of Read, Share or Peek may still have it
+	borrowers int16 // the calls of Borrow that are running
 }
 
 // DecodeFunc returns a new value for an object.
 type DecodeFunc func(*watch.Object) (any, error)
 
-// Read returns a shared value for a read without a copy. The error is that of decode.
-func (v *Values) Read(object *watch.Object, decode DecodeFunc) (any, error) {
-	v.mu.RLock()
-	value, k := v.kept(object)
-	v.mu.RUnlock()
-	if value != nil {
-		if k.isIdle.Load() { // concurrent readers would compete for a write
-			k.isIdle.Store(false)
-		}
-		return value, nil
-	}
-	value, _, err := v.Borrow(object, decode)
+// Read returns the shared value of an object to a reader, and keeps it if the
+// object is hot. listLength is the number of objects that the reader gets, or
+// NoList. The error is that of decode.
+func (v *Values) Read(object *watch.Object, listLength int, decode DecodeFunc) (any, error) {
+	s, value, wasDecoded, err := v.lockWithValue(object, decode)
 	if err != nil {
 		return nil, err
 	}
-	return v.noteRead(object, value), nil
+	s.isShared = true
+
+	becomesHot := false
+	if s.kept != nil {
+		s.heat.noteKeptRead(listLength)
+	} else if s.heat.noteRead(listLength, wasDecoded, time.Now()) {
+		s.kept = value
+		becomesHot = true
+	}
+	s.mu.Unlock()
+
+	if becomesHot {
+		v.sweepLater(s)
+	}
+	return value, nil
 }
 
-// Borrow returns a shared value, without counting a read. If all borrowers call release, Take may give it away. The
-// error is that of decode.
-func (v *Values) Borrow(object *watch.Object, decode DecodeFunc) (value any, release func(), err error) {
-	v.mu.RLock()
-	value, release = v.borrowKnown(object)
-	v.mu.RUnlock()
-	if value != nil {
-		return value, release, nil
-	}
-	fresh, err := decode(object)
+// Share is like Read for a handler or an index function. It never makes an
+// object hot.
+func (v *Values) Share(object *watch.Object, decode DecodeFunc) (any, error) {
+	s, value, _, err := v.lockWithValue(object, decode)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if value, release := v.borrowKnown(object); value != nil {
-		return value, release, nil
-	}
-	value, release = v.addRecent(object, fresh).borrow()
-	return value, release, nil
+	defer s.mu.Unlock()
+
+	s.isShared = true
+	return value, nil
 }
 
-// Peek returns a shared value if that needs no decoding, or nil.
+// Borrow is like Share, but the value is valid only during the call of use. So
+// Take may give it away afterwards.
+func (v *Values) Borrow(object *watch.Object, decode DecodeFunc, use func(any) error) error {
+	s, value, _, err := v.lockWithValue(object, decode)
+	if err != nil {
+		return err
+	}
+	s.borrowers++
+	s.mu.Unlock()
+
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.borrowers--
+		runtime.KeepAlive(v) // until then, the slot must not get another owner
+	}()
+	return use(value)
+}
+
+// Peek returns the shared value of an object if there is one, or else nil.
 func (v *Values) Peek(object *watch.Object) any {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	value, _ := v.borrowKnown(object)
-	return value
+	s := v.lockSlot(object)
+	if s == nil {
+		return nil
+	}
+	defer s.mu.Unlock()
+
+	s.isShared = true
+	return v.valueIn(s)
 }
 
-// Take returns a recent value that nobody else has, or nil. The caller may modify it.
+// Take returns a value that nobody else has, or nil. The caller may modify it.
 func (v *Values) Take(object *watch.Object) any {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	recent := v.recent.Value()
-	if recent == nil {
+	s := v.lockSlot(object)
+	if s == nil {
 		return nil
 	}
-	r := recent.byObject[object]
-	if r == nil || r.readers.Load() > 0 {
+	defer s.mu.Unlock()
+	if s.isShared || s.borrowers > 0 {
 		return nil
 	}
-	delete(recent.byObject, object)
-	return r.value
-}
 
-// kept returns the value that is kept for an object, or nil. The caller holds mu, as for borrowKnown and addRecent.
-func (v *Values) kept(object *watch.Object) (any, *readKey) {
-	if k := v.read[object.Key()]; k != nil && k.object.Value() == object {
-		return k.value, k
-	}
-	return nil, nil
-}
-
-func (v *Values) borrowKnown(object *watch.Object) (value any, release func()) {
-	if value, _ := v.kept(object); value != nil {
-		return value, func() {}
-	}
-	if recent := v.recent.Value(); recent != nil && recent.byObject[object] != nil {
-		return recent.byObject[object].borrow()
-	}
-	return nil, nil
-}
-
-func (r *recentValue) borrow() (value any, release func()) {
-	r.readers.Add(1)
-	return r.value, func() { r.readers.Add(-1) }
-}
-
-func (v *Values) addRecent(object *watch.Object, value any) *recentValue {
-	recent := v.recent.Value()
-	if recent == nil {
-		recent = &recentValues{byObject: map[*watch.Object]*recentValue{}}
-		v.recent = weak.Make(recent)
-	}
-	for recent.bytes > maxRecentBytes {
-		oldest := recent.byAge[0]
-		recent.byAge[0] = nil
-		recent.byAge = recent.byAge[1:]
-		recent.bytes -= (*wire.Object)(oldest).Size()
-		delete(recent.byObject, oldest)
-	}
-	added := &recentValue{value: value}
-	recent.byObject[object] = added
-	recent.byAge = append(recent.byAge, object)
-	recent.bytes += (*wire.Object)(object).Size()
-	return added
-}
-
-// noteRead keeps a value if its key is read repeatedly. It returns the value that readers share.
-func (v *Values) noteRead(object *watch.Object, value any) any {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if first, _ := v.kept(object); first != nil {
-		return first
-	}
-	if v.read == nil {
-		v.read = map[watch.Key]*readKey{}
-		time.AfterFunc(idlePeriod, v.sweep)
-	}
-	earlier := v.read[object.Key()]
-	if earlier != nil {
-		earlier.cleanup.Stop()
-	}
-	k := new(readKey)
-	v.read[object.Key()] = k
-	if earlier != nil || len(v.read) <= fewKeys {
-		k.value = value
-		k.object = weak.Make(object)
-		k.cleanup = runtime.AddCleanup(object, v.dropValue, k)
-	}
+	value := v.valueIn(s)
+	s.value = weak.Pointer[byte]{}
 	return value
 }
 
-func (v *Values) dropValue(k *readKey) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	k.value = nil
+// lockWithValue returns the locked slot of an object and its value, which it
+// decodes if necessary. After an error nothing is locked.
+func (v *Values) lockWithValue(object *watch.Object, decode DecodeFunc) (s *slot, value any, wasDecoded bool, err error) {
+	s = v.lockSlot(object)
+	if s == nil {
+		s = v.addSlot(object)
+	}
+	if value := v.valueIn(s); value != nil {
+		return s, value, false, nil
+	}
+
+	// Decoding may call the user's code, so it runs without the lock. If several
+	// goroutines decode at once, all of them get the first result.
+	s.mu.Unlock()
+	value, err = decode(object)
+	if err != nil {
+		return nil, nil, false, err
+	}
+	s.mu.Lock()
+	if first := v.valueIn(s); first != nil {
+		return s, first, false, nil
+	}
+
+	s.value = weak.Make((*byte)(reflect.ValueOf(value).UnsafePointer()))
+	s.isShared = false
+	return s, value, true, nil
 }
 
-// sweep forgets the keys that nobody has read since the last sweep.
-func (v *Values) sweep() {
+// valueIn returns the value of a locked slot, or nil.
+func (v *Values) valueIn(s *slot) any {
+	if s.kept != nil {
+		return s.kept
+	}
+	address := s.value.Value()
+	if address == nil {
+		return nil
+	}
+
+	// The type of a weak pointer is fixed at compile time, but the drop-in learns
+	// that of its values at run time.
+	return reflect.NewAt(v.pointer.Elem(), unsafe.Pointer(address)).Interface()
+}
+
+// lockSlot returns the locked slot of an object, or nil if it has none yet.
+func (v *Values) lockSlot(object *watch.Object) *slot {
+	return lockFirst(object, func(s *slot) bool { return s.owner == v.self })
+}
+
+func lockFirst(object *watch.Object, matches func(*slot) bool) *slot {
+	s, _ := (*wire.Object)(object).Decoded().Load().(*slot)
+	for ; s != nil; s = s.next {
+		s.mu.Lock()
+		if matches(s) {
+			return s
+		}
+		s.mu.Unlock()
+	}
+	return nil
+}
+
+// addSlot is like lockSlot, but adds a slot that is missing.
+func (v *Values) addSlot(object *watch.Object) *slot {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	left := map[watch.Key]*readKey{} // a Go map never becomes smaller
-	for name, k := range v.read {
-		if wasIdle := k.isIdle.Swap(true); wasIdle {
-			k.cleanup.Stop()
-		} else {
-			left[name] = k
-		}
+	if s := v.lockSlot(object); s != nil {
+		return s
 	}
-	v.read = nil
-	if len(left) > 0 {
-		v.read = left
-		time.AfterFunc(idlePeriod, v.sweep)
+
+	// An object may outlive many controllers, and must not keep a slot for each.
+	if s := lockFirst(object, func(s *slot) bool { return s.owner.Value() == nil }); s != nil {
+		s.owner = v.self
+		s.slotState = slotState{}
+		return s
+	}
+
+	s := &slot{owner: v.self}
+	s.mu.Lock()
+	list := (*wire.Object)(object).Decoded()
+	for {
+		first := list.Load()
+		s.next, _ = first.(*slot)
+		if list.CompareAndSwap(first, s) {
+			return s
+		}
 	}
 }

@@ -65,19 +65,22 @@ func HeaderOf(object metav1.Object) metav1.ObjectMeta {
 // Encode returns the flat form of an object, or nil if the Codec refuses it. Equal objects give equal bytes. Encode
 // panics if the object is nil or of another type.
 func (c *Codec) Encode(object metav1.Object) *wire.Object {
-	return c.EncodeWith(HeaderOf(object), object)
+	encoded, _ := c.EncodeWith(HeaderOf(object), object)
+	return encoded
 }
 
-// EncodeWith is like Encode, with another header than the object's own.
-func (c *Codec) EncodeWith(header metav1.ObjectMeta, object metav1.Object) *wire.Object {
+// EncodeWith is like Encode, with another header than the object's own. isText
+// says that long strings make up most of the object: see DecodeText.
+func (c *Codec) EncodeWith(header metav1.ObjectMeta, object metav1.Object) (encoded *wire.Object, isText bool) {
 	buffer := buffers.Get().(*[]byte)
 	defer release(buffer)
+
 	w := writer{data: (*buffer)[:0]}
 	if !w.write(c.plan, c.target(object).UnsafePointer()) {
-		return nil
+		return nil, false
 	}
 	*buffer = w.data
-	return wire.NewFlat(message(&header, w.data), c)
+	return wire.NewFlat(message(&header, w.data), c), w.longText > len(w.data)/2
 }
 
 func message(header *metav1.ObjectMeta, value []byte) []byte {
@@ -116,10 +119,25 @@ func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
 	buffer := buffers.Get().(*[]byte)
 	defer release(buffer)
 	*buffer = encoded.AppendBytes((*buffer)[:0])
-	_, _, metadataSize := protowire.ConsumeField(*buffer)
-	data, _ := protowire.ConsumeBytes((*buffer)[metadataSize+protowire.SizeTag(valueField):])
+	return c.decode(&reader{data: valueOf(*buffer)})
+}
+
+// DecodeText is like Decode for the result of the flat form's AppendBytes, which
+// must not change any more. The long strings of the object point into these bytes.
+// So several results share their text, as the results of DeepCopy do.
+func (c *Codec) DecodeText(expanded []byte) metav1.Object {
+	return c.decode(&reader{data: valueOf(expanded), sharesText: true})
+}
+
+// valueOf returns the field of a message that follows its metadata.
+func valueOf(message []byte) []byte {
+	_, _, metadataSize := protowire.ConsumeField(message)
+	value, _ := protowire.ConsumeBytes(message[metadataSize+protowire.SizeTag(valueField):])
+	return value
+}
+
+func (c *Codec) decode(r *reader) metav1.Object {
 	object := reflect.New(c.pointer.Elem())
-	r := reader{data: data}
 	r.read(c.plan, object.UnsafePointer())
 	return object.Interface().(metav1.Object)
 }

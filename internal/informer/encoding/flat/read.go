@@ -19,11 +19,14 @@ const (
 	maxShortString = maxChunk / 4
 )
 
-// reader reads what a writer has written with the same plan. Its results do not refer to data.
+// reader reads what a writer has written with the same plan.
 type reader struct {
 	data  []byte
 	next  int // in data
 	chunk strings.Builder
+	// sharesText lets long strings point into data, which then must never change.
+	// No other part of the result refers to data.
+	sharesText bool
 }
 
 func (r *reader) readNumber() int {
@@ -55,9 +58,13 @@ func (r *reader) take(size int) []byte {
 
 func (r *reader) readString() string {
 	text := r.take(r.readNumber())
+	if r.sharesText && len(text) > maxShortString {
+		return unsafe.String(&text[0], len(text))
+	}
 	if len(text) == 0 || len(text) > maxShortString {
 		return string(text)
 	}
+
 	if len(text) > r.chunk.Cap()-r.chunk.Len() {
 		size := max(minChunk, len(text), min(2*r.chunk.Cap(), maxChunk))
 		r.chunk.Reset()

@@ -21,6 +21,8 @@ const (
 type writer struct {
 	data  []byte
 	depth int
+	// longText is the number of bytes in strings above maxShortString.
+	longText int
 }
 
 func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint64(n)) }
@@ -28,6 +30,9 @@ func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint
 func (w *writer) writeString(s string) {
 	w.writeNumber(len(s))
 	w.data = append(w.data, s...)
+	if len(s) > maxShortString {
+		w.longText += len(s)
+	}
 }
 
 // writeLength begins a slice or map.

@@ -35,7 +35,7 @@ const (
 // Compact returns an object that is equal to o and is not borrowed. old is the stored version, or
 // nil. The result keeps at most 1.5 times its own bytes in memory, all its bases included.
 func (c *Compactor) Compact(o, old *Object) *Object {
-	if o.labels != nil || o.Size() > maxCompact {
+	if o.IsCompact() {
 		return o.Clone()
 	}
 	b := scratchPool.Get().(*scratch)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"strings"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -21,7 +22,8 @@ type Object struct {
 	blocks *[]*[blockSize]byte // nil for most objects
 	data   string
 
-	view any // see SetView and NewFlat
+	view    any          // see SetView and NewFlat
+	decoded atomic.Value // see Decoded
 
 	// A Compactor sets these.
 	labels   *Labels
@@ -105,6 +107,16 @@ func (o *Object) Clone() *Object {
 	c.borrowed = false
 	return &c
 }
+
+// Decoded returns the place where package decoded finds the Go values of the
+// object. It must stay empty while the object is borrowed or is being compacted.
+func (o *Object) Decoded() *atomic.Value { return &o.decoded }
+
+// IsCompact reports whether a Compactor would return the object as it is.
+func (o *Object) IsCompact() bool { return o.labels != nil || o.Size() > maxCompact }
+
+// IsText reports whether MarkText was called.
+func (o *Object) IsText() bool { return o.text }
 
 // MarkSecret marks the object as a Secret. A Compactor then takes its bases only from its own
 // namespace. Call MarkSecret before the object is shared.
