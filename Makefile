@@ -19,7 +19,7 @@ GENERIC  := k8s.io/client-go/informers k8s.io/client-go/listers ./internal/testi
 TEST      = $(LESS_GC) $(GO) test -vet=off -cpu 1 -toolexec 'env GOMAXPROCS=1 GOGC=off' $(GENERIC:%=-gcflags='%/...=-l -dwarf=false')
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-.PHONY: help test test-all lint race build parity simulate soak fuzz mutants conformance cache-suite example-envtest checkers \
+.PHONY: help test test-all lint race build parity simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
 	compat browser oldest recipes cross vuln bench bench-replicas images snapshot
 
 help:
@@ -55,6 +55,14 @@ parity: ## reconcilers on Hark and on controller-runtime; RUN=drain for some, V=
 simulate: ## whole controllers under random faults; SEEDS=10000, or SEED=42 for one
 	$(GO) test -c -o bin/simulation.test ./suites/simulation
 	@HARK_SEED=$(SEED) bin/simulation.test -seeds $(SEEDS)
+
+oracle: SEEDS = 1000
+oracle: ## harkctrl's reads and events against the server's history; SEEDS=1000, or SEED=42 for one
+	HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -vet=off -count=1 -timeout 60m ./controllerruntime/harkctrl -run 'TheOracle$$' -args -seeds $(SEEDS)
+
+oracle-real: ## the same for 20 seeds on a real API server
+	assets="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" && KUBEBUILDER_ASSETS="$$assets" HARK_SEED=$(SEED) \
+		$(GO) test -vet=off -count=1 -timeout 20m -parallel 20 ./controllerruntime/harkctrl -run TheOracleOnARealServer
 
 soak: ## informers under random faults; SOAK=10m
 	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)

@@ -1,10 +1,19 @@
 package harkctrl_test
 
+// In a random run, Hark's cache has a bad network while this process and another
+// one write. The oracle judges its reads and events. Whenever it can know the
+// server's state, its reads must also equal those of a stock cache with a good
+// network.
+
 import (
+	"context"
 	"encoding/json"
+	"flag"
+	"fmt"
 	"maps"
 	"math/rand/v2"
-	"net/http"
+	"os"
+	goruntime "runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -13,233 +22,158 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
-	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
-// form returns an empty object and an empty list of a core kind.
-type form func(kind string) (client.Object, client.ObjectList)
+var (
+	seeds    = flag.Int("seeds", 60, "the number of the oracle's random runs on harktest")
+	onlyRule = flag.String("rule", "", "check only this rule of the oracle, to see what it catches")
+)
 
-func withKind[T runtime.Object](object T, kind string) T {
-	object.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind))
-	return object
-}
+func isChecked(rule string) bool { return *onlyRule == "" || *onlyRule == rule }
 
-var forms = []form{
-	func(kind string) (client.Object, client.ObjectList) {
-		if kind == "Node" {
-			return &corev1.Node{}, &corev1.NodeList{}
-		}
-		return &corev1.ConfigMap{}, &corev1.ConfigMapList{}
-	},
-	func(kind string) (client.Object, client.ObjectList) {
-		return withKind(&unstructured.Unstructured{}, kind), withKind(&unstructured.UnstructuredList{}, kind+"List")
-	},
-	func(kind string) (client.Object, client.ObjectList) {
-		return withKind(&metav1.PartialObjectMetadata{}, kind), withKind(&metav1.PartialObjectMetadataList{}, kind+"List")
-	},
-}
-
-func cacheOptions() map[string]cache.Options {
-	isRed := labels.SelectorFromSet(labels.Set{"color": "red"})
-	return map[string]cache.Options{
-		"default":    {},
-		"namespaces": {DefaultNamespaces: map[string]cache.Config{"a": {}, "b": {}}},
-		"one, with a selector and without managed fields": {
-			DefaultNamespaces: map[string]cache.Config{"a": {}}, DefaultLabelSelector: isRed, DefaultTransform: cache.TransformStripManagedFields(),
-		},
-		"a name": {ByObject: ofConfigMaps(cache.ByObject{Field: fields.OneTermEqualSelector("metadata.name", "x")})},
-		"options for each namespace": {
-			DefaultNamespaces: map[string]cache.Config{"c": {LabelSelector: labels.Everything()}},
-			ByObject: ofConfigMaps(cache.ByObject{Label: isRed, Namespaces: map[string]cache.Config{
-				"a": {LabelSelector: labels.Everything(), Transform: mark("transformed")}, cache.AllNamespaces: {},
-			}}),
-		},
-	}
-}
-
-// describeRead describes the result of a read. The items of a list are sorted, because the stock cache has no order.
-func describeRead(result runtime.Object, err error) string {
-	if err != nil {
-		return err.Error()
-	}
-	objects := []runtime.Object{result}
-	if meta.IsListType(result) {
-		objects = must(meta.ExtractList(result))
-	}
-	var texts []string
-	for _, object := range objects {
-		texts = append(texts, string(must(json.Marshal(object))))
-	}
-	slices.Sort(texts)
-	return strings.Join(texts, " ")
-}
-
-// Hark's cache has a bad network. Its reads must still equal those of a stock cache with a good one, as long as only this
-// process writes. Each state that a read has shown must reach the handler, in that order.
-func TestCache_followsTheStockCacheUnderRandomFaults(t *testing.T) {
-	randtest.Run(t, 60, func(t *testing.T, seed uint64) {
+func TestCache_satisfiesTheOracle(t *testing.T) {
+	randtest.Run(t, *seeds, func(t *testing.T, seed uint64) {
 		inWorld(t, func(w *world) {
-			r := newRandomRun(w, seed)
-			for range 8 {
-				r.playRound()
+			if seed%3 == 0 {
+				w.withoutStreamingLists()
 			}
+			w.check(w.server.Register(harktest.Kind{GroupVersionKind: crateKind}))
+			newRandomRun(w, seed).play()
 		})
 	})
 }
 
+func TestCache_satisfiesTheOracleOnARealServer(t *testing.T) {
+	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
+		t.Skip("needs kube-apiserver and etcd: run make oracle-real, or set KUBEBUILDER_ASSETS")
+	}
+
+	env := &envtest.Environment{UseExistingCluster: new(false), ControlPlaneStartTimeout: patience}
+	env.CRDs = append(env.CRDs, crateCRD())
+	t.Cleanup(func() {
+		if err := env.Stop(); err != nil {
+			t.Error(err)
+		}
+	})
+	config := must(env.Start())
+
+	randtest.Run(t, 20, func(t *testing.T, seed uint64) {
+		t.Parallel()
+		newRandomRun(&world{T: t, config: rest.CopyConfig(config)}, seed).play()
+	})
+}
+
+// patience is how long a test waits for something on a real server.
+const patience = 2 * time.Minute
+
 type randomRun struct {
 	*world
-	random         *rand.Rand
-	options        cache.Options
-	form           form
-	network        *flaky.Network
-	isDown         atomic.Bool // Hark's lists and watches fail
-	stock, hark    ctrl.Manager
-	stopHark       func()
-	shown, handled *states // by Hark's current informers
-}
+	id     string     // part of its namespaces, and a label of its objects
+	random *rand.Rand // only for the test's own goroutine
 
-// states has the resourceVersions of each key in their order, with "" for an absence. A key begins as absent.
-type states struct {
-	mu    sync.Mutex
-	byKey map[string][]string
-}
+	kind       schema.GroupVersionKind
+	forms      []form
+	namespaces []string
+	keys       []client.ObjectKey
+	options    cache.Options
+	selects    func(client.Object) bool // as the options do
+	isPlain    bool                     // Hark has not wrapped the config, so it sees no writes
 
-// add returns the state before.
-func (s *states) add(key, version string) (before string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if all := s.byKey[key]; len(all) > 0 {
-		before = all[len(all)-1]
-	}
-	if version != before {
-		s.byKey[key] = append(s.byKey[key], version)
-	}
-	return before
-}
+	other       client.WithWatch // of another process
+	stock, hark ctrl.Manager
+	stopHark    func()
+	running     []*transcript // of Hark's current informers, one for each form
+	transcripts []*transcript // also of those that have stopped
 
-func (s *states) of(key string) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.byKey[key]
-}
+	network       *flaky.Network
+	isDown        atomic.Bool   // Hark's lists and watches fail
+	oldestVersion atomic.Uint64 // from which Hark can resume a watch
 
-var randomKeys = []client.ObjectKey{{Namespace: "a", Name: "x"}, {Namespace: "a", Name: "y"}, {Namespace: "b", Name: "x"}, {Namespace: "c", Name: "y"}}
+	wakeReader  chan struct{}
+	readerTurns atomic.Int64 // that the background reader has finished
+
+	mu     sync.Mutex // also guards the reads, events and writes in the transcripts
+	round  *round     // only the test's own goroutine replaces it
+	oracle oracle
+}
 
 func pick[T any](r *randomRun, values ...T) T { return values[r.random.IntN(len(values))] }
 
-func newRandomRun(w *world, seed uint64) *randomRun {
-	r := &randomRun{world: w, random: rand.New(rand.NewPCG(seed, 0)), network: flaky.New(flaky.Options{})}
-	name := pick(r, slices.Sorted(maps.Keys(cacheOptions()))...)
-	r.options = cacheOptions()[name]
-	r.form = pick(r, forms...)
-	w.Logf("%s, as %T", name, r.newObject())
-	w.createNamespaces("a", "b", "c")
-	w.check(w.server.Put(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "x"}}))
-	w.isStock = true
-	r.stock = w.newManager(ctrl.Options{Cache: r.options})
-	r.addIndexes(r.stock)
-	w.start(r.stock)
+func (r *randomRun) play() {
+	for range 8 {
+		r.playRound()
+		r.judge()
 
-	w.isStock = false
-	w.config = w.server.Config()
-	w.config.Wrap(r.network.Wrap)
-	w.config.Wrap(flaky.Intercept(func(next http.RoundTripper, request *http.Request) (*http.Response, error) {
-		if request.Method == http.MethodGet && r.isDown.Load() {
-			return flaky.Refuse(request, http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable), nil
-		}
-		return next.RoundTrip(request)
-	}))
-	r.startManager()
-	return r
-}
-
-func (r *randomRun) newObject() client.Object {
-	object, _ := r.form("ConfigMap")
-	return object
-}
-
-func (r *randomRun) addIndexes(mgr ctrl.Manager) {
-	for _, label := range []string{"color", "size"} {
-		r.check(mgr.GetCache().IndexField(r.Context(), r.newObject(), label, func(o client.Object) []string { return []string{o.GetLabels()[label], "any"} }))
-	}
-}
-
-func (r *randomRun) startManager() {
-	r.hark = r.newManager(ctrl.Options{Cache: r.options})
-	r.addInformer()
-	r.stopHark = r.start(r.hark)
-}
-
-// addInformer also adds a handler, which checks that each event continues the one before.
-func (r *randomRun) addInformer() {
-	handled := &states{byKey: map[string][]string{}}
-	r.handled = handled
-	r.shown = &states{byKey: map[string][]string{}}
-	version := func(o any) string { return o.(client.Object).GetResourceVersion() }
-	add := func(o any, version string) string {
-		return handled.add(must(toolscache.DeletionHandlingMetaNamespaceKeyFunc(o)), version)
-	}
-	change := func(o any, from string) {
-		if before := add(o, version(o)); before != from || from == version(o) {
-			r.Errorf("the handler has %q, and gets a change from %q to %q", before, from, version(o))
+		for _, key := range r.keys {
+			f := pick(r, r.forms...)
+			r.expectStockGets(f, r.kind, key, r.get(r.hark, f, r.kind, key))
+			r.compareReads(r.kind)
 		}
 	}
-	r.addIndexes(r.hark)
-	must(must(r.hark.GetCache().GetInformer(r.Context(), r.newObject())).AddEventHandler(toolscache.ResourceEventHandlerFuncs{
-		AddFunc:    func(o any) { change(o, "") },
-		UpdateFunc: func(old, o any) { change(o, version(old)) },
-		DeleteFunc: func(o any) {
-			if add(o, "") == "" {
-				r.Errorf("the handler gets the deletion of an object that it lacks: %v", o)
-			}
-		},
-	}))
+
+	r.compareReads(nodeKind)
+	r.compareReads(missingKind)
 }
 
 func (r *randomRun) playRound() {
 	fault := pick(r, "none", "held watch", "outage", "long outage")
+	writes := pick(r, "foreign", "in turn", "in turn", "concurrent")
 	end := pick(r, "resume", "resume", "relist", "relist", "relist", "new informer", "new manager")
-	r.Logf("fault: %s; then: %s", fault, end)
+	r.Logf("fault: %s; writes: %s; then: %s", fault, writes, end)
+	r.mu.Lock()
+	r.round = &round{hasOwnWrites: writes != "foreign" && !r.isPlain, hasRelist: end == "relist"}
+	r.mu.Unlock()
+
 	r.beginFault(fault)
-	r.playWrites()
-	r.isDown.Store(false)
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	if writes == "concurrent" {
+		r.writeConcurrently(&writers)
+	} else {
+		r.writeInTurn(writes != "foreign")
+	}
+
 	switch end {
-	case "relist":
-		r.server.Compact()
-		r.breakWatches()
 	case "new informer":
-		r.check(r.hark.GetCache().RemoveInformer(r.Context(), r.newObject()))
-		r.addInformer()
+		r.replaceInformers()
 	case "new manager":
-		r.stopHark()
-		r.startManager()
+		r.replaceManager()
 	}
-	r.pass(90 * time.Second)
-	for _, key := range randomKeys {
-		r.expectEqual(key, r.show(key), r.get(r.stock, "ConfigMap", key))
-		r.expectHandled(key.String())
-		r.compareReads(pick(r, "ConfigMap", "ConfigMap", "Node", "Missing"))
+
+	// A handler that comes late must fit in with the writes that are under way.
+	if t := pick(r, r.running...); r.random.IntN(3) == 0 {
+		r.addHandler(t, *r.options.SyncPeriod, r.scaled(pick(r, 0, time.Second/3)))
 	}
+
+	stopReader := r.readInBackground()
+	defer stopReader()
+	if end == "relist" {
+		r.expireWatches()
+	}
+	r.isDown.Store(false)
+	writers.Wait()
+	r.settle()
 }
 
 func (r *randomRun) beginFault(fault string) {
 	switch fault {
 	case "held watch":
 		for _, s := range r.network.Streams() {
-			s.Freeze(20 * time.Second)
+			s.Freeze(r.scaled(20 * time.Second))
 		}
 	case "outage", "long outage":
 		r.isDown.Store(true)
@@ -250,117 +184,430 @@ func (r *randomRun) beginFault(fault string) {
 	}
 }
 
+func (r *randomRun) replaceInformers() {
+	r.isDown.Store(false)
+	for _, f := range r.forms {
+		r.check(r.hark.GetCache().RemoveInformer(r.Context(), f.object(r.kind)))
+	}
+	r.addInformers()
+}
+
+func (r *randomRun) replaceManager() {
+	r.isDown.Store(false)
+	r.stopHark()
+	r.startManager()
+}
+
+// expireWatches makes each watch that is behind list again.
+func (r *randomRun) expireWatches() {
+	if r.isReal() {
+		// A compaction would hit the other runs too.
+		r.oldestVersion.Store(r.serverVersion())
+	} else {
+		r.server.Compact()
+	}
+	r.breakWatches()
+}
+
 func (r *randomRun) breakWatches() {
 	for _, s := range r.network.Streams() {
 		s.Break()
 	}
 }
 
-func (r *randomRun) playWrites() {
-	isBehind := map[client.ObjectKey]bool{} // Hark need not know the last write
-	for range 10 {
-		key := pick(r, randomKeys...)
-		writer := pick(r, r.hark, r.hark, r.hark, r.stock)
-		if !r.write(writer, key) || writer == r.stock {
-			isBehind[key] = true
+// settle returns when the history and all handlers should have every change.
+func (r *randomRun) settle() {
+	if !r.isReal() {
+		r.pass(90 * time.Second)
+		return
+	}
+
+	// No pause is long enough on a busy machine, so a change is sent through
+	// each watch. It takes two, because the first may come amid a relist.
+	for range 2 {
+		for _, keys := range r.oracle.watches {
+			o := r.newObject(asTyped, keys[0], "red")
+			o.SetAnnotations(map[string]string{"settled": time.Now().String()})
+			err := r.other.Patch(r.Context(), o, client.Merge)
+			if apierrors.IsNotFound(err) {
+				err = r.other.Create(r.Context(), o)
+			}
+			r.check(err)
+
+			if !r.eventually(func() bool { return r.hasArrived(keys[0], stateOf(o)) }) {
+				r.Errorf("%v has not arrived as %v", keys[0], stateOf(o))
+				return
+			}
 		}
-		atOnce := r.show(key)
+	}
+}
+
+// hasArrived reports whether the history and all handlers end with a state.
+func (r *randomRun) hasArrived(key client.ObjectKey, s state) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, t := range r.running {
+		if slices.ContainsFunc(t.handlers, func(h *handlerLog) bool { return h.last[key] != s }) {
+			return false
+		}
+	}
+	return r.oracle.current(key).state == s
+}
+
+// eventually waits for a condition, and returns its last result. In virtual
+// time there is nothing to wait for.
+func (r *randomRun) eventually(holds func() bool) bool {
+	for began := time.Now(); !holds(); time.Sleep(20 * time.Millisecond) {
+		if !r.isReal() || time.Since(began) > patience {
+			return false
+		}
+	}
+	return true
+}
+
+// judge applies the oracle's rules to all that has happened so far.
+func (r *randomRun) judge() {
+	for _, t := range r.running {
+		r.recordList(t, "the test", listings[0])
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, t := range r.transcripts {
+		for _, rule := range oracleRules {
+			if err := rule.check(&r.oracle, t); err != nil && isChecked(rule.name) {
+				r.Errorf("broken rule: %s\n%s: %v", rule.name, t.form, err)
+			}
+		}
+	}
+	if r.Failed() {
+		r.Fatalf("history: %v", r.oracle.history)
+	}
+}
+
+// writeInTurn reads after each write.
+func (r *randomRun) writeInTurn(hasOwn bool) {
+	isBehind := map[client.ObjectKey]bool{} // Hark need not know the last write
+	for range 12 {
+		w := r.planWrite(hasOwn && r.random.IntN(4) > 0)
+		r.send(r.Context(), w)
+		if slices.ContainsFunc(r.forms, func(f form) bool { return !r.mustShow(w, f) }) {
+			isBehind[w.key] = true
+		}
+
+		atOnce := r.recordReads(w.key)
 		r.pass(time.Second)
-		if !isBehind[key] {
-			r.expectEqual(key, atOnce, r.get(r.stock, "ConfigMap", key))
+
+		if !isBehind[w.key] {
+			for _, f := range r.forms {
+				r.expectStockGets(f, r.kind, w.key, atOnce[f])
+			}
 		}
 		if len(isBehind) == 0 {
-			r.compareReads("ConfigMap")
+			r.compareReads(r.kind)
 		}
 	}
 }
 
-// write sends a random write, which may be refused. It reports whether the response tells what has happened.
-func (r *randomRun) write(mgr ctrl.Manager, key client.ObjectKey) (isTold bool) {
-	c := mgr.GetClient()
-	o, _ := pick(r, forms[:2]...)("ConfigMap")
+// writeConcurrently starts writes whose responses may be late, lost or wrong.
+// It returns before the last ones, so that these meet the end of the fault.
+func (r *randomRun) writeConcurrently(writers *sync.WaitGroup) {
+	for range 16 {
+		w := r.planWrite(r.random.IntN(4) > 0)
+		delay := r.scaled(time.Duration(r.random.IntN(8)) * time.Second)
+		fate := pick(r, "", "", "", "", "late", "late", "lost", "false error")
+		writers.Go(func() {
+			time.Sleep(delay)
+			r.send(context.WithValue(r.Context(), fateKey{}, fate), w)
+		})
+	}
+
+	for range 6 {
+		r.recordReads(pick(r, r.keys...))
+		time.Sleep(r.scaled(time.Second))
+	}
+}
+
+// plannedWrite is a random write, which the server may refuse.
+type plannedWrite struct {
+	verb        string
+	key         client.ObjectKey
+	form        form
+	object      client.Object
+	isOwn       bool
+	client      client.Client
+	transcripts []*transcript // of the informers that belong to the client
+}
+
+func (r *randomRun) planWrite(isOwn bool) plannedWrite {
+	w := plannedWrite{key: pick(r, r.keys...), isOwn: isOwn, client: r.other}
+	if isOwn {
+		w.client = r.hark.GetClient()
+		w.transcripts = r.running
+	}
+
+	w.verb = pick(r, "create", "create", "create", "create", "update", "update", "patch", "patch",
+		"dry run", "delete", "delete", "delete", "delete all")
+	w.form = pick(r, asTyped, asUnstructured)
+	if w.verb == "patch" {
+		w.form = pick(r, asTyped, asUnstructured, asMetadata)
+	}
+	w.object = r.newObject(w.form, w.key, pick(r, "red", "red", "blue"))
+	w.object.SetFinalizers(pick(r, nil, nil, nil, []string{"example.com/held"}))
+	return w
+}
+
+func (r *randomRun) newObject(f form, key client.ObjectKey, color string) client.Object {
+	o := f.object(r.kind)
 	o.SetNamespace(key.Namespace)
 	o.SetName(key.Name)
-	o.SetLabels(map[string]string{"color": pick(r, "red", "red", "blue"), "size": pick(r, "s", "l")})
-	o.SetFinalizers(pick(r, nil, nil, nil, []string{"example.com/held"}))
-	verb := pick(r, "create", "create", "create", "update", "update", "patch", "patch", "dry run", "delete", "delete", "delete all")
-	var err error
-	switch verb {
-	case "create":
-		err = c.Create(r.Context(), o)
-	case "update":
-		err = c.Update(r.Context(), o)
-	case "patch":
-		err = c.Patch(r.Context(), o, client.Merge)
-	case "dry run":
-		err = c.Update(r.Context(), o, client.DryRunAll)
-	case "delete":
-		err = c.Delete(r.Context(), o)
-	case "delete all":
-		err = c.DeleteAllOf(r.Context(), o, client.InNamespace(key.Namespace), client.MatchingFields{"metadata.name": key.Name})
+	o.SetLabels(map[string]string{"run": r.id, "color": color, "size": pick(r, "s", "l")})
+
+	switch o := o.(type) {
+	case *corev1.ConfigMap:
+		o.Data = map[string]string{"color": color}
+	case *Crate:
+		o.Data = map[string]string{"color": color}
+	case *unstructured.Unstructured:
+		o.Object["data"] = map[string]any{"color": color}
 	}
-	r.Logf("own %t: %s %s as %T, %v %v: version %d, %v", mgr == r.hark, verb, key, o, o.GetLabels(), o.GetFinalizers(), r.server.Version(), err)
-	_, isProtobuf := o.(*corev1.ConfigMap)
-	_, needsJSON := r.newObject().(runtime.Unstructured)
-	isReadable := !isProtobuf || !needsJSON
-	return isReadable && verb != "delete all"
+	return o
 }
 
-func (r *randomRun) get(mgr ctrl.Manager, kind string, key client.ObjectKey) string {
-	object, _ := r.form(kind)
-	defer func() { clear(object.GetLabels()) }() // no later read may show that
-	return describeRead(object, mgr.GetCache().Get(r.Context(), key, object))
+// mustShow reports whether the response to a write tells a form what has happened.
+func (r *randomRun) mustShow(w plannedWrite, f form) bool {
+	isProtobuf := r.kind == configMapKind && w.form == asTyped
+	isReadable := !isProtobuf || f != asUnstructured
+	hasObject := w.verb != "delete all" && w.form != asMetadata
+	return w.isOwn && !r.isPlain && isReadable && hasObject
 }
 
-// show reads a ConfigMap from Hark's cache, and notes its state.
-func (r *randomRun) show(key client.ObjectKey) string {
-	object := r.newObject()
-	err := r.hark.GetCache().Get(r.Context(), key, object)
-	r.shown.add(key.String(), object.GetResourceVersion())
-	return describeRead(object, err)
+// send sends a write, and records the version that reads must show from now on.
+func (r *randomRun) send(ctx context.Context, w plannedWrite) {
+	o := w.object
+
+	// A custom resource allows no update without a version.
+	before := asTyped.object(r.kind)
+	if w.verb == "update" && r.other.Get(ctx, w.key, before) == nil {
+		o.SetResourceVersion(before.GetResourceVersion())
+	}
+
+	err := w.request(ctx)
+	r.Logf("own %t: %s %v as %s, %s %v: version %q, response %v, error %v", w.isOwn, w.verb, w.key,
+		w.form, o.GetLabels()["color"], o.GetFinalizers(), o.GetResourceVersion(), ctx.Value(fateKey{}), err)
+	returnsObject := slices.Contains([]string{"create", "update", "patch"}, w.verb)
+	if err != nil || !returnsObject {
+		return
+	}
+
+	// Such an update has written nothing. The cache ignores its response, which
+	// some servers also give for the removal of the last finalizer.
+	if o.GetDeletionTimestamp() != nil && o.GetResourceVersion() == before.GetResourceVersion() {
+		return
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	version := stateOf(o).version
+	for _, t := range w.transcripts {
+		if r.mustShow(w, t.form) {
+			t.written[w.key] = max(t.written[w.key], version)
+		}
+	}
 }
 
-func (r *randomRun) compareReads(kind string) {
-	key := client.ObjectKey{Namespace: pick(r, "a", "b", "c", ""), Name: pick(r, "x", "y", "")}
-	r.expectEqual(key, r.get(r.hark, kind, key), r.get(r.stock, kind, key))
+func (w plannedWrite) request(ctx context.Context) error {
+	switch w.verb {
+	case "create":
+		return w.client.Create(ctx, w.object)
+	case "update":
+		return w.client.Update(ctx, w.object)
+	case "patch":
+		return w.client.Patch(ctx, w.object, client.Merge)
+	case "dry run":
+		return w.client.Patch(ctx, w.object, client.Merge, client.DryRunAll)
+	case "delete":
+		return w.client.Delete(ctx, w.object)
+	default:
+		byName := client.MatchingFields{"metadata.name": w.key.Name}
+		return w.client.DeleteAllOf(ctx, w.object, client.InNamespace(w.key.Namespace), byName)
+	}
+}
+
+// listing is a way to list the objects of one color, or all of them.
+type listing struct {
+	color  string
+	option client.ListOption
+}
+
+var listings = []listing{
+	{"", client.InNamespace("")},
+	{"", client.MatchingFields{"color": "any"}},
+	{"red", client.MatchingFields{"color": "red", "size": "any"}},
+	{"red", client.MatchingLabels{"color": "red"}},
+}
+
+// recordReads gets a key and lists in each form. It describes what Get has returned.
+func (r *randomRun) recordReads(key client.ObjectKey) map[form]string {
+	results := map[form]string{}
+	for _, t := range r.running {
+		// Only the first read may have to wait for a write, so each gets that turn.
+		listsFirst := pick(r, true, false)
+		if listsFirst {
+			r.recordList(t, "the test", pick(r, listings...))
+		}
+
+		read := r.beginRead(t, "the test", key)
+		o := t.form.object(r.kind)
+		err := r.hark.GetCache().Get(r.Context(), key, o)
+		if err == nil {
+			read.states[key] = stateOf(o)
+		}
+		r.endRead(t, read)
+		results[t.form] = describeRead(o, err)
+	}
+	return results
+}
+
+func (r *randomRun) recordList(t *transcript, reader string, l listing) {
+	read := r.beginRead(t, reader, r.keys...)
+	read.color = l.color
+	list := t.form.list(r.kind)
+	if err := r.hark.GetCache().List(r.Context(), list, l.option); err != nil {
+		r.Errorf("list with %v: %v", l.option, err)
+		return
+	}
+
+	for _, item := range must(meta.ExtractList(list)) {
+		o := item.(client.Object)
+		read.states[client.ObjectKeyFromObject(o)] = stateOf(o)
+	}
+	if len(read.states) != meta.LenList(list) {
+		r.Errorf("a list has a key twice: %s", describeRead(list, nil))
+	}
+	r.endRead(t, read)
+}
+
+func (r *randomRun) beginRead(t *transcript, reader string, keys ...client.ObjectKey) reading {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return reading{
+		round: r.round, reader: reader, keys: keys,
+		states: map[client.ObjectKey]state{}, written: maps.Clone(t.written),
+	}
+}
+
+func (r *randomRun) endRead(t *transcript, read reading) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t.reads = append(t.reads, read)
+}
+
+// readInBackground lists whenever yieldToReader asks for it.
+func (r *randomRun) readInBackground() (stop func()) {
+	random := rand.New(rand.NewPCG(r.random.Uint64(), 0))
+	stopped := make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-r.wakeReader:
+			case <-stopped:
+				return
+			}
+
+			for _, t := range r.running {
+				r.recordList(t, "the background reader", listings[random.IntN(len(listings))])
+			}
+			r.readerTurns.Add(1)
+		}
+	}()
+	return func() { stopped <- struct{}{} }
+}
+
+// yieldToReader is called by the index functions. A relist takes no virtual time,
+// so no reader would otherwise run in the middle of one. It does not block,
+// because the cache may rightly make the reader wait for the index function.
+func (r *randomRun) yieldToReader() {
+	before := r.readerTurns.Load()
+	select {
+	case r.wakeReader <- struct{}{}:
+	default:
+		return
+	}
+
+	for n := 0; n < 1000 && r.readerTurns.Load() == before; n++ {
+		goruntime.Gosched()
+	}
+}
+
+// compareReads gives a random Get and a random List to both caches.
+func (r *randomRun) compareReads(kind schema.GroupVersionKind) {
+	f := pick(r, r.forms...)
+	key := client.ObjectKey{
+		Namespace: pick(r, append([]string{""}, r.namespaces...)...),
+		Name:      pick(r, "x", "y", ""),
+	}
+	r.expectStockGets(f, kind, key, r.get(r.hark, f, kind, key))
+
 	options := []client.ListOption{client.InNamespace(key.Namespace)}
 	for _, option := range []client.ListOption{
-		client.MatchingLabels{"color": "red"}, client.HasLabels{"none"}, client.MatchingFields{pick(r, "color", "unknown"): pick(r, "blue", "any")},
-		client.MatchingFields{"color": "any", "size": "s"}, client.Limit(100),
+		client.MatchingLabels{"color": "red"},
+		client.HasLabels{"none"},
+		client.MatchingFields{pick(r, "color", "unknown"): pick(r, "blue", "any")},
+		client.MatchingFields{"color": "any", "size": "s"},
+		client.Limit(100),
 	} {
 		if r.random.IntN(5) == 0 {
 			options = append(options, option)
 		}
 	}
+
 	list := func(mgr ctrl.Manager) string {
-		_, list := r.form(kind)
-		err := mgr.GetCache().List(r.Context(), list, options...)
-		if err != nil { // of two errors either may come
-			return "an error"
+		list := f.list(kind)
+		if err := mgr.GetCache().List(r.Context(), list, options...); err != nil {
+			return "an error" // If there are two reasons, either may be reported.
 		}
 		return describeRead(list, nil)
 	}
-	r.expectEqual(options, list(r.hark), list(r.stock))
+	r.expectEqual(fmt.Sprint(f, options), list(r.hark), func() string { return list(r.stock) })
 }
 
-func (r *randomRun) expectEqual(read any, hark, stock string) {
+func (r *randomRun) get(mgr ctrl.Manager, f form, kind schema.GroupVersionKind, key client.ObjectKey) string {
+	o := f.object(kind)
+	result := describeRead(o, mgr.GetCache().Get(r.Context(), key, o))
+	clear(o.GetLabels()) // No later read may show this.
+	return result
+}
+
+func (r *randomRun) expectStockGets(f form, kind schema.GroupVersionKind, key client.ObjectKey, hark string) {
 	r.Helper()
-	if hark != stock {
-		r.Fatalf("%v:\nHark  %s\nstock %s", read, hark, stock)
+	r.expectEqual(fmt.Sprint(f, " ", key), hark, func() string { return r.get(r.stock, f, kind, key) })
+}
+
+func (r *randomRun) expectEqual(read, hark string, stock func() string) {
+	r.Helper()
+	const rule = "reads equal those of the stock cache"
+	if isChecked(rule) && !r.eventually(func() bool { return stock() == hark }) {
+		r.Fatalf("broken rule: %s\n%s:\nHark  %s\nstock %s", rule, read, hark, stock())
 	}
 }
 
-// expectHandled checks that the handler has had the shown states of a key in their order, and has ended with the last one.
-func (r *randomRun) expectHandled(key string) {
-	shown := append([]string{""}, r.shown.of(key)...)
-	handled := append([]string{""}, r.handled.of(key)...)
-	missed := shown
-	for _, state := range handled {
-		if len(missed) > 0 && missed[0] == state {
-			missed = missed[1:]
-		}
+// describeRead describes the result of a read. The items of a list are sorted,
+// because the stock cache has no order.
+func describeRead(result runtime.Object, err error) string {
+	if err != nil {
+		return err.Error()
 	}
-	if len(missed) > 0 || shown[len(shown)-1] != handled[len(handled)-1] {
-		r.Fatalf("%s: reads have shown %q, and the handler has had %q", key, shown, handled)
+
+	objects := []runtime.Object{result}
+	if meta.IsListType(result) {
+		objects = must(meta.ExtractList(result))
 	}
+	var texts []string
+	for _, object := range objects {
+		texts = append(texts, string(must(json.Marshal(object))))
+	}
+	slices.Sort(texts)
+	return strings.Join(texts, " ")
 }

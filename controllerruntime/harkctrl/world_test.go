@@ -81,11 +81,11 @@ func (j *journal) count(text string) (n int) {
 	return n
 }
 
-// world is a server in virtual time.
+// world is a server in virtual time, or a real one in real time.
 type world struct {
 	*testing.T
-	server *harktest.Server
-	config *rest.Config // for newManager
+	server *harktest.Server // nil for a real one
+	config *rest.Config     // for newManager
 	began  time.Time
 	// isStock makes newManager use controller-runtime alone.
 	isStock bool
@@ -186,9 +186,21 @@ func (w *world) start(mgr ctrl.Manager) (stop func()) {
 	return stop
 }
 
+func (w *world) isReal() bool { return w.server == nil }
+
+// scaled shortens a duration if it passes in real time.
+func (w *world) scaled(d time.Duration) time.Duration {
+	if w.isReal() {
+		return d / 20
+	}
+	return d
+}
+
 func (w *world) pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	time.Sleep(w.scaled(d))
+	if !w.isReal() {
+		synctest.Wait()
+	}
 }
 
 func (w *world) check(err error) {
@@ -213,6 +225,12 @@ func (w *world) expect(want ...string) {
 func (w *world) note(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
 	w.seen.add("%s", r.Name)
 	return ctrl.Result{}, nil
+}
+
+// withKind gives an object a kind of the core group.
+func withKind[T runtime.Object](object T, kind string) T {
+	object.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind))
+	return object
 }
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "default", Name: name} }
