@@ -60,7 +60,7 @@ func measure(t *testing.T, groups []rows.Group, want int) []report.Line {
 
 func TestAll_measuresEveryRow(t *testing.T) {
 	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Pods: 1000, Idle: time.Millisecond}), func(g rows.Group) bool { return g.Name == "order" })
-	measure(t, groups, 43)
+	measure(t, groups, 44)
 }
 
 // These rows are in virtual time, so a test can judge them.

@@ -8,6 +8,7 @@
 // In the first two, "+strip" drops managedFields, and "+hark" puts in Hark's informer by clientgo or harkctrl. With
 // "+siblings" the worker also lists the pods of the same node. A manager has harkctrl's wrapper with "+wrap", and a
 // dashboard with "+dash". With "+fail" the reconcile of ReconcileCPU returns an error.
+// "+namespaces=N", which comes last, gives its cache that many DefaultNamespaces.
 //
 // All sides use a streaming list. Updates come by the plain watch that follows the first one.
 package client
@@ -77,6 +78,7 @@ const (
 	NoCopyCPU  = "no copy cpu" // the same without a copy
 
 	ReconcileCPU = "reconcile cpu" // of a wrapped reconcile that lists all Secrets
+	EventsCPU    = "events cpu"    // of giving a new handler an event for each object
 )
 
 // read is a read of the cache. name is that of its CPU time in a Result.

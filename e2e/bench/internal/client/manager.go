@@ -3,12 +3,16 @@ package client
 import (
 	"context"
 	"errors"
+	"strconv"
+	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -27,6 +31,7 @@ const nodeIndex = "spec.nodeName"
 func (j *Job) newManager(config *rest.Config) (ctrl.Manager, error) {
 	scheme.Scheme.AddKnownTypes(input.Apps.GVK.GroupVersion(), &App{}, &AppList{})
 	metav1.AddToGroupVersion(scheme.Scheme, input.Apps.GVK.GroupVersion())
+
 	var o ctrl.Options
 	o.Metrics.BindAddress = "0"
 	o.Controller.RecoverPanic = new(false)
@@ -36,6 +41,13 @@ func (j *Job) newManager(config *rest.Config) (ctrl.Manager, error) {
 	if j.Set.Kind == input.Secrets && !j.has("+wrap") {
 		o.Cache.DefaultTransform = stripSecret
 	}
+	if _, count, ok := strings.Cut(j.Side, "+namespaces="); ok {
+		o.Cache.DefaultNamespaces = map[string]cache.Config{}
+		for n := range input.Must(strconv.Atoi(count)) {
+			o.Cache.DefaultNamespaces[input.Namespace(n)] = cache.Config{}
+		}
+	}
+
 	if j.has("+dash") {
 		return harkctrl.NewManager(config, o, dash.New(dash.Options{}))
 	}
@@ -65,7 +77,13 @@ func startManager(f *callRecorder, config *rest.Config) error {
 			return err
 		}
 	}
+
 	f.reads = f.job.managerReads(api)
+	if f.job.has("+namespaces") {
+		informer := input.Must(manager.GetCache().GetInformer(ctx, newObject()))
+		f.reads = []read{{EventsCPU, func() error { return f.job.handleAll(informer) }}}
+	}
+
 	var reconciler reconcile.Reconciler = reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
 		if r.Name == listsSecrets {
 			return ctrl.Result{}, f.job.listSecrets(ctx, api)
@@ -93,6 +111,20 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	return err
 }
 
+// handleAll adds a handler, and removes it when it has had each object.
+func (j *Job) handleAll(informer cache.Informer) error {
+	var events sync.WaitGroup
+	events.Add(j.Set.Count)
+	handler := toolscache.ResourceEventHandlerFuncs{AddFunc: func(any) { events.Done() }}
+	registration, err := informer.AddEventHandler(handler)
+	if err != nil {
+		return err
+	}
+
+	events.Wait()
+	return informer.RemoveEventHandler(registration)
+}
+
 // listsSecrets names the request that listSecrets handles.
 const listsSecrets = "lists-secrets"
 
@@ -117,7 +149,7 @@ func (j *Job) managerReads(api client.Reader) []read {
 	switch {
 	case j.Set.Kind == input.Apps:
 		return []read{{IndexCPU, apps(inNamespace)}, {NoCopyCPU, apps(inNamespace, client.UnsafeDisableDeepCopy)}}
-	case j.Set.OwnNamespaces:
+	case j.Set.Namespaces > 0:
 		return []read{{IndexCPU, pods(inNamespace, onNode)}}
 	}
 	return []read{

@@ -53,15 +53,18 @@ func (s Set) generate(yield func(client.Object) bool) {
 	}
 }
 
-// place applies Nodes and OwnNamespaces to the object with the number n.
+// place applies Nodes and Namespaces to the object with the number n.
 func (s Set) place(o client.Object, n int) {
 	if s.Nodes > 0 {
 		o.(*corev1.Pod).Spec.NodeName = fmt.Sprint("node-", n%s.Nodes)
 	}
-	if s.OwnNamespaces {
-		o.SetNamespace(fmt.Sprintf("team-%04d-prod", n))
+	if s.Namespaces > 0 {
+		o.SetNamespace(Namespace(n % s.Namespaces))
 	}
 }
+
+// Namespace returns the name of one of Set.Namespaces, which count from 0.
+func Namespace(n int) string { return fmt.Sprintf("team-%04d-prod", n) }
 
 // Each set has objects in FirstNamespace: 40, if they are Apps. A set with Nodes has pods on FirstNode.
 const (

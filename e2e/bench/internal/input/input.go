@@ -39,8 +39,9 @@ type Set struct {
 	File  string // "" means generated objects
 	// Nodes is the number of nodes that the pods are dealt to in turn; 0 means 500 at random.
 	Nodes int
-	// OwnNamespaces gives each object a namespace of its own.
-	OwnNamespaces bool
+	// Namespaces is the number of namespaces that the objects are dealt to in
+	// turn; 0 leaves them in those of their teams.
+	Namespaces int
 	// ExtraBytes is the size of one more value in each Secret.
 	ExtraBytes int
 }

@@ -33,8 +33,8 @@ func (s side) withSiblings() side { return side{s.name + "+siblings", s.title} }
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
-		dropinGroup(s), customGroup(s), namespacesGroup(s), transformGroup(s), wrapperGroup(s), failureGroup(s),
-		podsGroup(s), kindGroup(secrets), orderGroup(),
+		dropinGroup(s), customGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
+		wrapperGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),
 	}
 }
 
@@ -125,13 +125,29 @@ func customGroup(s Scale) Group {
 }
 
 func namespacesGroup(s Scale) Group {
-	pods := input.Set{Kind: input.Pods, Count: s.Pods / 10, Nodes: 1, OwnNamespaces: true}
+	pods := input.Set{Kind: input.Pods, Count: s.Pods / 10, Nodes: 1, Namespaces: s.Pods / 10}
 	list := value{client.IndexCPU, fmt.Sprintf("CPU to list one pod by namespace and field, if %d namespaces have that value", pods.Count)}
 	return Group{
 		Name:    "dropin-namespaces",
 		job:     client.Job{Set: pods, ReadFor: s.readFor()},
 		measure: (*Runner).measureCluster,
 		rows:    []row{{name: "harkctrl-namespaces", value: list, peer: operator, ours: harkOperator, goal: 2}},
+	}
+}
+
+// watchesGroup shows whether an event costs more in a cache with more watches.
+// Both sides have the same pods, so the further namespaces are empty.
+func watchesGroup(s Scale) Group {
+	pods := input.Set{Kind: input.Pods, Count: s.Pods / 10, Namespaces: 5}
+	title := fmt.Sprintf("CPU to give a new handler the events of %d pods", pods.Count)
+	events := value{client.EventsCPU, title}
+	few := side{harkOperator.name + "+namespaces=5", "`harkctrl` with 5 `DefaultNamespaces`"}
+	many := side{harkOperator.name + "+namespaces=500", "with 500"}
+	return Group{
+		Name:    "dropin-watches",
+		job:     client.Job{Set: pods, ReadFor: s.readFor()},
+		measure: (*Runner).measureCluster,
+		rows:    []row{{name: "harkctrl-events", value: events, peer: few, ours: many, goal: 2}},
 	}
 }
 
