@@ -148,6 +148,20 @@ var bugs = []bug{
 	{"read-overtakes-write", "internal/dropin/read.go", "return i.ownWrites.await(ctx, k)", "if BUG { return nil }\nRIGHT"},
 	{"deselected-write-not-shown", "internal/dropin/writes.go", "i.core.AssumeAbsence(w.Key, w.Version)", omit},
 
+	// What readers and handlers see of a gap in the watch.
+	{"replaced-object-deleted-twice", informer + "writes_replay.go", "known = nil", omit},
+	{"relist-repeats-unchanged", informer + "list.go", "delete(w.deferred, object.Key())", `RIGHT
+		if same := plan.Old; BUG && same != nil {
+			w.informer.mu.Lock()
+			w.informer.notifyHandlers(delta.Change{Key: same.Key(), Old: same, New: same})
+			w.informer.mu.Unlock()
+		}`},
+	{"current-state-before-skipped", informer + "writes_replay.go", "moveTo(whole.New, rankCurrent)", "if BUG { moveTo(whole.New, rankKnown) } else { RIGHT }"},
+	{"replay-ordered-by-key", informer + "writes_replay.go", "return cmp.Compare(a.rank, b.rank)", "if BUG { return 0 }; RIGHT"},
+	{"relist-stored-one-by-one", informer + "list.go", "w.synced || w.writer.HasObjects()", "!BUG && (RIGHT)"},
+	{"event-confirms-later-writes", informer + "store/undelivered.go", "o.takeUpTo(k, version)", "if BUG { version = math.MaxUint64 }\nRIGHT"},
+	{"relist-deletes-nothing", informer + "list.go", "!keepUnlisted", never},
+
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "inst.selected = true", "RIGHT\nif BUG { inst.causes = nil }"},
 	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(inst.object)})", omit},
@@ -157,18 +171,30 @@ var bugs = []bug{
 	{"old-snapshot-serves", engine + "snapshot.go", "snap.after >= b.previous", "(BUG || RIGHT)"},
 }
 
+// oracleRules has a bug for each rule of the oracle in harkctrl's random test.
+// That rule must catch it without the help of the others.
+var oracleRules = map[string]string{
+	"replaced-object-deleted-twice": "each deletion comes once",
+	"relist-repeats-unchanged":      "an update is a change or a requested resync",
+	"current-state-before-skipped":  "the events of a key follow its history",
+	"replay-ordered-by-key":         "no ended state comes after its successor",
+	"relist-stored-one-by-one":      "a list shows a state that the server had",
+	"event-confirms-later-writes":   "no read goes back",
+	"deselected-write-not-shown":    "reads show own writes",
+	"skipped-state-not-replayed":    "handlers learn what reads have shown",
+	"relist-deletes-nothing":        "reads and handlers catch up",
+}
+
 // beyondSimulation has the bugs that the simulation cannot notice, each with the package whose tests do. They
 // count as missed by the simulation, without the time that it takes to show that.
 var beyondSimulation = map[string]string{
 	"batch-ignored":              "suites/controller",
-	"deselected-write-not-shown": "controllerruntime/harkctrl",
 	"dropped-write-forgotten":    informer,
 	"floor-ignored":              informer,
 	"read-overtakes-write":       "controllerruntime/harkctrl",
 	"restore-not-reported":       "suites/controller",
 	"other-form-not-awaited":     "suites/controller",
 	"routine-work-starves":       "workqueue",
-	"skipped-state-not-replayed": "controllerruntime/harkctrl",
 	"tombstone-outlives-restore": informer + "store",
 	"valid-ignores-clock":        "replicas",
 	"withdrawal-not-replayed":    "controllerruntime/harkctrl",

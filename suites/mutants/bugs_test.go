@@ -25,6 +25,11 @@ func TestBugs_applyToExactlyOnePlace(t *testing.T) {
 			t.Errorf("beyondSimulation has %s, which is no bug", name)
 		}
 	}
+	for name := range oracleRules {
+		if !names[name] {
+			t.Errorf("oracleRules has %s, which is no bug", name)
+		}
+	}
 	if _, err := plant(bugs); err != nil && !t.Failed() {
 		t.Errorf("two edits overlap: %v", err)
 	}

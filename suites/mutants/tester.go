@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,8 @@ import (
 type suite struct {
 	dir        string
 	tests      string // a pattern for -test.run; "" means all
-	seeds      int    // of suites/simulation; otherwise 0
+	seeds      int    // of suites/simulation or the oracle; otherwise 0
+	rule       string // of the oracle, which must be the one that fails; otherwise ""
 	seed       string // for HARK_SEED; "" lets random tests draw theirs
 	simulation bool
 }
@@ -33,6 +35,12 @@ func (b bug) suites() []suite {
 	own := suite{dir: path.Dir(b.file)}
 	if b.area() == "engine" {
 		return []suite{{dir: own.dir, tests: "^TestEngine_agreesWithAModel", simulation: true}, own}
+	}
+	if rule, isForOracle := oracleRules[b.name]; isForOracle {
+		return []suite{{
+			dir: "controllerruntime/harkctrl", tests: "^TestCache_satisfiesTheOracle$",
+			seeds: firstSeeds, rule: rule, simulation: true,
+		}}
 	}
 	if dir, isBeyond := beyondSimulation[b.name]; isBeyond {
 		return slices.Compact([]suite{{dir: path.Clean(dir)}, own})
@@ -55,7 +63,7 @@ func (s suite) narrowTo(output []byte) suite {
 	if match := failedSeed.FindSubmatch(output); match != nil && s.seeds > 0 {
 		s.tests += string(match[1]) + "$"
 	}
-	if match := drawnSeed.FindSubmatch(output); match != nil && !s.simulation {
+	if match := drawnSeed.FindSubmatch(output); match != nil && (!s.simulation || s.rule != "") {
 		s.seed = string(match[1])
 	}
 	return s
@@ -80,6 +88,10 @@ func (t *tester) try(s suite, b bug) (failure string, err error) {
 	if err != nil || !failed {
 		return "", err
 	}
+	if s.rule != "" && !bytes.Contains(output, []byte("broken rule: "+s.rule)) {
+		return "", fmt.Errorf("%s fails the oracle, but not by the rule %q:\n%s", b.name, s.rule, output)
+	}
+
 	s = s.narrowTo(output)
 	if !s.simulation { // a flaky test must not count
 		output, failed, err = t.run(s, b.name)
@@ -115,6 +127,9 @@ func (t *tester) run(s suite, bugName string) (output []byte, failed bool, err e
 		timeout = "10m"
 		args = append(args, fmt.Sprint("-seeds=", s.seeds))
 	}
+	if s.rule != "" {
+		args = append(args, "-rule="+s.rule)
+	}
 	args = append(args, "-test.timeout="+timeout)
 	cmd := exec.CommandContext(context.Background(), program, args...)
 	cmd.Dir = s.dir
@@ -143,6 +158,7 @@ func (t *tester) build(dir string) (string, error) {
 // summaries match the lines that say most about a failure, the best first.
 var summaries = []*regexp.Regexp{
 	regexp.MustCompile(`(?m)^ *\d+ seeds: (.*)`),
+	regexp.MustCompile(`(broken rule: .*)`),
 	regexp.MustCompile(`(?m)^((?:panic|fatal error): .{0,80})`),
 	failedTest,
 }
