@@ -7,6 +7,7 @@ package harkctrl_test
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"strconv"
 	"time"
@@ -28,6 +29,7 @@ var oracleRules = []struct {
 	{"reads show own writes", (*oracle).checkOwnWrites},
 	{"handlers learn what reads have shown", (*oracle).checkShownStates},
 	{"reads and handlers catch up", (*oracle).checkLastStates},
+	{"one version has one pointer", (*oracle).checkPointers},
 }
 
 // state is what all forms show of one version of an object. The zero value
@@ -81,6 +83,8 @@ type transcript struct {
 	// written has the newest version of each key that reads must show, because
 	// this process has written it.
 	written map[client.ObjectKey]uint64
+	// held has the shared objects that handlers and readers have kept.
+	held []client.Object
 	// stoppedIn is nil while the informers run.
 	stoppedIn *round
 }
@@ -362,6 +366,21 @@ func (o *oracle) checkLastStates(t *transcript) error {
 			if h.last[key] != want {
 				return fmt.Errorf("handler %d has %v as %v, want %v", n, key, h.last[key], want)
 			}
+		}
+	}
+	return nil
+}
+
+func (*oracle) checkPointers(t *transcript) error {
+	first := map[state]client.Object{}
+	for _, o := range t.held {
+		// One version may come with two contents: see delivery.changesTypeMeta.
+		earlier := first[stateOf(o)]
+		if earlier != o && reflect.DeepEqual(earlier, o) {
+			return fmt.Errorf("%v has the pointers %p and %p", stateOf(o), earlier, o)
+		}
+		if earlier == nil {
+			first[stateOf(o)] = o
 		}
 	}
 	return nil

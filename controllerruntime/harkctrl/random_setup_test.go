@@ -388,7 +388,10 @@ func (r *randomRun) addHandler(t *transcript, resync, pause time.Duration) {
 		h.events = append(h.events, e)
 		h.last[e.key] = e.now
 	}
-	of := func(o any) state { return stateOf(o.(client.Object)) }
+	of := func(o any) state {
+		r.hold(t, o)
+		return stateOf(o.(client.Object))
+	}
 	kindOf := func(o any) string { return o.(client.Object).GetObjectKind().GroupVersionKind().Kind }
 
 	informer := must(r.hark.GetCache().GetInformer(r.Context(), t.form.object(r.kind)))

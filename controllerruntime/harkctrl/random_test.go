@@ -28,6 +28,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -466,8 +467,34 @@ func (r *randomRun) recordReads(key client.ObjectKey) map[form]string {
 		}
 		r.endRead(t, read)
 		results[t.form] = describeRead(o, err)
+
+		r.holdFromStore(t)
 	}
 	return results
+}
+
+// holdFromStore reads as a lister does, sometimes after a garbage collection. An
+// informer for several namespaces offers no store.
+func (r *randomRun) holdFromStore(t *transcript) {
+	if r.random.IntN(40) == 0 {
+		goruntime.GC()
+	}
+
+	informer := must(r.hark.GetCache().GetInformer(r.Context(), t.form.object(r.kind)))
+	if single, hasStore := informer.(toolscache.SharedIndexInformer); hasStore {
+		r.hold(t, single.GetStore().List()...)
+	}
+}
+
+// hold keeps every other version, so that the garbage collector frees the rest.
+func (r *randomRun) hold(t *transcript, shared ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, o := range shared {
+		if o := o.(client.Object); stateOf(o).version%2 == 0 {
+			t.held = append(t.held, o)
+		}
+	}
 }
 
 func (r *randomRun) recordList(t *transcript, reader string, l listing) {

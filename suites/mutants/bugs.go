@@ -160,6 +160,7 @@ var bugs = []bug{
 	{"replay-ordered-by-key", informer + "writes_replay.go", "return cmp.Compare(a.rank, b.rank)", "if BUG { return 0 }; RIGHT"},
 	{"relist-stored-one-by-one", informer + "list.go", "w.synced || w.writer.HasObjects()", "!BUG && (RIGHT)"},
 	{"event-confirms-later-writes", informer + "store/undelivered.go", "o.takeUpTo(k, version)", "if BUG { version = math.MaxUint64 }\nRIGHT"},
+	{"event-replaces-written-pointer", informer + "store/overlay.go", "e.object.IsCompact()", never},
 	{"relist-deletes-nothing", informer + "list.go", "!keepUnlisted", never},
 
 	// The mailboxes of "hark run".
@@ -174,15 +175,16 @@ var bugs = []bug{
 // oracleRules has a bug for each rule of the oracle in harkctrl's random test.
 // That rule must catch it without the help of the others.
 var oracleRules = map[string]string{
-	"replaced-object-deleted-twice": "each deletion comes once",
-	"relist-repeats-unchanged":      "an update is a change or a requested resync",
-	"current-state-before-skipped":  "the events of a key follow its history",
-	"replay-ordered-by-key":         "no ended state comes after its successor",
-	"relist-stored-one-by-one":      "a list shows a state that the server had",
-	"event-confirms-later-writes":   "no read goes back",
-	"deselected-write-not-shown":    "reads show own writes",
-	"skipped-state-not-replayed":    "handlers learn what reads have shown",
-	"relist-deletes-nothing":        "reads and handlers catch up",
+	"replaced-object-deleted-twice":  "each deletion comes once",
+	"relist-repeats-unchanged":       "an update is a change or a requested resync",
+	"current-state-before-skipped":   "the events of a key follow its history",
+	"replay-ordered-by-key":          "no ended state comes after its successor",
+	"relist-stored-one-by-one":       "a list shows a state that the server had",
+	"event-confirms-later-writes":    "no read goes back",
+	"deselected-write-not-shown":     "reads show own writes",
+	"skipped-state-not-replayed":     "handlers learn what reads have shown",
+	"event-replaces-written-pointer": "one version has one pointer",
+	"relist-deletes-nothing":         "reads and handlers catch up",
 }
 
 // beyondSimulation has the bugs that the simulation cannot notice, each with the package whose tests do. They
