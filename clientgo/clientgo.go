@@ -2,7 +2,10 @@
 // indexers, transforms and tests with a fake clientset stay as they are. The listers then show the program's own writes
 // at once, and objects that nobody reads take a fraction of the memory.
 //
-// Make the clientset from [WrapConfig], and call [Use] once for each kind. The guide is
+// Make all clients from [WrapConfig]. With a generated factory, call [Use] once for
+// each kind. Without one, for example with a dynamic or metadata client, pass
+// [ListWatch] to [NewSharedIndexInformer]. Use [List] for lists by label selector,
+// because a lister would decode every object. The guide is
 // https://github.com/gocampus/hark/blob/main/docs/start/client-go.md.
 package clientgo
 
@@ -19,13 +22,14 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/watchlist"
-	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/internal/dropin"
 )
 
-// WrapConfig returns a copy of a configuration. The informers of [Use] show the writes of all clients that are made from
-// this copy, if their own client is too. So call it once, after any call of config.Wrap. It changes no request.
+// WrapConfig returns a copy of a configuration. The informers of [Use] and
+// [ListWatch] show the writes of all clients that are made from this copy, if their
+// own client is too. So call it once, after any call of config.Wrap. It changes no
+// request.
 func WrapConfig(config *rest.Config) *rest.Config {
 	wrapped, _ := dropin.WrapConfig(config)
 	return wrapped
@@ -36,7 +40,9 @@ type Factory[Clientset any, New ~func(Clientset, time.Duration) cache.SharedInde
 	InformerFor(runtime.Object, New) cache.SharedIndexInformer
 }
 
-// Client is the generated client of one kind, such as clientset.CoreV1().Pods(namespace), or its fake.
+// Client is the client of one kind, such as clientset.CoreV1().Pods(namespace), or
+// its fake. For [ListWatch], it can also be the result of Resource or Namespace of
+// a dynamic or metadata client.
 type Client[List runtime.Object] interface {
 	List(context.Context, metav1.ListOptions) (List, error)
 	Watch(context.Context, metav1.ListOptions) (apiwatch.Interface, error)
@@ -78,13 +84,6 @@ func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInf
 		return fmt.Errorf("clientgo: %T: %w", example, err)
 	}
 	return nil
-}
-
-// NewSharedIndexInformer is like the function of client-go, for a program without a factory. It is also for the
-// option NewInformer of a cache of harkctrl, whose ListerWatcher it recognizes. Any other one may filter or change
-// objects, so its informer saves memory, but shows a write only when the watch brings it.
-func NewSharedIndexInformer(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers) cache.SharedIndexInformer {
-	return dropin.New(lw, example, resync, indexers)
 }
 
 // itemOf returns an empty item for a pointer to a list.
@@ -159,27 +158,18 @@ func selectorsOf(tweak func(*metav1.ListOptions)) [2]string {
 	return [2]string{o.LabelSelector, o.FieldSelector}
 }
 
-func listerWatcherOf[List runtime.Object](clientset any, client Client[List], tweak func(*metav1.ListOptions)) cache.ListerWatcher {
-	tweaked := func(o metav1.ListOptions) metav1.ListOptions {
-		if tweak != nil {
-			tweak(&o)
-		}
-		return o
-	}
-	lw := &cache.ListWatch{
-		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			return client.List(ctx, tweaked(o))
-		},
-		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error) {
-			return client.Watch(ctx, tweaked(o))
-		},
-	}
-	if _, isGenerated := client.(interface{ GetClient() rest.Interface }); isGenerated {
+// listerWatcherOf is like ListWatch, but learns from the clientset whether the
+// client is a fake.
+func listerWatcherOf[List runtime.Object](
+	clientset any, client Client[List], tweak func(*metav1.ListOptions),
+) cache.ListerWatcher {
+	lw := listWatchOf(client, tweak)
+	if isDirect(client) {
 		return dropin.Direct{ListerWatcherWithContext: lw}
 	}
-	if !watchlist.DoesClientNotSupportWatchListSemantics(clientset) { // which is the mark of a fake
-		klog.Background().Info("Listers show the writes of this process only when the watch brings them; to see them at once, "+
-			"pass clientgo.Use a client of client-gen 0.31 or later, without a wrapper", "client", fmt.Sprintf("%T", client))
+
+	if isFake := watchlist.DoesClientNotSupportWatchListSemantics(clientset); !isFake {
+		logIndirect(client)
 	}
 	return cache.ToListWatcherWithWatchListSemantics(lw, clientset)
 }

@@ -22,15 +22,28 @@ import (
 type encoder struct {
 	pointer   reflect.Type // of the example; values of other types stay decoded
 	codec     *flat.Codec  // nil if all values stay decoded
-	kind      schema.GroupKind
 	compactor wire.Compactor
 	hasLogged bool // that a value stays decoded
 }
 
-var secrets = schema.GroupKind{Kind: "Secret"}
+var secretKind = schema.GroupKind{Kind: "Secret"}
 
-func newEncoder(example runtime.Object, kind schema.GroupKind) encoder {
-	e := encoder{pointer: reflect.TypeOf(example), kind: kind}
+// hasSecrets reports whether the informer is known to be for Secrets. If the
+// example names no kind, only the resource of the first request shows that.
+func (i *SharedIndexInformer) hasSecrets() bool {
+	kind := i.Kind()
+	return kind.GVK.GroupKind() == secretKind ||
+		kind.GVR.GroupResource() == schema.GroupResource{Resource: "secrets"}
+}
+
+// namesSecretKind reports whether a value says that it is a Secret.
+func namesSecretKind(value any) bool {
+	object, ok := value.(runtime.Unstructured)
+	return ok && object.GetObjectKind().GroupVersionKind().GroupKind() == secretKind
+}
+
+func newEncoder(example runtime.Object) encoder {
+	e := encoder{pointer: reflect.TypeOf(example)}
 	if _, hasMetadata := example.(metav1.Object); hasMetadata && e.pointer.Kind() == reflect.Pointer {
 		e.codec = flat.NewCodec(e.pointer)
 	}
@@ -106,7 +119,7 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch
 		return (*watch.Object)(stored)
 	}
 
-	if e.kind == secrets {
+	if i.hasSecrets() || namesSecretKind(value) {
 		encoded.MarkSecret()
 	}
 	if isText {

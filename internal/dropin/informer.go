@@ -74,11 +74,8 @@ func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, i
 		nextResyncs:       map[*registration]time.Time{},
 	}
 	i.source = newSource(i, lw)
-	i.selection.Store(i.source.selectionOf(writes.Collection{}))
-	i.encoder = newEncoder(example, i.Kind().GVK.GroupKind())
-	if i.encoder.kind == secrets { // they hardly shrink, so more indexes would make the cache larger than client-go's
-		i.labelIndexes.Limit = 1
-	}
+	i.setSelection(writes.Collection{})
+	i.encoder = newEncoder(example)
 	i.transforming = newCallbackLock()
 	i.indexing = newCallbackLock()
 	i.ownWrites = newOwnWrites(i)
@@ -210,6 +207,17 @@ func (i *SharedIndexInformer) Core() *informer.Informer { return i.core }
 
 // Selection returns what the informer watches, as far as that is known.
 func (i *SharedIndexInformer) Selection() *listwatch.Selection { return i.selection.Load() }
+
+// setSelection records what a request has asked for.
+func (i *SharedIndexInformer) setSelection(c writes.Collection) {
+	i.selection.Store(i.source.selectionOf(c))
+
+	// Secrets hardly shrink, so more indexes would make the cache larger than
+	// client-go's.
+	if i.hasSecrets() {
+		i.labelIndexes.Limit.Store(1)
+	}
+}
 
 // Kind returns the kind of the Selection.
 func (i *SharedIndexInformer) Kind() kube.Kind { return i.Selection().Kind() }

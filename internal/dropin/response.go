@@ -1,6 +1,7 @@
 package dropin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -116,20 +117,41 @@ func (s *source) watchReaderOptions() wire.Options {
 	return o
 }
 
-// decode decodes an object as client-go does. Only unstructured objects and metadata have their kind.
+// decode decodes the object of an event or a write as the client does. Typed and
+// metadata clients remove its kind.
 func (s *source) decode(object *wire.Object) arrival {
-	a := arrival{key: object.Key(), version: object.ResourceVersion()}
-	value := reflect.New(reflect.TypeOf(s.informer.example).Elem()).Interface().(runtime.Object)
-	a.value = value
-	switch value.(type) {
+	a := s.decodeItem(object, schema.GroupVersionKind{})
+	switch value := a.value.(type) {
 	case runtime.Unstructured:
-		a.value = new(unstructured.Unstructured) // also for a type that embeds it
-		a.err = s.informer.Kind().Decode((*watch.Object)(object), a.value)
 	case *metav1.PartialObjectMetadata:
-		a.err = s.informer.Kind().Decode((*watch.Object)(object), value)
-	default:
-		a.err = decodeTyped(object, value)
+		value.SetGroupVersionKind(s.declaredKind)
+	case runtime.Object:
 		value.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
+	}
+	return a
+}
+
+// decodeItem decodes an item of a list as the client does, so it keeps the kind
+// that it names. An unstructured item without one gets the implied kind.
+func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind) arrival {
+	a := arrival{key: object.Key(), version: object.ResourceVersion()}
+	example := s.informer.example
+	switch example.(type) {
+	case runtime.Unstructured:
+		value := new(unstructured.Unstructured) // also for a type that embeds it
+		a.value = value
+		a.err = kube.Kind{GVK: cmp.Or(s.declaredKind, implied)}.Decode((*watch.Object)(object), value)
+		if a.err == nil && s.declaredKind.Empty() && isOtherKind(value, example) {
+			a.err = fmt.Errorf("the example has the kind %q, but the client returns %q",
+				guessKind(example), guessKind(value))
+		}
+	case *metav1.PartialObjectMetadata:
+		a.value = new(metav1.PartialObjectMetadata)
+		a.err = kube.Kind{GVK: s.declaredKind}.Decode((*watch.Object)(object), a.value)
+	default:
+		value := reflect.New(reflect.TypeOf(example).Elem()).Interface().(runtime.Object)
+		a.value = value
+		a.err = decodeTyped(object, value)
 	}
 	return a
 }
@@ -138,7 +160,11 @@ func decodeTyped(object *wire.Object, into runtime.Object) error {
 	if object.Encoding() == wire.JSON {
 		return json.Unmarshal(object.AppendBytes(nil), into) // an UnmarshalJSON may keep parts of its input
 	}
-	return kube.Kind{}.Decode((*watch.Object)(object), into)
+
+	// Decode adds the kind, which an object in protobuf does not name.
+	err := kube.Kind{}.Decode((*watch.Object)(object), into)
+	into.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
+	return err
 }
 
 type encodedItems struct {
@@ -153,9 +179,17 @@ func (l *encodedItems) next() (arrival, error) {
 		l.source.hasBrokenOff = err != io.EOF
 		return arrival{}, err
 	}
-	a := l.source.decode(object)
-	if kind := l.source.informer.Kind(); !kind.Protobuf { // client-go leaves the kind in the items of a custom resource
-		a.value.(runtime.Object).GetObjectKind().SetGroupVersionKind(kind.GVK)
+
+	implied := schema.FromAPIVersionAndKind(l.reader.ItemKind())
+	a := l.source.decodeItem(object, implied)
+
+	// The list may name the kind only after its items. client-go can read that,
+	// because it holds the whole list.
+	value, isUnstructured := a.value.(*unstructured.Unstructured)
+	lacksKind := isUnstructured && value.GetKind() == ""
+	if lacksKind && a.err != nil {
+		l.source.hasBrokenOff = true
+		return arrival{}, a.err
 	}
 	return a, nil
 }

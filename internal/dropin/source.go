@@ -36,7 +36,7 @@ import (
 // itself, and may add the responses to writes. Both need a client from WrapConfig.
 type Direct struct {
 	cache.ListerWatcherWithContext
-	// Kind may be zero.
+	// Kind may be zero. Otherwise metadata gets this kind, as in controller-runtime.
 	Kind kube.Kind
 }
 
@@ -53,11 +53,12 @@ func (d Direct) Watch(o metav1.ListOptions) (apiwatch.Interface, error) {
 // source implements protocol.Source. Only the reflector's goroutine calls its
 // methods, except for lists with VersionOnly.
 type source struct {
-	informer  *SharedIndexInformer
-	lw        cache.ListerWatcherWithContext
-	kind      kube.Kind // as far as it is known without a request
-	isDirect  bool
-	canStream bool
+	informer     *SharedIndexInformer
+	lw           cache.ListerWatcherWithContext
+	declaredKind schema.GroupVersionKind // that of a Direct, or zero
+	kind         kube.Kind               // as far as it is known without a request
+	isDirect     bool
+	canStream    bool
 	// hasBrokenOff is set from the failure of a lent list until the next list. The time of slow callbacks counts against
 	// the timeout of a lent list, so client-go reads that next one.
 	hasBrokenOff bool
@@ -71,6 +72,7 @@ type source struct {
 func newSource(i *SharedIndexInformer, lw cache.ListerWatcher) *source {
 	direct, isDirect := lw.(Direct)
 	s := &source{informer: i, lw: cache.ToListerWatcherWithContext(lw), kind: direct.Kind, isDirect: isDirect}
+	s.declaredKind = direct.Kind.GVK
 	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) && !watchlist.DoesClientNotSupportWatchListSemantics(lw)
 	s.standIn = cache.NewReflectorWithOptions(lw, i.example, nil, cache.ReflectorOptions{Name: "hark"})
 	if s.kind.GVK.Empty() {

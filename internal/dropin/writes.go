@@ -61,7 +61,7 @@ const maxQueuedWrites = 4096
 
 // follow is the argument of writes.FindHub.
 func (o *ownWrites) follow(hub *writes.Hub, c writes.Collection) {
-	o.informer.selection.Store(o.informer.source.selectionOf(c))
+	o.informer.setSelection(c)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.hub == nil && !chans.IsClosed(o.stopped) {

@@ -195,13 +195,14 @@ func (p *protobufListReader) enterBodyObject(length int64) error {
 // Members may come in any order.
 type jsonListReader struct {
 	scanner
-	begun   bool // the list was entered
-	inItems bool
-	first   bool // the next member or item is the first one
-	listed  bool // the items were read
-	kind    string
-	message string // if the body is a Status
-	meta    ListMeta
+	begun      bool // the list was entered
+	inItems    bool
+	first      bool // the next member or item is the first one
+	listed     bool // the items were read
+	apiVersion string
+	kind       string
+	message    string // if the body is a Status
+	meta       ListMeta
 }
 
 func (j *jsonListReader) listMeta() ListMeta { return j.meta }
@@ -263,6 +264,8 @@ func (j *jsonListReader) readMember() error {
 	at := s.base
 	var into any
 	switch {
+	case name == "apiVersion":
+		into = &j.apiVersion
 	case name == "kind":
 		into = &j.kind
 	case name == "metadata":

@@ -198,6 +198,17 @@ func (l *ListReader) Next() (*Object, error) {
 // Meta returns the metadata of the list. It is complete once Next has returned io.EOF.
 func (l *ListReader) Meta() ListMeta { return l.items.listMeta() }
 
+// ItemKind returns the kind that a JSON list implies for its items, because those
+// of a built-in kind name none. Both results are empty for protobuf, and until the
+// list has named both.
+func (l *ListReader) ItemKind() (apiVersion, kind string) {
+	list, isJSON := l.items.(*jsonListReader)
+	if !isJSON || list.apiVersion == "" || list.kind == "" {
+		return "", ""
+	}
+	return list.apiVersion, strings.TrimSuffix(list.kind, "List")
+}
+
 // notAListError returns the error for another valid body.
 func notAListError(offset int64, what string) error {
 	return &Error{Offset: offset, What: "body is not a list: " + what}

@@ -32,8 +32,8 @@ const (
 // Indexes has the indexes that reads have added to one informer. They stay until that ends. The zero value is
 // ready to use.
 type Indexes struct {
-	// Limit takes the place of MaxLabels, unless it is 0. Set it before the first read.
-	Limit int
+	// Limit takes the place of MaxLabels, unless it is 0. Lowering it removes no index.
+	Limit atomic.Int32
 
 	adding sync.Mutex
 	// complete has the names of the fully built indexes. It is replaced, never modified, and may be nil.
@@ -130,7 +130,7 @@ func (s *Indexes) hasIndexFor(i *informer.Informer, t term, mayAdd bool) bool {
 	if names[ownerIndex] {
 		indexedLabels--
 	}
-	isFull := t.Index != ownerIndex && indexedLabels >= cmp.Or(s.Limit, MaxLabels)
+	isFull := t.Index != ownerIndex && indexedLabels >= cmp.Or(int(s.Limit.Load()), MaxLabels)
 	if isFull || !i.TryAddIndex(t.Index, t.indexFunc()) {
 		return false
 	}

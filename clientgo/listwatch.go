@@ -1,0 +1,138 @@
+package clientgo
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	apiwatch "k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+
+	"github.com/gocampus/hark/internal/dropin"
+)
+
+// ListWatch returns the ListerWatcher of a typed, dynamic or metadata client. Pass
+// it to [NewSharedIndexInformer] as it is. The informer then has read-your-writes
+// and decodes the responses itself, provided that the client was made from
+// [WrapConfig]. tweak sets the selectors of each request, and may be nil.
+//
+// Any other client, such as a fake or a wrapper, works too. But it may filter or
+// change objects, so its informer shows a write only when the watch delivers it,
+// and ListWatch logs that. Such a client is never asked for a streaming list.
+func ListWatch[List runtime.Object](
+	client Client[List], tweak func(*metav1.ListOptions),
+) cache.ListerWatcher {
+	lw := clientListWatch{ListWatch: listWatchOf(client, tweak)}
+	if item, err := itemOf(reflect.TypeFor[List]()); err == nil {
+		lw.item = item
+		lw.isDirect = isDirect(client)
+	}
+	if !lw.isDirect {
+		logIndirect(client)
+	}
+	return lw
+}
+
+// NewSharedIndexInformer is like the function of client-go, for a program without
+// a generated factory. The informer has read-your-writes if lw comes from
+// [ListWatch], or from harkctrl through the cache's option NewInformer. Any other
+// ListerWatcher may filter or change objects, so its informer saves memory, but
+// shows a write only when the watch delivers it.
+//
+// If example is not of the type that the client of ListWatch returns, the informer
+// never syncs. Its watch error handler, which logs by default, gets an error that
+// names both types.
+func NewSharedIndexInformer(
+	lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers,
+) cache.SharedIndexInformer {
+	if known, ok := lw.(clientListWatch); ok && known.item != nil {
+		if example == nil { // client-go allows that.
+			example = known.item
+		}
+		lw = known.sourceFor(example)
+	}
+	return dropin.New(lw, example, resync, indexers)
+}
+
+// clientListWatch is the result of ListWatch.
+type clientListWatch struct {
+	*cache.ListWatch
+	item     runtime.Object // an empty one, or nil if the type of the list does not show it
+	isDirect bool
+}
+
+// IsWatchListSemanticsUnSupported turns streaming lists off for a client that may
+// be a fake, because a fake would never end them.
+func (lw clientListWatch) IsWatchListSemanticsUnSupported() bool { return !lw.isDirect }
+
+// sourceFor returns the ListerWatcher for the informer of an example.
+func (lw clientListWatch) sourceFor(example runtime.Object) cache.ListerWatcher {
+	// The informer would decode a response into any type, and cache nonsense.
+	if reflect.TypeOf(example) != reflect.TypeOf(lw.item) {
+		err := fmt.Errorf("clientgo: the example is a %T, but the client returns %T: "+
+			"pass NewSharedIndexInformer an example of that type", example, lw.item)
+		return clientListWatch{ListWatch: failingListWatch(err)}
+	}
+
+	if lw.isDirect {
+		return dropin.Direct{ListerWatcherWithContext: lw}
+	}
+	return lw
+}
+
+func failingListWatch(err error) *cache.ListWatch {
+	return &cache.ListWatch{
+		ListWithContextFunc: func(context.Context, metav1.ListOptions) (runtime.Object, error) {
+			return nil, err
+		},
+		WatchFuncWithContext: func(context.Context, metav1.ListOptions) (apiwatch.Interface, error) {
+			return nil, err
+		},
+	}
+}
+
+func listWatchOf[List runtime.Object](
+	client Client[List], tweak func(*metav1.ListOptions),
+) *cache.ListWatch {
+	if tweak == nil {
+		tweak = func(*metav1.ListOptions) {}
+	}
+	return &cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			tweak(&o)
+			return client.List(ctx, o)
+		},
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error) {
+			tweak(&o)
+			return client.Watch(ctx, o)
+		},
+	}
+}
+
+// isDirect reports whether a client is known to return the server's responses
+// unchanged.
+func isDirect(client any) bool {
+	if _, isGenerated := client.(interface{ GetClient() rest.Interface }); isGenerated {
+		return true
+	}
+
+	// These two types are private, so only their constructors can name them.
+	var resource schema.GroupVersionResource
+	dynamicType := reflect.TypeOf(dynamic.New(nil).Resource(resource))
+	metadataType := reflect.TypeOf(new(metadata.Client).Resource(resource))
+	return reflect.TypeOf(client) == dynamicType || reflect.TypeOf(client) == metadataType
+}
+
+func logIndirect(client any) {
+	klog.Background().Info("Listers show the writes of this process only when the watch brings them; "+
+		"to see them at once, use a dynamic client, a metadata client or one of client-gen 0.31 or later, "+
+		"without a wrapper", "client", fmt.Sprintf("%T", client))
+}
