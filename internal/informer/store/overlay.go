@@ -66,12 +66,21 @@ func (o *overlay) add(e *assumption) {
 	o.entries[e.key] = e
 	o.byVersion = slices.Insert(o.byVersion, o.positionOf(e.version+1), e)
 	o.bytes += sizeOf(e.object)
+
+	// No event confirms the writes to an object outside the selection, so they
+	// would pile up. To handlers, two absences in a row are one.
+	if e.object == nil && e.older != nil && e.older.object == nil {
+		o.remove(e.older)
+	}
 }
 
-// removeOldest removes an assumption that is the oldest of its key.
-func (o *overlay) removeOldest(e *assumption) {
+// remove removes an assumption. The newest of a key must be the last to go.
+func (o *overlay) remove(e *assumption) {
+	if e.older != nil {
+		e.older.newer = e.newer
+	}
 	if e.newer != nil {
-		e.newer.older = nil
+		e.newer.older = e.older
 	} else {
 		delete(o.entries, e.key)
 	}

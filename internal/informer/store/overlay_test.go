@@ -419,3 +419,23 @@ func TestAssumeRemoval_yieldsToALaterConsistentList(t *testing.T) {
 		t.Errorf("reads see %s; want the listed object", got)
 	}
 }
+
+// The process keeps writing an object that its selector excludes, so the watch
+// has no event that confirms these writes.
+func TestAssumeAbsence_repeatedTakesNoMoreRoom(t *testing.T) {
+	s, w := reachedStore()
+	do(w, "o@6")
+	for version := uint64(7); version <= 1000; version++ {
+		w.AssumeAbsence(watchtest.Key("o"), version)
+	}
+
+	do(w, "o@999")
+	if got := visible(s); got != "-" {
+		t.Errorf("after a late response, reads show %s, want no object", got)
+	}
+
+	skipped := w.Advance(wire.ParseVersion("1000"))
+	if len(skipped) != 2 || skipped[0].Object == nil || skipped[1].Object != nil {
+		t.Errorf("the overlay has kept %d states, want the object and one absence", len(skipped))
+	}
+}

@@ -47,7 +47,7 @@ func (o *overlay) takeUpTo(k watch.Key, version uint64) (taken []Skipped) {
 
 	for ; e != nil && e.version <= version; e = e.newer {
 		taken = append(taken, Skipped{Key: e.key, Object: e.object, Version: e.version})
-		o.removeOldest(e)
+		o.remove(e)
 	}
 	return taken
 }
