@@ -227,6 +227,38 @@ func TestCache_honoursDeadlinesAndThenGivesUpOnABlockedCallback(t *testing.T) {
 	})
 }
 
+// The reader releases the lock after each read, so no single call blocks for long.
+func TestCache_givesUpOnABlockedCallbackDespiteShortDeadlines(t *testing.T) {
+	inWorld(t, func(w *world) {
+		lock := make(chan struct{}, 1)
+		mgr, _ := w.startWithSecrets(cache.Options{DefaultTransform: func(o any) (any, error) {
+			lock <- struct{}{}
+			<-lock
+			return o, nil
+		}})
+
+		const timeout = 80 * time.Millisecond
+		var lost time.Duration
+		for n := range 80 {
+			lock <- struct{}{}
+			secret := &corev1.Secret{ObjectMeta: named(fmt.Sprint("s", n))}
+			w.check(mgr.GetClient().Create(w.Context(), secret))
+
+			ctx, cancel := context.WithTimeout(w.Context(), timeout)
+			if mgr.GetClient().List(ctx, &corev1.SecretList{}) != nil {
+				lost += timeout
+			}
+			cancel()
+			<-lock
+			time.Sleep(time.Second)
+		}
+
+		if lost > 5*time.Second || cacheLog.count("read-your-writes has ended") != 1 {
+			w.Errorf("reads failed for %v with the log %q; want 5s and one error", lost, cacheLog.take())
+		}
+	})
+}
+
 // The stock cache crashes.
 func TestCache_leavesAnObjectOutOfAnIndexThatPanicsForIt(t *testing.T) {
 	inWorld(t, func(w *world) {

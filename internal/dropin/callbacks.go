@@ -25,8 +25,9 @@ func call[R any](l *callbackLock, f func(any) (R, error), value any) (R, error) 
 	return f(value)
 }
 
-// isStillIn reports whether the call that was running at an earlier value of
-// steps has not returned yet.
+// isStillIn reports whether a call is running, and none has returned since an
+// earlier value of steps.
 func (l *callbackLock) isStillIn(step uint64) bool {
-	return step%2 == 1 && l.steps.Load() == step
+	now := l.steps.Load()
+	return now%2 == 1 && now-step <= 1
 }

@@ -28,10 +28,10 @@ type ownWrites struct {
 	stopped  chan struct{} // closed under mu, when no further write will be shown
 	logOnce  sync.Once
 	fullLog  rate.Sometimes
-	// stalledChecks is what the last reader had counted when it stopped waiting.
+	// stalledFor is the time that the last reader had counted when it returned.
 	// The next one goes on from there, or else readers with short deadlines would
 	// each fail before any of them gives up on a blocked callback.
-	stalledChecks atomic.Int32
+	stalledFor atomic.Int64
 
 	mu          sync.Mutex
 	hub         *writes.Hub    // the first that a request of the informer has passed, or nil
@@ -224,14 +224,13 @@ func (o *ownWrites) assume(a arrival) {
 
 // A callback may wait for a lock that a reader holds, or may itself be a reader.
 // That is harmless in client-go, so it must not be a deadlock here. A reader gives
-// up when it has found the same call running at maxStalledChecks checks in a row.
+// up when it has found the same call running for maxStall.
 //
-// It counts checks instead of reading the clock. A process that is throttled or
-// paused stops the reader along with the callback, so a pause of any length
-// counts as one check.
+// A process that is throttled or paused stops the reader along with the callback.
+// So the reader checks often, and a pause of any length counts as one interval.
 const (
-	checkInterval    = 100 * time.Millisecond
-	maxStalledChecks = 50
+	checkInterval = 100 * time.Millisecond
+	maxStall      = 5 * time.Second
 )
 
 // await returns when the store has the queued writes that a read can see. A key
@@ -248,24 +247,28 @@ func (o *ownWrites) await(ctx context.Context, k watch.Key) error {
 
 func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 	i := o.informer
-	for stalled := o.stalledChecks.Load(); stalled < maxStalledChecks; {
+	for stalled := time.Duration(o.stalledFor.Load()); stalled < maxStall; {
+		if err := ctx.Err(); err != nil {
+			o.stalledFor.Store(int64(stalled))
+			return err
+		}
+
+		began := time.Now()
 		transformStep := i.transforming.steps.Load()
 		indexStep := i.indexing.steps.Load()
 
 		select {
 		case <-w.done:
-			o.stalledChecks.Store(0)
+			o.stalledFor.Store(0)
 			return nil
 		case <-o.stopped:
 			return nil
 		case <-ctx.Done():
-			o.stalledChecks.Store(stalled)
-			return ctx.Err()
 		case <-time.After(checkInterval):
 		}
 
 		if i.transforming.isStillIn(transformStep) || i.indexing.isStillIn(indexStep) {
-			stalled++
+			stalled += min(time.Since(began), checkInterval)
 		} else {
 			stalled = 0
 		}
