@@ -64,7 +64,7 @@ func (c *confirmations) start(write *informer.PendingWrite, id listID, forWatch 
 		return
 	}
 	if write.Version == 0 && !write.IsEvent {
-		c.running.Go(func() { c.expire(ctx, write) })
+		c.running.Go(func() { c.expire(ctx, write, informer.WaitLimit) })
 	}
 	c.running.Go(func() {
 		write.AwaitWatch(ctx, forWatch)
@@ -72,6 +72,17 @@ func (c *confirmations) start(write *informer.PendingWrite, id listID, forWatch 
 			c.send(ctx, id, list)
 		}
 	})
+}
+
+// leaveToWatch is start for a write that no list may confirm.
+func (c *confirmations) leaveToWatch(write *informer.PendingWrite, limit time.Duration) {
+	write.Delay()
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ctx := c.ctx; ctx != nil {
+		c.running.Go(func() { c.expire(ctx, write, limit) })
+	}
 }
 
 // add reports whether the caller must send the list.
@@ -184,16 +195,16 @@ func (c *confirmations) close() {
 	c.ctx = nil
 }
 
-// expire ends a pending write after informer.WaitLimit, unless the watch fails.
+// expire ends a pending write after a limit, unless the watch fails.
 // Without a version the write may never have been stored, so no event may come.
-func (c *confirmations) expire(ctx context.Context, write *informer.PendingWrite) {
+func (c *confirmations) expire(ctx context.Context, write *informer.PendingWrite, limit time.Duration) {
 	for {
 		select {
 		case <-write.Done():
 			return
 		case <-ctx.Done():
 			return
-		case <-time.After(informer.WaitLimit):
+		case <-time.After(limit):
 		}
 		if !write.IsWatchFailing() {
 			c.giveUp(write)

@@ -211,8 +211,7 @@ func (s subscriber) addPending(w *writes.Write, pending informer.PendingWrite, f
 			return s.Source.ReadCreated(ctx, s.Informer, k.Namespace, w.Sent.Labels)
 		})
 	case w.Effect == writes.Lost: // only a list of the namespace could tell, and a server that fails must not get that
-		p.Delay()
-		time.AfterFunc(watchGrace, func() { s.confirmations.giveUp(p) })
+		s.confirmations.leaveToWatch(p, watchGrace)
 	default:
 		s.confirmations.start(p, listID{key: k, collection: w}, forWatch, func(ctx context.Context) error {
 			var deleted []watch.Key
