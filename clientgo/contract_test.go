@@ -30,7 +30,7 @@ import (
 )
 
 func TestInformer_runsOnce(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		w.put("a=1")
 		i := w.informer
 		i.GetController().RunWithContext(w.Context()) // does nothing
@@ -64,9 +64,9 @@ func TestInformer_holdsAnExactCopy(t *testing.T) {
 }
 
 func TestInformer_reportsTheVersionOfADeletion(t *testing.T) {
-	onBoth(t, servers, func(w *world) {
+	onEachClient(t, servers, func(w *world) {
 		var versions record
-		w.add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(obj any) { versions.add("%s", obj.(*corev1.ConfigMap).ResourceVersion) }})
+		w.add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(obj any) { versions.add("%s", obj.(metav1.Object).GetResourceVersion()) }})
 		w.put("a=1")
 		w.start()
 		w.delete("a")
@@ -75,7 +75,7 @@ func TestInformer_reportsTheVersionOfADeletion(t *testing.T) {
 }
 
 func TestInformer_catchesUpAfterAnOutage(t *testing.T) {
-	onBoth(t, servers, func(w *world) {
+	onEachClient(t, servers, func(w *world) {
 		w.put("changed=1", "gone=1", "recreated=1", "same=1")
 		events := w.handle()
 		w.start()
@@ -100,7 +100,7 @@ func TestInformer_catchesUpAfterAnOutage(t *testing.T) {
 
 func TestInformer_callsTheLastHandlerOfWatchErrorsAndRetries(t *testing.T) {
 	for _, verb := range []string{"", "watch"} {
-		onBoth(t, servers, func(w *world) {
+		onEachClient(t, servers, func(w *world) {
 			var calls record
 			rig.Must(w, w.informer.SetWatchErrorHandler(func(*cache.Reflector, error) { calls.add("replaced") }))
 			rig.Must(w, w.informer.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) {
@@ -108,7 +108,11 @@ func TestInformer_callsTheLastHandlerOfWatchErrorsAndRetries(t *testing.T) {
 			}))
 			lift := w.server.Inject(harktest.Fault{Verb: verb, Code: 403})
 			stop := w.start()
-			expect(w, fmt.Sprint("[*v1.ConfigMap Forbidden] ", verb == "watch"), calls.take(), w.informer.HasSynced())
+			description := fmt.Sprintf("%T", w.convert(object("a")))
+			if w.clientType == dynamicClient {
+				description = w.differs(configMaps.String(), description)
+			}
+			expect(w, fmt.Sprintf("[%s Forbidden] %t", description, verb == "watch"), calls.take(), w.informer.HasSynced())
 			lift()
 			rig.Settle(time.Minute)
 			w.server.CloseWatches()
@@ -120,26 +124,27 @@ func TestInformer_callsTheLastHandlerOfWatchErrorsAndRetries(t *testing.T) {
 }
 
 func TestInformer_asksAFakeOnlyForOneListAndOneWatch(t *testing.T) {
-	onBoth(t, fakes[:1], func(w *world) {
+	onEachClient(t, fakes[:1], func(w *world) {
+		logged.take() // ListWatch cannot tell a fake from a wrapper, so it logs a line.
 		w.start()
 		rig.Settle(24 * time.Hour)
-		expect(w, "2 []", len(w.client.(*fakeClientset).Actions()), logged.take())
+		expect(w, "2 []", len(w.fake.Actions()), logged.take())
 	})
 }
 
 func TestInformer_believesAFakeWatcher(t *testing.T) {
-	onBoth(t, fakes[:1], func(w *world) {
+	onEachClient(t, fakes[:1], func(w *world) {
 		watcher := watch.NewFake()
-		w.client.(*fakeClientset).PrependWatchReactor("*", clienttesting.DefaultWatchReactor(watcher, nil))
+		w.fake.PrependWatchReactor("*", clienttesting.DefaultWatchReactor(watcher, nil))
 		events := w.handle()
 		stop := w.start()
-		watcher.Modify(object("a=1"))
-		watcher.Add(object("a=2"))
-		watcher.Modify(object("a=2"))
+		watcher.Modify(w.convert(object("a=1")))
+		watcher.Add(w.convert(object("a=2")))
+		watcher.Modify(w.convert(object("a=2")))
 		watcher.Add(&corev1.Secret{})
-		watcher.Delete(object("a=3"))
+		watcher.Delete(w.convert(object("a=3")))
 		expect(w, "[add:a=1 a=1>a=2 a=2>a=2 delete:a=3]", events.take())
-		watcher.Delete(object("unknown=1"))
+		watcher.Delete(w.convert(object("unknown=1")))
 		expect(w, "[delete:unknown=1]", events.take())
 		stop()
 		expect(w, "true", watcher.IsStopped())
@@ -176,7 +181,7 @@ func TestNewSharedIndexInformer_storesWhatTheListerWatcherReturns(t *testing.T) 
 }
 
 func TestHandler_getsEachChangeInOrderAtItsOwnPace(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		w.put("a=1")
 		slow := &record{pause: time.Second}
 		w.add(slow)
@@ -194,9 +199,9 @@ func TestHandler_getsEachChangeInOrderAtItsOwnPace(t *testing.T) {
 }
 
 func TestHandler_runsAfterTheIndexesHaveChanged(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		var seen record
-		read := func(any) { seen.add("%v", showAll(w.lister.ConfigMaps("default").List(labels.Everything()))) }
+		read := func(any) { seen.add("%v", showAll(w.genericLister().List(labels.Everything()))) }
 		w.add(cache.ResourceEventHandlerFuncs{AddFunc: read, DeleteFunc: read})
 		w.start()
 		w.put("a=1")
@@ -207,7 +212,7 @@ func TestHandler_runsAfterTheIndexesHaveChanged(t *testing.T) {
 }
 
 func TestHandler_isSyncedAfterItsInitialList(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		w.put("a=1", "b=1")
 		early := w.add(&record{pause: time.Second})
 		expect(w, "false", early.HasSynced())
@@ -225,7 +230,7 @@ func TestHandler_isSyncedAfterItsInitialList(t *testing.T) {
 }
 
 func TestHandler_canRemoveItselfAndAddAnother(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		var events record
 		var own cache.ResourceEventHandlerRegistration
 		own = w.add(cache.ResourceEventHandlerFuncs{AddFunc: func(any) {
@@ -241,7 +246,7 @@ func TestHandler_canRemoveItselfAndAddAnother(t *testing.T) {
 }
 
 func TestHandler_endsBeforeRunReturns(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		w.put("a=1")
 		events := &record{pause: time.Minute}
 		w.add(events)
@@ -263,7 +268,7 @@ func TestHandler_getsResyncsAtItsPeriod(t *testing.T) {
 		{3 * time.Second, new(time.Millisecond), "13"},
 		{0, new(time.Second), "0"},
 	} {
-		onBoth(t, wrapped, func(w *world) {
+		onEachClient(t, wrapped, func(w *world) {
 			w.build("", nil, informers.WithCustomResyncConfig(map[metav1.Object]time.Duration{&corev1.ConfigMap{}: c.informer}))
 			var events record
 			_, err := w.informer.AddEventHandlerWithOptions(&events, cache.HandlerOptions{ResyncPeriod: c.handler})
@@ -282,7 +287,7 @@ var byLetter = cache.Indexers{"letter": func(obj any) ([]string, error) {
 }}
 
 func TestIndexer_findsObjects(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		w.put("a=xyx", "b=q", "gone=r", "none=")
 		w.start()
 		s := w.store
@@ -312,7 +317,7 @@ func TestIndexer_findsObjects(t *testing.T) {
 
 func TestIndexer_canBeFilledByATest(t *testing.T) {
 	for _, isRunning := range []bool{false, true} {
-		onBoth(t, fakes[:1], func(w *world) {
+		onEachClient(t, fakes[:1], func(w *world) {
 			s := w.store
 			events := w.handle()
 			if isRunning {
@@ -320,7 +325,7 @@ func TestIndexer_canBeFilledByATest(t *testing.T) {
 			}
 			a := object("a=x")
 			rig.Must(w, errors.Join(s.AddIndexers(byLetter), s.Add(a), s.Update(object("b=y")), s.Add(object("b=x")), s.Resync()))
-			found, _ := w.lister.ConfigMaps("default").Get("a")
+			found, _ := w.genericLister().Get("a")
 			expect(w, "true [a=x b=x]", found == a, showAll(s.ByIndex("letter", "x")))
 			rig.Must(w, errors.Join(s.Update(object("a=y")), s.Delete(object("b")), s.Delete(object("unknown"))))
 			expect(w, "[a=y] [a=y]", w.cached(), showAll(s.ByIndex("letter", "y")))
@@ -334,7 +339,7 @@ func TestIndexer_canBeFilledByATest(t *testing.T) {
 
 // The tests of sample-controller put their objects into both the fake and the indexer, and then start the factory.
 func TestIndexer_isReplacedByTheFirstList(t *testing.T) {
-	onBoth(t, fakes, func(w *world) {
+	onEachClient(t, fakes, func(w *world) {
 		w.put("a=2")
 		rig.Must(w, errors.Join(w.store.Add(object("a=1")), w.store.Add(object("b=1"))))
 		events := new(record)
@@ -347,12 +352,13 @@ func TestIndexer_isReplacedByTheFirstList(t *testing.T) {
 
 // appendT is a transform in place that is not idempotent.
 func appendT(obj any) (any, error) {
-	obj.(*corev1.ConfigMap).Labels["v"] += "t"
+	o := obj.(metav1.Object)
+	o.SetLabels(map[string]string{"v": o.GetLabels()["v"] + "t"})
 	return obj, nil
 }
 
 func TestTransform_seesEachObjectFirstAndOnce(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		w.build("", nil, informers.WithTransform(appendT))
 		rig.Must(w, w.informer.AddIndexers(byLetter))
 		events := w.handle()
@@ -364,7 +370,7 @@ func TestTransform_seesEachObjectFirstAndOnce(t *testing.T) {
 }
 
 func TestTransform_mayReturnAnotherTypeWithoutAVersion(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
 			o := obj.(metav1.Object)
 			return &metav1.ObjectMeta{Namespace: o.GetNamespace(), Name: o.GetName(), Labels: map[string]string{"v": "t"}}, nil
@@ -380,7 +386,7 @@ func TestTransform_mayReturnAnotherTypeWithoutAVersion(t *testing.T) {
 }
 
 func TestTransform_failsAListButOnlyOneEventOfAWatch(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
+	onEachClient(t, backends, func(w *world) {
 		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
 			if show(obj) == "a=bad" {
 				return nil, errors.New("a bad value")
@@ -412,7 +418,7 @@ func (w *world) missEvents(change func()) {
 }
 
 func TestRelist_deliversDeletionsFirst(t *testing.T) {
-	onBoth(t, servers, func(w *world) {
+	onEachClient(t, servers, func(w *world) {
 		w.put("old=1")
 		events := w.handle()
 		w.start()
@@ -426,7 +432,7 @@ func TestRelist_deliversDeletionsFirst(t *testing.T) {
 }
 
 func TestRelist_deliversADeadObjectBeforeItsSuccessor(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
+	onEachClient(t, wrapped, func(w *world) {
 		events := w.handle()
 		w.start()
 		w.missEvents(func() {
@@ -439,7 +445,7 @@ func TestRelist_deliversADeadObjectBeforeItsSuccessor(t *testing.T) {
 }
 
 func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
+	onEachClient(t, wrapped, func(w *world) {
 		w.put("a=1", "unwritten=1")
 		var found record
 		w.add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { found.add("%v", w.cached()) }})
@@ -455,10 +461,10 @@ func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
 }
 
 func TestIndexer_takesWritesThatFollowAWriteToTheServer(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
+	onEachClient(t, wrapped, func(w *world) {
 		w.put("a=1", "b=1", "c=1")
 		w.start()
-		deleted, err := w.lister.ConfigMaps("default").Get("c")
+		deleted, err := w.genericLister().Get("c")
 		rig.Must(w, err)
 		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 
@@ -477,7 +483,7 @@ func TestIndexer_takesWritesThatFollowAWriteToTheServer(t *testing.T) {
 }
 
 func TestIndex_doesNotWaitForATransform(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
+	onEachClient(t, wrapped, func(w *world) {
 		returned := make(chan struct{})
 		defer close(returned)
 		rig.Must(w, w.informer.AddIndexers(cache.Indexers{"none": func(any) ([]string, error) { return nil, nil }}))
@@ -493,7 +499,7 @@ func TestIndex_doesNotWaitForATransform(t *testing.T) {
 }
 
 func TestTransform_maySpendMoreThanTheTimeoutOfAList(t *testing.T) {
-	onBoth(t, []backend{{name: "old server", isOld: true, timeout: 10 * time.Second}}, func(w *world) {
+	onEachClient(t, []backend{{name: "old server", isOld: true, timeout: 10 * time.Second}}, func(w *world) {
 		for n := range 30 {
 			o := object(fmt.Sprint("o", n))
 			o.BinaryData = map[string][]byte{"noise": make([]byte, 50_000)} // no buffer holds the list

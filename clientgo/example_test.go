@@ -7,8 +7,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/gocampus/hark/clientgo"
@@ -44,6 +48,66 @@ func ExampleUse() {
 	_, err = lister.Secrets("default").Get("token")
 	fmt.Println("found:", err == nil)
 	// Output: found: true
+}
+
+// This informer replaces ForResource of a dynamicinformer factory. For a
+// metadatainformer factory, use a metadata client and &metav1.PartialObjectMetadata{}.
+func ExampleListWatch() {
+	server, err := harktest.New(harktest.Options{})
+	if err != nil {
+		panic(err)
+	}
+	defer server.Close()
+	server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
+
+	resource := corev1.SchemeGroupVersion.WithResource("configmaps")
+	config := clientgo.WrapConfig(server.Config())
+	client := dynamic.NewForConfigOrDie(config).Resource(resource).Namespace("default")
+	lw := clientgo.ListWatch(client, nil)
+	informer := clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, 0,
+		cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+	lister := cache.NewGenericLister(informer.GetIndexer(), resource.GroupResource())
+
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go informer.RunWithContext(ctx)
+	cache.WaitForCacheSync(ctx.Done(), informer.HasSynced)
+
+	// The lister has the new object at once, although the watch is an hour late.
+	settings := &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": "settings"},
+	}}
+	if _, err := client.Create(ctx, settings, metav1.CreateOptions{}); err != nil {
+		panic(err)
+	}
+	_, err = lister.ByNamespace("default").Get("settings")
+	fmt.Println("found:", err == nil)
+	// Output: found: true
+}
+
+// List replaces lister.Pods("default").List(selector).
+func ExampleList() {
+	// A controller gets its indexer from podInformer.Informer().GetIndexer().
+	indexer := cache.NewIndexer(cache.MetaNamespaceKeyFunc,
+		cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+	for _, app := range []string{"web", "db"} {
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default", Name: app + "-0", Labels: map[string]string{"app": app},
+		}}
+		if err := indexer.Add(pod); err != nil {
+			panic(err)
+		}
+	}
+
+	selector := labels.SelectorFromSet(labels.Set{"app": "web"})
+	pods, err := clientgo.List[corev1.Pod](indexer, "default", selector)
+	if err != nil {
+		panic(err)
+	}
+	for _, pod := range pods {
+		fmt.Println(pod.Name)
+	}
+	// Output: web-0
 }
 
 // The small namespace does not wait for the backlog of the big one.

@@ -15,12 +15,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/kubernetes/typed/core/v1/fake"
 	listers "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
@@ -46,6 +49,8 @@ type backend struct {
 	isUnwrapped bool          // Hark's side lacks WrapConfig
 	isOld       bool          // the server has no streaming lists
 	timeout     time.Duration // of each request
+	// clientType is that of the client for ListWatch, or "" for Use.
+	clientType string
 	// versions are those that the writes to a fake set in turn. They are nil for a server.
 	versions []string
 }
@@ -65,10 +70,14 @@ var (
 type world struct {
 	*testing.T
 	backend
-	isHark bool
-	server *harktest.Server // nil with a fake
-	client kubernetes.Interface
-	writes int
+	isHark   bool
+	server   *harktest.Server // nil with a fake
+	client   kubernetes.Interface
+	dynamic  dynamic.Interface
+	metadata metadata.Interface
+	config   *rest.Config        // nil with a fake
+	fake     *clienttesting.Fake // of the informer's client; nil with a server
+	writes   int
 
 	// These are set by build.
 	factory  informers.SharedInformerFactory
@@ -95,7 +104,7 @@ func onBoth(t *testing.T, backends []backend, test func(*world)) {
 
 func newWorld(t *testing.T, b backend, isHark bool) *world {
 	logged.take()
-	w := &world{T: t, backend: b, isHark: isHark, client: newFake()}
+	w := &world{T: t, backend: b, isHark: isHark}
 	if b.versions == nil {
 		w.server = harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: b.isOld})
 		config := w.server.Config()
@@ -103,7 +112,9 @@ func newWorld(t *testing.T, b backend, isHark bool) *world {
 		if isHark && !b.isUnwrapped {
 			config = clientgo.WrapConfig(config)
 		}
-		w.client = kubernetes.NewForConfigOrDie(config)
+		w.connect(config)
+	} else {
+		w.connectFakes()
 	}
 	w.build("", nil)
 	return w
@@ -113,7 +124,13 @@ func newWorld(t *testing.T, b backend, isHark bool) *world {
 func (w *world) build(namespace string, tweak func(*metav1.ListOptions), options ...informers.SharedInformerOption) {
 	options = append(options, informers.WithNamespace(namespace), informers.WithTweakListOptions(tweak))
 	w.factory = informers.NewSharedInformerFactoryWithOptions(w.client, resync, options...)
-	if w.isHark {
+	if w.clientType != "" {
+		// The factory only configures and runs this informer.
+		newInformer := func(_ kubernetes.Interface, resync time.Duration) cache.SharedIndexInformer {
+			return w.newInformer(namespace, resync, tweak)
+		}
+		w.factory.InformerFor(&corev1.ConfigMap{}, newInformer)
+	} else if w.isHark {
 		rig.Must(w, clientgo.Use(w.factory, w.client.CoreV1().ConfigMaps(namespace), tweak))
 	}
 	w.informer = w.factory.Core().V1().ConfigMaps().Informer()
@@ -189,15 +206,9 @@ func (w *world) put(texts ...string) {
 }
 
 func (w *world) putObject(o *corev1.ConfigMap) {
-	api := w.client.CoreV1().ConfigMaps(o.Namespace)
-	if _, err := api.Create(w.Context(), o, metav1.CreateOptions{}); err != nil {
-		_, err = api.Update(w.Context(), o, metav1.UpdateOptions{})
-		rig.Must(w, err)
+	if err := w.write("create", o); err != nil {
+		rig.Must(w, w.write("update", o))
 	}
-}
-
-func (w *world) delete(name string) {
-	rig.Must(w, w.client.CoreV1().ConfigMaps("default").Delete(w.Context(), name, metav1.DeleteOptions{}))
 }
 
 // handle adds a handler that records its events.
