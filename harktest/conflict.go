@@ -27,16 +27,22 @@ func (r *trial) causeConflict(info httpapi.RequestInfo) {
 	_ = r.server.service.Touch(target, change) // if the object is gone, the write fails anyway
 }
 
+// addForeignAnnotation gives each object its own value. A controller may copy the
+// annotations of an owner to its child, and that must not look as if it had kept
+// those of the child.
 func addForeignAnnotation(o metav1.Object) {
-	o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{history.ForeignAnnotation: "was here"}))
+	o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{history.ForeignAnnotation: string(o.GetUID())}))
 }
 
-// undoesForeignChange reports whether the controller has removed that annotation from an object.
+// undoesForeignChange reports whether the controller has removed or replaced that annotation of an object.
 func undoesForeignChange(c history.Change) bool {
 	if c.Author != service.Controller || c.Old == nil || c.New == nil {
 		return false
 	}
-	return c.Old.Meta().GetAnnotations()[history.ForeignAnnotation] != "" && c.New.Meta().GetAnnotations()[history.ForeignAnnotation] == ""
+
+	before := c.Old.Meta().GetAnnotations()[history.ForeignAnnotation]
+	after := c.New.Meta().GetAnnotations()[history.ForeignAnnotation]
+	return before == string(c.Old.Meta().GetUID()) && after != before
 }
 
 // foreignChangeUndoneBy returns the first such change to the resource of a conflict, or nil.

@@ -18,7 +18,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// reconciler copies each ConfigMap into a Secret, and then marks it as copied.
+// reconciler copies each ConfigMap into a Secret, with its annotations, and then marks it as copied.
 type reconciler struct {
 	client.Client
 	// isCareless plants a bug: only a reconcile that creates the Secret makes the map for the mark.
@@ -32,6 +32,7 @@ func (r *reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	}
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: source.Namespace, Name: source.Name}}
 	done, err := ctrl.CreateOrUpdate(ctx, r.Client, secret, func() error {
+		secret.Annotations = source.Annotations
 		secret.Data = map[string][]byte{"color": []byte(source.Data["color"])}
 		return ctrl.SetControllerReference(&source, secret, r.Scheme())
 	})

@@ -91,7 +91,11 @@ func (p pair) differences() (found []Difference) {
 	if last := p.run.LateChanges(p.step); len(last) > 2*len(p.reference.LateChanges(p.step))+2 {
 		found = append(found, p.Restless(last))
 	}
-	found = slices.DeleteFunc(found, func(d Difference) bool { return p.rules.Ignores(d.subject()) })
+
+	// The author of a controller can do nothing about what the cluster writes.
+	found = slices.DeleteFunc(found, func(d Difference) bool {
+		return d.Excuse == byCluster || p.rules.Ignores(d.subject())
+	})
 	slices.SortFunc(found, compareDifferences)
 	return slices.CompactFunc(found, func(a, b Difference) bool { return a.Verdict == b.Verdict && a.subject() == b.subject() })
 }
