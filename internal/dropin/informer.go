@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/encoding/decoded"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/store/selectors"
 	"github.com/gocampus/hark/internal/informer/writes"
 	"github.com/gocampus/hark/kube"
@@ -41,7 +42,8 @@ type SharedIndexInformer struct {
 	values, texts *decoded.Values
 	labelIndexes  selectors.Indexes
 	mutations     cache.MutationDetector
-	isStale       atomic.Bool // as the log has it
+	// These say what the log has reported.
+	isStale, hasLoggedSync, hasLoggedHot atomic.Bool
 	// selection lacks the namespace and the selectors until a request has shown them. It is never nil.
 	selection atomic.Pointer[listwatch.Selection]
 
@@ -81,7 +83,7 @@ func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, i
 	i.ownWrites = newOwnWrites(i)
 	options := i.source.reflectorOptions()
 	options.OnStale = i.logStale
-	options.OnStatus = func(watch.Status) { i.logStale() }
+	options.OnStatus = i.logStatus
 	i.core = informer.New(i.source, informer.Options{
 		Reflector: options, AllowStale: true, TrustsWatch: true, OnPanic: crash,
 	})
@@ -245,6 +247,36 @@ func (i *SharedIndexInformer) logger() klog.Logger {
 	log := i.log
 	i.mu.Unlock()
 	return log.WithValues("informer", i.Name())
+}
+
+// logStatus is the reflector's OnStatus.
+func (i *SharedIndexInformer) logStatus(status watch.Status) {
+	// client-go logs "Caches populated" at this level.
+	if status.Synced && !i.hasLoggedSync.Swap(true) {
+		i.logger().V(2).Info("Caches populated by Hark's informer",
+			"objects", i.core.Store().Len(), "readYourWrites", i.ownWrites.describe())
+	}
+
+	if status.Reason == reflector.ErrListStalled {
+		i.logger().Error(status.Reason, "The cache is waiting for a list",
+			"hint", "check the API server, and whether a transform or index function is blocked")
+	}
+	i.logStale()
+}
+
+// logIfMostAreHot logs, once, that the reads of a program undo the compact store.
+func (i *SharedIndexInformer) logIfMostAreHot() {
+	// Fewer objects take too little memory to be worth a change of the program.
+	const worthALine = 256
+	hot := i.values.TakeHotCount()
+	if hot < worthALine {
+		return
+	}
+
+	if all := i.core.Store().Len(); hot > all/2 && !i.hasLoggedHot.Swap(true) {
+		i.logger().Info("Most objects stay decoded because they are read so often, so Hark saves little memory",
+			"decoded", hot, "objects", all, "hint", "replace a lister's List(selector) by clientgo.List")
+	}
 }
 
 // logStale logs when the cache has become stale, or is no longer.

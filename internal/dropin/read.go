@@ -60,6 +60,8 @@ func (i *SharedIndexInformer) Read(object *watch.Object, listLength int) any {
 	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
 		return value
 	}
+
+	i.logIfMostAreHot()
 	value, _ := i.values.Read(object, listLength, i.decodeShared)
 	return value
 }

@@ -3,6 +3,7 @@ package dropin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -83,11 +84,20 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 }
 
 func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, error) {
-	request, lent := s.askForBody(ctx)
+	request, lent := s.askForBody(abortOnHiddenError(ctx))
 	w, err := callListerWatcher(request, s.lw.WatchWithContext, o)
+	if cause := context.Cause(request); errors.Is(cause, errNoAnswer) {
+		return nil, cause
+	}
 	if err != nil {
 		return nil, err
 	}
+
+	// Without a lender, this is all that client-go tells of those errors.
+	if reflect.TypeOf(w) == reflect.TypeOf(apiwatch.NewEmptyWatch()) {
+		return nil, fmt.Errorf("%w: %w", errNoAnswer, io.ErrUnexpectedEOF)
+	}
+
 	s.informer.ownWrites.logIfUnseen()
 	select {
 	case body := <-lent:
@@ -283,6 +293,8 @@ func (e *decodedEvents) next() (protocol.Event, arrival, error) {
 	}
 }
 
+var errOtherType = errors.New("the watch has sent another type")
+
 func (e *decodedEvents) translate(received apiwatch.Event) (protocol.Event, arrival) {
 	event := protocol.Event{Type: watch.EventType(received.Type)}
 	a := arrivalOf(received.Object)
@@ -291,9 +303,9 @@ func (e *decodedEvents) translate(received apiwatch.Event) (protocol.Event, arri
 	case received.Type == apiwatch.Error:
 		event.Err = e.source.failure("watch", apierrors.FromObject(received.Object))
 	case example != nil && reflect.TypeOf(received.Object) != reflect.TypeOf(example):
-		a = arrival{err: fmt.Errorf("the watch has sent a %T instead of a %T", received.Object, example)}
+		a = arrival{err: fmt.Errorf("%w: a %T instead of a %T", errOtherType, received.Object, example)}
 	case isOtherKind(received.Object, example):
-		a = arrival{err: fmt.Errorf("the watch has sent the kind %q instead of %q",
+		a = arrival{err: fmt.Errorf("%w: the kind %q instead of %q", errOtherType,
 			guessKind(received.Object), guessKind(example))}
 	case received.Type == apiwatch.Bookmark && a.err == nil:
 		bookmark, _ := meta.Accessor(received.Object)

@@ -187,7 +187,7 @@ func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 	}
 	events, err := s.openWatch(ctx, options)
 	if err != nil {
-		isRetried := utilnet.IsConnectionRefused(err) || apierrors.IsTooManyRequests(err)
+		isRetried := utilnet.IsConnectionRefused(err) || apierrors.IsTooManyRequests(err) || errors.Is(err, errNoAnswer)
 		if !o.SendInitialEvents && !isRetried {
 			s.reportError(ctx, err)
 		}
@@ -213,6 +213,10 @@ func (s *source) reportError(ctx context.Context, err error) {
 // failure translates an error for the reflector.
 func (s *source) failure(verb string, err error) *watch.Error {
 	request := connection.Request{Verb: verb, What: s.informer.Name()}
+	if errors.Is(err, errUnstorable) {
+		return &watch.Error{Type: watch.ErrorMalformed, Message: request.String() + ": " + err.Error(), Err: err}
+	}
+
 	var refusal apierrors.APIStatus
 	if errors.As(err, &refusal) {
 		return request.StatusError(refusal.Status())
@@ -220,8 +224,13 @@ func (s *source) failure(verb string, err error) *watch.Error {
 	return request.TransportError(err)
 }
 
-// accept returns the stored form of an object. For one that cannot be decoded or transformed it returns nil, so that
-// other objects go on. But the first list fails for it, as in client-go, because readers would take it for deleted.
+var errUnstorable = errors.New("cannot cache the object")
+
+// accept returns the stored form of an object, or nil for one that is skipped.
+//
+// As in client-go, an object that cannot be decoded fails its list or watch until
+// it is fixed. To skip it would look healthy, and would only move the outage to
+// the next restart.
 func (s *source) accept(a arrival) (*watch.Object, error) {
 	i := s.informer
 	err := a.err
@@ -229,15 +238,27 @@ func (s *source) accept(a arrival) (*watch.Object, error) {
 	if err == nil {
 		object, err = i.accept(a.value)
 	}
-	switch {
-	case err == nil:
+	if err == nil {
 		return object, nil
-	case a.isEvent && errors.Is(err, errTransform): // client-go's streaming list goes on
-	case !i.HasSynced():
-		return nil, fmt.Errorf("%s: %w", a.key, err)
 	}
-	i.logger().Error(err, "An object cannot be stored, so the cache keeps its last known state", "object", a.key.String(),
-		"hint", "fix the object, its Go type or the transform")
+
+	var isSkipped bool
+	switch {
+	case a.err != nil:
+		isSkipped = errors.Is(err, errOtherType)
+	case errors.Is(err, errTransform):
+		// client-go drops such an event, even in a streaming list.
+		isSkipped = a.isEvent
+	default:
+		// The informer is set up wrongly, which should show at the start.
+		isSkipped = i.HasSynced()
+	}
+	if !isSkipped {
+		return nil, fmt.Errorf("%w %s: %w", errUnstorable, a.key, err)
+	}
+
+	i.logger().Error(err, "An object cannot be stored, so the cache keeps its last known state",
+		"object", a.key.String(), "hint", "fix the object, its Go type or the transform")
 	return nil, nil
 }
 

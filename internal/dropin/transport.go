@@ -2,9 +2,12 @@ package dropin
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
@@ -36,6 +39,19 @@ func borrowBody(ctx context.Context) (context.Context, <-chan *lentBody) {
 	return context.WithValue(ctx, borrowerKey{}, borrower), borrower
 }
 
+type abortKey struct{}
+
+// abortOnHiddenError returns the context for a watch, which a lender cancels with
+// the first timeout or reset. client-go would retry those silently for minutes,
+// and would then drop the error. The reflector retries too, but reports it.
+func abortOnHiddenError(ctx context.Context) context.Context {
+	ctx, abort := context.WithCancelCause(ctx)
+	return context.WithValue(ctx, abortKey{}, abort)
+}
+
+// errNoAnswer marks the errors that client-go hides from its reflector.
+var errNoAnswer = errors.New("no answer from the server")
+
 // WrappedRoundTripper lets client-go find the connections.
 func (l lender) WrappedRoundTripper() http.RoundTripper { return l.next }
 
@@ -48,6 +64,10 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	// A second lender further down must leave the body alone.
 	response, err := l.next.RoundTrip(request.WithContext(context.WithValue(ctx, borrowerKey{}, nil)))
+	abort, isWatch := ctx.Value(abortKey{}).(context.CancelCauseFunc)
+	if isWatch && (utilnet.IsProbableEOF(err) || utilnet.IsTimeout(err)) {
+		abort(fmt.Errorf("%w: %w", errNoAnswer, err))
+	}
 	if err != nil || response.StatusCode != http.StatusOK {
 		return response, err
 	}

@@ -83,6 +83,22 @@ func (o *ownWrites) logIfUnseen() {
 	}
 }
 
+// describe says whose writes the informer shows. Its first request has succeeded.
+func (o *ownWrites) describe() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	switch {
+	case !o.informer.source.isDirect:
+		return "no: it needs clientgo.Use or clientgo.ListWatch with a real client"
+	case o.hub == nil:
+		return "no: its client is not made from clientgo.WrapConfig"
+	case chans.IsClosed(o.stopped):
+		return "no: it has ended"
+	}
+	return "yes, for clients from the same wrapped config"
+}
+
 // Resource implements writes.Subscriber.
 func (o *ownWrites) Resource() string { return o.informer.Kind().GVR.Resource }
 

@@ -52,7 +52,7 @@
 //	hark_informer_events_total{informer}
 //	hark_informer_relists_total{informer}
 //	hark_informer_failures{informer}                   failed requests since the last event
-//	hark_informer_stale{informer}                      1 once requests have failed for 40 s without a success
+//	hark_informer_stale{informer}                      1 once requests have failed for 40 s, or have been silent for 160 s
 //	hark_informer_last_event_timestamp_seconds{informer}
 //	hark_handler_pending_events{informer,handler}
 //

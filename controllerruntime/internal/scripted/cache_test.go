@@ -99,7 +99,6 @@ var steps = []struct {
 	}},
 	{"undecodable", func(w *world, pod string) {
 		w.send("MODIFIED", w.put(pod, makeUndecodable))
-		w.skip() // the watch of Hark goes on
 		w.list()
 		w.send("MODIFIED", w.put(pod))
 	}},

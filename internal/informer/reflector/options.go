@@ -51,6 +51,7 @@ type Options struct {
 	// no checks, its watches have no timeouts, and a list follows a failed watch.
 	CustomSource bool
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
+	// For ErrListStalled, another goroutine than that of Run calls it.
 	OnStatus func(watch.Status)
 	// OnStale is called when watch.Status.Stale may have changed, also from another goroutine than OnStatus. It must return soon.
 	OnStale func()

@@ -156,7 +156,7 @@ func (l *loop) step(ctx context.Context, in input) {
 	}
 
 	if l.guard != nil {
-		l.guard.setDeadline(l.m.deadline)
+		l.updateWatchdog()
 	}
 	if isCurrent {
 		l.noteSuccess()

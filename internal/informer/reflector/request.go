@@ -28,7 +28,7 @@ func (l *loop) nextItem() input {
 			l.counts.Items++
 			l.last = time.Now()
 			l.m.extendDeadline(l.last, l.m.tuning.listIdle)
-			l.guard.setDeadline(l.m.deadline)
+			l.updateWatchdog()
 			if l.m.phase == watch.PhaseListing {
 				l.m.recordListed(watch.EventAdded, object)
 				if isStale := l.r.sink.Put(object); isStale {
@@ -131,7 +131,35 @@ func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
 func (l *loop) replaceRequestContext(ctx context.Context) context.Context {
 	l.flushAndCloseRequest()
 	ctx, l.guard = startWatchdog(ctx, l.m.deadline)
+	l.updateWatchdog()
 	return ctx
+}
+
+// ErrListStalled is the Reason while a list without a timeout makes no progress.
+var ErrListStalled = &watch.Error{
+	Type: watch.ErrorUnavailable, Message: "the list has made no progress for a minute; still waiting for it",
+}
+
+// updateWatchdog passes the machine's deadline on. The lists of a drop-in have
+// none, as in client-go, but one that hangs must not look healthy.
+func (l *loop) updateWatchdog() {
+	isList := l.m.phase == watch.PhaseListing || l.m.phase == watch.PhaseStreaming
+	if isList && l.m.tuning.likeClientGo {
+		l.guard.setDeadline(time.Now().Add(time.Minute), l.r.reportStalledList)
+	} else {
+		l.guard.setDeadline(l.m.deadline, nil)
+	}
+}
+
+// reportStalledList sets a Reason that lasts until the loop publishes its state.
+func (r *Reflector) reportStalledList(d *watchdog) {
+	r.updateStatus(func(s *watch.Status) {
+		// The loop may have gone on since the timer has fired.
+		if d.isOverdue() {
+			s.Reason = ErrListStalled
+			s.Failures = max(s.Failures, 1)
+		}
+	})
 }
 
 // flushAndCloseRequest ends the running request. It flushes the sink first, because the next request
@@ -163,9 +191,12 @@ type watchdog struct {
 
 	mu       sync.Mutex
 	deadline time.Time
-	fires    time.Time // when the timer fires
+	fires    time.Time // when the timer fires; zero if it does not run
 	timer    *time.Timer
-	expired  bool // the deadline has passed
+	expired  bool // the deadline has canceled the request
+	stopped  bool
+	// report is called at the deadline instead of cancel, unless it is nil.
+	report func(*watchdog)
 }
 
 // startWatchdog returns a context for one request, and its watchdog.
@@ -178,26 +209,46 @@ func startWatchdog(ctx context.Context, deadline time.Time) (context.Context, *w
 	return ctx, d
 }
 
-func (d *watchdog) setDeadline(deadline time.Time) {
+func (d *watchdog) setDeadline(deadline time.Time, report func(*watchdog)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.deadline = deadline
-	if deadline.Before(d.fires) {
+	d.report = report
+	if d.fires.IsZero() || deadline.Before(d.fires) {
 		d.fires = deadline
 		d.timer.Reset(time.Until(deadline))
 	}
 }
 
 func (d *watchdog) fire() {
+	if report := d.handleTimer(); report != nil {
+		report(d)
+	}
+}
+
+// handleTimer returns the function to call without the lock, or nil.
+func (d *watchdog) handleTimer() (report func(*watchdog)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if left := time.Until(d.deadline); left > 0 {
 		d.fires = d.deadline
 		d.timer.Reset(left)
-		return
+		return nil
 	}
-	d.expired = true
-	d.cancel(errTimeout)
+
+	d.fires = time.Time{}
+	if d.report == nil {
+		d.expired = true
+		d.cancel(errTimeout)
+	}
+	return d.report
+}
+
+// isOverdue reports whether the request is still running after its deadline.
+func (d *watchdog) isOverdue() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !d.stopped && !time.Now().Before(d.deadline)
 }
 
 // hasExpired reports whether the deadline has passed.
@@ -209,6 +260,9 @@ func (d *watchdog) hasExpired() bool {
 
 // stop ends the request.
 func (d *watchdog) stop(cause error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.stopped = true
 	d.timer.Stop()
 	d.cancel(cause)
 }

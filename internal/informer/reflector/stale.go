@@ -31,7 +31,7 @@ func (l *loop) noteFailure(err *watch.Error) {
 	case err == errContradiction, l.endFailure != nil, !l.m.synced:
 	default:
 		expired := make(chan struct{})
-		timer := time.AfterFunc(l.staleAfter(), func() {
+		timer := time.AfterFunc(l.staleAfter(err), func() {
 			defer close(expired)
 			l.r.setStale(true)
 		})
@@ -45,10 +45,16 @@ func (l *loop) noteFailure(err *watch.Error) {
 
 // staleAfter returns the time from a first failure until the sink is stale. If lists take the place of watches, the
 // pause before the next list is no failure.
-func (l *loop) staleAfter() time.Duration {
+func (l *loop) staleAfter(err *watch.Error) time.Duration {
 	limit := positiveOr(l.r.options.StaleAfter, defaultStaleAfter)
 	if l.followsByLists {
 		return 2 * limit
+	}
+
+	// A silent request has been failing for minutes by the time it is noticed. So
+	// only the next one gets its chance.
+	if err == errSilent {
+		return min(limit, 2*healthyWatch)
 	}
 	return limit
 }

@@ -145,6 +145,11 @@ func (m *machine) isTimeoutExpected(now time.Time) bool {
 	if m.phase == watch.PhaseWatching && !m.proof.isRunning() {
 		return !m.bookmarks && !m.answered.IsZero() && now.Before(m.limit)
 	}
+
+	// An old server may never end a streaming list, but it does begin one.
+	if m.phase == watch.PhaseStreaming && m.answered.IsZero() {
+		return false
+	}
 	return m.hasFallbackRequest(errSilent, now)
 }
 

@@ -94,7 +94,17 @@ func (v *Values) sweep() {
 			stillHot = append(stillHot, s)
 		}
 	}
+	v.hotCount.Store(int64(len(stillHot)))
 	v.sweepLater(stillHot...)
+}
+
+// TakeHotCount returns the number of values that the last sweep has kept, and
+// then 0 until the next one. It is cheap enough to be called for each read.
+func (v *Values) TakeHotCount() int {
+	if v.hotCount.Load() == 0 {
+		return 0
+	}
+	return int(v.hotCount.Swap(0))
 }
 
 func (s *slot) coolDown() (isStillHot bool) {

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unsafe"
 	"weak"
@@ -23,6 +24,8 @@ import (
 type Values struct {
 	pointer reflect.Type
 	self    weak.Pointer[Values]
+	// hotCount is set by each sweep, and cleared by TakeHotCount.
+	hotCount atomic.Int64
 
 	// mu is taken before slot.mu. It also serializes addSlot.
 	mu sync.Mutex
