@@ -20,7 +20,7 @@ TEST      = $(LESS_GC) $(GO) test -vet=off -cpu 1 -toolexec 'env GOMAXPROCS=1 GO
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 .PHONY: help test test-all lint race build parity simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
-	compat browser oldest recipes cross vuln bench bench-replicas images snapshot
+	controllers compat browser oldest recipes cross vuln bench bench-replicas images snapshot
 
 help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 17
@@ -91,6 +91,11 @@ example-envtest: ## controllerruntime/example on a real API server
 
 checkers: ## random faults on a real API server; DURATION=5m, RUN=History|Soak|Shards, SEED=42
 	cd e2e/checkers && HARK_SEED=$(SEED) $(GO) test -vet=off -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
+
+controllers: ## Kubernetes' own controllers on client-go and on Hark, on a real API server
+	cd e2e/bench/controllers && GOWORK=off $(GO) mod tidy -diff
+	cd e2e/bench/controllers && GOWORK=off $(GO) test -vet=off -count=1 -v -timeout 60m .
+	$(GO) run ./e2e/bench -quick -rows kubernetes
 
 compat: ## Hark beside client-go; installs old servers and proxies; RUN=Real/steady/nginx
 	GO="$(GO)" RUN="$(RUN)" suites/compat/run.sh

@@ -2,7 +2,7 @@ version: 2
 updates:
   # The root module and controllerruntime are left out: they require the oldest versions that Hark supports.
   - package-ecosystem: gomod
-    directories: [/cmd/hark, /e2e]
+    directories: [/cmd/hark, /e2e, /e2e/bench/controllers]
     schedule: {interval: weekly}
     ignore: [{dependency-name: github.com/gocampus/hark*}]
     groups:

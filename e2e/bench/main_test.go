@@ -59,8 +59,13 @@ func measure(t *testing.T, groups []rows.Group, want int) []report.Line {
 }
 
 func TestAll_measuresEveryRow(t *testing.T) {
-	groups := slices.DeleteFunc(rows.Groups(rows.Scale{Pods: 1000, Idle: time.Millisecond}), func(g rows.Group) bool { return g.Name == "order" })
-	measure(t, groups, 44)
+	// The order has its own test. Kubernetes' controllers take too long to build
+	// for each change, so `make controllers` covers them.
+	scale := rows.Scale{Pods: 1000, Idle: time.Millisecond, Resync: time.Second}
+	groups := slices.DeleteFunc(rows.Groups(scale), func(g rows.Group) bool {
+		return g.Name == "order" || g.Name == "dropin-kubernetes"
+	})
+	measure(t, groups, 53)
 }
 
 // These rows are in virtual time, so a test can judge them.

@@ -22,9 +22,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/pprof"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -34,6 +32,8 @@ import (
 
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/order"
+	"github.com/gocampus/hark/e2e/bench/internal/process"
+	"github.com/gocampus/hark/e2e/bench/internal/rollouts"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -53,6 +53,10 @@ type Job struct {
 	FewPods map[string]string
 	// IdleFor is the time between the reads and IdleHeap; 0 does not measure that.
 	IdleFor time.Duration
+	// Resync is the resync period of a client-go informer; 0 means none.
+	Resync time.Duration
+	// Rollouts is the work of e2e/bench/controllers, which gets a Job too.
+	Rollouts rollouts.Plan
 	// Order plays the cases of the package order. The job then does nothing else.
 	Order bool
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
@@ -77,6 +81,14 @@ const (
 	IndexCPU   = "index cpu"   // of listing by an index
 	NoCopyCPU  = "no copy cpu" // the same without a copy
 
+	UpdatedHeap = "updated heap" // of the process, right after the last update
+	HeldHeap    = "held heap"    // of the process, while it holds all objects several times
+	GetCPU      = "get cpu"      // of getting one object again
+
+	ResyncHeap   = "resync heap"   // of the process, right after a resync
+	ResyncCPU    = "resync cpu"    // of one resync period
+	ResyncPeriod = "resync period" // Job.Resync
+
 	ReconcileCPU = "reconcile cpu" // of a wrapped reconcile that lists all Secrets
 	EventsCPU    = "events cpu"    // of giving a new handler an event for each object
 )
@@ -89,22 +101,29 @@ type read struct {
 
 // callRecorder records the calls of the worker.
 type callRecorder struct {
-	job     *Job
-	reads   []read
-	synced  chan struct{}
-	last    chan struct{} // one for each update of Job.Last
-	initial int           // initial objects that have not arrived; only the worker uses it
+	job      *Job
+	reads    []read
+	heldHeap func() float64 // measures HeldHeap; it may be nil
+
+	// handledAll has a signal after each Set.Count calls: for the first list, and
+	// then for each resync. A signal is dropped if the previous one is still there.
+	handledAll chan struct{}
+	last       chan struct{} // one for each update of Job.Last
+	calls      int           // only the worker uses it
 }
 
 // recordWorkerCall is called by the worker.
 func (f *callRecorder) recordWorkerCall(last bool) {
-	switch {
-	case f.initial > 0:
-		f.initial--
-		if f.initial == 0 {
-			close(f.synced)
+	f.calls++
+	if f.calls%f.job.Set.Count == 0 {
+		select {
+		case f.handledAll <- struct{}{}:
+		default:
 		}
-	case last:
+	}
+
+	isUpdate := f.job.Updates > 0 && f.calls > f.job.Set.Count
+	if last && isUpdate {
 		f.last <- struct{}{}
 	}
 }
@@ -112,10 +131,7 @@ func (f *callRecorder) recordWorkerCall(last bool) {
 // Main runs a job, given as JSON, and prints the result. If in ends first, it
 // exits, because the parent process has ended.
 func Main(argument string, in io.Reader, out io.Writer) error {
-	go func() {
-		_, _ = io.Copy(io.Discard, in)
-		os.Exit(1)
-	}()
+	go process.ExitWithParent(in)
 	klog.SetOutput(io.Discard)
 	klog.LogToStderr(false)
 	var j Job
@@ -152,37 +168,59 @@ func (j *Job) do() (Result, error) {
 	config.QPS = -1
 	var watches firstWatches
 	watches.addTo(config)
+
 	count := j.Set.Count
-	f := &callRecorder{job: j, synced: make(chan struct{}), last: make(chan struct{}, 1), initial: count}
+	f := &callRecorder{job: j, handledAll: make(chan struct{}, 1), last: make(chan struct{}, 1)}
 	side, _, _ := strings.Cut(j.Side, "+")
 	start := starts[side]
-	result, empty := Result{}, liveHeap()
+	result, empty := Result{}, process.LiveHeap()
 	err = j.profiled("start", func() error {
-		began := processCPUTime()
+		began := process.CPUTime()
 		if err := start(f, config); err != nil {
 			return err
 		}
-		<-f.synced
-		waitUntilIdle()
-		result[SyncCPU] = (processCPUTime() - began).Seconds() / float64(count)
+		<-f.handledAll
+		process.WaitUntilIdle()
+		result[SyncCPU] = (process.CPUTime() - began).Seconds() / float64(count)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	result[PeakRSS] = procStatusBytes("VmHWM")
-	result[SyncedHeap] = liveHeap()
+	result[PeakRSS] = process.PeakRSS()
+	result[SyncedHeap] = process.LiveHeap()
 	result[Heap] = (result[SyncedHeap] - empty) / float64(count)
+
 	if j.Updates > 0 {
 		watches.end()
 		if err := j.profiled("update", func() error { return f.measureUpdates(result) }); err != nil {
 			return nil, fmt.Errorf("updates: %w", err)
 		}
 	}
+	if j.Resync > 0 {
+		f.measureResyncs(result)
+	}
+
 	if j.ReadFor == 0 || j.has("+siblings") {
 		return result, nil
 	}
+	if f.heldHeap != nil {
+		result[HeldHeap] = f.heldHeap()
+	}
 	return result, f.measureReads(result)
+}
+
+// measureResyncs waits until the worker has handled two resyncs.
+func (f *callRecorder) measureResyncs(result Result) {
+	const resyncs = 2
+	began := process.CPUTime()
+	for range resyncs {
+		<-f.handledAll
+	}
+
+	result[ResyncCPU] = (process.CPUTime() - began).Seconds() / resyncs
+	result[ResyncPeriod] = f.job.Resync.Seconds()
+	result[ResyncHeap] = process.LiveHeap()
 }
 
 // measureReads adds the CPU time of each read to result, and the heap after them.
@@ -196,10 +234,10 @@ func (f *callRecorder) measureReads(result Result) error {
 			return fmt.Errorf("%s: %w", r.name, err)
 		}
 	}
-	result[ReadHeap] = liveHeap()
+	result[ReadHeap] = process.LiveHeap()
 	if f.job.IdleFor > 0 {
 		time.Sleep(f.job.IdleFor)
-		result[IdleHeap] = liveHeap()
+		result[IdleHeap] = process.LiveHeap()
 	}
 	return nil
 }
@@ -213,36 +251,20 @@ func (j *Job) has(suffix string) bool { return strings.Contains(j.Side, suffix) 
 // measureRead returns the mean CPU time of a repeated read, in seconds.
 func measureRead(read func() error, duration time.Duration) (float64, error) {
 	runtime.GC()
-	began, reads := processCPUTime(), 0.0
-	for reads < 2 || processCPUTime()-began < duration {
+	began, reads := process.CPUTime(), 0.0
+	for reads < 2 || process.CPUTime()-began < duration {
 		for start := time.Now(); time.Since(start) < time.Millisecond; reads++ { // asking for the CPU time is slow
 			if err := read(); err != nil {
 				return 0, err
 			}
 		}
 	}
-	return (processCPUTime() - began).Seconds() / reads, nil
+	return (process.CPUTime() - began).Seconds() / reads, nil
 }
 
-// waitUntilIdle lets queued work end, so that it counts for the step that caused it.
-func waitUntilIdle() {
-	for before := -time.Second; processCPUTime()-before > 10*time.Millisecond; {
-		before = processCPUTime()
-		time.Sleep(200 * time.Millisecond)
-	}
-}
-
-func liveHeap() float64 {
-	runtime.GC()
-	runtime.GC() // frees memory that finalizers and pools held during the first collection
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return float64(stats.HeapAlloc)
-}
-
-// measureUpdates asks for the updates of the job, and adds UpdateCPU to result.
+// measureUpdates asks for the updates of the job, and adds their CPU and heap to result.
 func (f *callRecorder) measureUpdates(result Result) error {
-	began := processCPUTime()
+	began := process.CPUTime()
 	response, err := http.Post(f.job.UpdateURL, "", nil)
 	if err != nil {
 		return err
@@ -253,8 +275,9 @@ func (f *callRecorder) measureUpdates(result Result) error {
 		return errors.New(response.Status + ": " + string(text))
 	}
 	<-f.last
-	waitUntilIdle()
-	result[UpdateCPU] = (processCPUTime() - began).Seconds() / float64(f.job.Updates)
+	process.WaitUntilIdle()
+	result[UpdateCPU] = (process.CPUTime() - began).Seconds() / float64(f.job.Updates)
+	result[UpdatedHeap] = process.LiveHeap()
 	return nil
 }
 
@@ -273,25 +296,4 @@ func (j *Job) profiled(name string, do func() error) error {
 	err = do()
 	pprof.StopCPUProfile()
 	return errors.Join(err, file.Close())
-}
-
-// processCPUTime returns the CPU time of this process, user and system.
-func processCPUTime() time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		panic("client: getrusage: " + err.Error()) // it has no way to fail
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
-
-// procStatusBytes returns a value of /proc/self/status in bytes, or 0 on systems other than
-// Linux.
-func procStatusBytes(name string) float64 {
-	status, _ := os.ReadFile("/proc/self/status")
-	_, rest, _ := strings.Cut(string(status), name+":")
-	if words := strings.Fields(rest); len(words) > 0 {
-		kib, _ := strconv.ParseFloat(words[0], 64)
-		return kib * 1024
-	}
-	return 0
 }

@@ -79,6 +79,9 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	}
 
 	f.reads = f.job.managerReads(api)
+	if f.job.Set.Kind == input.ConfigMaps {
+		f.heldHeap = func() float64 { return heapWithHeldConfigMaps(api) }
+	}
 	if f.job.has("+namespaces") {
 		informer := input.Must(manager.GetCache().GetInformer(ctx, newObject()))
 		f.reads = []read{{EventsCPU, func() error { return f.job.handleAll(informer) }}}
@@ -147,6 +150,10 @@ func (j *Job) managerReads(api client.Reader) []read {
 	inNamespace := client.InNamespace(input.FirstNamespace)
 	onNode := client.MatchingFields{nodeIndex: input.FirstNode}
 	switch {
+	case j.Set.Kind == input.ConfigMaps:
+		return []read{{GetCPU, func() error {
+			return api.Get(context.Background(), client.ObjectKey(j.Last), &corev1.ConfigMap{})
+		}}}
 	case j.Set.Kind == input.Apps:
 		return []read{{IndexCPU, apps(inNamespace)}, {NoCopyCPU, apps(inNamespace, client.UnsafeDisableDeepCopy)}}
 	case j.Set.Namespaces > 0:

@@ -45,6 +45,7 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 	if err != nil {
 		return err
 	}
+
 	q := clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[string]())
 	enqueue := func(obj any) {
 		if k, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj); err == nil {
@@ -56,8 +57,13 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 	}); err != nil {
 		return err
 	}
+
 	pods := corelisters.NewPodLister(objects.GetIndexer())
 	f.reads = []read{{ListCPU, func() error { return expectSome(pods.List(labels.Everything())) }}}
+	if f.job.has("+index") {
+		f.heldHeap = func() float64 { return heapWithHeldPods(objects) }
+	}
+
 	reconcile := func(k string) error {
 		if f.job.Set.Kind != input.Pods {
 			_, _, err := objects.GetIndexer().GetByKey(k)
@@ -98,7 +104,7 @@ func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, 
 	if err != nil {
 		return nil, err
 	}
-	shared := informers.NewSharedInformerFactory(client, 0)
+	shared := informers.NewSharedInformerFactory(client, j.Resync)
 	if j.has("+hark") {
 		if err := clientgo.Use(shared, client.CoreV1().Pods(""), nil); err != nil {
 			return nil, err

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
 // firstWatches ends the watches that have begun with a streaming list. A server compresses these, and ends them after 5
@@ -34,7 +36,7 @@ func (w *firstWatches) end() {
 		for first, plain := w.count(); first+plain < ended; first, plain = w.count() {
 			time.Sleep(10 * time.Millisecond)
 		}
-		waitUntilIdle()
+		process.WaitUntilIdle()
 	}
 }
 

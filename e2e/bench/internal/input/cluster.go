@@ -123,6 +123,9 @@ func (w workload) objects(s Set) []client.Object {
 			secret.Data["release"] = w.bytes(s.ExtraBytes)
 		}
 		o = secret
+	case ConfigMaps:
+		data := map[string]string{"settings.yaml": w.settings(s.ExtraBytes)}
+		o = &corev1.ConfigMap{ObjectMeta: w.metadata(w.name, "Deployment"), Data: data}
 	default:
 		ready := metav1.Condition{Type: "Ready", Status: "True", Reason: "Reconciled", Message: "applied revision " + w.hex(40), LastTransitionTime: w.time()}
 		spec := map[string]any{"template": toMap(&w.template)}
@@ -319,6 +322,15 @@ func (r random) bytes(n int) []byte {
 		data[i] = byte(r.Uint32())
 	}
 	return data
+}
+
+// settings returns size bytes of a configuration file.
+func (r random) settings(size int) string {
+	var b strings.Builder
+	for b.Len() < size {
+		fmt.Fprintf(&b, "- name: %s\n  value: %d\n", r.words(2, "_"), r.IntN(1000))
+	}
+	return b.String()[:size]
 }
 
 func (r random) hex(n int) string { return r.text("0123456789abcdef", n) }

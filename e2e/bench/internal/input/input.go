@@ -22,9 +22,10 @@ import (
 
 // The generated kinds. Apps are custom resources.
 var (
-	Pods    = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
-	Secrets = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
-	Apps    = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "App"))
+	Pods       = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
+	Secrets    = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
+	ConfigMaps = kindOf(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	Apps       = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "App"))
 )
 
 func kindOf(gvk schema.GroupVersionKind) kube.Kind {
@@ -42,7 +43,8 @@ type Set struct {
 	// Namespaces is the number of namespaces that the objects are dealt to in
 	// turn; 0 leaves them in those of their teams.
 	Namespaces int
-	// ExtraBytes is the size of one more value in each Secret.
+	// ExtraBytes is the size of one more value in each Secret, and of the text
+	// in each ConfigMap.
 	ExtraBytes int
 }
 

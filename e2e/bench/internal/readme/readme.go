@@ -1,4 +1,4 @@
-// Package readme makes the table of the READMEs from the published rows of the benchmark. So these
+// Package readme makes the tables of the READMEs from the published rows of the benchmark. So these
 // have no figure that was not measured.
 package readme
 
@@ -18,35 +18,67 @@ type text [2]string
 // languages has the part of the file names for each form of a text.
 var languages = [2]string{"", ".zh"}
 
-// ways are the columns of the table. The name of a row of the benchmark is that of a way and of a measure.
-var ways = []struct{ name, title string }{
-	{"listers", "client-go → `clientgo`"},
-	{"harkctrl", "controller-runtime → `harkctrl`"},
-	{"controller", "controller-runtime → `hark.Manager`"},
-}
-
-// measures are its lines.
-var measures = []struct {
+// heading is that of a column or a line.
+type heading struct {
 	name  string
 	title text
-}{
-	{"heap", text{"Heap", "堆内存"}},
-	{"rss", text{"Peak resident memory at the start", "启动期间的常驻内存峰值"}},
-	{"update", text{"CPU per pod update", "处理一次 Pod 更新的 CPU"}},
-	{"siblings", text{"The same, if each reconcile lists 40 pods", "同上，且每次调谐 List 40 个 Pod"}},
 }
 
-// table returns the figures in Markdown. A row that is not published yet has an empty cell.
-func table(figures report.Figures, language int) string {
+// table has a column for each way, and a line for each measure. A cell shows the
+// row of the benchmark whose name is that of the way and of the measure.
+type table struct {
+	title          text
+	ways, measures []heading
+}
+
+func untranslated(s string) text { return text{s, s} }
+
+var tables = []table{
+	{
+		title: text{"A controller of pods", "一个 Pod 控制器"},
+		ways: []heading{
+			{"listers", untranslated("client-go → `clientgo`")},
+			{"harkctrl", untranslated("controller-runtime → `harkctrl`")},
+			{"controller", untranslated("controller-runtime → `hark.Manager`")},
+		},
+		measures: []heading{
+			{"heap", text{"Heap after the start", "启动后的堆内存"}},
+			{"heap-updated", text{"Heap after every pod has changed", "所有 Pod 更新一遍后的堆内存"}},
+			{"rss", text{"Peak resident memory at the start", "启动期间的常驻内存峰值"}},
+			{"update", text{"CPU per pod update", "处理一次 Pod 更新的 CPU"}},
+			{"siblings", text{"The same, if each reconcile lists 40 pods", "同上，且每次调谐 List 40 个 Pod"}},
+		},
+	},
+	{
+		title: text{
+			"Kubernetes' Deployment, ReplicaSet and EndpointSlice controllers",
+			"Kubernetes 的 Deployment、ReplicaSet 和 EndpointSlice 控制器",
+		},
+		ways: []heading{
+			{"kube", text{"client-go → `clientgo`, unchanged", "client-go → `clientgo`，控制器不改"}},
+			{"kube-list", text{"The same, with `clientgo.List`", "同左，并改用 `clientgo.List`"}},
+		},
+		measures: []heading{
+			{"heap", text{"Heap during rollouts", "发布期间的堆内存"}},
+			{"rss", text{"Peak resident memory", "常驻内存峰值"}},
+			{"rollout", text{"CPU per rollout, with one every second", "每次发布的 CPU（每秒一次）"}},
+			{"conflicts", text{"Writes that fail with a conflict", "因冲突而失败的写入次数"}},
+		},
+	},
+}
+
+// markdown returns the table. A row that is not published yet has an empty cell.
+func (t table) markdown(figures report.Figures, language int) string {
 	var b strings.Builder
-	b.WriteString("| |")
-	for _, way := range ways {
-		fmt.Fprintf(&b, " %s |", way.title)
+	fmt.Fprintf(&b, "| %s |", t.title[language])
+	for _, way := range t.ways {
+		fmt.Fprintf(&b, " %s |", way.title[language])
 	}
-	b.WriteString("\n|---|" + strings.Repeat("---|", len(ways)))
-	for _, measure := range measures {
+	b.WriteString("\n|---|" + strings.Repeat("---|", len(t.ways)))
+
+	for _, measure := range t.measures {
 		fmt.Fprintf(&b, "\n| %s |", measure.title[language])
-		for _, way := range ways {
+		for _, way := range t.ways {
 			if row, isPublished := figures[way.name+"-"+measure.name]; isPublished {
 				fmt.Fprintf(&b, " %s → %s", row.Peer, row.Hark)
 			}
@@ -62,6 +94,8 @@ func Files(root string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	figures := report.ParseFigures(string(perf))
+
 	files := map[string][]byte{}
 	for language, suffix := range languages {
 		name := "README" + suffix + ".md"
@@ -69,7 +103,12 @@ func Files(root string) (map[string][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		files[name], err = report.Replace(readme, table(report.ParseFigures(string(perf)), language))
+
+		var parts []string
+		for _, t := range tables {
+			parts = append(parts, t.markdown(figures, language))
+		}
+		files[name], err = report.Replace(readme, strings.Join(parts, "\n"))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}

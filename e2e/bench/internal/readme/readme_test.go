@@ -28,10 +28,12 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 // The cell of an unknown row would stay empty for ever.
 func TestTable_namesRowsOfTheBenchmark(t *testing.T) {
 	titles := rows.Titles()
-	for _, way := range ways {
-		for _, measure := range measures {
-			if name := way.name + "-" + measure.name; titles[name] == "" {
-				t.Errorf("the benchmark lacks %s", name)
+	for _, table := range tables {
+		for _, way := range table.ways {
+			for _, measure := range table.measures {
+				if name := way.name + "-" + measure.name; titles[name] == "" {
+					t.Errorf("the benchmark lacks %s", name)
+				}
 			}
 		}
 	}

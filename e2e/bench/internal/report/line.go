@@ -69,6 +69,9 @@ func Format(value float64, unit Unit) string {
 	if math.IsNaN(value) {
 		return "none"
 	}
+	if unit == Count && value == math.Trunc(value) {
+		return strconv.FormatFloat(value, 'f', 0, 64)
+	}
 	if unit == Times && value < 1 {
 		return fmt.Sprintf("%#.3g", value)
 	}

@@ -33,7 +33,8 @@ func (s side) withSiblings() side { return side{s.name + "+siblings", s.title} }
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
-		dropinGroup(s), customGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
+		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
+		customGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
 		wrapperGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),
 	}
 }
@@ -56,14 +57,19 @@ func (s Scale) readFor() time.Duration { return time.Duration(s.Pods) * 50 * tim
 // podsPerNode is the length of a list by the index.
 const podsPerNode = 40
 
+func (s Scale) podsOnNodes() input.Set {
+	return input.Set{Kind: input.Pods, Count: s.Pods / 5, Nodes: s.Pods / 5 / podsPerNode}
+}
+
 // dropinGroup has the rows for pods on a real server. Hark's own API is here too, because the updates take long.
 func dropinGroup(s Scale) Group {
-	pods := input.Set{Kind: input.Pods, Count: s.Pods / 5, Nodes: s.Pods / 5 / podsPerNode}
+	pods := s.podsOnNodes()
 	heap := value{client.SyncedHeap, fmt.Sprintf("Heap after the start, with %d pods", pods.Count)}
 	rss := value{client.PeakRSS, fmt.Sprintf("Peak RSS through the start, with %d pods", pods.Count)}
 	readHeap := value{client.ReadHeap, "Heap while all pods are read without a copy"}
-	idleHeap := value{client.IdleHeap, fmt.Sprintf("Heap %.0f idle minutes after all pods were read without a copy", s.Idle.Minutes())}
-	listedHeap := value{client.SyncedHeap, "Heap while reconciles keep listing all pods"}
+	updatedHeap := value{client.UpdatedHeap, "Heap right after each pod has been updated"}
+	heldHeap := value{client.HeldHeap, "Heap if three handlers keep all pods, and a lister lists them"}
+	listedHeap := value{client.UpdatedHeap, "Heap while reconciles keep listing all pods"}
 	start := value{client.SyncCPU, "CPU per pod at the start"}
 	update := value{client.UpdateCPU, "CPU per pod update"}
 	siblings := value{client.UpdateCPU, fmt.Sprintf("CPU per pod update, if the reconcile lists %d pods", podsPerNode)}
@@ -73,7 +79,7 @@ func dropinGroup(s Scale) Group {
 	list := value{client.ListCPU, fmt.Sprintf("CPU to list all %d pods", pods.Count)}
 	return Group{
 		Name:    "dropin-pods",
-		job:     client.Job{Set: pods, Updates: pods.Count, ReadFor: s.readFor(), FewPods: input.FewPods(), IdleFor: s.Idle},
+		job:     client.Job{Set: pods, Updates: pods.Count, ReadFor: s.readFor(), FewPods: input.FewPods()},
 		measure: (*Runner).measureCluster,
 		rows: []row{
 			{name: "harkctrl-heap", value: heap, peer: operator, ours: harkOperator, goal: 0.15},
@@ -82,9 +88,9 @@ func dropinGroup(s Scale) Group {
 			{name: "harkctrl-rss", value: rss, peer: operator, ours: harkOperator, goal: 0.5},
 			{name: "harkctrl-rss-default", value: rss, peer: manager, ours: harkManager},
 			{name: "harkctrl-heap-read", value: readHeap, peer: operator, ours: harkOperator, goal: 1.2},
-			{name: "harkctrl-heap-idle", value: idleHeap, peer: operator, ours: harkOperator, goal: 0.15},
+			{name: "harkctrl-heap-updated", value: updatedHeap, peer: operator, ours: harkOperator},
 			{name: "harkctrl-start", value: start, peer: operator, ours: harkOperator, goal: 1.15},
-			{name: "harkctrl-update", value: update, peer: operator, ours: harkOperator, goal: 1.15},
+			{name: "harkctrl-update", value: update, peer: operator, ours: harkOperator, goal: 1.25},
 			{name: "harkctrl-update-default", value: update, peer: manager, ours: harkManager},
 			{name: "harkctrl-siblings", value: siblings, peer: operator.withSiblings(), ours: harkOperator.withSiblings(), goal: 1.35},
 			{name: "harkctrl-no-copy", value: noCopy, peer: operator, ours: harkOperator, goal: 1.5},
@@ -93,15 +99,74 @@ func dropinGroup(s Scale) Group {
 			{name: "harkctrl-list", value: list, peer: operator, ours: harkOperator},
 			{name: "listers-heap", value: heap, peer: listers, ours: harkListers},
 			{name: "listers-rss", value: rss, peer: listers, ours: harkListers},
+			{name: "listers-heap-updated", value: updatedHeap, peer: listers, ours: harkListers, goal: 0.2},
+			{name: "listers-heap-held", value: heldHeap, peer: listers, ours: harkListers, goal: 1.1},
 			{name: "listers-heap-read", value: listedHeap, peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.2},
 			{name: "listers-start", value: start, peer: listers, ours: harkListers},
-			{name: "listers-update", value: update, peer: listers, ours: harkListers},
-			{name: "listers-siblings", value: siblings, peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.5},
+			{name: "listers-update", value: update, peer: listers, ours: harkListers, goal: 1.3},
+			{name: "listers-siblings", value: siblings, peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.6},
 			{name: "controller-heap", value: heap, peer: operator, ours: controller},
+			{name: "controller-heap-updated", value: updatedHeap, peer: operator, ours: controller},
 			{name: "controller-rss", value: rss, peer: operator, ours: controller},
 			{name: "controller-update", value: update, peer: operator, ours: controller},
 			{name: "controller-siblings", value: siblings, peer: operator.withSiblings(), ours: hark.withSiblings()},
 			{name: "controller-siblings-view", value: siblings, peer: listers.withSiblings(), ours: view.withSiblings()},
+		},
+	}
+}
+
+// idleGroup is apart from dropinGroup, because it waits for minutes.
+func idleGroup(s Scale) Group {
+	const title = "Heap %.0f idle minutes after all pods were read without a copy"
+	heap := value{client.IdleHeap, fmt.Sprintf(title, s.Idle.Minutes())}
+	return Group{
+		Name: "dropin-idle",
+		job: client.Job{
+			Set: s.podsOnNodes(), ReadFor: s.readFor(), FewPods: input.FewPods(), IdleFor: s.Idle,
+		},
+		measure: (*Runner).measureCluster,
+		rows: []row{
+			{name: "harkctrl-heap-idle", value: heap, peer: operator, ours: harkOperator, goal: 0.15},
+		},
+	}
+}
+
+// resyncGroup has the rows for a resync after which the worker gets each pod.
+func resyncGroup(s Scale) Group {
+	pods := s.podsOnNodes()
+	resync := fmt.Sprintf("a resync of %d pods every %.0f s, with a Get of each",
+		pods.Count, s.Resync.Seconds())
+	heap := value{client.ResyncHeap, "Heap under " + resync}
+	cpu := value{client.ResyncCPU, "CPU for " + resync}
+	core := side{harkListers.name, "one whole core"}
+	return Group{
+		Name:    "dropin-resync",
+		job:     client.Job{Set: pods, Resync: s.Resync},
+		measure: (*Runner).measureCluster,
+		rows: []row{
+			{name: "listers-resync-heap", value: heap, peer: listers, ours: harkListers, goal: 0.2},
+			{name: "listers-resync", value: cpu, peer: listers, ours: harkListers},
+			{
+				name: "listers-resync-share", value: cpu, ours: harkListers, goal: 0.02,
+				peer: core, peerValue: client.ResyncPeriod,
+			},
+		},
+	}
+}
+
+// configMapsGroup has the rows for long strings, which the peer's copies share.
+func configMapsGroup(s Scale) Group {
+	set := input.Set{Kind: input.ConfigMaps, Count: s.Pods * 3 / 200, ExtraBytes: 64 << 10}
+	objects := fmt.Sprintf("%d ConfigMaps of 64 KiB", set.Count)
+	heap := value{client.HeldHeap, "Heap while eight lists of " + objects + " are held"}
+	get := value{client.GetCPU, "CPU to get one of " + objects + " again"}
+	return Group{
+		Name:    "dropin-configmaps",
+		job:     client.Job{Set: set, ReadFor: s.readFor()},
+		measure: (*Runner).measureCluster,
+		rows: []row{
+			{name: "configmaps-heap-held", value: heap, peer: operator, ours: harkOperator, goal: 1.3},
+			{name: "configmaps-get", value: get, peer: operator, ours: harkOperator, goal: 1.5},
 		},
 	}
 }

@@ -3,6 +3,7 @@
 package rows
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,18 +15,21 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/order"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
+	"github.com/gocampus/hark/e2e/bench/internal/rollouts"
 )
 
 // Scale is how much is done. All other amounts follow from Pods.
 type Scale struct {
 	Rounds, Pods int
 	Idle         time.Duration // before the heap of an idle process is measured
+	Resync       time.Duration // the period in the rows about resyncs
+	Rollouts     int           // the frequent ones of Kubernetes' controllers
 }
 
 // Full is the scale for published results, Quick for daily use. The goals are those for Full.
 var (
-	Full  = Scale{Rounds: 2, Pods: 20_000, Idle: 3 * time.Minute}
-	Quick = Scale{Rounds: 1, Pods: 4000, Idle: time.Second}
+	Full  = Scale{Rounds: 2, Pods: 20_000, Idle: 3 * time.Minute, Resync: 30 * time.Second, Rollouts: 36}
+	Quick = Scale{Rounds: 1, Pods: 4000, Idle: time.Second, Resync: 6 * time.Second, Rollouts: 12}
 )
 
 // side is a program that is measured. name is its client.Job.Side, and title describes it for the reader.
@@ -40,6 +44,8 @@ type row struct {
 	value      value
 	peer, ours side
 	goal       report.Goal
+	// peerValue names the peer's value, if that is not the same as ours.
+	peerValue string
 }
 
 // Group is a set of rows whose sides all do the same job.
@@ -87,9 +93,10 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 
 func (v value) unit() report.Unit {
 	switch v.name {
-	case client.Heap, client.SyncedHeap, client.ReadHeap, client.IdleHeap, client.PeakRSS:
+	case client.Heap, client.SyncedHeap, client.ReadHeap, client.IdleHeap, client.PeakRSS,
+		client.UpdatedHeap, client.HeldHeap, client.ResyncHeap, rollouts.Heap, rollouts.PeakRSS:
 		return report.Bytes
-	case order.HerdCalls, order.LoopCalls:
+	case order.HerdCalls, order.LoopCalls, rollouts.Conflicts:
 		return report.Count
 	}
 	return report.Seconds
@@ -97,7 +104,7 @@ func (v value) unit() report.Unit {
 
 // line returns the row with the medians of the samples.
 func (w row) line(s samples) report.Line {
-	peer := s[w.peer.name][w.value.name]
+	peer := s[w.peer.name][cmp.Or(w.peerValue, w.value.name)]
 	ours := s[w.ours.name][w.value.name]
 	l := report.Line{
 		Name: w.name, Work: w.title(), Unit: w.value.unit(), Goal: w.goal,

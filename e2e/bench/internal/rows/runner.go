@@ -19,7 +19,7 @@ import (
 
 // Runner runs jobs, each in a process of its own.
 type Runner struct {
-	// Program is this program's file.
+	// Program is the file that runs the jobs, which is usually this program's.
 	Program string
 	// Rounds is how many times each side is measured.
 	Rounds int

@@ -1,0 +1,44 @@
+package client
+
+import (
+	"context"
+	"runtime"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/e2e/bench/internal/process"
+)
+
+// heapWithHeldPods returns the heap while three new handlers keep all pods, and
+// a lister's list of them is in use.
+func heapWithHeldPods(pods cache.SharedIndexInformer) float64 {
+	for range 3 {
+		kept := map[cache.ObjectName]any{}
+		keep := func(pod any) { kept[input.Must(cache.ObjectToName(pod))] = pod }
+		handler := input.Must(pods.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: keep}))
+		cache.WaitForCacheSync(context.Background().Done(), handler.HasSynced)
+	}
+
+	list := input.Must(corelisters.NewPodLister(pods.GetIndexer()).List(labels.Everything()))
+	defer runtime.KeepAlive(list)
+	return process.LiveHeap()
+}
+
+// heapWithHeldConfigMaps returns the heap while eight lists of all ConfigMaps
+// are in use, as they would be with eight workers.
+func heapWithHeldConfigMaps(api client.Reader) float64 {
+	lists := make([]corev1.ConfigMapList, 8)
+	for i := range lists {
+		if err := listSome(api, &lists[i]); err != nil {
+			panic(err)
+		}
+	}
+
+	defer runtime.KeepAlive(lists)
+	return process.LiveHeap()
+}

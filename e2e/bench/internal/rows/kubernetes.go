@@ -1,0 +1,85 @@
+package rows
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/gocampus/hark/e2e/bench/internal/client"
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/e2e/bench/internal/rollouts"
+)
+
+// kubernetesGroup has the rows for Kubernetes' own controllers. Each namespace
+// has rollouts, so the controllers' lists by selector concern every pod.
+func kubernetesGroup(s Scale) Group {
+	pods := input.Set{Kind: input.Pods, Count: s.Pods / 5, Namespaces: 6}
+	plan := rollouts.Plan{Rare: s.Rollouts / 6, Frequent: s.Rollouts}
+	for n := range pods.Namespaces {
+		plan.Namespaces = append(plan.Namespaces, input.Namespace(n))
+	}
+
+	peer := side{rollouts.ClientGo, "Kubernetes' controllers on client-go"}
+	unchanged := side{rollouts.Hark, "on `clientgo`, unchanged"}
+	withList := side{rollouts.HarkList, "with `clientgo.List`"}
+
+	heap := value{rollouts.Heap, fmt.Sprintf("Heap during rollouts, with %d pods", pods.Count)}
+	rss := value{rollouts.PeakRSS, "Peak RSS through the start and the rollouts"}
+	frequent := value{rollouts.FrequentCPU, "CPU per rollout, with one every second"}
+	rare := value{rollouts.RareCPU, "CPU per rollout, with one every 6 s"}
+	total := plan.Rare + plan.Frequent
+	conflicts := value{rollouts.Conflicts, fmt.Sprintf("Conflicts in %d rollouts", total)}
+
+	return Group{
+		Name:    "dropin-kubernetes",
+		job:     client.Job{Set: pods, Rollouts: plan},
+		measure: (*Runner).measureKubernetes,
+		rows: []row{
+			{name: "kube-heap", value: heap, peer: peer, ours: unchanged, goal: 1.05},
+			{name: "kube-rss", value: rss, peer: peer, ours: unchanged},
+			{name: "kube-rollout", value: frequent, peer: peer, ours: unchanged, goal: 1.25},
+			{name: "kube-rollout-rare", value: rare, peer: peer, ours: unchanged},
+			{name: "kube-conflicts", value: conflicts, peer: peer, ours: unchanged},
+			{name: "kube-list-heap", value: heap, peer: peer, ours: withList, goal: 0.2},
+			{name: "kube-list-rss", value: rss, peer: peer, ours: withList, goal: 0.55},
+			{name: "kube-list-rollout", value: frequent, peer: peer, ours: withList, goal: 1},
+			{name: "kube-list-rollout-rare", value: rare, peer: peer, ours: withList, goal: 1},
+			{name: "kube-list-conflicts", value: conflicts, peer: peer, ours: withList},
+		},
+	}
+}
+
+// measureKubernetes is measureCluster with e2e/bench/controllers as the program.
+func (r *Runner) measureKubernetes(ctx context.Context, sides []string, job client.Job) (samples, error) {
+	dir, err := os.MkdirTemp("", "hark-bench-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+
+	runner := *r
+	runner.Program = filepath.Join(dir, "controllers")
+	if err := r.buildControllers(ctx, runner.Program); err != nil {
+		return nil, fmt.Errorf("building Kubernetes' controllers: %w", err)
+	}
+	return runner.measureCluster(ctx, sides, job)
+}
+
+func (r *Runner) buildControllers(ctx context.Context, file string) error {
+	fmt.Fprintln(r.Log, "# building Kubernetes' controllers")
+	find := exec.CommandContext(ctx, "go", "list", "-m", "-f={{.Dir}}", "github.com/gocampus/hark/e2e")
+	find.Stderr = r.Log
+	module, err := find.Output()
+	if err != nil {
+		return err
+	}
+
+	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-o", file, ".")
+	build.Dir = filepath.Join(strings.TrimSpace(string(module)), "bench", "controllers")
+	build.Env = append(build.Environ(), "GOWORK=off")
+	build.Stderr = r.Log
+	return build.Run()
+}
