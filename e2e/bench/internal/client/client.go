@@ -9,6 +9,7 @@
 // "+siblings" the worker also lists the pods of the same node. A manager has harkctrl's wrapper with "+wrap", and a
 // dashboard with "+dash". With "+fail" the reconcile of ReconcileCPU returns an error.
 // "+namespaces=N", which comes last, gives its cache that many DefaultNamespaces.
+// With "+dynamic", client-go uses the dynamic client even for a built-in kind.
 //
 // All sides use a streaming list. Updates come by the plain watch that follows the first one.
 package client
@@ -201,7 +202,8 @@ func (j *Job) do() (Result, error) {
 		f.measureResyncs(result)
 	}
 
-	if j.ReadFor == 0 || j.has("+siblings") {
+	onlyUpdates := j.has("+siblings") || j.has("+dynamic")
+	if j.ReadFor == 0 || onlyUpdates {
 		return result, nil
 	}
 	if f.heldHeap != nil {

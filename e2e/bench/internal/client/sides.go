@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
@@ -65,7 +66,7 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 	}
 
 	reconcile := func(k string) error {
-		if f.job.Set.Kind != input.Pods {
+		if f.job.Set.Kind != input.Pods || f.job.has("+dynamic") {
 			_, _, err := objects.GetIndexer().GetByKey(k)
 			return err
 		}
@@ -87,23 +88,21 @@ func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
 // clientGoInformer returns the informer that client-go's factory has for the job's kind.
 func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
 	kind := j.Set.Kind
-	if !kind.Protobuf {
-		client, err := dynamic.NewForConfig(config)
-		if err != nil {
-			return nil, err
-		}
-		return dynamicinformer.NewDynamicSharedInformerFactory(client, 0).ForResource(kind.GVR).Informer(), nil
-	}
-	config = rest.CopyConfig(config)
-	config.ContentType = runtime.ContentTypeProtobuf
-	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
 	if j.has("+hark") {
 		config = clientgo.WrapConfig(config)
 	}
+	if !kind.Protobuf || j.has("+dynamic") {
+		return j.dynamicInformer(config)
+	}
+
+	config = rest.CopyConfig(config)
+	config.ContentType = runtime.ContentTypeProtobuf
+	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, err
 	}
+
 	shared := informers.NewSharedInformerFactory(client, j.Resync)
 	if j.has("+hark") {
 		if err := clientgo.Use(shared, client.CoreV1().Pods(""), nil); err != nil {
@@ -115,6 +114,23 @@ func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, 
 		return nil, err
 	}
 	return generic.Informer(), nil
+}
+
+// dynamicInformer returns an informer of unstructured objects.
+func (j *Job) dynamicInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
+	client, err := dynamic.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+
+	if !j.has("+hark") {
+		shared := dynamicinformer.NewDynamicSharedInformerFactory(client, j.Resync)
+		return shared.ForResource(j.Set.Kind.GVR).Informer(), nil
+	}
+
+	lw := clientgo.ListWatch(client.Resource(j.Set.Kind.GVR), nil)
+	indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
+	return clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, j.Resync, indexers), nil
 }
 
 // startHarkPipeline starts the same pipeline with Hark.

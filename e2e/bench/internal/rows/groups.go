@@ -16,6 +16,8 @@ var (
 	slimmed      = side{"client-go+slim", "client-go with a transform to six fields"}
 	listers      = side{"client-go+strip+index", "client-go"}
 	harkListers  = side{"client-go+strip+index+hark", "`clientgo`"}
+	dynamic      = side{"client-go+dynamic+strip", "client-go's dynamic informer"}
+	harkDynamic  = side{"client-go+dynamic+strip+hark", "`clientgo.ListWatch`"}
 	manager      = side{"manager", "controller-runtime"}
 	harkManager  = side{"manager+hark", "`harkctrl`, both with managedFields"}
 	operator     = side{"manager+strip", "controller-runtime"}
@@ -105,6 +107,9 @@ func dropinGroup(s Scale) Group {
 			{name: "listers-start", value: start, peer: listers, ours: harkListers},
 			{name: "listers-update", value: update, peer: listers, ours: harkListers, goal: 1.3},
 			{name: "listers-siblings", value: siblings, peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.6},
+			{name: "dynamic-heap-updated", value: updatedHeap, peer: dynamic, ours: harkDynamic},
+			{name: "dynamic-start", value: start, peer: dynamic, ours: harkDynamic, goal: 1},
+			{name: "dynamic-update", value: update, peer: dynamic, ours: harkDynamic, goal: 1},
 			{name: "controller-heap", value: heap, peer: operator, ours: controller},
 			{name: "controller-heap-updated", value: updatedHeap, peer: operator, ours: controller},
 			{name: "controller-rss", value: rss, peer: operator, ours: controller},
