@@ -39,7 +39,7 @@ func (r *reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	if err != nil || source.Annotations["copied"] != "" {
 		return ctrl.Result{}, err
 	}
-	if done == "created" || !r.isCareless {
+	if source.Annotations == nil && (done == "created" || !r.isCareless) {
 		source.Annotations = map[string]string{}
 	}
 	source.Annotations["copied"] = "true"

@@ -93,13 +93,13 @@ var steps = []struct {
 		w.put(pod)
 		w.locked(func() { w.truncated = true })
 		w.send("ERROR", expired)
-		w.skip() // Hark shows the objects that have come
+		w.skip() // Hark retries a list that has broken off without reporting it
 		w.locked(func() { w.truncated = false })
 		w.expire()
 	}},
 	{"undecodable", func(w *world, pod string) {
 		w.send("MODIFIED", w.put(pod, makeUndecodable))
-		w.list()
+		w.settle()
 		w.send("MODIFIED", w.put(pod))
 	}},
 	{"late index", func(w *world, _ string) { w.index("size"); w.list(client.MatchingFields{"color": "1", "size": "1"}) }},
