@@ -402,9 +402,11 @@ func (r *randomRun) send(ctx context.Context, w plannedWrite) {
 		return
 	}
 
-	// Such an update has written nothing. The cache ignores its response, which
-	// some servers also give for the removal of the last finalizer.
-	if o.GetDeletionTimestamp() != nil && o.GetResourceVersion() == before.GetResourceVersion() {
+	// If a write to a terminating object has changed nothing, the cache ignores its
+	// response, which some servers also give for the removal of the last finalizer.
+	// The response to a patch does not tell whether it has.
+	mayBeNoOp := w.verb == "patch" || o.GetResourceVersion() == before.GetResourceVersion()
+	if o.GetDeletionTimestamp() != nil && mayBeNoOp {
 		return
 	}
 

@@ -370,10 +370,16 @@ func (s *Store) isOverlaid(r *record) bool {
 	return mayDiffer && s.visibleObject(k) != r.object
 }
 
+// showsInsteadOfRecord reports whether readers get an object from an assumption.
+// Between Writer.Store and Confirm, the record may have that very object.
+func (s *Store) showsInsteadOfRecord(e *assumption) bool {
+	return s.visibleObject(e.key) == e.object && s.recordedObject(e.key) != e.object
+}
+
 // visibleAssumptions iterates over the assumed objects that readers see.
 func (s *Store) visibleAssumptions(yield func(*assumption) bool) {
-	for k, e := range s.overlay.entries {
-		isVisible := e.object != nil && s.visibleObject(k) == e.object
+	for _, e := range s.overlay.entries {
+		isVisible := e.object != nil && s.showsInsteadOfRecord(e)
 		if isVisible && !yield(e) {
 			return
 		}

@@ -439,3 +439,16 @@ func TestAssumeAbsence_repeatedTakesNoMoreRoom(t *testing.T) {
 		t.Errorf("the overlay has kept %d states, want the object and one absence", len(skipped))
 	}
 }
+
+func TestStore_listsAReusedObjectOnceBeforeItIsConfirmed(t *testing.T) {
+	s, w := reachedStore()
+	written := new(wire.Compactor).Compact(watchtest.Object("o@7"), nil)
+	w.Assume(written)
+
+	if plan := w.Put(watchtest.Object("o@7"), false); plan.New != written {
+		t.Error("the event has replaced the equal object of the write")
+	}
+	if got := content(s); !slices.Equal(got, []string{"o@7"}) {
+		t.Errorf("the store lists %v; want o@7 once", got)
+	}
+}

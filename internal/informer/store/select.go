@@ -35,7 +35,7 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 		if e.newer != nil {
 			continue
 		}
-		isMatch := e.object != nil && s.assumptionMatches(e, terms) && s.visibleObject(e.key) == e.object
+		isMatch := e.object != nil && s.assumptionMatches(e, terms) && s.showsInsteadOfRecord(e)
 		if isMatch && !add(e.object) {
 			return objects
 		}
