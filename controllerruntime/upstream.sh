@@ -8,9 +8,9 @@ cd "$(dirname "$0")"
 source=$("$GO" list -m -f '{{.Dir}}' sigs.k8s.io/controller-runtime)/pkg
 work=$(mktemp -d ./_upstream.XXXXXX)
 trap 'rm -r "$work"' EXIT
-# Only the specs of a cancelled GetInformer get a second attempt. controller-runtime starts the informer,
+# Only the specs of a cancelled first read or GetInformer get a second attempt. controller-runtime starts the informer,
 # and looks at the context only if it has not synced yet. So they can fail with any informer.
-retry='s/It\("should allow .*informer.* to be cancelled",/& FlakeAttempts(2),/'
+retry='s/It\("should (allow .*informer.* to be|return an error when context is) cancelled",/& FlakeAttempts(2),/'
 for file in $(grep -l '^package cache_test' "$source"/cache/*_test.go) "$source"/client/consistency_envtest_test.go; do
 	sed -E -e "$retry" -e 's/cache\.New([(,])/newHarkCache\1/; s/testenv\.Start\(\)/withOwnWrites(&)/; s/^package .*/package cache_test/' "$file" >"$work/${file##*/}"
 done
