@@ -16,6 +16,10 @@
 // The overview also lists the problems, one for each cause, and below them what may be fine, such as a backlog that
 // shrinks. It says that all is well only if there is neither. See https://github.com/gocampus/hark/blob/main/docs/operate/alerts.md.
 //
+// The Dashboard's memory follows the objects that exist. The reconciles of a
+// deleted object can be looked up for an hour if it is among the last 100
+// deletions of its controller, and otherwise for a minute.
+//
 // A Dashboard knows only the reconciles of its own process. With leader election or shards, it names the replicas that
 // reconcile the other objects.
 //

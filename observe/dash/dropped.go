@@ -41,7 +41,7 @@ func (r *recorder) recordFiltered(cause observe.Cause) {
 			m.unreconciled = slices.Delete(m.unreconciled, 0, 1)
 		}
 		c := m.newRunCause(cause, cause.Queued)
-		r.droppedVersions.add(c, maxDroppedVersions/int(r.board.size.Load()))
+		r.droppedVersions.add(c, r.versionsLimit()/2)
 		m.unreconciled = append(m.unreconciled, objectChange{c, version})
 	})
 }

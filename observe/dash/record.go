@@ -24,14 +24,18 @@ import (
 
 // The limits of a recorder. At each, the oldest entry is forgotten.
 const (
-	maxRuns     = 8        // of a key
-	maxLast     = 10       // runs of all keys
-	maxFailed   = 8000     // keys whose last run has failed
-	maxOthers   = 2000     // other keys
-	maxVersions = 16 << 20 // bytes of objects in the causes of runs, for all controllers together
-	maxError    = 2000     // bytes of an error
+	maxRuns   = 8    // of a key
+	maxLast   = 10   // runs of all keys
+	maxFailed = 8000 // keys whose last run has failed
+	maxOthers = 2000 // other keys
+	maxError  = 2000 // bytes of an error
 
-	maxDroppedVersions = 8 << 20 // like maxVersions, for dropped changes
+	// The objects in the causes of runs may take versionsPerKey bytes for each
+	// remembered key, within these bounds for all controllers together. Those
+	// in dropped changes may take half as much again.
+	versionsPerKey = 8 << 10
+	minVersions    = 2 << 20
+	maxVersions    = 16 << 20
 )
 
 // recorder remembers the last runs of a controller's keys.
@@ -71,6 +75,8 @@ type keyHistory struct {
 	manual  bool // the dashboard has requeued the key
 	list    *list.List
 	element *list.Element
+	// goneSince is when forgetDeleted first missed the object, or zero.
+	goneSince time.Time
 	// waitingSince is the end of the first of the last reconciles that all had the outcome Waiting, or zero.
 	waitingSince time.Time
 	// reconciledVersion is the resourceVersion of the object in the last run, or 0. unreconciled has the last dropped changes of
@@ -107,6 +113,7 @@ type runCause struct {
 	received time.Time
 	versions *observe.Cause // nil once they are compared or forgotten
 	bytes    int
+	element  *list.Element // in keptVersions, or nil
 }
 
 func (r *recorder) runStarted(ctx context.Context, _ *observe.Reconcile) context.Context {
@@ -163,10 +170,14 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 			c.Event = this.Absence
 		}
 		m.manual = m.manual && c.Type != "manual"
-		r.runVersions.add(c, maxVersions/int(r.board.size.Load()))
+		r.runVersions.add(c, r.versionsLimit())
 		this.changes = append(this.changes, c)
 	}
-	m.add(this)
+
+	// The overview lists more runs than a key keeps, and still needs their changes.
+	if forgotten := m.add(this); forgotten != nil && !slices.Contains(r.last, forgotten) {
+		r.runVersions.release(forgotten.changes...)
+	}
 	r.last = append(r.last, this)
 	if len(r.last) > maxLast {
 		r.last = slices.Delete(r.last, 0, 1)
@@ -230,39 +241,6 @@ func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
 	return c
 }
 
-// keptVersions limits the bytes of the object versions that changes hold.
-type keptVersions struct {
-	changes []*runCause // the oldest first
-	bytes   int         // of those changes, with their versions
-}
-
-// add counts the versions of a change, and forgets the oldest ones above a limit of bytes.
-func (v *keptVersions) add(c *runCause, limit int) {
-	if c.versions == nil {
-		return
-	}
-	const overhead = 512 // bytes of a change itself
-	v.changes = append(v.changes, c)
-	v.bytes += c.bytes + overhead
-	for v.bytes > limit {
-		oldest := v.changes[0]
-		oldest.versions = nil
-		v.changes[0] = nil
-		v.changes = v.changes[1:]
-		v.bytes = v.bytes - oldest.bytes - overhead
-	}
-}
-
-// release forgets the versions of a change that was added, and is not shown any more.
-func (v *keptVersions) release(c *runCause) {
-	if c.versions == nil {
-		return
-	}
-	v.bytes -= c.bytes
-	c.bytes = 0
-	c.versions = nil
-}
-
 // touchHistory returns the history of a key, which becomes the newest of its list. The caller holds mu.
 func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 	m := r.keys[k]
@@ -271,6 +249,7 @@ func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 		r.keys[k] = m
 	} else {
 		m.list.Remove(m.element)
+		m.goneSince = time.Time{}
 	}
 	limit := maxOthers
 	m.list = &r.others
@@ -280,7 +259,7 @@ func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 	}
 	m.element = m.list.PushBack(k)
 	if m.list.Len() > limit {
-		delete(r.keys, m.list.Remove(m.list.Front()).(watch.Key))
+		r.forgetHistory(m.list.Front().Value.(watch.Key))
 	}
 	return m
 }
@@ -324,9 +303,10 @@ func (m *keyHistory) firstTry() int {
 	return i
 }
 
-// add remembers a run. If there are too many, it forgets the oldest one. It keeps the first
-// failure since the last success, because that run shows what has changed.
-func (m *keyHistory) add(r *finishedRun) {
+// add remembers a run. If there are too many, it forgets and returns the oldest
+// one. It keeps the first failure since the last success, because that run
+// shows what has changed.
+func (m *keyHistory) add(r *finishedRun) (forgotten *finishedRun) {
 	if last := m.lastRun(); last != nil && r.failed && last.rawError == r.rawError { // keep equal errors and their Secrets once
 		r.rawError = last.rawError
 		r.redacted = cmp.Or(last.redacted, r.redacted)
@@ -335,12 +315,15 @@ func (m *keyHistory) add(r *finishedRun) {
 	switch {
 	case len(m.runs) <= maxRuns:
 	case r.failed && m.firstTry() == 0:
+		forgotten = m.runs[1]
 		m.runs = slices.Delete(m.runs, 1, 2)
 		m.gap++
 	default:
+		forgotten = m.runs[0]
 		m.runs = slices.Delete(m.runs, 0, 1)
 		m.gap = 0
 	}
+	return forgotten
 }
 
 // consecutiveRuns returns the last runs, up to a gap.

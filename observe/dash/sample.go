@@ -47,7 +47,15 @@ func (s *samples) all() []sample {
 // takeSamples takes samples for the rates and the history until ctx ends. From then on the controller
 // is shown as stopped.
 func (r *recorder) takeSamples(ctx context.Context) {
-	wait.NonSlidingUntil(func() { r.samples.add(r.takeSample()) }, step, ctx.Done())
+	lastSweep := time.Now()
+	wait.NonSlidingUntil(func() {
+		r.samples.add(r.takeSample())
+		if time.Since(lastSweep) >= sweepInterval {
+			lastSweep = time.Now()
+			r.forgetDeleted(lastSweep)
+		}
+	}, step, ctx.Done())
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stopped = true

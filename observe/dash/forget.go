@@ -1,0 +1,129 @@
+package dash
+
+import (
+	"container/list"
+	"maps"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/gocampus/hark/watch"
+)
+
+// The history of a deleted object is kept for at least sweepInterval. Those of
+// the last maxDeleted objects are kept for keepDeleted.
+const (
+	sweepInterval = time.Minute
+	keepDeleted   = time.Hour
+	maxDeleted    = 100
+)
+
+// forgetDeleted lets the recorder's memory follow the objects that exist.
+func (r *recorder) forgetDeleted(now time.Time) {
+	if r.controller.Status().Kind.GVK.Empty() { // the items of a plain pool have no objects
+		return
+	}
+	gone := r.goneKeys()
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	var candidates []watch.Key
+	for k, m := range r.keys {
+		switch {
+		case !gone.Has(k):
+			m.goneSince = time.Time{}
+		case m.goneSince.IsZero():
+			m.goneSince = now
+		default:
+			candidates = append(candidates, k)
+		}
+	}
+
+	slices.SortFunc(candidates, func(a, b watch.Key) int {
+		return r.keys[b].goneSince.Compare(r.keys[a].goneSince)
+	})
+	for i, k := range candidates {
+		if i >= maxDeleted || now.Sub(r.keys[k].goneSince) >= keepDeleted {
+			r.forgetHistory(k)
+		}
+	}
+}
+
+// goneKeys returns the remembered keys that have neither an object nor work.
+func (r *recorder) goneKeys() sets.Set[watch.Key] {
+	r.mu.Lock()
+	gone := sets.KeySet(r.keys)
+	r.mu.Unlock()
+
+	maps.DeleteFunc(gone, func(k watch.Key, _ sets.Empty) bool {
+		_, exists := r.controller.Object(k)
+		return exists
+	})
+	if len(gone) == 0 {
+		return nil
+	}
+
+	// The reconcile of a deletion may still be waiting or failing.
+	for _, k := range r.controller.Keys() {
+		gone.Delete(k.Key)
+	}
+	return gone
+}
+
+// forgetHistory forgets a remembered key. The caller holds mu.
+func (r *recorder) forgetHistory(k watch.Key) {
+	m := r.keys[k]
+	m.list.Remove(m.element)
+	delete(r.keys, k)
+
+	for _, run := range m.runs {
+		r.runVersions.release(run.changes...)
+	}
+	for _, c := range m.unreconciled {
+		r.droppedVersions.release(c.runCause)
+	}
+}
+
+// versionsLimit returns the limit of runVersions in bytes. The caller holds mu.
+func (r *recorder) versionsLimit() int {
+	controllers := int(r.board.size.Load())
+	return min(max(len(r.keys)*versionsPerKey, minVersions/controllers), maxVersions/controllers)
+}
+
+// keptVersions limits the bytes of the object versions that changes hold.
+type keptVersions struct {
+	changes list.List // of *runCause, the oldest first
+	bytes   int       // of those changes, with their versions
+}
+
+// changeOverhead is the size of a change without its versions, in bytes.
+const changeOverhead = 512
+
+// add counts the versions of a change, and forgets older ones above a limit of
+// bytes.
+func (v *keptVersions) add(c *runCause, limit int) {
+	if c.versions == nil {
+		return
+	}
+
+	c.element = v.changes.PushBack(c)
+	v.bytes += c.bytes + changeOverhead
+	for v.bytes > limit && v.changes.Len() > 1 {
+		v.release(v.changes.Front().Value.(*runCause))
+	}
+}
+
+// release forgets the versions of changes.
+func (v *keptVersions) release(changes ...*runCause) {
+	for _, c := range changes {
+		if c.element == nil {
+			continue
+		}
+		v.changes.Remove(c.element)
+		v.bytes -= c.bytes + changeOverhead
+		c.element = nil
+		c.versions = nil
+	}
+}
