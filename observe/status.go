@@ -36,11 +36,15 @@ type Status struct {
 	// Hark does not run, such as controller-runtime's. Synced is then false, and it is not known whether there is a leader.
 	AwaitsElection bool
 
-	// ForeignQueue is set if another library owns the queue and the event handlers. Observers then learn neither which keys are queued,
-	// how long each has waited, nor when a retry is due. Queue.OldestQueued may be too late. Causes say what has changed since the last
+	// ForeignQueue is set if another library fills the queue and runs the
+	// workers. Informers then lacks the controller's other watches, and Looping
+	// and Fights are not known. Causes say what has changed since the last
 	// reconcile, which need not have triggered this one.
 	ForeignQueue bool
-	Queue        workqueue.Stats
+	// LengthOnly is set if a ForeignQueue tells nothing but its length: neither
+	// which keys wait, nor since when, nor in which class.
+	LengthOnly bool
+	Queue      workqueue.Stats
 	// Counts are those of the reconciles that have ended.
 	Counts workqueue.Counts
 	// Workers is the limit of reconciles at a time. Running has the start of each current one.
@@ -104,8 +108,11 @@ const (
 	Waiting   State = "waiting"   // a cache could not answer one of its reads; Error says why
 	Skipped   State = "skipped"   // never queued: a filter has dropped all of its changes
 	Elsewhere State = "elsewhere" // this process does not work on it
-	// QueuedOrFiltered: no reconcile has begun with the object's version, and there is a Status.ForeignQueue.
-	QueuedOrFiltered State = "queued-or-filtered"
+
+	// The other states occur only with a Status.ForeignQueue. They do not say
+	// whether the key is queued.
+	Unreconciled State = "unreconciled" // no reconcile of the object has begun in this process
+	Outdated     State = "outdated"     // the object has changed since its last reconcile began
 )
 
 // KeyStatus is a key and its state.

@@ -114,6 +114,9 @@ func (c *harkCache) noteTry(gvk schema.GroupVersionKind, err error) {
 		return
 	}
 	reason := &watch.Error{Type: watch.ErrorUnavailable, Err: err}
+	if refusal, ok := errors.AsType[*apierrors.StatusError](err); ok {
+		reason.Code = int(refusal.ErrStatus.Code)
+	}
 	if meta.IsNoMatchError(err) {
 		reason.Type = watch.ErrorNotFound
 	}

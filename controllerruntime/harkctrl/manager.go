@@ -51,7 +51,7 @@ type managerSettings struct {
 	options   manager.Options
 	elected   <-chan struct{}
 	cache     atomic.Pointer[harkCache] // the first one that has started
-	wrapped   sync.Map                  // has the name of each controller with a Wrapper
+	wrapped   sync.Map                  // has Wrapper.stopped of the last Wrapper of each name
 }
 
 func (s *managerSettings) awaitsElection() bool {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/keystatus"
 	"github.com/gocampus/hark/internal/controller/versions"
@@ -44,15 +45,8 @@ type observedController struct {
 	counts       workqueue.Counts
 	begun        uint64 // reconciles
 	lastEnded    time.Time
-	hasSynced    bool      // a sample has found the cache synced; an informer that comes later stops no controller
-	freeLabels   []string  // of workers, for the profiler
-	backlogs     []backlog // in the order of both fields
-}
-
-// backlog says that a key which was queued at a time still waits, as long as fewer reconciles than endsAt have begun.
-type backlog struct {
-	seen   time.Time
-	endsAt uint64
+	hasSynced    bool     // the cache has been found synced; an informer that comes later stops no controller
+	freeLabels   []string // of workers, for the profiler
 }
 
 // attach returns nil unless the context is from a manager with Hark's cache.
@@ -70,16 +64,16 @@ func (w *Wrapper) attach(ctx context.Context) *observedController {
 		if len(settings.observers) > 0 {
 			o.versions = versions.New(o)
 		}
-		settings.wrapped.Store(w.options.Name, true)
+		settings.wrapped.Store(w.options.Name, w.stopped)
 		o.hooks = settings.cache.Load().attach(settings, o)
 		w.observed.Store(o)
 	})
 	return w.observed.Load()
 }
 
-const sampleInterval = 5 * time.Second
+const syncCheckInterval = 5 * time.Second
 
-// run runs the observers, and samples the controller, until ctx ends.
+// run runs the observers until ctx ends.
 func (o *observedController) run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -88,32 +82,36 @@ func (o *observedController) run(ctx context.Context) {
 			running.Go(func() { hooks.Run(ctx) })
 		}
 	}
-	for sleep.For(ctx, sampleInterval) == nil {
-		o.sample()
+
+	// A controller without objects shows its start by no reconcile.
+	for sleep.For(ctx, syncCheckInterval) == nil {
+		if o.Status().Synced {
+			o.mu.Lock()
+			o.hasSynced = true
+			o.mu.Unlock()
+			return
+		}
 	}
 }
 
-func (o *observedController) sample() {
-	o.mu.Lock()
-	begun := o.begun
-	o.mu.Unlock()
-	s := o.Status()
-	next := backlog{time.Now(), begun + uint64(s.Queue.Queued)}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.hasSynced = s.Synced
-	isNew := len(o.backlogs) == 0 || o.backlogs[len(o.backlogs)-1].endsAt < next.endsAt
-	if isNew && begun > 0 { // a standby that warms up has no backlog
-		o.backlogs = append(o.backlogs, next)
+// queueStats returns what the controller's queue tells. It also returns the
+// queue itself if that is from NewQueue.
+func (o *observedController) queueStats() (workqueue.Stats, *workqueue.Queue[reconcile.Request]) {
+	started := o.wrapper.started.Load()
+	if started == nil {
+		return workqueue.Stats{}, nil
 	}
-	o.dropEndedBacklogs()
+
+	// A standby that warms up fills its queue, but nothing waits for a worker.
+	own, isOwn := started.queue.(*queue[reconcile.Request])
+	if isOwn && !o.isStandby() {
+		return own.inner.Stats(), own.inner
+	}
+	return workqueue.Stats{Queued: started.queue.Len()}, nil
 }
 
-// dropEndedBacklogs needs mu.
-func (o *observedController) dropEndedBacklogs() {
-	for len(o.backlogs) > 0 && o.backlogs[0].endsAt <= o.begun {
-		o.backlogs = o.backlogs[1:]
-	}
+func (o *observedController) isStandby() bool {
+	return o.settings.awaitsElection() && !chans.IsClosed(o.wrapper.called)
 }
 
 func (o *observedController) kind() *kube.Kind {
@@ -137,18 +135,17 @@ func (o *observedController) Status() observe.Status {
 		}
 	}
 	o.addInformers(&s)
-	if started := o.wrapper.started.Load(); started != nil {
-		s.Queue.Queued = started.queue.Len()
-	}
+
+	stats, own := o.queueStats()
+	s.Queue = stats
+	s.LengthOnly = own == nil
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s.Counts = o.counts
 	s.Queue.Delivered = o.begun
 	s.Queue.Failing = o.outcomes[workqueue.Retried]
 	s.Queue.Parked = o.outcomes[workqueue.Parked]
-	if len(o.backlogs) > 0 && s.Queue.Queued > 0 {
-		s.Queue.OldestQueued = o.backlogs[0].seen
-	}
 	return s
 }
 
@@ -207,12 +204,33 @@ func (o *observedController) Keys() (keys []observe.KeyStatus) {
 			Failing: before.Failing, Tries: before.Tries, Error: before.Error,
 		})
 	}
+
+	stats, own := o.queueStats()
+	if own != nil {
+		content := own.Snapshot()
+		for _, e := range slices.Concat(content.Queued, content.Delayed) {
+			k := watch.Key(e.Item.NamespacedName)
+			add(k, last[k].describePending(&e))
+		}
+	}
+
+	mayBeQueued := own == nil && stats.Queued > 0
 	for k, run := range last {
-		add(k, run.describe())
+		s := run.describe()
+		if isDue := !run.due.IsZero() && time.Since(run.due) > 0; isDue && mayBeQueued {
+			s = observe.KeyStatus{State: observe.Queued, Since: run.due}
+		}
+		add(k, s)
+	}
+
+	if o.versions == nil {
+		return keys
 	}
 	for k := range o.Objects {
-		if o.versions != nil && o.versions.IsBehind(k) {
-			add(k, observe.KeyStatus{State: observe.QueuedOrFiltered})
+		// A change that has queued nothing leaves its object done. Most are
+		// writes of the status, which a predicate drops.
+		if state := o.versions.State(k); state != observe.Outdated || mayBeQueued {
+			add(k, observe.KeyStatus{State: state})
 		}
 	}
 	return keys
@@ -230,6 +248,20 @@ func (l lastRun) describe() observe.KeyStatus {
 		s.Tries = l.tries
 		s.Error = l.err.Error()
 		s.Stack = keystatus.PanicStack(l.err)
+	}
+	return s
+}
+
+// describePending is like describe for a key that is queued or delayed.
+func (l lastRun) describePending(e *workqueue.Entry[reconcile.Request]) observe.KeyStatus {
+	s := l.describe()
+	s.Next = e.Due
+	switch {
+	case e.Due.IsZero():
+		s.State = observe.Queued
+		s.Since = e.Queued
+	case s.State != observe.Retrying:
+		s.State = observe.Scheduled
 	}
 	return s
 }

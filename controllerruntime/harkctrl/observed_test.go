@@ -146,19 +146,19 @@ func TestWrapper_showsWhatHasChanged(t *testing.T) {
 		w.createSecret("a")
 		w.shows(board, pageOfA, "read:true", "!missingObject")
 		w.check(w.server.Change(w.Context(), a, func() { a.Data = map[string]string{"stripped": "yes"} }))
-		w.shows(board, pageOfA, "state:queued-or-filtered", "!stripped: ")
+		w.shows(board, pageOfA, "state:done", "changed:true", "!stripped: ")
 
 		requeue := httptest.NewRequest(http.MethodPost, "http://localhost/api/requeue", strings.NewReader(`{"keys":["configmap/default/a"]}`))
 		requeue.Header = http.Header{"Content-Type": {"application/json"}, "Authorization": {"Bearer " + board.Token()}}
 		board.ServeHTTP(httptest.NewRecorder(), requeue)
-		w.shows(board, pageOfA, "state:done")
+		w.shows(board, pageOfA, "state:done", "!changed:true")
 	})
 }
 
 func TestWrapper_showsALoopOfManyObjectsButNoPolling(t *testing.T) {
 	for filter, want := range map[predicate.Predicate][]string{
-		&predicate.Funcs{}:                 {"code:looping", "more:99,field:data.seen", "attention:[]"},
-		&predicate.LabelChangedPredicate{}: {"!code:looping"},
+		&predicate.Funcs{}:                 {"code:changing", "more:99,field:data.seen", "attention:[]"},
+		&predicate.LabelChangedPredicate{}: {"!code:changing"},
 	} {
 		inWorld(t, func(w *world) {
 			board := dash.New(dash.Options{})

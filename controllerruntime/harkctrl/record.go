@@ -89,7 +89,6 @@ func (o *observedController) begin(k watch.Key) (r *observe.Reconcile, label str
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.begun++
-	o.dropEndedBacklogs()
 	last := o.keys[k]
 	if last.outcome == workqueue.Retried {
 		r.Tries += last.tries

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -15,7 +16,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/watch"
 )
 
 // A Wrapper that is set up wrongly would miss changes in silence. This file makes that an error.
@@ -49,9 +53,61 @@ func (r wrapperRunnable) Start(ctx context.Context) error {
 	if err := w.checkSetup(ctx); err != nil {
 		return w.setupError(err)
 	}
+
+	// Only a reconcile proves that the controller has started all of its watches.
 	select {
 	case <-ctx.Done():
 	case <-w.stopped:
+	case <-w.called:
+		if err := w.checkController(ctx); err != nil {
+			return w.setupError(err)
+		}
+	}
+
+	select {
+	case <-ctx.Done():
+	case <-w.stopped:
+	}
+	return nil
+}
+
+// checkController compares the options with the controller, which has started.
+func (w *Wrapper) checkController(ctx context.Context) error {
+	if sleep.For(ctx, setupGrace) != nil || chans.IsClosed(w.stopped) {
+		return nil //nolint:nilerr // a stop is no mistake in the setup
+	}
+	if w.started.Load() == nil {
+		return errNoSource
+	}
+	if slices.ContainsFunc(w.primaryInformers(), isUnwatched) {
+		return fmt.Errorf("no controller watches %T: set WrapOptions.For to the kind that it "+
+			"reconciles, as a PartialObjectMetadata if it uses OnlyMetadata", w.options.For)
+	}
+	return w.checkName(settingsOf(ctx))
+}
+
+// isUnwatched reports whether a running informer has no handlers but those of
+// wrappers, which are the only ones with a name.
+func isUnwatched(i *dropin.SharedIndexInformer) bool {
+	isForeign := func(h watch.HandlerStatus) bool { return h.Name == "" }
+	return !i.IsStopped() && !slices.ContainsFunc(i.Status().Handlers, isForeign)
+}
+
+func (w *Wrapper) checkName(settings *managerSettings) error {
+	const remedy = "set WrapOptions.Name to the name of its controller"
+	name := w.options.Name
+
+	// The map is empty if controller-runtime has changed its metric.
+	if workers := stockWorkers.byController(); len(workers) > 0 && workers[name] == 0 {
+		names := slices.Sorted(maps.Keys(workers))
+		return fmt.Errorf("no controller is named %q: %s, one of %q", name, remedy, names)
+	}
+
+	last, _ := settings.wrapped.Load(name)
+	stopped, isAttached := last.(chan struct{})
+	isShared := isAttached && stopped != w.stopped && !chans.IsClosed(stopped)
+	if isShared && !ptr.Deref(settings.options.Controller.SkipNameValidation, false) {
+		return fmt.Errorf("another wrapper is named %q too: %s", name, remedy)
 	}
 	return nil
 }

@@ -65,6 +65,9 @@ type Wrapper struct {
 	// primary has the informers of For. It is set once, and stays nil while the server lacks the kind.
 	primary atomic.Pointer[[]*dropin.SharedIndexInformer]
 
+	// called is closed by the first reconcile.
+	called    chan struct{}
+	firstCall sync.Once
 	// stopped is closed when the controller stops.
 	stopped chan struct{}
 	// observed is set once by attach.
@@ -86,6 +89,8 @@ type startedSource struct {
 // Wrap returns a Wrapper for a Reconciler. It returns an error if For is missing, or the manager's scheme lacks a kind.
 // The manager's Start returns one if the manager is not from [NewManager], if a half of the Wrapper is not used, or if the
 // manager's client would read a tracked kind from the server.
+// Soon after the first reconcile, it also returns one if no controller has the
+// Name, if another Wrapper has it too, or if nothing watches For.
 func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper, error) {
 	if r == nil || o.For == nil {
 		return nil, errors.New("harkctrl: Wrap needs a Reconciler, and WrapOptions.For")
@@ -97,7 +102,8 @@ func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper,
 	o.Name = cmp.Or(o.Name, strings.ToLower(kind.Kind))
 	w := &Wrapper{
 		reconciler: r, manager: mgr, options: o, kind: kind, isOnDemand: map[schema.GroupKind]bool{},
-		tracker: reads.New(nil), followed: map[*dropin.SharedIndexInformer]*trackedInformer{}, stopped: make(chan struct{}),
+		tracker: reads.New(nil), followed: map[*dropin.SharedIndexInformer]*trackedInformer{},
+		called: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	for at, example := range slices.Concat(o.Reads, o.OnDemand) {
 		gvk, err := apiutil.GVKForObject(example, mgr.GetScheme())
@@ -148,6 +154,7 @@ func (s wrapperSource) Start(ctx context.Context, queue requestQueue) error {
 }
 
 func (w *Wrapper) reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	w.firstCall.Do(func() { close(w.called) })
 	if w.started.Load() == nil {
 		return reconcile.Result{}, w.setupError(errNoSource)
 	}

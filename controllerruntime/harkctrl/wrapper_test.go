@@ -97,7 +97,7 @@ func TestWrapper_reconcilesTheReadersOfAList(t *testing.T) {
 					w.seen.add("%s:%d", r.Name, len(secrets.Items))
 					return ctrl.Result{}, err
 				}), o))
-				plain := must(controller.New("plain", mgr, controller.Options{Reconciler: wrapper.Reconciler()}))
+				plain := must(controller.New("configmap", mgr, controller.Options{Reconciler: wrapper.Reconciler()}))
 				w.check(plain.Watch(source.Kind(mgr.GetCache(), o.For, handler.EventHandler(&handler.EnqueueRequestForObject{}))))
 				w.check(plain.Watch(wrapper.Source()))
 				for _, name := range []string{"a", "b", "c"} {

@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	typed "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
@@ -39,8 +40,9 @@ type operator struct {
 	*testing.T
 	server *harktest.Server
 	// isWrapped selects controller-runtime with harkctrl, in place of hark.Manager.
-	isWrapped bool
-	unwrapped string // a controller that then lacks the wrapper
+	isWrapped     bool
+	unwrapped     string // a controller that then lacks the wrapper, or "*" for all
+	hasHarksQueue bool   // selects harkctrl.NewQueue
 	// held is locked while the test runs, and released is closed after it.
 	held     sync.Mutex
 	released chan struct{}
@@ -56,6 +58,7 @@ type pod struct {
 	registry *prometheus.Registry
 	log      lockedBuffer
 	stop     func()
+	cache    cache.Cache  // of controller-runtime, or nil
 	exit     atomic.Value // the text of the error with which it has ended by itself
 	// forbidden is a resource for which this pod gets 403, or "*" if it has crashed.
 	forbidden atomic.Value

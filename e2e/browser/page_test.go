@@ -150,7 +150,7 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		"#/keys/certificates/shop/checkout-queued": "the workers of certificates have not started, because they wait for the informer ingresses.networking.k8s.io.",
 		"#/keys/rollout/shop/checkout-queued":      "It runs in a loop of its own writes and is slowed down: 41 runs a minute; last change: metadata.",
 		"#/keys/rollout/shop/checkout-scheduled":   "Reconciled. Its last run asked for another one, in",
-		"#/keys/rollout/shop/checkout-done":        "ago, with its newest version.",
+		"#/keys/rollout/shop/checkout-done":        "ago, with the version in the cache.",
 		"#/keys/rollout/shop/checkout-deleted":     "The object was deleted. The last run was",
 		"#/keys/rollout/shop/checkout-skipped":     "a filter dropped all of its 12 changes.",
 	} {
@@ -168,7 +168,7 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 	p.visit("#/keys/rollout/shop/behind")
 	p.says("[data-do=requeueOne]", "Run now")
 	p.visit("#/keys/rollout/shop/nobody")
-	p.says(".answer", "shop/nobody is not among the objects that this program watches.")
+	p.says(".answer", "This page cannot tell whether shop/nobody exists.")
 	p.forget("404")
 }
 
@@ -403,7 +403,7 @@ func TestOverview_saysWhoWorks(t *testing.T) {
 				p.visit("#/")
 				p.says("main", want[i])
 				p.picture(state + "-" + language)
-				if text := p.text("main"); strings.Contains(text, "Nothing needs attention") || strings.Contains(text, "一切正常") {
+				if text := p.text("main"); strings.Contains(text, "Nothing needs attention") || strings.Contains(text, "没有需要关注") {
 					t.Errorf("the page says that all is well:\n%s", text)
 				}
 				p.visit("#/keys")

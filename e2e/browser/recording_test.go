@@ -41,6 +41,7 @@ func record(t *testing.T, c onCall) *recording {
 	o := newOperator(t)
 	o.isWrapped = c.isWrapped
 	o.unwrapped = c.unwrapped
+	o.hasHarksQueue = c.hasHarksQueue
 	defer o.stop()
 	a := o.start("a", c.forbidden)
 	if c.forbidden != "" {
@@ -167,6 +168,12 @@ func (s series) scrape(t *testing.T, o *operator, index int) {
 
 // check lets Prometheus evaluate the shipped rules, and compares the alerts that have fired at any time. Each must fire once.
 func (s series) check(t *testing.T, firing []string) {
+	s.query(t, `max_over_time(ALERTS{alertstate="firing"}[1h])`, scrapes*scrapeInterval, firing)
+}
+
+// query compares the alerts that an expression returns some time after the
+// trouble has begun, which was one interval before the first scrape.
+func (s series) query(t *testing.T, alerts string, after time.Duration, firing []string) {
 	program, err := exec.LookPath("promtool")
 	if err != nil {
 		need(t, "promtool is missing; it comes with Prometheus")
@@ -180,8 +187,8 @@ func (s series) check(t *testing.T, firing []string) {
 	}
 	rulesPath, _ := filepath.Abs(rules)
 	query := object{
-		"expr":      `count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1h]))`,
-		"eval_time": fmt.Sprint((scrapes-1)*scrapeInterval.Seconds(), "s"), "exp_samples": want,
+		"expr":      "count by (alertname) (" + alerts + ")",
+		"eval_time": fmt.Sprint((after - scrapeInterval).Seconds(), "s"), "exp_samples": want,
 	}
 	document, _ := json.Marshal(object{
 		"rule_files": []string{rulesPath}, "evaluation_interval": scrapeInterval.String(),

@@ -29,12 +29,15 @@ type onCall struct {
 	keyPage []string
 	// firing has the rules of alerts.yaml that fire within half an hour.
 	firing []string
+	// firingAfter has the rules that are firing at some times after plant began.
+	firingAfter map[time.Duration][]string
 	// exit is in the error with which a ends in that time, or "" if it keeps running.
 	exit string
 
-	// isWrapped and unwrapped are those of operator.
-	isWrapped bool
-	unwrapped string
+	// The other fields are those of operator.
+	isWrapped     bool
+	unwrapped     string
+	hasHarksQueue bool
 }
 
 // told is what one replica shows. A text that begins with "!" must not be there.
@@ -47,6 +50,7 @@ type told struct {
 
 const (
 	allClear  = "Nothing needs attention"
+	checked   = "Checked: no watch reports a failure. No reconcile is failing"
 	noWarning = "!level=WARN"
 	noError   = "!level=ERROR"
 )
@@ -89,8 +93,8 @@ func failLeaseWritesLater(o *operator, _, _ *pod) {
 var troubles = map[string]onCall{
 	"nothing": {
 		plant: one(""), after: time.Minute, standby: standsBy,
-		leader:  told{page: []string{allClear}, inspect: []string{allClear}, log: []string{noWarning, noError}},
-		keyPage: []string{"Secret default/db", "!does not exist"},
+		leader:  told{page: []string{allClear, checked}, inspect: []string{allClear, checked}, log: []string{noWarning, noError}},
+		keyPage: []string{"Secret default/db", "!is not in the cache"},
 	},
 	"failing key": {
 		plant: one("fail"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
@@ -114,7 +118,7 @@ var troubles = map[string]onCall{
 			o.site("default/x-1", "quiet secret")
 		},
 		after: time.Minute, standby: standsBy, firing: []string{"ControllerParkedKeys", "ControllerMissingObjects"},
-		leader: told{alerts: 1, page: []string{"is parked", "which does not exist"}},
+		leader: told{alerts: 1, page: []string{"is parked", "which is not in the cache"}},
 	},
 	"backlog that shrinks, and then grows": {
 		plant: func(o *operator, _, _ *pod) {
@@ -186,7 +190,7 @@ var troubles = map[string]onCall{
 	},
 	"a hundred missing Secrets": {
 		plant: hundred("quiet secret"), after: time.Minute, firing: []string{"ControllerMissingObjects"},
-		leader: told{page: []string{"100 keys have read an object that does not exist"}},
+		leader: told{page: []string{"100 keys have read an object that is not in the cache"}},
 	},
 	"a hundred calls that hang": {
 		plant: hundred("hang"), after: 6 * time.Minute, firing: []string{"ControllerStuck"},
@@ -207,12 +211,12 @@ var troubles = map[string]onCall{
 	"missing Secret, returned as an error": {
 		plant: one("secret"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
 		leader:  told{1, []string{`"comments-db" not found`, "!Worth knowing"}, []string{"comments-db"}, []string{"comments-db"}},
-		keyPage: []string{"Secret default/comments-db does not exist"},
+		keyPage: []string{"Secret default/comments-db is not in the cache"},
 	},
 	"missing Secret, handled": {
 		plant: three("quiet secret"), after: time.Minute, standby: standsBy, firing: []string{"ControllerMissingObjects"},
-		leader:  told{page: []string{"3 keys have read an object that does not exist", "Secret default/comments-db"}, inspect: []string{"Secret default/comments-db"}},
-		keyPage: []string{"Secret default/comments-db does not exist", "List of Secret in kube-public is empty"},
+		leader:  told{page: []string{"3 keys have read an object that is not in the cache", "Secret default/comments-db"}, inspect: []string{"Secret default/comments-db"}},
+		keyPage: []string{"Secret default/comments-db is not in the cache", "List of Secret in kube-public is empty"},
 	},
 	"deadlock": {
 		plant: three("deadlock"), after: 33 * time.Second, needsRealTime: true, standby: standsBy, firing: []string{"ControllerStuck"},
@@ -267,17 +271,17 @@ var troubles = map[string]onCall{
 		plant: failWatches(harktest.Fault{Resource: "secrets", Code: 403}), after: time.Minute, firing: []string{"InformerStale"},
 		leader:  told{1, []string{"secrets: forbidden", "The cache is stale; 1 key waits in sites", "!fails and is retried"}, []string{"1 key waits"}, []string{"cache is stale"}},
 		standby: told{alerts: 1, page: []string{"secrets: forbidden", "!no leader", "!0 keys wait"}, inspect: []string{"cache is stale", "!0 keys wait"}},
-		keyPage: []string{"waits for a cache", "!does not exist"},
+		keyPage: []string{"waits for a cache", "!is not in the cache"},
 	},
 	"throttled watch": {
 		plant: failWatches(harktest.Fault{Resource: "secrets", Code: 429}), after: time.Minute, firing: []string{"InformerStale"},
 		leader:  told{alerts: 1, page: []string{"secrets: throttled", "!fails and is retried"}},
 		standby: told{alerts: 1, page: []string{"secrets: throttled", "!no leader"}},
 	},
-	"unreachable server": {
+	"failing server": {
 		plant: failWatches(harktest.Fault{Code: 503}), after: time.Minute, firing: []string{"InformerStale"},
-		leader:  told{alerts: 1, page: []string{"and 2 more informers: unreachable", "no leader is known for the Lease default/operator"}, inspect: []string{"and 2 more", "no leader is known for the Lease default/operator"}},
-		standby: told{alerts: 1, page: []string{"and 2 more informers: unreachable"}},
+		leader:  told{alerts: 1, page: []string{"and 2 more informers: server error", "no leader is known for the Lease default/operator"}, inspect: []string{"and 2 more", "no leader is known for the Lease default/operator"}},
+		standby: told{alerts: 1, page: []string{"and 2 more informers: server error"}},
 	},
 	"lost Lease": {
 		plant: func(o *operator, _, _ *pod) { o.server.Inject(harktest.Fault{Resource: "leases", Code: 500}) }, after: 40 * time.Second,
@@ -313,16 +317,16 @@ var troubles = map[string]onCall{
 		plant: func(o *operator, _, _ *pod) { o.sites("default/x", 400, "status") }, after: 45 * time.Second, standby: standsBy,
 		leader: told{page: []string{"!falling behind"}, inspect: []string{"!falling behind"}, log: []string{noWarning, noError}},
 	},
-	"restart while the server is unreachable": {
+	"restart while the server fails": {
 		plant: func(o *operator, a, b *pod) {
 			failWatches(harktest.Fault{Code: 503})(o, a, b)
 			b.stop()
 			o.start("c", "")
 		},
 		after: time.Minute, firing: []string{"InformerStale"},
-		leader: told{alerts: 1, page: []string{"unreachable"}}, standby: told{alerts: 1, page: []string{"unreachable"}},
+		leader: told{alerts: 1, page: []string{"server error"}}, standby: told{alerts: 1, page: []string{"server error"}},
 	},
-	"start while the server is unreachable": {
+	"start while the server fails": {
 		plant: func(o *operator, a, b *pod) {
 			a.stop()
 			b.stop()
@@ -331,7 +335,7 @@ var troubles = map[string]onCall{
 			o.start("d", "")
 		},
 		after: time.Minute, firing: []string{"ControllerNotSynced"},
-		leader: told{alerts: 1, page: []string{"unreachable"}}, standby: told{alerts: 1, page: []string{"unreachable"}},
+		leader: told{alerts: 1, page: []string{"server error"}}, standby: told{alerts: 1, page: []string{"server error"}},
 	},
 	"Lease that cannot be written, beside a revoked permission": {
 		plant: func(o *operator, a, b *pod) {
@@ -383,7 +387,12 @@ func TestOnCall_isToldTheTruth(t *testing.T) {
 			if c.standby.page != nil {
 				t.Run("standby", func(t *testing.T) { r.standby.check(t, c.standby, nil) })
 			}
-			t.Run("Prometheus", func(t *testing.T) { r.series.check(t, c.firing) })
+			t.Run("Prometheus", func(t *testing.T) {
+				r.series.check(t, c.firing)
+				for after, firing := range c.firingAfter {
+					r.series.query(t, `ALERTS{alertstate="firing"}`, after, firing)
+				}
+			})
 		})
 	}
 }
@@ -398,13 +407,43 @@ func TestAlerts_fireWhileTheReasonForNoLeaderAlternates(t *testing.T) {
 	}.check(t, []string{"NobodyWorks"})
 }
 
+// These series are those of controller-runtime's own queue, with or without a wrapper.
+func TestAlerts_findABacklogByTheDepthOfTheQueue(t *testing.T) {
+	const (
+		process    = `job="operator",instance="a"`
+		controller = process + `,controller="sites"`
+	)
+	repeat := func(values string) []string {
+		return slices.Repeat(strings.Fields(values), scrapes)[:scrapes]
+	}
+
+	for name, c := range map[string]struct {
+		depth, workers, objects string
+		firing                  []string
+	}{
+		"starved first list":    {"27", "1", "30", []string{"ControllerBacklog"}},
+		"bursts":                {"90 60 30 10 0", "1", "30", nil},
+		"standby that warms up": {"30", "stale", "30", nil},
+		"program without Hark":  {"27", "1", "stale", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			series{
+				`workqueue_depth{priority="0",` + controller + `}`:      repeat("2 0"),
+				`workqueue_depth{priority="-100",` + controller + `}`:   repeat(c.depth),
+				`controller_runtime_active_workers{` + controller + `}`: repeat(c.workers),
+				`hark_informer_objects{` + process + `}`:                repeat(c.objects),
+			}.check(t, c.firing)
+		})
+	}
+}
+
 func (r *recorded) check(t *testing.T, want told, keyPage []string) {
 	expect(t, "the log", r.log, want.log)
 	address := r.serve(t)
 	expect(t, "hark inspect", inspect(t, address), want.inspect)
 
 	p := open(t, address, desktop)
-	p.until("document.querySelector('.controller')")
+	p.until("document.querySelector('.controller, .informer')")
 	overview := p.text("main")
 	expect(t, "the overview", overview, want.page)
 	if alerts := eval[int](p, "document.querySelectorAll('.alerts li').length"); alerts != want.alerts {

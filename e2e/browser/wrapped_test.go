@@ -3,6 +3,7 @@ package browser
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -13,6 +14,7 @@ import (
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
@@ -38,9 +40,13 @@ func (o *operator) newWrappedManager(p *pod, config *rest.Config, observers ...o
 	options.Controller.MaxConcurrentReconciles = 2
 	mgr, err := harkctrl.NewManager(config, options, observers...)
 	o.check(err)
+	p.cache = mgr.GetCache()
 	add := func(w harkctrl.WrapOptions, r reconcile.Func) {
 		b := ctrl.NewControllerManagedBy(mgr).Named(w.Name).For(w.For)
-		if w.Name == o.unwrapped {
+		if o.hasHarksQueue {
+			b.WithOptions(controller.Options{NewQueue: harkctrl.NewQueue})
+		}
+		if w.Name == o.unwrapped || o.unwrapped == "*" {
 			o.check(b.Complete(r))
 			return
 		}
@@ -54,6 +60,9 @@ func (o *operator) newWrappedManager(p *pod, config *rest.Config, observers ...o
 		var site corev1.ConfigMap
 		if err := mgr.GetClient().Get(ctx, r.NamespacedName, &site); err != nil {
 			return ctrl.Result{}, client.IgnoreNotFound(err)
+		}
+		if site.Data["trouble"] == "spin" && time.Since(site.CreationTimestamp.Time) < time.Minute {
+			return ctrl.Result{RequeueAfter: 10 * time.Millisecond}, nil
 		}
 		return ctrl.Result{}, o.reconcileSite(ctx, api, &site, func(k hark.Key) error {
 			if k.Name == "" {
@@ -72,9 +81,15 @@ func (o *operator) newWrappedManager(p *pod, config *rest.Config, observers ...o
 var toldAlike = []string{
 	"failing key", "panic", "parked key", "keys that fail in turn, each for a moment", "a parked key beside a missing Secret",
 	"missing Secret, returned as an error", "missing Secret, handled", "deadlock", "calls that hang, after 40 s", "one call that hangs",
-	"work that takes minutes", "slow tenant whose backlog shrinks", "slow tenant whose backlog grows", "backlog that shrinks, and then grows",
-	"many new objects, whose reconciles write a status", "a hundred failing keys", "a hundred panics", "a hundred parked keys",
-	"a hundred missing Secrets", "a hundred calls that hang", "a hundred hot loops",
+	"work that takes minutes", "many new objects, whose reconciles write a status",
+	"a hundred failing keys", "a hundred panics", "a hundred parked keys",
+	"a hundred missing Secrets", "a hundred calls that hang",
+}
+
+// toldAlikeWithHarksQueue are those for which it needs harkctrl.NewQueue.
+var toldAlikeWithHarksQueue = []string{
+	"slow tenant whose backlog shrinks", "slow tenant whose backlog grows",
+	"backlog that shrinks, and then grows",
 }
 
 // wrappedTroubles lack those of Hark's own election. NobodyWorks cannot fire here, because all pods share controller-runtime's registry.
@@ -92,7 +107,11 @@ func wrappedTroubles() map[string]onCall {
 			unwrapped: "sites", plant: one("fail"), after: time.Minute,
 			leader: told{page: []string{"1 controller are not shown", "reconciles failed", "!sites: 0 of"}, inspect: []string{"sites: ", "reconciles failed"}},
 		},
-		"hot loop": {plant: one("slow loop"), after: time.Minute, leader: told{page: []string{"keeps triggering itself", "data.checked", "!slowed down"}}},
+		"hot loop": {plant: one("slow loop"), after: time.Minute, leader: told{page: []string{"changes during each reconcile", "data.checked", "!slowed down"}}},
+		"a hundred hot loops": {
+			plant: hundred("slow loop"), after: 3 * time.Minute,
+			leader: told{page: []string{"changes during each", "and 99 more keys"}, inspect: []string{"data.checked"}},
+		},
 		"forbidden kind": {
 			forbidden: "services", plant: one(""), after: time.Minute, exit: "caches to sync", standby: notElected,
 			leader: told{alerts: 1, page: []string{"services: forbidden", "not started"}, inspect: []string{"services: forbidden"}},
@@ -105,9 +124,9 @@ func wrappedTroubles() map[string]onCall {
 			plant: inject(harktest.Fault{Resource: "secrets", Code: 429}), after: 2 * time.Minute, firing: []string{"InformerStale"},
 			leader: told{alerts: 1, page: []string{"secrets: throttled"}},
 		},
-		"unreachable server": {
+		"failing server": {
 			plant: inject(harktest.Fault{Code: 503}), after: 8 * time.Second, exit: "leader election lost",
-			leader: told{alerts: 1, page: []string{"and 2 more informers: unreachable"}},
+			leader: told{alerts: 1, page: []string{"and 2 more informers: server error"}},
 		},
 		"lost Lease": {
 			plant: inject(harktest.Fault{Resource: "leases", Code: 500}), after: time.Minute, exit: "leader election lost", standby: notElected,
@@ -119,6 +138,14 @@ func wrappedTroubles() map[string]onCall {
 		c.standby = told{} // it has no watches
 		cases[name] = c
 	}
+	for _, name := range toldAlikeWithHarksQueue {
+		c := troubles[name]
+		c.standby = told{}
+		c.hasHarksQueue = true
+		cases[name] = c
+	}
+	maps.Copy(cases, unseenTroubles())
+
 	all := map[string]onCall{}
 	for name, c := range cases {
 		c.isWrapped = true

@@ -10,6 +10,7 @@ import (
 // The states of a controller that works, beside those of its Leases.
 const (
 	idle       = "idle"
+	working    = "working"
 	keepingUp  = "keeping-up"
 	backlog    = "backlog"
 	catchingUp = "catching-up"
@@ -43,6 +44,10 @@ type trend struct {
 // controller is behind if the backlog has grown by as much in the second half of the oldest key's wait, and reconciles have ended during
 // that wait: until then their rate is not known. A level backlog is neither. It is usual in a rollout, where each write queues its key again.
 func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
+	if c.LengthOnly {
+		return trend{state: stateByLength(samples, c)}
+	}
+
 	waited := now.Sub(c.OldestQueued)
 	if c.OldestQueued.IsZero() || waited <= usualWait {
 		return trend{state: keepingUp}
@@ -85,6 +90,17 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 	return trend{state: backlog}
 }
 
+// stateByLength judges a queue that tells only its length. That cannot show
+// whether the controller keeps up, because a short queue may starve a key.
+func stateByLength(samples []sample, c *dashapi.Controller) string {
+	n := len(samples)
+	hasLasted := n >= 2 && samples[n-1].depth > 0 && samples[n-2].depth > 0
+	if hasLasted && c.Keys.Queued > 0 {
+		return backlog
+	}
+	return working
+}
+
 func ratesBetween(before, after dashapi.ControllerCounts, elapsed time.Duration) dashapi.Rates {
 	return dashapi.Rates{
 		Queued:   rate(after.Queued, before.Queued, elapsed),
@@ -101,7 +117,8 @@ func workState(v *controllerSnapshot, c *dashapi.Controller, t trend) string {
 		return allStuck
 	case isAllBusy && t.state != behind:
 		return allBusy
-	case c.Keys.Running+c.Keys.Queued == 0:
+	case c.Keys.Running+c.Keys.Queued == 0 && c.PerSecond.Runs < 1:
+		// Without the rate, quick reconciles would look idle at most moments.
 		return idle
 	}
 	return t.state

@@ -390,8 +390,8 @@ func TestDashboard_explainsInvalidRequests(t *testing.T) {
 		run(w, w.settings())
 		rig.Settle(time.Second)
 		for path, want := range map[string]string{
-			"/api/keys/settings/shop/b":  "there is no ConfigMap shop/b among those that settings watches (namespace shop)",
-			"/api/keys/other/shop/a":     `there is no controller \"other\"`,
+			"/api/keys/settings/shop/b":  "the cache has no ConfigMap shop/b among those that settings watches (namespace shop)",
+			"/api/keys/other/shop/a":     `shows no controller \"other\"`,
 			"/api/keys/settings":         "want CONTROLLER/NAMESPACE/NAME",
 			"/api/keys?state=bad":        "state must be of running, queued",
 			"/api/keys?limit=501":        "limit must be a number from 1 to 500",
@@ -399,7 +399,7 @@ func TestDashboard_explainsInvalidRequests(t *testing.T) {
 			"/api/keys?sort=size":        "sort must be one of",
 			"/api/keys?desc=often":       "desc must be true or false",
 			"/api/nothing":               "not found",
-			"/api/keys/settings/%20/a/b": "there is no controller",
+			"/api/keys/settings/%20/a/b": "shows no controller",
 		} {
 			answer := w.request(http.MethodGet, path, "")
 			if answer.Code < 400 || answer.Code > 404 || !strings.Contains(answer.Body.String(), want) {
@@ -495,11 +495,11 @@ func TestDashboard_explainsWhyAControllerHasNotStarted(t *testing.T) {
 		fault harktest.Fault
 		code  string
 	}{
-		"forbidden":   {harktest.Fault{Resource: "configmaps", Code: 403}, "forbidden"},
-		"throttled":   {harktest.Fault{Resource: "configmaps", Code: 429}, "throttled"},
-		"unreachable": {harktest.Fault{Resource: "configmaps", Code: 500}, "unreachable"},
-		"no answer":   {harktest.Fault{Resource: "configmaps", Silent: true}, "silent"},
-		"discovery":   {harktest.Fault{Code: 401}, "unauthorized"},
+		"forbidden":    {harktest.Fault{Resource: "configmaps", Code: 403}, "forbidden"},
+		"throttled":    {harktest.Fault{Resource: "configmaps", Code: 429}, "throttled"},
+		"server error": {harktest.Fault{Resource: "configmaps", Code: 500}, "server-error"},
+		"no answer":    {harktest.Fault{Resource: "configmaps", Silent: true}, "silent"},
+		"discovery":    {harktest.Fault{Code: 401}, "unauthorized"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

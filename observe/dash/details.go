@@ -42,7 +42,7 @@ func (d *Dashboard) findKey(id string) (*recorder, watch.Key, error) {
 			return r, k, nil
 		}
 	}
-	return nil, k, fmt.Errorf("there is no controller %q", strings.Join(parts[:n-2], "/"))
+	return nil, k, fmt.Errorf("the dashboard shows no controller %q", strings.Join(parts[:n-2], "/"))
 }
 
 // keyDetails returns the document of /api/keys/ID. The error says why there is no such key.
@@ -52,7 +52,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 		return nil, err
 	}
 	now := time.Now()
-	_, ids := d.informerList(now)
+	informers, ids := d.informerList(now)
 	status := r.status(now, ids)
 	v := r.snapshot()
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
@@ -79,18 +79,29 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	if r.isLooping(&found, now) {
 		details.Loop = r.loopDocument(found.name, found.loop.Since, now)
 	}
-	for _, informer := range r.informers() {
-		if informer.Synced && isFailing(&informer) {
-			details.Stale = append(details.Stale, dashapi.Stale{Informer: ids[informerID(&informer)], Since: informer.Since})
+	details.FrequentRuns = v.frequent[k]
+
+	for _, informer := range informers {
+		// Another library's controller may watch or read any kind.
+		mayBeUsed := r.hasForeignQueue || usesInformer(&status, informer.ID)
+		if mayBeUsed && informer.Synced && isFailing(&informer) {
+			details.Stale = append(details.Stale, dashapi.Stale{Informer: informer.ID, Since: informer.Since})
 		}
 	}
+
 	r.addHistory(&found, details)
 	r.addReads(k, details)
 	if exists {
 		details.Object = d.redactedObject(v.kind, object)
 		details.UnwatchedChildren = r.unwatchedChildren(object)
+		details.Changed = r.hasForeignQueue && found.State != running && r.hasChangedSinceRun(object)
 	}
 	return details, nil
+}
+
+func (r *recorder) hasChangedSinceRun(object *watch.Object) bool {
+	reconciled := r.copyHistory(object.Key()).reconciledVersion
+	return reconciled != 0 && reconciled != versionOf(object)
 }
 
 // maxReads limits the reads on the page of a key.
@@ -122,20 +133,29 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 	var scopes []string
 	synced := true
 	for _, i := range r.informers() {
-		if i.Resource == status.Kind {
-			scopes = append(scopes, i.Scope)
-			synced = synced && i.Synced
+		if i.Resource != status.Kind {
+			continue
 		}
+		if isFailing(&i) {
+			text := fmt.Sprintf("%s is not in the cache, but may exist: the watch of %s fails", k, i.Resource)
+			if i.Reason != nil {
+				text += ": " + i.Reason.Message
+			}
+			return &unknownKeyError{"not-known", text}
+		}
+		scopes = append(scopes, i.Scope)
+		synced = synced && i.Synced
 	}
+
 	switch {
 	case len(scopes) == 0 && r.controller.Status().Synced: // it does not show its informers
 		return &unknownKeyError{"not-watched", fmt.Sprintf("%s knows no key %s", r.name, k)}
 	case len(scopes) == 0 || !synced:
 		return &unknownKeyError{"not-synced", status.Kind + " has not been listed yet"}
 	case scopes[0] == "all namespaces" || scopes[0] == "cluster":
-		return &unknownKeyError{"not-watched", fmt.Sprintf("there is no %s %s", status.ObjectKind, k)}
+		return &unknownKeyError{"not-watched", fmt.Sprintf("the cache has no %s %s", status.ObjectKind, k)}
 	}
-	return &unknownKeyError{"not-watched", fmt.Sprintf("there is no %s %s among those that %s watches (%s)", status.ObjectKind, k, r.name, strings.Join(scopes, "; "))}
+	return &unknownKeyError{"not-watched", fmt.Sprintf("the cache has no %s %s among those that %s watches (%s)", status.ObjectKind, k, r.name, strings.Join(scopes, "; "))}
 }
 
 // maxYAML limits the bytes of an object on its page.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -175,7 +176,12 @@ func failureState(reason *watch.Error) string {
 		return "missing"
 	case watch.ErrorTooManyRequests:
 		return "throttled"
-	case watch.ErrorUnavailable, watch.ErrorInvalid, watch.ErrorMalformed:
+	case watch.ErrorMalformed:
+		return "undecodable"
+	case watch.ErrorUnavailable, watch.ErrorInvalid:
+		if reason.Code >= http.StatusBadRequest {
+			return "server-error"
+		}
 		timeout, ok := errors.AsType[net.Error](error(reason))
 		if ok && timeout.Timeout() || reason.Code == 0 && reason.Err == nil {
 			return "silent"

@@ -38,17 +38,18 @@ const (
 
 // The states of a key: see dashapi.Key.
 const (
-	running          = string(observe.Running)
-	queued           = string(observe.Queued)
-	retrying         = string(observe.Retrying)
-	parked           = string(observe.Parked)
-	scheduled        = string(observe.Scheduled)
-	waiting          = string(observe.Waiting)
-	skipped          = string(observe.Skipped)
-	elsewhere        = string(observe.Elsewhere)
-	queuedOrFiltered = string(observe.QueuedOrFiltered)
-	done             = "done"
-	abandoned        = "abandoned"
+	running      = string(observe.Running)
+	queued       = string(observe.Queued)
+	retrying     = string(observe.Retrying)
+	parked       = string(observe.Parked)
+	scheduled    = string(observe.Scheduled)
+	waiting      = string(observe.Waiting)
+	skipped      = string(observe.Skipped)
+	elsewhere    = string(observe.Elsewhere)
+	unreconciled = string(observe.Unreconciled)
+	outdated     = string(observe.Outdated)
+	done         = "done"
+	abandoned    = "abandoned"
 )
 
 // These select keys like a state: see dashapi.KeyCounts.
@@ -58,8 +59,11 @@ const (
 )
 
 var (
-	allStates = []string{running, queued, queuedOrFiltered, retrying, parked, scheduled, waiting, done, skipped, elsewhere, failing, missingObject}
-	allSorts  = []string{"urgency", "age", "tries", "duration", "next", "key"}
+	allStates = []string{
+		running, queued, unreconciled, outdated, retrying, parked, scheduled, waiting, done,
+		skipped, elsewhere, failing, missingObject,
+	}
+	allSorts = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
 
 func parseQuery(v url.Values) (q keyQuery, err error) {
@@ -325,7 +329,7 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	k.Terminating = exists && object.Deleting()
 	m, due := r.copyHistory(k.name), k.State == queued || k.State == running
 	switch last := m.lastRun(); {
-	case k.State == elsewhere:
+	case k.State == elsewhere, k.State == unreconciled, k.State == outdated:
 	case k.cause != nil && (due || !k.cause.Tried):
 		k.Cause = new(r.causeDocument(m.newRunCause(*k.cause, k.Since)))
 	case !due && last != nil && len(last.changes) > 0:

@@ -102,7 +102,8 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	c := v.status
 	c.Counts = r.totals(c.Keys.Queued)
 	informers := r.informers()
-	if c.State == notStarted && len(informers) > 0 && len(c.Leases) == 0 {
+	queuesAllObjects := len(c.Leases) == 0 && !c.ForeignQueue
+	if c.State == notStarted && len(informers) > 0 && queuesAllObjects {
 		c.Keys.Queued = max(c.Keys.Queued, informers[0].Objects)
 	}
 	c.Handlers = []dashapi.Handler{}
@@ -151,8 +152,10 @@ func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 		c.Running++
 	case queued:
 		c.Queued++
-	case queuedOrFiltered:
-		c.QueuedOrFiltered++
+	case unreconciled:
+		c.Unreconciled++
+	case outdated:
+		c.Outdated++
 	case retrying:
 		c.Retrying++
 	case parked:

@@ -17,12 +17,16 @@ const settled = 5 * time.Second
 
 // urgent are the codes of Attention, the worst first.
 var urgent = []string{
-	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent", "stale",
+	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
+	"server-error", "undecodable", "stale",
 	noWorker, allStuck, waiting, "stuck", behind, "overrun", "panic", parked, retrying, "loop", "fight", leaseUnusable,
 }
 
 // ofConnection are the problems that all informers have at once, because they are those of the connection to the server.
-var ofConnection = []string{"unauthorized", "throttled", "unreachable", "silent"}
+var ofConnection = []string{"unauthorized", "throttled", "unreachable", "silent", "server-error"}
+
+// temporary are the problems of an informer that often end by themselves.
+var temporary = []string{"throttled", "unreachable", "silent", "server-error"}
 
 // findProblems returns the problems, the worst first, and the notices. controllers has the recorder of each of s.Controllers.
 func findProblems(s *dashapi.Status, controllers []*recorder) (problems, notices []dashapi.Attention) {
@@ -58,7 +62,7 @@ func findProblems(s *dashapi.Status, controllers []*recorder) (problems, notices
 		}
 		workProblems, workNotices := r.workFindings(c, s.Time)
 		problems = slices.Concat(problems, workProblems, r.describeLoop("loop", r.slowedKeys(s.Time), s.Time), r.fightingKeys())
-		notices = slices.Concat(notices, r.describeLoop("looping", r.loopingKeys(s.Time), s.Time), workNotices, r.keysWithMissingObjects())
+		notices = slices.Concat(notices, r.repeatingKeys(s.Time), workNotices, r.keysWithMissingObjects())
 	}
 	slices.SortStableFunc(problems, func(a, b dashapi.Attention) int {
 		return cmp.Or(slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code), a.Since.Compare(b.Since))
@@ -69,7 +73,7 @@ func findProblems(s *dashapi.Status, controllers []*recorder) (problems, notices
 // informerProblems returns a problem for each informer that fails, but only one for each problem of the connection.
 func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
-		mayHeal := slices.Contains([]string{"throttled", "unreachable", "silent"}, i.State) && s.Time.Sub(i.Since) < settled
+		mayHeal := slices.Contains(temporary, i.State) && s.Time.Sub(i.Since) < settled
 		if !isFailing(&i) || mayHeal && !i.Stale {
 			continue
 		}
@@ -92,7 +96,10 @@ func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
 		for _, h := range i.Handlers {
 			if h.Pending >= overrun && h.Synced {
-				list = append(list, dashapi.Attention{Code: "overrun", Informer: i.ID, Controllers: []string{h.Controller}, Keys: h.Pending})
+				owner := cmp.Or(h.Controller, s.Program) // the handlers of other libraries have no name
+				list = append(list, dashapi.Attention{
+					Code: "overrun", Informer: i.ID, Controllers: []string{owner}, Keys: h.Pending,
+				})
 			}
 		}
 	}
@@ -208,6 +215,36 @@ func (r *recorder) stuckKeys() []dashapi.Attention {
 
 // noticedLoop is the number of runs in a row that a key must have triggered itself for a notice. A workflow may have as many steps.
 const noticedLoop = 8
+
+// frequentRuns is the number of a key's runs in a minute that is worth a notice.
+// Neither polling once a second nor retries with a backoff reach it.
+const frequentRuns = 120
+
+// repeatingKeys returns the notices about keys that run again and again.
+func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
+	code := "looping"
+	if r.hasForeignQueue { // it is not known who has changed the object during a run
+		code = "changing"
+	}
+	looping := r.loopingKeys(now)
+	notices := r.describeLoop(code, looping, now)
+
+	// A key whose loop is known needs no second line.
+	v := r.snapshot()
+	frequent := slices.DeleteFunc(slices.Collect(maps.Keys(v.frequent)), func(k watch.Key) bool {
+		return !looping[k].IsZero() || v.ended[k].loop.Rest > 0
+	})
+	if len(frequent) == 0 {
+		return notices
+	}
+
+	k := slices.MaxFunc(frequent, func(a, b watch.Key) int {
+		return cmp.Or(v.frequent[a]-v.frequent[b], b.Compare(a))
+	})
+	return append(notices, dashapi.Attention{
+		Code: "frequent", Key: r.keyID(k), Runs: v.frequent[k], More: len(frequent) - 1,
+	})
+}
 
 // loopingKeys returns since when keys keep triggering themselves without being slowed down. A loop counts as
 // ended when its key has missed a turn.

@@ -86,6 +86,35 @@ func (r *recentSums) total(now time.Time) sums {
 	return total
 }
 
+// recentCount counts the events of the last 55 to 60 seconds. Unlike recentSums,
+// it is small enough for each key to have one.
+type recentCount struct {
+	newest  time.Time // the start of periods[0]
+	periods [recentWindow / countPeriod]int32
+}
+
+const countPeriod = 5 * time.Second
+
+func (c *recentCount) add(now time.Time) {
+	if passed := c.periodsUntil(now); passed > 0 {
+		copy(c.periods[passed:], c.periods[:])
+		clear(c.periods[:passed])
+		c.newest = now.Truncate(countPeriod)
+	}
+	c.periods[0]++
+}
+
+func (c *recentCount) total(now time.Time) (sum int) {
+	for _, n := range c.periods[:len(c.periods)-c.periodsUntil(now)] {
+		sum += int(n)
+	}
+	return sum
+}
+
+func (c *recentCount) periodsUntil(now time.Time) int {
+	return int(min(max(now.Sub(c.newest), 0), recentWindow) / countPeriod)
+}
+
 // exactChanges is the number of changes in a step that are all decoded. Of the next as many, a half is decoded,
 // then a third, and so on. So 100,000 changes in a step cost about 400 decodings.
 const exactChanges = 50

@@ -71,6 +71,7 @@ type recorder struct {
 type keyHistory struct {
 	runs    []*finishedRun // the oldest first; the first of a series of failures is kept
 	gap     int            // runs that were forgotten behind the first one
+	recent  recentCount    // of runs
 	dropped dashapi.Dropped
 	manual  bool // the dashboard has requeued the key
 	list    *list.List
@@ -159,7 +160,8 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 	m := r.touchHistory(this.key, this.failed)
 	r.forgetReconciledChanges(m, ended)
 	for i, cause := range ended.Causes {
-		if cause.IsChange() && !this.failed {
+		isHandledChange := cause.IsChange() && !this.failed
+		if isHandledChange && !r.hasForeignQueue {
 			r.handled = this.Ended
 		}
 		if cause.Tried && (i < len(ended.Causes)-1 || len(this.changes) > 0) {
@@ -169,6 +171,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		if ended.Absence == observe.Unselected && cause.Old == ended.Last && c.Event == "deleted" {
 			c.Event = this.Absence
 		}
+		c.Preceded = r.hasForeignQueue && c.Kind != "" && !c.Read
 		m.manual = m.manual && c.Type != "manual"
 		r.runVersions.add(c, r.versionsLimit())
 		this.changes = append(this.changes, c)
@@ -312,6 +315,7 @@ func (m *keyHistory) add(r *finishedRun) (forgotten *finishedRun) {
 		r.redacted = cmp.Or(last.redacted, r.redacted)
 	}
 	m.runs = append(m.runs, r)
+	m.recent.add(r.Ended)
 	switch {
 	case len(m.runs) <= maxRuns:
 	case r.failed && m.firstTry() == 0:
@@ -346,6 +350,9 @@ func (m *keyHistory) runsPerMinute(now time.Time) int {
 		return len(runs) - first
 	}
 	// A key that has stopped running gets a lower rate each second. A usual pause does not lower it.
-	covered := max(runs[len(runs)-1].Ended.Sub(runs[0].Ended), now.Sub(runs[1].Ended), time.Second)
+	covered := max(runs[len(runs)-1].Ended.Sub(runs[0].Ended), now.Sub(runs[1].Ended))
+	if covered < time.Second { // too short for a rate
+		return m.recent.total(now)
+	}
 	return int(math.Round(float64(len(runs)-1) / covered.Minutes()))
 }

@@ -25,6 +25,7 @@ type controllerSnapshot struct {
 	places   map[watch.Key]int          // in keys
 	ended    map[watch.Key]*finishedRun // the last runs of remembered keys
 	missing  map[watch.Key]observe.Read // see observe.ReadTracker.MissingObjects
+	frequent map[watch.Key]int          // the runs of the last minute, from frequentRuns on
 	stuck    int                        // reconciles
 	fights   []observe.Fight
 	moves    []replicas.Move
@@ -106,7 +107,7 @@ func (r *recorder) snapshot() *controllerSnapshot {
 	s, keys := r.controller.Status(), r.controller.Keys()
 	v := &controllerSnapshot{time: now, kind: s.Kind, handlers: s.Name, objects: objects, ended: map[watch.Key]*finishedRun{}, status: dashapi.Controller{
 		Name: r.name, Kind: s.Kind.String(), ObjectKind: s.Kind.GVK.Kind, Manager: s.FieldManager, Workers: s.Workers,
-		AllBusySince: s.AllBusySince,
+		AllBusySince: s.AllBusySince, ForeignQueue: s.ForeignQueue, LengthOnly: s.LengthOnly,
 	}}
 	v.stuck = s.Stuck
 	v.fights = s.Fights
@@ -127,7 +128,7 @@ func (r *recorder) snapshot() *controllerSnapshot {
 	for i, k := range keys {
 		v.places[k.Key] = i
 		v.keys[i] = newKeyEntry(&k, c.ObjectKind)
-		if k.State == observe.Queued {
+		if k.State == observe.Queued && !s.LengthOnly {
 			v.keys[i].ahead = c.Keys.Queued
 		}
 		v.keys[i].MissingObject = v.missingObjectOf(k.Key)
@@ -139,9 +140,9 @@ func (r *recorder) snapshot() *controllerSnapshot {
 			c.OldestQueued = k.Since
 		}
 	}
-	if s.ForeignQueue {
+	if s.LengthOnly {
 		c.Keys.Queued = s.Queue.Queued
-		c.OldestQueued = s.Queue.OldestQueued
+		c.OldestQueued = time.Time{}
 	}
 	c.Keys.MissingObject = len(v.missing) // also idle keys
 	r.addRuns(v)
@@ -173,6 +174,8 @@ func (r *recorder) invalidateSnapshot() {
 func (r *recorder) addRuns(v *controllerSnapshot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	v.frequent = map[watch.Key]int{}
 	for k, m := range r.keys {
 		i, ok := v.places[k]
 		if ok && v.keys[i].State == waiting {
@@ -183,6 +186,9 @@ func (r *recorder) addRuns(v *controllerSnapshot) {
 		}
 		last := m.runs[len(m.runs)-1]
 		v.ended[k] = last
+		if runs := m.recent.total(v.time); runs >= frequentRuns {
+			v.frequent[k] = runs
+		}
 		if !ok {
 			continue
 		}

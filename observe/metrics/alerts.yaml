@@ -27,13 +27,14 @@ groups:
     annotations:
       summary: '{{ $value }} replicas may not use the Lease {{ $labels.name }}, so they cannot replace the leader.'
       action: hark_lease_status_reason names the replicas. Check their service account and its RBAC rules for Leases.
+  # A cache is stale only after 40 s of failures, so this rule adds little to that.
   - alert: InformerStale
     expr: count by (namespace, job) (max by (namespace, job, informer) (hark_informer_stale) > 0)
-    for: 2m
+    for: 30s
     labels: {severity: critical}
     annotations:
-      summary: 'The watches of {{ $value }} kinds keep failing in at least one replica. That replica reconciles no object that needs these caches, unless the controller allows stale ones.'
-      action: hark_informer_stale names the replicas. Their logs and dashboards have the reason, such as a missing permission. hark_waiting_keys counts the objects.
+      summary: 'The watches of {{ $value }} kinds keep failing in at least one replica. That replica does not see their changes.'
+      action: hark_informer_stale names the replicas. Their logs and dashboards have the reason, such as a missing permission, a server that does not answer, or an object that cannot be decoded.
   - alert: InformerFailing
     expr: |
       count by (namespace, job) (max by (namespace, job, informer) (hark_informer_failures) > 0)
@@ -62,13 +63,26 @@ groups:
     annotations:
       summary: 'Controller {{ $labels.controller }} has {{ $value }} reconciles that do not return.'
       action: Its log and its dashboard have the objects and the stacks. Each one blocks a worker. If the work is just that slow, set a Timeout above it.
+  # controller-runtime's queue does not tell how long a key has waited, so the second part asks whether one of its
+  # priorities is ever empty. It leaves out programs without Hark, and a standby that fills its queue to warm up.
   - alert: ControllerBacklog
-    expr: max by (namespace, job, controller) (hark_oldest_queued_seconds unless hark_stuck_reconciles > 0) > 300
+    expr: |
+      count by (namespace, job, controller) (
+        (
+          hark_oldest_queued_seconds > 300
+          or (
+            min_over_time(workqueue_depth[5m]) > 0 and workqueue_depth offset 5m > 0
+              and on (namespace, job, instance) hark_informer_objects
+              and on (namespace, job, instance, controller) max_over_time(controller_runtime_active_workers[5m]) > 0
+              unless on (namespace, job, instance, controller) hark_oldest_queued_seconds
+          )
+        ) unless on (namespace, job, instance, controller) hark_stuck_reconciles > 0
+      )
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: 'An object has waited for a worker of controller {{ $labels.controller }} for {{ $value | humanizeDuration }}.'
-      action: The dashboard says whether it is catching up, and which namespace and writer cause the load. Otherwise raise the number of workers.
+      summary: 'The queue of controller {{ $labels.controller }} has not been empty for 10 minutes.'
+      action: workqueue_depth shows whether it shrinks, and the dashboard who causes the load. Raise the number of workers. If only the priority -100 stays, harkctrl.NewQueue ends its starvation.
   - alert: ControllerWaitingKeys
     expr: |
       sum by (namespace, job, controller) (hark_waiting_keys) > 0
@@ -111,5 +125,5 @@ groups:
     for: 15m
     labels: {severity: info}
     annotations:
-      summary: '{{ $value }} objects of controller {{ $labels.controller }} refer to one that does not exist.'
+      summary: '{{ $value }} objects of controller {{ $labels.controller }} refer to one that is not in the cache.'
       action: The dashboard lists them. If these references are optional, drop this rule.

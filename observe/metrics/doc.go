@@ -56,6 +56,10 @@
 //	hark_informer_last_event_timestamp_seconds{informer}
 //	hark_handler_pending_events{informer,handler}
 //
+// A controller with harkctrl.Wrap has no hark_waiting_keys, hark_looping_keys or
+// hark_fights. It has hark_oldest_queued_seconds and hark_queued_keys only with
+// harkctrl.NewQueue.
+//
 // Controllers with Replicas have leader_election_master_status and these metrics. All
 // processes know all Leases:
 //

@@ -192,7 +192,7 @@ var (
 	queued     = newGauge("hark_queued_keys", "Queued keys by class; urgent ones count as changes", "controller", "class")
 	stuck      = newGauge("hark_stuck_reconciles", "Reconciles that run past their timeout, for 5 minutes without one, or in a deadlock", "controller")
 	allBusy    = newGauge("hark_all_workers_busy_seconds", "How long all workers have been busy without finishing, from 30 seconds on", "controller")
-	missing    = newGauge("hark_missing_object_keys", "Keys that have read an object which does not exist, and have not failed", "controller")
+	missing    = newGauge("hark_missing_object_keys", "Keys that have read an object which is not in the cache, and have not failed", "controller")
 	failingFor = newGauge("hark_oldest_failing_seconds", "How long the key that has been failing longest has done so", "controller")
 	looping    = newGauge("hark_looping_keys", "Keys that are slowed down because each reconcile causes the next one", "controller")
 	fights     = newGauge("hark_fights", "Changes that a key keeps making because another writer keeps undoing them", "controller")
@@ -303,11 +303,9 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	send(active, float64(len(status.Running)), name)
 	out(c.histograms.durations)
 
-	send(depth, float64(q.Queued-q.QueuedRoutine), name, name, changePriority)
-	send(depth, float64(q.QueuedRoutine), name, name, routinePriority)
+	c.collectQueued(out, status)
 	send(adds, float64(c.countAdds(q)), name, name)
 	send(retries, float64(q.Retries+w.Requeued), name, name)
-	out(c.histograms.waits)
 	out(c.histograms.works)
 	now, sum, most := time.Now(), 0.0, 0.0
 	for _, started := range status.Running {
@@ -319,16 +317,8 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	send(longest, most, name, name)
 
 	send(synced, boolToFloat(status.Synced || status.AwaitsElection), name)
-	waited := 0.0
-	if !q.OldestQueued.IsZero() {
-		waited = now.Sub(q.OldestQueued).Seconds()
-	}
-	send(oldest, waited, name)
 	send(failing, float64(q.Failing), name)
-	send(waiting, float64(q.Waiting), name)
 	send(parked, float64(q.Parked), name)
-	send(queued, float64(q.Queued-q.QueuedRoutine), name, workqueue.Change.String())
-	send(queued, float64(q.QueuedRoutine), name, workqueue.Routine.String())
 	send(stuck, float64(status.Stuck), name)
 	busy := 0.0
 	if !status.AllBusySince.IsZero() {
@@ -341,8 +331,35 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	}
 	send(failingFor, c.failures.longest(q).Seconds(), name)
 	send(missing, float64(c.failures.countOthers(lacking)), name)
-	send(looping, float64(status.Looping), name)
-	send(fights, float64(len(status.Fights)), name)
+
+	// What is not measured has no series, because 0 would say that all is well.
+	if !status.ForeignQueue {
+		out(c.histograms.waits)
+		send(waiting, float64(q.Waiting), name)
+		send(looping, float64(status.Looping), name)
+		send(fights, float64(len(status.Fights)), name)
+	}
+}
+
+// collectQueued reports as much about the queued keys as the queue tells.
+func (c *controller) collectQueued(out func(prometheus.Metric), status *observe.Status) {
+	q := &status.Queue
+	if status.LengthOnly {
+		sendMetric(out, depth, float64(q.Queued), c.name, c.name, "")
+		return
+	}
+
+	changes, routine := float64(q.Queued-q.QueuedRoutine), float64(q.QueuedRoutine)
+	sendMetric(out, depth, changes, c.name, c.name, changePriority)
+	sendMetric(out, depth, routine, c.name, c.name, routinePriority)
+	sendMetric(out, queued, changes, c.name, workqueue.Change.String())
+	sendMetric(out, queued, routine, c.name, workqueue.Routine.String())
+
+	waited := 0.0
+	if !q.OldestQueued.IsZero() {
+		waited = time.Since(q.OldestQueued).Seconds()
+	}
+	sendMetric(out, oldest, waited, c.name)
 }
 
 func collectInformer(out func(prometheus.Metric), name string, status watch.InformerStatus) {

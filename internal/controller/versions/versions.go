@@ -54,14 +54,22 @@ func (l *Last) Forget(k watch.Key) {
 	}
 }
 
-// IsBehind reports whether the store has a version with which no reconcile has begun.
-func (l *Last) IsBehind(k watch.Key) bool {
+// State returns observe.Unreconciled or observe.Outdated if the store has a
+// version with which no reconcile has begun, and otherwise "".
+func (l *Last) State(k watch.Key) observe.State {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	object, exists := l.store.Object(k)
-	last := l.byKey[k]
-	isSeen := last.hasRun && exists && last.object.ResourceVersion() == object.ResourceVersion()
-	return exists && !isSeen
+	switch last := l.byKey[k]; {
+	case !exists:
+		return ""
+	case !last.hasRun, last.object.UID() != object.UID():
+		return observe.Unreconciled
+	case last.object.ResourceVersion() != object.ResourceVersion():
+		return observe.Outdated
+	}
+	return ""
 }
 
 // Advance returns the object for a reconcile that begins, or nil, and its change without times. That is zero if none is known.

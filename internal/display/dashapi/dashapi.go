@@ -10,7 +10,7 @@
 //
 // Times are in RFC 3339, durations in seconds. Fields that do not apply are absent. Errors are
 // {"error": "…"} with a status of 400 or more. The error for an unknown key also has a "code":
-// not-synced or not-watched.
+// not-synced, not-watched, or not-known while its informer fails.
 //
 // api/keys takes the parameters state (several with commas; also "failing" and "missing-object": see KeyCounts), controller, namespace, kind,
 // q (text in the name or the last error), sort (urgency, age, tries, duration, next or key),
@@ -79,7 +79,8 @@ type Load struct {
 // NamespaceLoad is the load that a namespace causes. The Name "" stands for objects without a namespace.
 type NamespaceLoad struct {
 	Name string `json:"name"`
-	// Waiting is the number of queued keys.
+	// Waiting is the number of queued keys. It is incomplete if a controller has
+	// LengthOnly.
 	Waiting int `json:"waiting"`
 	// WorkerTime is the duration of its runs in about the last minute, with those that have not ended.
 	WorkerTime float64 `json:"workerTime"`
@@ -98,7 +99,8 @@ type WriterLoad struct {
 type Attention struct {
 	// Code says what is wrong:
 	//
-	//   - with an informer: forbidden, unauthorized, missing, throttled, unreachable, silent, stale
+	//   - with an informer: forbidden, unauthorized, missing, throttled, unreachable, silent,
+	//     server-error, undecodable, stale
 	//   - with a Lease: no-worker, or lease-unusable if another process works but this one could not take over
 	//   - with a controller: all-stuck, behind, overrun
 	//   - with failing keys: panic, parked, retrying
@@ -106,6 +108,8 @@ type Attention struct {
 	//   - with one key: stuck, loop, fight
 	//
 	// The codes of notices are stopped, starting, not-elected, taking-over, all-busy, slow, looping, catching-up, backlog and missing-object.
+	// Further ones are unobserved, frequent for a key with very many Runs in the last
+	// minute, and changing, which is looping without knowing whose writes they are.
 	Code string `json:"code"`
 	// Unobserved has the first controllers of the notice unobserved, those with the most failures first. Keys then counts all of them.
 	Unobserved []Unobserved `json:"unobserved,omitempty"`
@@ -161,7 +165,8 @@ type Informer struct {
 	Content string `json:"content,omitempty"`
 	Version string `json:"version"`
 	// State is watching, listing or stopped, or a problem: forbidden, unauthorized,
-	// missing, optional, throttled, unreachable or silent. Optional is a missing kind that may be missing. Silent means that the server does
+	// missing, optional, throttled, unreachable, silent, server-error or undecodable.
+	// Optional is a missing kind that may be missing. Silent means that the server does
 	// not answer in time. It is stale if Stale is set and no other problem is known.
 	State string `json:"state"`
 	Phase string `json:"phase"`
@@ -226,7 +231,13 @@ type Controller struct {
 	// waited for over 10 s, and the trend is not known yet. If this process works with none
 	// of its Leases, it is standby, or no-worker if no other process is known to work either. It is also standby, without Leases,
 	// while it waits for an election that Hark does not run.
+	//
+	// With LengthOnly, working replaces keeping-up, and no trend is known. A
+	// backlog then means that the last two samples have found keys in the queue.
 	State string `json:"state"`
+	// ForeignQueue and LengthOnly are those of observe.Status.
+	ForeignQueue bool `json:"foreignQueue,omitempty"`
+	LengthOnly   bool `json:"lengthOnly,omitempty"`
 	// Identity is the name of this process in the Leases. Others are the other processes that work.
 	// All documents know only the runs and failures of this process.
 	Identity string   `json:"identity,omitempty"`
@@ -242,7 +253,8 @@ type Controller struct {
 	Workers      int       `json:"workers"`
 	// AllBusySince is that of observe.Status.
 	AllBusySince time.Time `json:"allBusySince,omitzero"`
-	// LastHandled is the end of the last successful run that a change led to.
+	// LastHandled is the end of the last successful run that a change led to. It is
+	// not known with a ForeignQueue.
 	LastHandled time.Time        `json:"lastHandled,omitzero"`
 	PerSecond   Rates            `json:"perSecond"`
 	History     History          `json:"history"`
@@ -272,8 +284,10 @@ type KeyCounts struct {
 	Done      int `json:"done,omitempty"`
 	Skipped   int `json:"skipped,omitempty"`
 	Elsewhere int `json:"elsewhere,omitempty"`
-	// QueuedOrFiltered overlaps with Queued, which is then only the length of the queue.
-	QueuedOrFiltered int `json:"queued-or-filtered,omitempty"`
+	// With Controller.LengthOnly, Queued is the length of the queue, and overlaps
+	// with the other states.
+	Unreconciled int `json:"unreconciled,omitempty"`
+	Outdated     int `json:"outdated,omitempty"`
 	// Failing is no state. It counts the keys that have failed since their last success, and are not parked. They
 	// may be retrying, queued or running.
 	Failing int `json:"failing,omitempty"`

@@ -63,6 +63,11 @@ type KeyDetails struct {
 	Key
 	// Ahead is the number of queued keys that are expected to run before this one.
 	Ahead int `json:"ahead,omitempty"`
+	// Changed is set with a Controller.ForeignQueue, if the object has changed
+	// since its last finished run began.
+	Changed bool `json:"changed,omitempty"`
+	// FrequentRuns is the number of runs in the last minute, if there were very many.
+	FrequentRuns int `json:"frequentRuns,omitempty"`
 	// Stack is that of observe.KeyStatus.
 	Stack string `json:"stack,omitempty"`
 	// WaitsFor has the informers whose first list the controller waits for.
@@ -186,6 +191,8 @@ type Cause struct {
 	Name      string `json:"name,omitempty"`
 	// Read is set if the key runs because it has read the object.
 	Read bool `json:"read,omitempty"`
+	// Preceded is set if the change came before the run, but need not have caused it.
+	Preceded bool `json:"preceded,omitempty"`
 	// By is the field manager that wrote last.
 	By   string    `json:"by,omitempty"`
 	Time time.Time `json:"time,omitzero"`

@@ -165,8 +165,10 @@ function askRequeue(keys) {
   if (!keys.length) return;
   const known = stored('token', sessionStorage);
   const all = state => keys.every(k => k.state === state);
+  const effect = all('parked') ? 'askParked' : all('retrying') ? 'askRetrying' : 'askOthers';
+  const isForeign = live.state.controllers.some(c => c.foreignQueue);
   openDialog(html`<h2 id="question">${t('askRequeue', { n: keys.length })}</h2>
-    <p>${t(all('parked') ? 'askParked' : all('retrying') ? 'askRetrying' : 'askOthers', { n: keys.length })}</p>
+    <p>${t(isForeign ? 'askInTurn' : effect, { n: keys.length })}</p>
     <ul>${keys.slice(0, 5).map(k => html`<li class="cut">${icon(k.state)} ${title(k.id)}</li>`)}
       ${keys.length > 5 && html`<li class="soft">${t('andMore', { n: keys.length - 5 })}</li>`}</ul>
     <p class="token" ${known && html`hidden`}><label>${t('token')} <span class="soft">${t('tokenHelp')}</span>

@@ -17,16 +17,18 @@ export function keyView(k, mayRequeue) {
     <div class="answer ${edge}-edge"><p><b>${answer(k, controller, mayRequeue)}</b></p>
       ${k.failing && k.state === 'queued' && html`<p>${t('stillFailing', { n: k.tries || 1 })}</p>`}${k.error && html`<code>${k.error}</code>`}
       ${k.object?.finalizers && html`<p>${t('waitsForFinalizers', { n: k.object.finalizers.length, finalizers: html`<code>${k.object.finalizers.join(', ')}</code>` })}</p>`}
+      ${k.changed && k.state !== 'outdated' && html`<p>${t('hasChanged')}</p>`}
+      ${k.frequentRuns && html`<p>${t('runsOften', { key: title(k.id), n: k.frequentRuns })}</p>`}
       ${k.missingObject && html`<p>${t('hasReadMissing', { object: html`<b>${k.missingObject}</b>` })}</p>`}
       ${k.unwatchedChildren?.map(child => unwatchedView(child, k))}
       ${k.loop && html`<p>${t('isLoop', { facts: loopFacts(k.loop) })}</p>`}
       ${k.class && !k.waitsFor && html`<p class="soft place">${t(k.lane ? 'classAndLane' : 'classOnly', { class: name(`class.${k.class}`), lane: k.lane })}</p>`}
-      ${k.stale?.map(s => html`<p class="soft">${t('outOfDate', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
+      ${k.stale?.map(s => html`<p class="bad">${t('outOfDate', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
     ${k.stack && html`<section class="stuck"><h2>${t('stack')} <span class="soft">${t(k.stuck ? 'stackTime' : k.state === 'running' ? 'stackRecent' : 'stackPanic')}</span></h2>
       <pre class="yaml" tabindex="0" aria-label="${t('stack')}">${k.stack}</pre></section>`}
     ${k.steps?.received && html`<ol class="steps">${steps(k).map(s => html`<li class="${s.icon === 'toCome' && 'to-come'}">
       <span class="${tone(s.icon)}">${icon(s.icon)}</span><b>${s.title}</b> <span class="soft">${s.detail}</span></li>`)}</ol>`}
-    ${k.dropped?.unreconciled && html`<section class="unreconciled"><h2>${t('unreconciled')}
+    ${k.dropped?.unreconciled && html`<section class="unreconciled"><h2>${t('changesWithoutRun')}
       <span class="soft">${t('droppedCount', { n: k.dropped.count, age: age(k.dropped.last, k) })}</span></h2>
       <ul>${k.dropped.unreconciled.map(causeView)}</ul></section>`}
     ${k.reads && html`<section class="reads"><h2>${t('reads')} <span class="soft">${t('readsHint')}</span></h2>
@@ -40,7 +42,7 @@ export function keyView(k, mayRequeue) {
 
 // noKeyView is shown when the program does not know the key.
 export const noKeyView = (id, error) => html`${crumbs(split(id).controller)}<h1 tabindex="-1">${title(id)}</h1>
-  <div class="answer"><p><b>${t(error.code === 'not-synced' ? 'notSynced' : 'notWatched', { key: title(id) })}</b></p><code>${error.message}</code></div>`;
+  <div class="answer"><p><b>${t({ 'not-synced': 'notSynced', 'not-watched': 'notWatched' }[error.code] || 'mayExist', { key: title(id) })}</b></p><code>${error.message}</code></div>`;
 
 const crumbs = controller => html`<p class="soft"><a href="${link('keys')}">${t('keys')}</a> /
   <a href="${link('keys', { controller })}">${controller}</a></p>`;
@@ -55,13 +57,15 @@ function answer(k, controller, mayRequeue) {
     case 'done':
       if (!k.kind) return t('hasSucceeded', values);
       if (k.object && k.dropped?.unreconciled) return t('isChangedSince');
+      if (k.object && k.since && (k.changed || k.stale)) return t('hasSucceeded', values);
       return t(!k.object ? { deleted: 'isDeleted', unselected: 'isUnselected' }[k.runs[0]?.absence] || 'isAbsent' : k.since ? 'isDone' : 'isLongDone', values);
     case 'running': return t(k.tries ? 'isRunningAgain' : 'isRunning', values);
     case 'queued':
       if (k.waitsFor) return t('isBlocked', { controller, informer: html`<a href="${link('informers')}">${k.waitsFor.join(', ')}</a>` });
       return [t(k.ahead ? 'isQueuedBehind' : 'isQueued', { ...values, n: k.ahead }), k.wait > 0 && [t('space'), t('expectedWait', { wait: about(k.wait) })]];
     case 'retrying': return t(k.next ? 'isRetrying' : 'isRetryingLater', values);
-    case 'queued-or-filtered': return t('isQueuedOrFiltered');
+    case 'unreconciled': return t('isUnreconciled');
+    case 'outdated': return t('isOutdated');
     case 'elsewhere': return t(k.holder ? 'isElsewhere' : 'isVacant', k);
     case 'abandoned': return t('isAbandoned');
     case 'parked': return t('isParked', values);

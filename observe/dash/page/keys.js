@@ -5,7 +5,7 @@ import { number, t } from './text.js';
 import { about, age, because, cell, cut, icon, isOnlyTerminating, keyLink, keyState, link, name, span, title, until } from './parts.js';
 
 export const pageSize = 50;
-const states = ['failing', 'running', 'queued', 'queued-or-filtered', 'retrying', 'parked', 'waiting', 'missing-object', 'scheduled', 'done', 'skipped', 'elsewhere'];
+const states = ['failing', 'running', 'queued', 'unreconciled', 'outdated', 'retrying', 'parked', 'waiting', 'missing-object', 'scheduled', 'done', 'skipped', 'elsewhere'];
 
 export const picked = new Map(); // the states of keys whose boxes are checked, by id
 
@@ -24,7 +24,6 @@ export function keysView({ data, url }, filters, state, mayRequeue) {
       <span class="push">${mayRequeue ? requeueButton(data, filters)
         : !state.actions?.length && html`<span class="soft">${t('readOnly', { flag: html`<code>--dash-actions</code>`, option: html`<code>dash.Options.Actions</code>` })}</span>`}</span></div>
     <nav class="chips" aria-label="${t('state')}">${['', ...states].filter(name => name !== 'elsewhere' || state.controllers.some(c => c.leases))
-      .filter(name => name !== 'queued-or-filtered' || state.controllers.some(c => c.keys[name]))
       .map(name => chip(name, data, filters))}</nav>
     ${rows.length ? html`${table(rows, data, filters, mayRequeue)}${pages(data, filters)}`
       : html`<p class="empty">${data.total ? html`${t('noMatch')} <a href="${link('keys')}">${t('clear')}</a>` : t('noKeys')}</p>`}`;

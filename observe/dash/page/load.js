@@ -8,7 +8,7 @@ export function load({ load: { namespaces = [], others, writers = [], otherChang
   if (!namespaces.length) return '';
   const hasKeys = controllers.length > 0;
   const columns = [
-    hasKeys && { name: 'waiting', head: 'queuedKeys', write: number },
+    hasKeys && !controllers.some(c => c.lengthOnly) && { name: 'waiting', head: 'queuedKeys', write: number },
     hasKeys && { name: 'workerTime', write: span },
     informers.length > 0 && { name: 'bytes', write: size },
   ].filter(Boolean);

@@ -9,7 +9,7 @@ export function overview(state, mayRequeue) {
   const others = [...new Set(state.controllers.flatMap(c => c.others || []))];
   return html`<h1 class="hidden" tabindex="-1">${t('overview')}</h1>
     <section>${attention(state, mayRequeue)}${others.length > 0 && html`<p class="soft">${t('othersWork', { others: list(others), o: others.length })}</p>`}</section>
-    <section><h2>${t(!state.controllers.length ? 'informers' : state.informers.length ? 'flow' : 'controllers')}</h2>${flow(state)}</section>
+    <section><h2>${t(!state.controllers.length ? 'informers' : state.informers.length ? 'flow' : 'controllers')}</h2>${flow(state)}${limits(state)}</section>
     ${load(state)}
     ${moves(state)}
     ${state.controllers.length > 0 && html`<section><h2>${t('lastRuns')}</h2>
@@ -40,7 +40,17 @@ function calm(state) {
   const shares = state.controllers.some(c => c.others);
   if (shares && state.controllers.every(c => c.state === 'standby')) return html`<p class="calm">${icon('standby')} ${t('standsBy')}</p>`;
   const last = state.controllers.map(c => c.lastHandled || '').sort().at(-1);
-  return html`<p class="calm">${icon('done')} ${t(shares ? 'wellHere' : 'allWell')}${t('space')}${last && t('lastChange', { age: age(last, state) })}</p>`;
+  return html`<p class="calm">${icon('done')} ${t(shares ? 'wellHere' : 'allWell')}${t('space')}${last && t('lastChange', { age: age(last, state) })}</p>
+    <p class="soft">${state.informers.length > 0 && [t('checkedWatches'), t('space')]}${t(state.controllers.length ? 'checkedRuns' : 'noControllers')}</p>`;
+}
+
+// limits says what the page cannot see, and what would show it.
+function limits({ controllers }) {
+  if (!controllers.some(c => c.foreignQueue)) return '';
+  const hasStarted = c => c.state !== 'standby' && c.state !== 'not-started';
+  const lengthOnly = controllers.filter(c => c.lengthOnly && hasStarted(c)).map(c => c.name);
+  return html`<div class="soft limits">${lengthOnly.length > 0 && html`<p>${t('lengthOnly', { controllers: list(lengthOnly) })}</p>`}
+    <p>${t('foreignWires')}</p><p>${t('foreignLimits')}</p></div>`;
 }
 
 // moves lists when and why the Leases have got new holders.
@@ -71,6 +81,12 @@ function explain(alert, state) {
       return { heading: t('loops', { key: title(alert.key) }), why: loopFacts(alert), to: link(`keys/${alert.key}`) };
     case 'looping':
       return { heading: t('triggersItself', values), why: loopFacts(alert), to: link(`keys/${alert.key}`) };
+    case 'changing':
+      return { heading: t('keepsChanging', values), why: loopFacts(alert), to: link(`keys/${alert.key}`) };
+    case 'frequent':
+      return { heading: t('runsOften', { ...values, n: alert.runs }), why: t('runsOftenWhy'), to: link(`keys/${alert.key}`) };
+    case 'undecodable': // the error names the object, so it is not cut
+      return { heading: t('informerIs', values), why: alert.error, to: link('informers') };
     case 'fight':
       return { heading: t('fights', values), why: t(alert.by ? 'fightsWith' : 'fightsWhy', { field: html`<code>${alert.field || alert.object}</code>`, by: alert.by }), to: link(`keys/${alert.key}`) };
     case 'all-stuck':
@@ -84,7 +100,7 @@ function explain(alert, state) {
     case 'catching-up':
     case 'backlog': {
       const { queued = 0, runs = 0 } = alert.perSecond || {};
-      const why = t(alert.perSecond ? 'backlogRates' : 'backlogWhy', { ...values, come: rate(queued), done: rate(runs) });
+      const why = t(alert.perSecond ? 'backlogRates' : alert.since ? 'backlogWhy' : 'backlogLength', { ...values, come: rate(queued), done: rate(runs) });
       return { heading: t(`${alert.code}.heading`, { ...values, left: about(alert.left) }), why, to: link('keys', { state: queuedState(some[0]), controller: names[0] }) };
     }
     case 'missing-object':
@@ -118,7 +134,8 @@ function explain(alert, state) {
   }
 }
 
-const queuedState = c => c?.keys['queued-or-filtered'] ? 'queued-or-filtered' : 'queued';
+// queuedState selects the keys that may be in a controller's queue.
+const queuedState = c => c?.lengthOnly ? 'queued,unreconciled,outdated,retrying' : 'queued';
 const list = names => names.flatMap((name, n) => n ? [t('and'), name] : [name]);
 
 // ---- From the API server to the workers
@@ -162,23 +179,24 @@ function controller(c, state) {
   const { running = 0, queued = 0 } = c.keys;
   const keys = name => link('keys', { state: name, controller: c.name });
   const gauge = (name, value) => html`<div><dt>${t(name)}</dt><dd>${value}</dd></div>`;
+  const unknown = html`<small>${t('notKnown')}</small>`;
   const waits = c.state === 'not-started' && c.waitsFor?.length > 0;
   const begins = waits && state.informers.every(i => !c.waitsFor.includes(i.id) || i.state === 'listing');
   const verdict = begins ? 'listing' : c.state;
   return html`<div class="controller ${tone(verdict)}-edge" data-key="${c.name}" data-controller="${c.name}">
     <div class="row"><h4>${c.name}</h4>
       <span class="soft">${c.kind !== c.name && (c.objectKind || c.kind)} <span class="from">${c.handlers.length > 0 && t('from', { informers: list(c.handlers.map(h => h.informer)) })}</span></span>
-      ${['failing', 'parked', 'waiting', 'missing-object', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
+      ${['failing', 'parked', 'waiting', 'missing-object', 'unreconciled', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
         ${word(state, html`${number(c.keys[state])} <span class="lower">${name(state)}</span>`)}</a>`)}
       <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) })
         : c.state === 'standby' && c.others ? t('standbyFor', { others: list(c.others), o: c.others.length }) : name(c.state))}</span></div>
     <dl class="gauges">
       ${gauge('depth', html`<a href="${keys(queuedState(c))}">${number(queued)}</a> ${spark(c.history?.depth, t('depth'))}`)}
-      ${gauge('oldest', c.oldestQueued ? age(c.oldestQueued, state) : '–')}
-      ${gauge('busy', html`${c.workers <= 12 && html`<span class="slots">${Array.from({ length: c.workers }, (_, n) =>
+      ${gauge('oldest', c.lengthOnly ? unknown : c.oldestQueued ? age(c.oldestQueued, state) : '–')}
+      ${gauge('busy', !c.workers ? unknown : html`${c.workers <= 12 && html`<span class="slots">${Array.from({ length: c.workers }, (_, n) =>
         html`<i class="${n < running && 'full'}"></i>`)}</span>`}<small>${t('of', { n: running, all: c.workers })}</small>`)}
       ${gauge('rate', html`${rate(c.perSecond?.runs || 0)}<small>${t('perSecond')}</small> ${spark(c.history?.runs, t('rate'))}`)}
-      ${gauge('handled', c.lastHandled ? t('ago', { age: age(c.lastHandled, state) }) : '–')}
+      ${!c.foreignQueue && gauge('handled', c.lastHandled ? t('ago', { age: age(c.lastHandled, state) }) : '–')}
     </dl></div>`;
 }
 

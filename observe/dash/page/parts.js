@@ -53,7 +53,9 @@ const shapes = {
   done: check,
   skipped: `${circle}M4.2 4.2l7.6 7.6`,
   optional: dot,
-  'queued-or-filtered': dot,
+  unreconciled: dot,
+  outdated: dot,
+  working: arrow,
   unobserved: dot,
   failed: cross,
   failing: cross,
@@ -79,6 +81,8 @@ const shapes = {
   'not-started': `${circle}M5 8h6`,
   loop,
   looping: loop,
+  changing: loop,
+  frequent: loop,
   warning: 'M8 2.5l6 11H2zM8 6.5v3M8 11.5v.01',
   live: 'M8 5a3 3 0 1 0 .01 0',
   theme: `${circle}M8 2.5v11M10.5 4v8M13 6.5v3`,
@@ -89,6 +93,7 @@ const solid = new Set(['running', 'parked', 'live']);
 const tones = {
   'no-worker': 'bad', stale: 'bad', waiting: 'warn', abandoned: 'bad', 'all-stuck': 'bad', fight: 'warn', 'lease-unusable': 'warn',
   parked: 'bad', failed: 'bad', forbidden: 'bad', unauthorized: 'bad', missing: 'bad', silent: 'bad', unreachable: 'bad',
+  'server-error': 'bad', undecodable: 'bad',
   panic: 'bad', stuck: 'bad', failing: 'warn', 'not-started': 'bad', retrying: 'warn', throttled: 'warn', loop: 'warn', behind: 'warn', overrun: 'warn',
 };
 export const tone = state => tones[state];
@@ -137,6 +142,7 @@ export function cut(text) {
 // because tells a cause of a run in one line.
 export function because(cause) {
   if (!cause) return '';
+  if (cause.preceded) return html`<span class="soft">${t('preceded')}</span> ${because({ ...cause, preceded: false })}`;
   if (cause.diff?.length && !cause.read) {
     const [{ path, old, new: now }] = cause.diff, values = `${value(old)} → ${value(now)}`;
     return html`${cause.kind} ${path} ${values.length < 80 && values} <span class="soft">${cause.by}</span>`;

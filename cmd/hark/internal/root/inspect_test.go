@@ -206,8 +206,8 @@ func TestInspect_explainsAWrongAddressOrKey(t *testing.T) {
 		"inspect 127.0.0.1:" + closedPort(t): {cmdutil.ExitError, "no dashboard answers at"},
 		"inspect " + other.URL:               {cmdutil.ExitError, "is not a dashboard of Hark"},
 		"inspect " + addr + " cart":          {cmdutil.ExitError, "several keys are named cart\ntry: rollout/data/cart, rollout/shop/cart"},
-		"inspect " + addr + " nothing":       {cmdutil.ExitError, "there is no key nothing"},
-		"inspect " + addr + " x/shop/cart":   {cmdutil.ExitError, `there is no controller "x"`},
+		"inspect " + addr + " nothing":       {cmdutil.ExitError, "knows no key nothing"},
+		"inspect " + addr + " x/shop/cart":   {cmdutil.ExitError, `shows no controller "x"`},
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(args)...)...)
 		if got.code != want.code || !strings.Contains(got.err, want.text) || got.out != "" {

@@ -31,7 +31,8 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	NoDashThere  = message("no dashboard answers at {addr}: {reason}", "{addr} 上没有仪表盘：{reason}")
 	NoDashboard  = message("{addr} is not a dashboard of Hark", "{addr} 不是 Hark 的仪表盘")
 	TryDashRuns  = message("the address that hark prints with --dash HOST:PORT, or the one where your own program serves its dash.Dashboard", "使用 hark 加 --dash HOST:PORT 时打印出的地址，或你自己的程序提供 dash.Dashboard 的地址")
-	NoSuchKey    = message("there is no key {key}", "没有名为 {key} 的 key")
+	NoSuchKey    = message("the dashboard knows no key {key}", "仪表盘上没有名为 {key} 的 key")
+	KeyMayExist  = message("{problem}, but the object may exist: {reason}", "{problem}，但该对象可能存在：{reason}")
 	TryFullKey   = message("CONTROLLER/NAMESPACE/NAME", "CONTROLLER/NAMESPACE/NAME")
 	ManyKeys     = message("several keys are named {key}", "有多个 key 名为 {key}")
 
@@ -43,6 +44,19 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	DashListOfAll = message("list of {kind}", "{kind} 列表")
 	DashMoreReads = message("… and {count} more", "……另有 {count} 项")
 	DashGap       = message("… {runs} more {runs:try|tries}", "……另有 {runs} 次尝试")
+
+	DashCheckedWatches = message("Checked: no watch reports a failure.", "已检查：没有 watch 报告失败。")
+	DashCheckedRuns    = message("No reconcile is failing or stuck, and no queue has a backlog.", "没有失败或卡住的调谐，队列也没有积压。")
+	DashNoControllers  = message("No controller is shown, so no reconcile was checked.", "这里没有显示控制器，因此未检查调谐。")
+	DashForeignLimits  = message(
+		"Not visible under controller-runtime: Owns and Watches with their writers, predicates, what has triggered a run, and fights. hark.Manager shows these.",
+		"在 controller-runtime 下看不到 Owns、Watches 及其写入方、predicate、每次运行由什么触发，以及写入争抢；hark.Manager 能显示这些。")
+	DashLengthOnly = message(
+		"The queue of {controllers} tells only its length. harkctrl.NewQueue would show which keys wait, and for how long.",
+		"{controllers} 的队列只提供长度。使用 harkctrl.NewQueue 可以看到哪些 key 在排队、等了多久。")
+	DashUnreconciled = message("{controller}: {keys} {keys:object has|objects have} had no run yet.", "{controller}：{keys} 个对象尚未运行。")
+	DashPreceded     = message("not known; before it:", "未知；运行之前：")
+	DashChanged      = message("since its last run began", "发生在上次运行开始之后")
 
 	DashStandsBy   = message("This process is standing by.", "本进程正在待命。")
 	DashWellHere   = message("The keys of this process have no problems.", "本进程负责的 key 没有问题。")
@@ -81,14 +95,16 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	NoticeAllBusy        = message("{controllers}: all workers are busy, and none has finished", "{controllers}：所有 worker 都在忙，没有完成任何调谐")
 	NoticeSlow           = message("the reconcile of {key} is still running", "{key} 的调谐仍在运行")
 	NoticeLooping        = message("{key} keeps triggering itself by its own writes", "{key} 不断被自己的写入再次触发")
+	NoticeChanging       = message("{key} changes during each reconcile, and runs again", "{key} 每次调谐期间都有变化，随后再次运行")
+	NoticeFrequent       = message("{key} was reconciled {runs} times in the last minute", "{key} 在最近一分钟调谐了 {runs} 次")
 	NoticeCatchingUp     = message("{controllers} is catching up: {keys} {keys:key waits|keys wait}, about {left} left", "{controllers} 正在消化积压：{keys} 个 key 在等待，预计还需 {left}")
 	NoticeBacklog        = message("{controllers} has a backlog of {keys} {keys:key|keys}", "{controllers} 积压了 {keys} 个 key")
-	NoticeMissingObjects = message("{controllers}: {keys} keys have read an object that does not exist, such as {object}", "{controllers}：{keys} 个 key 读取的对象不存在，例如 {object}")
-	OneMissingObject     = message("{key} has read {object}, which does not exist", "{key} 读取的 {object} 不存在")
+	NoticeMissingObjects = message("{controllers}: {keys} keys have read an object that is not in the cache, such as {object}", "{controllers}：{keys} 个 key 读取的对象不在缓存中，例如 {object}")
+	OneMissingObject     = message("{key} has read {object}, which is not in the cache", "{key} 读取的 {object} 不在缓存中")
 	DashListing          = message("The informers are listing their objects.", "Informer 正在列出对象。")
 	DashRates            = message("{come} keys/s are added and {done} keys/s are finished", "每秒新增 {come} 个 key，处理完 {done} 个")
 	DashMoreInformers    = message("{informer} and {count} more", "{informer} 及另外 {count} 个")
-	DashIsMissing        = message("{read} (does not exist)", "{read}（不存在）")
+	DashIsMissing        = message("{read} (not in the cache)", "{read}（不在缓存中）")
 	DashIsEmpty          = message("{read} (empty)", "{read}（为空）")
 
 	LoopRate        = message("{runs} {runs:run|runs} a minute", "每分钟运行 {runs} 次")
@@ -147,6 +163,8 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	HeadNoRun      = message("NO RUN FOR", "未触发运行")
 	HeadDeleting   = message("BEING DELETED", "正在删除")
 	HeadUnwatched  = message("CHILD NOT WATCHED", "未监听的子对象")
+	HeadChanged    = message("CHANGED", "有变化")
+	HeadRecentRuns = message("RUNS IN THE LAST MINUTE", "最近一分钟运行次数")
 	HeadHolder     = message("HELD BY", "持有者")
 	HeadLoop       = message("LOOP", "循环")
 	HeadTime       = message("TIME", "时间")
@@ -196,7 +214,11 @@ var dashStates = map[string]Message{
 	"done":         message("done", "已完成"),
 	"terminating":  message("terminating", "删除中"),
 
-	"queued-or-filtered": message("queued or filtered", "排队中或被过滤"),
+	"unreconciled": message("no run yet", "尚未运行"),
+	"outdated":     message("changed since its last run", "运行后有变化"),
+	"working":      message("working", "工作中"),
+	"server-error": message("server error", "服务端报错"),
+	"undecodable":  message("cannot be decoded", "无法解码"),
 
 	"skipped":     message("not queued", "未入队"),
 	"succeeded":   message("succeeded", "成功"),

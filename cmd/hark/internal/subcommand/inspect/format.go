@@ -54,12 +54,16 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 		text.HeadParked, text.HeadScheduled, text.HeadRuns, text.HeadHandled)}
 	for _, c := range st.Controllers {
 		rows = append(rows, []string{
-			c.Name, translateState(env, c.State), fmt.Sprint(c.Keys.Queued), formatAge(c.OldestQueued, st.Time), fmt.Sprintf("%d/%d", c.Keys.Running, c.Workers),
-			fmt.Sprint(c.Keys.Failing), fmt.Sprint(c.Keys.Parked), fmt.Sprint(c.Keys.Scheduled), fmt.Sprintf("%.1f", c.PerSecond.Runs), formatAge(c.LastHandled, st.Time),
+			c.Name, translateState(env, c.State), fmt.Sprint(c.Keys.Queued),
+			ifKnown(!c.LengthOnly, formatAge(c.OldestQueued, st.Time)),
+			fmt.Sprintf("%d/%s", c.Keys.Running, ifKnown(c.Workers > 0, fmt.Sprint(c.Workers))),
+			fmt.Sprint(c.Keys.Failing), fmt.Sprint(c.Keys.Parked), fmt.Sprint(c.Keys.Scheduled),
+			fmt.Sprintf("%.1f", c.PerSecond.Runs),
+			ifKnown(!c.ForeignQueue, formatAge(c.LastHandled, st.Time)),
 		})
 	}
 	if len(st.Controllers) > 0 {
-		lines = append(append(lines, alignColumns(rows)...), "")
+		lines = slices.Concat(lines, alignColumns(rows), formatLimits(env, st.Controllers), []string{""})
 	}
 
 	rows = [][]string{headerRow(env, text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadCached, text.HeadEvents, text.HeadLast, text.HeadScope)}
@@ -73,7 +77,7 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 		lines = append(append(lines, alignColumns(rows)...), "")
 	}
 	lines = append(lines, formatMoves(env, st.Moves)...)
-	lines = append(lines, formatLoad(env, &st.Load)...)
+	lines = append(lines, formatLoad(env, &st.Load, st.Controllers)...)
 	if len(failing) == 0 {
 		return lines[:len(lines)-1] // without the last empty line
 	}
@@ -83,6 +87,47 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 		rows = append(rows, []string{k.ID, translateState(env, k.State), formatAge(k.Since, st.Time), fmt.Sprint(k.Tries), next, cmdutil.OneLine(k.Error)})
 	}
 	return append(lines, alignColumns(rows)...)
+}
+
+// ifKnown returns a cell, or a question mark.
+func ifKnown(isKnown bool, cell string) string {
+	if !isKnown {
+		return "?"
+	}
+	return cell
+}
+
+// formatLimits says what the table of controllers lacks, and what would show it.
+func formatLimits(env *cmdutil.Env, controllers []dashapi.Controller) (lines []string) {
+	var lengthOnly []string
+	for _, c := range controllers {
+		if n := c.Keys.Unreconciled; n > 0 {
+			lines = append(lines, env.Say(text.DashUnreconciled, "controller", c.Name, "keys", fmt.Sprint(n)))
+		}
+		if hasStarted := c.State != "standby" && c.State != "not-started"; hasStarted && c.LengthOnly {
+			lengthOnly = append(lengthOnly, c.Name)
+		}
+	}
+
+	if len(lengthOnly) > 0 {
+		lines = append(lines, env.Say(text.DashLengthOnly, "controllers", strings.Join(lengthOnly, ", ")))
+	}
+	if slices.ContainsFunc(controllers, func(c dashapi.Controller) bool { return c.ForeignQueue }) {
+		lines = append(lines, env.Say(text.DashForeignLimits))
+	}
+	return lines
+}
+
+// describeChecks says what an all-clear rests on.
+func describeChecks(env *cmdutil.Env, st *dashapi.Status) string {
+	runs := env.Say(text.DashCheckedRuns)
+	if len(st.Controllers) == 0 {
+		runs = env.Say(text.DashNoControllers)
+	}
+	if len(st.Informers) == 0 {
+		return runs
+	}
+	return env.Say(text.DashCheckedWatches) + " " + runs
 }
 
 // describeNext says when a key is queued, or returns "".
@@ -146,6 +191,9 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 	lines := alignColumns(rows)
 	if len(lines) == 0 {
 		lines = append(lines, env.Say(calm))
+		if calm == text.DashAllWell || calm == text.DashWellHere {
+			lines = append(lines, describeChecks(env, st))
+		}
 	}
 	if len(others) > 0 {
 		slices.Sort(others)
@@ -157,7 +205,7 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 // describeReason returns the details of a problem or a notice, or "".
 func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
 	switch {
-	case a.Code == "loop", a.Code == "looping":
+	case a.Code == "loop", a.Code == "looping", a.Code == "changing":
 		return describeLoop(env, a.Runs, a.Field, a.By)
 	case a.Code == "fight" && a.By != "":
 		return a.Field + " (" + a.By + ")"
@@ -230,7 +278,7 @@ var problems = map[string]text.Message{
 	"waiting": text.AttentionWaiting, "fight": text.AttentionFight, "all-stuck": text.AttentionAllStuck, "lease-unusable": text.AttentionUnusable,
 	"stopped": text.NoticeStopped, "unobserved": text.NoticeUnobserved, "starting": text.NoticeStarting, "not-elected": text.NoticeNotElected, "taking-over": text.NoticeTakingOver,
 	"all-busy": text.NoticeAllBusy, "slow": text.NoticeSlow, "catching-up": text.NoticeCatchingUp, "backlog": text.NoticeBacklog, "missing-object": text.NoticeMissingObjects,
-	"looping": text.NoticeLooping,
+	"looping": text.NoticeLooping, "changing": text.NoticeChanging, "frequent": text.NoticeFrequent,
 }
 
 // problemsOfOne are the texts for a problem of a single key.
@@ -258,7 +306,8 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 	}
 	leases := strings.Join(a.Leases, ", ")
 	line := env.Say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", leases,
-		"informer", informer, "state", describeInformerState(env, a.Code, a.Stale), "object", a.Object, "left", formatSeconds(a.Left))
+		"informer", informer, "state", describeInformerState(env, a.Code, a.Stale), "object", a.Object, "left", formatSeconds(a.Left),
+		"runs", fmt.Sprint(a.Runs))
 	if a.Informer != "" && leases != "" { // one outage causes both
 		return env.Say(text.DashAndNoLeader, "problem", line, "leases", leases)
 	}
@@ -288,6 +337,12 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	}
 	if k.Terminating && k.Object != nil {
 		fact(text.HeadDeleting, describeFinalizers(env, k.Object.Finalizers))
+	}
+	if k.Changed {
+		fact(text.HeadChanged, env.Say(text.DashChanged))
+	}
+	if k.FrequentRuns > 0 {
+		fact(text.HeadRecentRuns, fmt.Sprint(k.FrequentRuns))
 	}
 	fact(text.HeadHolder, k.Holder)
 	fact(text.HeadError, k.Error)
@@ -348,7 +403,7 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		}
 		waited := formatSeconds(r.Waited)
 		if r.WaitUnknown {
-			waited = "-"
+			waited = "?"
 		}
 		why := make([]string, 0, len(r.Causes))
 		for _, c := range r.Causes {
@@ -413,6 +468,9 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 	parts := []string{c.Kind + " " + c.Name, translateState(env, c.Event)}
 	if c.Read {
 		parts = []string{env.Say(text.DashRead, "change", strings.Join(parts, " "))}
+	}
+	if c.Preceded {
+		parts = slices.Insert(parts, 0, env.Say(text.DashPreceded))
 	}
 	if c.By != "" {
 		parts = append(parts, "("+c.By+")")

@@ -200,7 +200,7 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 			if list.Next != "" { // it may be on a later page
 				try = r.env.Say(text.TryFullKey)
 			}
-			return cmdutil.NewFailure(r.env.Say(text.NoSuchKey, "key", key), try, nil)
+			return cmdutil.NewFailure(r.explainUnknownKey(ctx, key), try, nil)
 		case 1:
 			id = alike[0]
 		default:
@@ -220,6 +220,29 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 		return err
 	}
 	return printLines(r.env, formatKeyDetails(r.env, &details, again))
+}
+
+// explainUnknownKey says that a key is not known, and names the first thing that
+// may hide its object from the dashboard.
+func (r *dashReader) explainUnknownKey(ctx context.Context, key string) string {
+	unknown := r.env.Say(text.NoSuchKey, "key", key)
+	status, _, err := r.fetchStatus(ctx)
+	if err != nil {
+		return unknown
+	}
+
+	hiding := []string{"unobserved", "not-elected", "starting", "stopped"}
+	for _, a := range slices.Concat(status.Attention, status.Notices) {
+		if a.Informer == "" && !slices.Contains(hiding, a.Code) {
+			continue
+		}
+		reason := describeProblem(r.env, &a)
+		if a.Error != "" {
+			reason += r.env.Lang.Colon() + cmdutil.OneLine(a.Error)
+		}
+		return r.env.Say(text.KeyMayExist, "problem", unknown, "reason", text.Printable(reason))
+	}
+	return unknown
 }
 
 // describeNextRun says when a parked key runs again. It returns "" for other keys.

@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -10,13 +11,21 @@ import (
 )
 
 // formatLoad says who causes the load. An empty line follows each table.
-func formatLoad(env *cmdutil.Env, load *dashapi.Load) []string {
+func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Controller) []string {
 	if len(load.Namespaces) == 0 {
 		return nil
 	}
+
+	isLengthOnly := func(c dashapi.Controller) bool { return c.LengthOnly }
+	knowsWorkers := len(controllers) > 0
+	knowsQueues := knowsWorkers && !slices.ContainsFunc(controllers, isLengthOnly)
+
 	rows := [][]string{headerRow(env, text.HeadNamespace, text.HeadQueued, text.HeadWorkerTime, text.HeadCached)}
 	addNamespace := func(name string, n dashapi.NamespaceLoad) {
-		rows = append(rows, []string{name, fmt.Sprint(n.Waiting), formatSeconds(n.WorkerTime), formatBytes(n.Bytes)})
+		rows = append(rows, []string{
+			name, ifKnown(knowsQueues, fmt.Sprint(n.Waiting)),
+			ifKnown(knowsWorkers, formatSeconds(n.WorkerTime)), formatBytes(n.Bytes),
+		})
 	}
 	for _, n := range load.Namespaces {
 		addNamespace(cmp.Or(n.Name, env.Say(text.DashNoNamespace)), n)
