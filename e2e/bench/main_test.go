@@ -65,7 +65,7 @@ func TestAll_measuresEveryRow(t *testing.T) {
 	groups := slices.DeleteFunc(rows.Groups(scale), func(g rows.Group) bool {
 		return g.Name == "order" || g.Name == "dropin-kubernetes"
 	})
-	measure(t, groups, 56)
+	measure(t, groups, 57)
 }
 
 // These rows are in virtual time, so a test can judge them.

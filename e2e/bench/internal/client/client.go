@@ -60,6 +60,9 @@ type Job struct {
 	Rollouts rollouts.Plan
 	// Order plays the cases of the package order. The job then does nothing else.
 	Order bool
+	// Churn is the number of pods that come and go in a virtual day, Set.Count at
+	// a time. The job then does nothing else.
+	Churn int
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
 	Profile string
 }
@@ -140,7 +143,10 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 		return fmt.Errorf("client: job: %w", err)
 	}
 	if j.Order {
-		j.measureOrderAndExit(out)
+		j.measureAndExit(out, func(t *testing.T) Result { return order.Measure(t, j.Side) })
+	}
+	if j.Churn > 0 {
+		j.measureAndExit(out, j.measureChurn)
 	}
 	result, err := j.do()
 	if err != nil {
@@ -149,11 +155,11 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 	return json.NewEncoder(out).Encode(result)
 }
 
-// measureOrderAndExit prints the result of order.Measure, and ends the process. Virtual time exists only in a
+// measureAndExit prints the result of play, and ends the process. Virtual time exists only in a
 // test, so the result is followed by a test's verdict.
-func (j *Job) measureOrderAndExit(out io.Writer) {
+func (j *Job) measureAndExit(out io.Writer, play func(*testing.T) Result) {
 	measure := func(t *testing.T) {
-		if err := json.NewEncoder(out).Encode(order.Measure(t, j.Side)); err != nil {
+		if err := json.NewEncoder(out).Encode(play(t)); err != nil {
 			t.Error(err)
 		}
 	}

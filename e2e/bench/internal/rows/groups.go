@@ -37,7 +37,7 @@ func Groups(s Scale) []Group {
 	return []Group{
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
 		customGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
-		wrapperGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),
+		wrapperGroup(s), churnGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),
 	}
 }
 
@@ -243,6 +243,18 @@ func wrapperGroup(s Scale) Group {
 			{name: "wrapper-update", value: update, peer: harkOperator, ours: wrapped, goal: 1.1},
 			{name: "wrapper-update-dash", value: update, peer: harkOperator, ours: observed},
 		},
+	}
+}
+
+func churnGroup(s Scale) Group {
+	job := client.Job{Set: input.Set{Kind: input.Pods, Count: 80}, Churn: s.Pods / 5}
+	const title = "Heap after a virtual day with %d pods, %d at a time, including the test server"
+	heap := value{client.UpdatedHeap, fmt.Sprintf(title, job.Churn, job.Set.Count)}
+	return Group{
+		Name:    "wrapper-churn",
+		job:     job,
+		measure: (*Runner).runAlternatingRounds,
+		rows:    []row{{name: "wrapper-heap-dash", value: heap, peer: wrapped, ours: observed}},
 	}
 }
 

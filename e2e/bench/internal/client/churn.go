@@ -1,0 +1,81 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/e2e/bench/internal/process"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
+)
+
+// measureChurn replaces the oldest pod by one with a new name, for a virtual day.
+// Each pod is updated twice. The heap includes the server.
+func (j *Job) measureChurn(t *testing.T) Result {
+	result := Result{}
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		j.startWrapped(t, server)
+
+		pods := slices.Collect(input.Must(j.Set.Objects()))
+		for n := range j.Churn {
+			pod := pods[n%len(pods)].(*corev1.Pod)
+			if n >= len(pods) {
+				input.Must(pod, server.Delete(t.Context(), pod))
+			}
+
+			pod.Namespace = "default"
+			pod.Name = fmt.Sprint("pod-", n)
+			pod.Finalizers = nil
+			pod.Spec.NodeName = "" // or its deletion would wait for a kubelet
+
+			const versions = 3
+			for version := range versions {
+				pod.Status.Message = fmt.Sprint("version ", version)
+				input.Must(pod, server.Put(pod.DeepCopy()))
+				time.Sleep(24 * time.Hour / time.Duration(versions*j.Churn))
+			}
+		}
+
+		server.Compact()
+		result[UpdatedHeap] = process.LiveHeap()
+	})
+	return result
+}
+
+// startWrapped runs a wrapped controller of pods until the test ends.
+func (j *Job) startWrapped(t *testing.T, server *harktest.Server) {
+	ctrl.SetLogger(logr.Discard())
+	var observers []observe.Observer
+	if j.has("+dash") {
+		observers = append(observers, dash.New(dash.Options{}))
+	}
+	var options ctrl.Options
+	options.Metrics.BindAddress = "0"
+	manager := input.Must(harkctrl.NewManager(server.Config(), options, observers...))
+
+	succeed := reconcile.Func(func(context.Context, ctrl.Request) (ctrl.Result, error) {
+		return ctrl.Result{}, nil
+	})
+	wrapper := input.Must(harkctrl.Wrap(manager, succeed, harkctrl.WrapOptions{For: &corev1.Pod{}}))
+	input.Must(ctrl.NewControllerManagedBy(manager).
+		For(&corev1.Pod{}).
+		WatchesRawSource(wrapper.Source()).
+		Build(wrapper.Reconciler()))
+
+	ended := make(chan error)
+	go func() { ended <- manager.Start(t.Context()) }()
+	t.Cleanup(func() { input.Must(manager, <-ended) })
+}
