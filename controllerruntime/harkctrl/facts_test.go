@@ -142,6 +142,21 @@ func TestWrapper_deniesNoObjectWhileItsWatchFails(t *testing.T) {
 	})
 }
 
+func TestWrapper_blamesNoControllerForTheInformerOfAnother(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.server.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusForbidden})
+		board := dash.New(dash.Options{})
+		mgr := w.newManager(ctrl.Options{}, board)
+		w.buildWrapped(mgr, readsSecrets, w.getsItsSecret(mgr))
+		w.buildWrapped(mgr, harkctrl.WrapOptions{For: &corev1.Pod{}}, w.note)
+		w.start(mgr)
+
+		w.createConfigMap("a")
+		w.pass(time.Minute)
+		w.shows(board, "state", "code:forbidden,informer:secrets", "!not-started")
+	})
+}
+
 func TestWrapper_refusesOptionsThatDoNotMatchItsController(t *testing.T) {
 	for _, c := range []struct {
 		options  harkctrl.WrapOptions

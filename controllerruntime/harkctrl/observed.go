@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark/internal/controller/keystatus"
 	"github.com/gocampus/hark/internal/controller/versions"
 	"github.com/gocampus/hark/internal/logs"
-	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/stuck"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -45,7 +44,6 @@ type observedController struct {
 	counts       workqueue.Counts
 	begun        uint64 // reconciles
 	lastEnded    time.Time
-	hasSynced    bool     // the cache has been found synced; an informer that comes later stops no controller
 	freeLabels   []string // of workers, for the profiler
 }
 
@@ -71,8 +69,6 @@ func (w *Wrapper) attach(ctx context.Context) *observedController {
 	return w.observed.Load()
 }
 
-const syncCheckInterval = 5 * time.Second
-
 // run runs the observers until ctx ends.
 func (o *observedController) run(ctx context.Context) {
 	var running sync.WaitGroup
@@ -80,16 +76,6 @@ func (o *observedController) run(ctx context.Context) {
 	for _, hooks := range o.hooks {
 		if hooks.Run != nil {
 			running.Go(func() { hooks.Run(ctx) })
-		}
-	}
-
-	// A controller without objects shows its start by no reconcile.
-	for sleep.For(ctx, syncCheckInterval) == nil {
-		if o.Status().Synced {
-			o.mu.Lock()
-			o.hasSynced = true
-			o.mu.Unlock()
-			return
 		}
 	}
 }
@@ -134,11 +120,11 @@ func (o *observedController) Status() observe.Status {
 			s.Stuck++
 		}
 	}
-	o.addInformers(&s)
 
 	stats, own := o.queueStats()
 	s.Queue = stats
 	s.LengthOnly = own == nil
+	o.addInformers(&s)
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -167,12 +153,21 @@ func (o *observedController) addInformers(s *observe.Status) {
 	}
 	slices.SortFunc(s.Informers[len(primary):], byName)
 	o.mu.Lock()
-	s.Synced = o.hasSynced || o.begun > 0
+	s.Synced = o.begun > 0
 	o.mu.Unlock()
 	s.AwaitsElection = !s.Synced && o.settings.awaitsElection()
 	if s.Synced || s.AwaitsElection {
 		return
 	}
+
+	// Only work that is left undone shows that the workers have not started. An
+	// informer that another controller has added since their start stops nothing.
+	isListed := len(primary) > 0 && !slices.ContainsFunc(s.Informers, isUnsynced)
+	if isListed && s.Queue.Queued == 0 {
+		s.Synced = true
+		return
+	}
+
 	for _, i := range o.settings.cache.Load().describeInformers() {
 		if isUnsynced(i) && !slices.ContainsFunc(s.Informers, func(own observe.Informer) bool { return own.Name == i.Name }) {
 			s.Informers = append(s.Informers, i)

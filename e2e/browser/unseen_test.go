@@ -24,11 +24,11 @@ func unseenTroubles() map[string]onCall {
 	cases := map[string]onCall{
 		"starved first list": {
 			plant: starveFirstList, after: 5 * time.Minute, firing: []string{"ControllerBacklog"},
-			leader: both(0, "has a backlog", "no run yet", "NewQueue would show", "!the oldest", "!eeping up"),
+			leader: both(0, "has a backlog", "not run yet", "NewQueue would show", "!the oldest", "!eeping up"),
 		},
 		"first list beside steady changes, with Hark's queue": {
 			hasHarksQueue: true, plant: starveFirstList, after: 5 * time.Minute,
-			leader: both(0, "!no run yet", "!NewQueue would show", "!own writes"),
+			leader: both(0, allClear, "!not run yet", "!NewQueue would show"),
 		},
 		"object that runs all the time": {
 			plant: one("spin"), after: 30 * time.Second,
@@ -73,7 +73,7 @@ const outage = 5 * time.Minute
 func silenceWatches(o *operator, _, _ *pod) {
 	o.sites("default/x", 1, "")
 	time.Sleep(time.Second)
-	time.AfterFunc(outage, o.server.Inject(harktest.Fault{Resource: "configmaps", Silent: true}))
+	time.AfterFunc(outage, o.server.Inject(harktest.Fault{Resource: "configmaps", Delay: time.Hour}))
 	o.server.CloseWatches()
 }
 

@@ -27,10 +27,9 @@ groups:
     annotations:
       summary: '{{ $value }} replicas may not use the Lease {{ $labels.name }}, so they cannot replace the leader.'
       action: hark_lease_status_reason names the replicas. Check their service account and its RBAC rules for Leases.
-  # A cache is stale only after 40 s of failures, so this rule adds little to that.
+  # A cache is stale only after 40 s of failures or 160 s of silence, so this rule does not wait any longer.
   - alert: InformerStale
     expr: count by (namespace, job) (max by (namespace, job, informer) (hark_informer_stale) > 0)
-    for: 30s
     labels: {severity: critical}
     annotations:
       summary: 'The watches of {{ $value }} kinds keep failing in at least one replica. That replica does not see their changes.'

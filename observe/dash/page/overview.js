@@ -175,6 +175,9 @@ const informer = (i, state) => html`<a class="informer ${tone(i.state)}-edge" da
     : html`<span class="soft">${t(i.state === 'listing' ? 'soFar' : 'objects', { n: i.objects || 0 })}</span>
       <span class="num">${rate(i.eventsPerSecond || 0)}<span class="soft">${t('perSecond')}</span></span>`}</a>`;
 
+// Under controller-runtime, a controller also waits for informers that send it nothing.
+const knownSources = c => c.handlers.filter(h => h.synced || !c.foreignQueue);
+
 function controller(c, state) {
   const { running = 0, queued = 0 } = c.keys;
   const keys = name => link('keys', { state: name, controller: c.name });
@@ -185,7 +188,7 @@ function controller(c, state) {
   const verdict = begins ? 'listing' : c.state;
   return html`<div class="controller ${tone(verdict)}-edge" data-key="${c.name}" data-controller="${c.name}">
     <div class="row"><h4>${c.name}</h4>
-      <span class="soft">${c.kind !== c.name && (c.objectKind || c.kind)} <span class="from">${c.handlers.length > 0 && t('from', { informers: list(c.handlers.map(h => h.informer)) })}</span></span>
+      <span class="soft">${c.kind !== c.name && (c.objectKind || c.kind)} <span class="from">${knownSources(c).length > 0 && t('from', { informers: list(knownSources(c).map(h => h.informer)) })}</span></span>
       ${['failing', 'parked', 'waiting', 'missing-object', 'unreconciled', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
         ${word(state, html`${number(c.keys[state])} <span class="lower">${name(state)}</span>`)}</a>`)}
       <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) })
@@ -228,7 +231,7 @@ export function drawWires(state) {
       ${tone(i.state) && html`<path class="cross" d="M${middle - 4} ${y - 4}l8 8m0 -8l-8 8"/>`}`;
   });
   const toControllers = state.controllers.filter(c => controllers.has(c.name)).map(c => {
-    const to = controllers.get(c.name), sources = c.handlers.filter(h => informers.has(h.informer));
+    const to = controllers.get(c.name), sources = knownSources(c).filter(h => informers.has(h.informer));
     sources.sort((a, b) => informers.get(a.informer).top - informers.get(b.informer).top);
     return sources.map(({ informer, pending }, n) => {
       const from = informers.get(informer), start = from.top + from.height / 2;

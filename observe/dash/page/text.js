@@ -26,7 +26,7 @@ const texts = {
   // States of keys, informers and controllers
   running: ['Running', '运行中'],
   queued: ['Queued', '排队中'],
-  unreconciled: ['No run yet', '尚未运行'],
+  unreconciled: ['Not run yet', '尚未运行'],
   outdated: ['Changed since', '运行后有变化'],
   retrying: ['Retrying', '重试中'],
   failing: ['Failing', '失败未恢复'],
@@ -79,10 +79,10 @@ const texts = {
     'Not visible under controller-runtime: event handlers and predicates, what has triggered a run, and fights with other writers. hark.Manager shows these.',
     '在 controller-runtime 下看不到事件回调和 predicate、每次运行由什么触发，以及与其他写入方的争抢；hark.Manager 能显示这些。'],
   foreignWires: [
-    'Arrows and writers are incomplete: a wrapper knows the kinds in its options, but not those of Owns and Watches.',
-    '箭头和写入方并不完整：wrapper 只知道自己选项里的类型，不知道 Owns 和 Watches 的类型。'],
+    'The arrows lack the kinds of Owns and Watches, and the writers are those of the reconciled kinds only.',
+    '箭头不包括 Owns 和 Watches 的类型，写入方只统计被调谐的类型。'],
   lengthOnly: [
-    'The queue of {controllers} tells only its length. harkctrl.NewQueue would show which keys wait, and for how long.',
+    '{controllers}: the queue tells only its length. harkctrl.NewQueue would show which keys wait, and for how long.',
     '{controllers} 的队列只提供长度。使用 harkctrl.NewQueue 可以看到哪些 key 在排队、等了多久。'],
   notKnown: ['not known', '未知'],
   othersWork: [

@@ -52,9 +52,9 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 		"Not visible under controller-runtime: Owns and Watches with their writers, predicates, what has triggered a run, and fights. hark.Manager shows these.",
 		"在 controller-runtime 下看不到 Owns、Watches 及其写入方、predicate、每次运行由什么触发，以及写入争抢；hark.Manager 能显示这些。")
 	DashLengthOnly = message(
-		"The queue of {controllers} tells only its length. harkctrl.NewQueue would show which keys wait, and for how long.",
+		"{controllers}: the queue tells only its length. harkctrl.NewQueue would show which keys wait, and for how long.",
 		"{controllers} 的队列只提供长度。使用 harkctrl.NewQueue 可以看到哪些 key 在排队、等了多久。")
-	DashUnreconciled = message("{controller}: {keys} {keys:object has|objects have} had no run yet.", "{controller}：{keys} 个对象尚未运行。")
+	DashUnreconciled = message("{controller}: {keys} {keys:object has|objects have} not run yet.", "{controller}：{keys} 个对象尚未运行。")
 	DashPreceded     = message("not known; before it:", "未知；运行之前：")
 	DashChanged      = message("since its last run began", "发生在上次运行开始之后")
 
@@ -214,7 +214,7 @@ var dashStates = map[string]Message{
 	"done":         message("done", "已完成"),
 	"terminating":  message("terminating", "删除中"),
 
-	"unreconciled": message("no run yet", "尚未运行"),
+	"unreconciled": message("not run yet", "尚未运行"),
 	"outdated":     message("changed since its last run", "运行后有变化"),
 	"working":      message("working", "工作中"),
 	"server-error": message("server error", "服务端报错"),
