@@ -26,7 +26,7 @@ import (
 func (j *Job) measureChurn(t *testing.T) Result {
 	result := Result{}
 	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		server := harktest.StartWith(t, harktest.Options{InMemory: true, History: 10, RequestLimit: 10})
 		j.startWrapped(t, server)
 
 		pods := slices.Collect(input.Must(j.Set.Objects()))
@@ -49,7 +49,6 @@ func (j *Job) measureChurn(t *testing.T) Result {
 			}
 		}
 
-		server.Compact()
 		result[UpdatedHeap] = process.LiveHeap()
 	})
 	return result
