@@ -150,7 +150,7 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		"#/keys/certificates/shop/checkout-queued": "the workers of certificates have not started, because they wait for the informer ingresses.networking.k8s.io.",
 		"#/keys/rollout/shop/checkout-queued":      "It runs in a loop of its own writes and is slowed down: 41 runs a minute; last change: metadata.",
 		"#/keys/rollout/shop/checkout-scheduled":   "Reconciled. Its last run asked for another one, in",
-		"#/keys/rollout/shop/checkout-done":        "ago, with the version in the cache.",
+		"#/keys/rollout/shop/checkout-done":        "Its last run succeeded",
 		"#/keys/rollout/shop/checkout-deleted":     "The object was deleted. The last run was",
 		"#/keys/rollout/shop/checkout-skipped":     "a filter dropped all of its 12 changes.",
 	} {
