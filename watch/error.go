@@ -9,25 +9,28 @@ import (
 type ErrorType uint8
 
 const (
-	// ErrorUnavailable: no response, or a server error.
+	// ErrorUnavailable means that there was no response, or a server error.
 	ErrorUnavailable ErrorType = iota
-	// ErrorExpired: 410, the resourceVersion or continue token is too old.
+	// ErrorExpired means that the resourceVersion or continue token is too old (410).
 	ErrorExpired
-	// ErrorTooLargeVersion: 504, the server has not reached the requested resourceVersion.
+	// ErrorTooLargeVersion means that the server has not reached the requested
+	// resourceVersion (504).
 	ErrorTooLargeVersion
-	// ErrorTooManyRequests: 429.
+	// ErrorTooManyRequests means that the server is throttling requests (429).
 	ErrorTooManyRequests
-	// ErrorUnauthorized: 401.
+	// ErrorUnauthorized means that the server does not accept the credentials (401).
 	ErrorUnauthorized
-	// ErrorForbidden: 403.
+	// ErrorForbidden means that the user lacks the permission (403).
 	ErrorForbidden
-	// ErrorNotFound: 404, the server does not have the kind.
+	// ErrorNotFound means that the server does not have the kind (404).
 	ErrorNotFound
-	// ErrorInvalid: 400, 405, 406, 415 or 422, the server refuses the parameters.
+	// ErrorInvalid means that the server refuses the parameters (400, 405, 406,
+	// 415 or 422).
 	ErrorInvalid
-	// ErrorMalformed: the response cannot be read.
+	// ErrorMalformed means that the response cannot be read.
 	ErrorMalformed
-	// ErrorBadObject: one object or event cannot be read. The next one can.
+	// ErrorBadObject means that one object or event cannot be read. The stream
+	// continues with the next one.
 	ErrorBadObject
 )
 

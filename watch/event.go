@@ -14,15 +14,16 @@ const (
 type Cause uint8
 
 const (
-	// CauseInitial: the object existed when the informer or handler started.
+	// CauseInitial means that the object existed when the informer or handler started.
 	CauseInitial Cause = iota + 1
-	// CauseWatch: the server sent a change.
+	// CauseWatch means that the server has sent a change.
 	CauseWatch
-	// CauseRelist: a list showed a change that the watch missed.
+	// CauseRelist means that a list has shown a change that the watch missed.
 	CauseRelist
-	// CauseResync: nothing changed; handlers get all objects again.
+	// CauseResync means that nothing has changed, and handlers get all objects again.
 	CauseResync
-	// CauseScope: the object has not changed, but the informer has begun or ceased to watch its namespace.
+	// CauseScope means that the object has not changed, but the informer has begun
+	// or ceased to watch its namespace.
 	CauseScope
 )
 

@@ -8,13 +8,15 @@ import (
 // ErrNotSynced matches every NotYetError in errors.Is.
 var ErrNotSynced = errors.New("the cache cannot answer yet")
 
-// NotYetError is the error of a read that a cache cannot answer now, and will answer later. It never means that an
-// object is absent.
+// NotYetError is the error of a read that a cache cannot answer now, and will
+// answer later. It never means that an object is absent.
 type NotYetError struct {
 	Reason NotYetReason
-	// Key says what the cache lacks. Without a name it stands for a namespace, and the zero key for all.
+	// Key says what the cache lacks. Without a name it stands for a namespace, and
+	// the zero key for all.
 	Key Key
-	// Failure is why the list or watch fails, or nil. It is not wrapped, because it is not about the object that was read.
+	// Failure is why the list or watch fails, or nil. It is not wrapped, because
+	// it is not about the object that was read.
 	Failure *Error
 	// Done is closed when the read is worth repeating.
 	Done <-chan struct{}
@@ -26,10 +28,11 @@ type NotYetReason string
 const (
 	// NotSynced means that the kind or namespace is not listed yet.
 	NotSynced NotYetReason = "not synced"
-	// Stale means that the cache may be far behind the server: see Status.Stale. It is also stale while it lists again
-	// after a restore of the server.
+	// Stale means that the cache may be far behind the server: see Status.Stale.
+	// It is also stale while it lists again after a restore of the server.
 	Stale NotYetReason = "stale"
-	// PendingWrite means that the process knows of a write whose result the cache does not have yet.
+	// PendingWrite means that the process knows of a write whose result the cache
+	// does not have yet.
 	PendingWrite NotYetReason = "pending write"
 )
 
@@ -42,6 +45,7 @@ func (e *NotYetError) Error() string {
 	case e.Key.Namespace != "":
 		text += fmt.Sprintf(" in the namespace %q", e.Key.Namespace)
 	}
+
 	if e.Failure != nil {
 		text += ": " + e.Failure.Error()
 	}

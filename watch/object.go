@@ -4,16 +4,17 @@ import (
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 )
 
-// Object is one version of an object, as the server sent it. kube.As decodes it. An Object
-// is immutable and safe for concurrent use. The strings that its methods return may keep its
-// bytes in memory: use strings.Clone for a string that outlives it.
+// Object is one version of an object, as the server sent it. kube.As decodes
+// it. An Object is immutable and safe for concurrent use. The strings that its
+// methods return may keep its bytes in memory: use strings.Clone for a string
+// that outlives it.
 type Object wire.Object
 
 // Key returns the object's namespace and name.
 func (o *Object) Key() Key { return (*wire.Object)(o).Key() }
 
-// UID returns metadata.uid. An object that is deleted and created again under the same name
-// has another UID.
+// UID returns metadata.uid. An object that is deleted and created again under
+// the same name has another UID.
 func (o *Object) UID() string { return (*wire.Object)(o).UID() }
 
 // ResourceVersion returns metadata.resourceVersion.

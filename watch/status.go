@@ -7,11 +7,11 @@ import (
 
 // InformerStatus is the state of an informer.
 type InformerStatus struct {
-	// Reflector is the state of its watch. If it has several watches, Reflector describes the one with the worst problem,
-	// and has the sums of their counts.
+	// Reflector is the state of its watch. If it has several watches, Reflector
+	// describes the one with the worst problem, and has the sums of their counts.
 	Reflector Status
-	// Scope describes the namespaces of an informer, such as "namespaces with team=web". It is "" for all, and for a single
-	// named one.
+	// Scope describes the namespaces of an informer, such as "namespaces with
+	// team=web". It is "" for all, and for a single named one.
 	Scope string
 	// Watches has each watch of the informer.
 	Watches  []PartStatus
@@ -19,12 +19,14 @@ type InformerStatus struct {
 
 	// Objects is the number of objects in the store.
 	Objects int
-	// Bytes is the size of the objects as the server sent them. The store usually takes less memory.
+	// Bytes is the size of the objects as the server sent them. The store usually
+	// takes less memory.
 	Bytes int
-	// Assumed is the number of objects that the store shows as this process has written them, because the watch has not
-	// delivered these versions yet.
+	// Assumed is the number of objects that the store shows as this process has
+	// written them, because the watch has not delivered these versions yet.
 	Assumed int
-	// PendingWrites is the number of writes whose results the store does not have yet. Their readers wait.
+	// PendingWrites is the number of writes whose results the store does not have
+	// yet. Their readers wait.
 	PendingWrites int
 	// IndexFailures counts the calls of index functions that failed or panicked.
 	IndexFailures uint64
@@ -32,12 +34,14 @@ type InformerStatus struct {
 	LastIndexError error
 }
 
-// PartStatus is the state of one watch of an informer, which may have one for each namespace.
+// PartStatus is the state of one watch of an informer, which may have one for
+// each namespace.
 type PartStatus struct {
 	// Namespace is "" for a watch of all that the informer selects.
 	Namespace string
-	// Unavailable is set if the informer goes on without the objects of this watch, because its list is forbidden, its first
-	// list fails, or its optional kind is missing.
+	// Unavailable is set if the informer goes on without the objects of this
+	// watch, because its list is forbidden, its first list fails, or its optional
+	// kind is missing.
 	Unavailable bool
 	Status
 }
@@ -59,15 +63,17 @@ type Status struct {
 	Synced bool
 	// ResourceVersion is the version from which a broken watch would resume.
 	ResourceVersion string
-	// Reason is the newest failure. It is nil again after the next event, or after a watch
-	// has stayed open for 5 seconds. If the store may have missed a change, it stays until the
-	// next complete list.
+	// Reason is the newest failure. It is nil again after the next event, or after
+	// a watch has stayed open for 5 seconds. If the store may have missed a
+	// change, it stays until the next complete list.
 	Reason *Error
 	// Failing is when the current failures began. It is zero without a Reason.
 	Failing time.Time
-	// Stale is set when requests have failed for 40 seconds without a success, so that the store may be far behind the
-	// server. It is set earlier if they keep a new leader from catching up. It ends with the next complete list, or when
-	// a watch works again. The empty store of a kind whose CRD is removed is not stale.
+	// Stale is set when requests have failed for 40 seconds without a success, so
+	// that the store may be far behind the server. It is set earlier if they keep
+	// a new leader from catching up. It ends with the next complete list, or when
+	// a watch works again. The empty store of a kind whose CRD is removed is not
+	// stale.
 	Stale bool
 	// Retry is the time of the next try, in PhaseWaiting.
 	Retry time.Time
@@ -96,20 +102,22 @@ type Counts struct {
 type Phase uint8
 
 const (
-	// PhaseIdle: Run has not been called.
+	// PhaseIdle means that Run has not been called.
 	PhaseIdle Phase = iota
-	// PhaseStreaming: receiving a streaming list.
+	// PhaseStreaming means that a streaming list is being received.
 	PhaseStreaming
-	// PhaseListing: receiving a list.
+	// PhaseListing means that a list is being received.
 	PhaseListing
-	// PhaseWatching: receiving changes.
+	// PhaseWatching means that a watch is delivering changes.
 	PhaseWatching
-	// PhaseChecking: asking for the server's current version after silent or failed watches.
+	// PhaseChecking means that the reflector is asking for the server's current
+	// version, for example after silent or failed watches.
 	PhaseChecking
-	// PhaseWaiting: pausing after a failure. Status.Reason says which. While the server does
-	// not have the kind, the phase stays PhaseWaiting during retries too.
+	// PhaseWaiting is the pause after a failure, which Status.Reason names. While
+	// the server does not have the kind, the phase stays PhaseWaiting during
+	// retries too.
 	PhaseWaiting
-	// PhaseStopped: Run has returned.
+	// PhaseStopped means that Run has returned.
 	PhaseStopped
 )
 
