@@ -31,17 +31,24 @@ func (m *machine) versionCheckDue() bool {
 	return !m.tuning.customSource && (m.wasUnreachable || m.hasBeenSilent())
 }
 
+// hasBeenSilent reports whether watches have delivered nothing for suspiciously
+// long. That takes much longer for a kind without bookmarks, where silence is
+// normal.
 func (m *machine) hasBeenSilent() bool {
 	if m.noBookmarks {
 		return m.silence >= 12*m.tuning.idle
 	}
-	return m.silence >= m.tuning.idle*9/10 // the idle time includes the wait for the response
+
+	// Allow a margin, because the idle time includes the wait for the response,
+	// and silence does not.
+	return m.silence >= m.tuning.idle*9/10
 }
 
 // openVersionCheck begins a check, which fails unless it ends within limit.
 func (m *machine) openVersionCheck(limit time.Duration, now time.Time, out *effects) {
 	m.noBookmarks = !m.bookmarks && m.refusal == nil && m.hasBeenSilent()
 	m.silence = 0
+
 	m.startDeadlines(watch.PhaseChecking, now, limit, limit)
 	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1, VersionOnly: true}})
 }
@@ -57,16 +64,19 @@ func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *e
 
 	switch {
 	case version.Older(m.resume):
+		// The server may have been restored from a backup.
 		m.consistent = true
 		m.scheduleRelist(now, m.tuning.backoff)
 		out.add(effect{kind: reportError, err: errContradiction})
 	case m.refusal != nil && mayHaveChanged:
+		// Lists work while watches fail, so follow the changes by lists.
 		m.polling = true
 		m.due = now
 	default:
 		m.continueAfterCheck(now, out)
 		return
 	}
+
 	m.refusal = nil
 	m.openNextRequest(now, out)
 }
@@ -129,6 +139,7 @@ func (m *machine) takeFailedCheck() *watch.Error {
 	if failure == nil || m.phase != watch.PhaseWatching {
 		return nil
 	}
+
 	m.checkFailure = nil
 	m.wasUnreachable = false
 	return failure

@@ -81,6 +81,7 @@ func (r *Reflector) checkUntilAnswered(ctx context.Context, known wire.Version, 
 		}
 	}
 
+	// An answer that comes late proves nothing: see checkValidity.
 	if version.Older(known) || time.Since(began) > validity {
 		_ = r.Refresh(ctx) // The beginning of the list ends ctx.
 	}
@@ -100,6 +101,7 @@ func (r *Reflector) fetchVersion(ctx context.Context, limit time.Duration) (wire
 	}
 	defer list.Close()
 
+	// The version is known only at the end of the list.
 	for {
 		_, err := list.Next()
 		if err == io.EOF {

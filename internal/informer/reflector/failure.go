@@ -10,7 +10,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// handleFailure handles a failed request.
+// handleFailure decides which request follows a failed one, and when.
 func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	switch {
 	case m.phase == watch.PhaseWatching:
@@ -18,11 +18,13 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	case m.phase == watch.PhaseChecking && !isKindGone(err):
 		m.handleCheckFailure(err, now, out)
 	case m.needsListFallback(err):
+		// Only a refusal of the parameters rules streaming lists out for good.
 		m.noStream = err.Type == watch.ErrorInvalid
 		m.openList(now, out)
 	case m.needsUnpagedList(err):
 		m.listUnpaged(now, out)
 	case versionRefused(err.Type) && m.list.read != "":
+		// A consistent read names no version that the server could refuse.
 		m.consistent = true
 		m.openNextRequest(now, out)
 	case err.Type == watch.ErrorNotFound:
@@ -36,6 +38,9 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		} else if err.Code == 503 || m.isFirstListBroken(err) {
 			m.suspendIfOptional(err, out)
 		}
+
+		// Choose the form of the next try. If the first list has met a server error,
+		// the server's cache may still answer while etcd does not.
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
 		m.list.cached = m.phase == watch.PhaseListing && !m.synced && m.list.read == "" && err.Code >= 500
 		m.list.fallback = m.list.cached || m.retriesWithoutStreaming(err)
@@ -43,8 +48,9 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	}
 }
 
-// retriesWithoutStreaming reports whether the retry of a failed list is a LIST. After a single 429 it is not, because
-// that costs an overloaded server more than a streaming list.
+// retriesWithoutStreaming reports whether the retry of a failed list is a LIST.
+// After a single 429 it is not, because that costs an overloaded server more
+// than a streaming list.
 func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -64,7 +70,8 @@ func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
 	}
 }
 
-// suspendAfterGrace is suspendIfOptional for a forbidden list: see Options.ForbiddenGrace.
+// suspendAfterGrace is suspendIfOptional for a forbidden list: see
+// Options.ForbiddenGrace.
 func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effects) {
 	if m.graceEnd.IsZero() {
 		m.graceEnd = now
@@ -72,13 +79,17 @@ func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effect
 			m.graceEnd = now.Add(m.tuning.forbiddenGrace)
 		}
 	}
-	hasAppeared := m.wasMissing && !errors.Is(err, protocol.ErrDiscovery) // so the server has allowed a request
+
+	// If a kind was missing, and now its list is forbidden but discovery is not,
+	// the kind has just been installed. No grace period applies then.
+	hasAppeared := m.wasMissing && !errors.Is(err, protocol.ErrDiscovery)
 	if hasAppeared || !now.Before(m.graceEnd) {
 		m.suspendIfOptional(err, out)
 	}
 }
 
-// isOptionalFor reports whether the users of the kind go on if it is unavailable for this reason.
+// isOptionalFor reports whether the users of the kind go on if it is
+// unavailable for this reason.
 func (m *machine) isOptionalFor(err *watch.Error) bool {
 	if m.tuning.onlyForbidden && err.Type != watch.ErrorForbidden {
 		return m.isFirstListBroken(err)
@@ -86,8 +97,9 @@ func (m *machine) isOptionalFor(err *watch.Error) bool {
 	return m.tuning.optional
 }
 
-// isFirstListBroken reports whether, with Options.Dispensable, the first list has failed with a 5xx, and the fallback
-// to resourceVersion=0 has failed too or is not allowed.
+// isFirstListBroken reports whether, with Options.Dispensable, the first list
+// has failed with a 5xx, and the fallback to resourceVersion=0 has failed too
+// or is not allowed.
 func (m *machine) isFirstListBroken(err *watch.Error) bool {
 	if !m.tuning.dispensable || !m.listed.IsZero() {
 		return false
@@ -95,45 +107,53 @@ func (m *machine) isFirstListBroken(err *watch.Error) bool {
 	return err.Code >= 500 && (m.consistent || m.list.read == "0")
 }
 
-// hasFallbackRequest reports whether another request takes the place of the failed one. Only the failure of
-// that request is reported.
+// hasFallbackRequest reports whether another request takes the place of the
+// failed one. Only the failure of that request is reported.
 func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
 	if m.phase == watch.PhaseChecking || m.proof.isRunning() {
 		return !isKindGone(err)
 	}
+
 	isHealthyWatchCut := isConnectionFailure(err) && m.watchEndIsNormal(now)
 	return m.needsListFallback(err) || m.needsUnpagedList(err) || isHealthyWatchCut
 }
 
-// needsUnpagedList reports whether err ends a list after its first page, and a list without pages
-// follows at once.
+// needsUnpagedList reports whether err ends a list after its first page, and a
+// list without pages follows at once.
 func (m *machine) needsUnpagedList(err *watch.Error) bool {
 	return m.phase == watch.PhaseListing && m.list.token != "" && !m.list.unpaged &&
 		err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
 }
 
-// isConnectionFailure reports whether the connection failed. Proxies cut healthy watches.
+// isConnectionFailure reports whether a request has failed without a status
+// code, for example because a proxy has cut a healthy watch.
 func isConnectionFailure(err *watch.Error) bool {
 	return err.Type == watch.ErrorUnavailable && err.Code == 0
 }
 
-// allowsEarlyRetry reports whether early retries do no harm: the server has named their time, or the
-// network has failed.
+// allowsEarlyRetry reports whether early retries do no harm: the server has
+// named their time, or the network has failed.
 func allowsEarlyRetry(err *watch.Error) bool {
-	var network interface{ Timeout() bool } // errors of sockets have it
+	// The errors of sockets are recognized by this method.
+	var network interface{ Timeout() bool }
 	return err.RetryAfter > 0 || errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// needsListFallback reports whether err ends a streaming list, and LIST follows at once. Servers
-// refuse streaming lists with all kinds of errors, so only the LIST's failure is reported.
+// needsListFallback reports whether err ends a streaming list, and LIST follows
+// at once. Servers refuse streaming lists with all kinds of errors, so only the
+// LIST's failure is reported.
 func (m *machine) needsListFallback(err *watch.Error) bool {
 	switch {
 	case m.phase != watch.PhaseStreaming, errors.Is(err, syscall.ECONNREFUSED):
 		return false
 	case err.Type == watch.ErrorExpired, err.Type == watch.ErrorTooLargeVersion:
-		return m.list.read == "" // else the version is the cause
+		// If the request has named a version, that is the cause, and a LIST would
+		// fail in the same way.
+		return m.list.read == ""
 	}
-	return err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0 // else LIST follows the pause
+
+	// A server that asks for a pause gets it before the next request.
+	return err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
 }
 
 // versionRefused reports whether the server refused the requested resourceVersion.
@@ -141,26 +161,31 @@ func versionRefused(kind watch.ErrorType) bool {
 	return kind == watch.ErrorExpired || kind == watch.ErrorTooLargeVersion || kind == watch.ErrorInvalid
 }
 
-// handleWatchFailure handles a watch that broke or could not be opened. If the server
-// refuses the version, a list follows. Earlier failures do not make its pause
-// longer, because the server works.
+// handleWatchFailure handles a watch that broke or could not be opened. If the
+// server refuses the version, a list follows. Earlier failures do not make its
+// pause longer, because the server works.
 func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
+	// Any outage may be a restore from a backup.
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		m.wasUnreachable = true
 	}
 	if err.Type == watch.ErrorUnavailable && m.answered.IsZero() {
 		m.mayHaveDiverged = true
 	}
+
 	switch {
 	case versionRefused(err.Type):
 		m.consistent = m.consistent || err.Type != watch.ErrorExpired
 		m.scheduleRelist(now, m.tuning.backoff)
 		m.openAfter(max(m.due.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
-	case m.isOptionalFor(err) && (err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden): // its readers must soon know
+	case m.isOptionalFor(err) && (err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden):
+		// Readers must soon learn that the optional kind is unavailable, which takes
+		// a list.
 		m.consistent = true
 		m.scheduleRelist(now, m.tuning.backoff)
 		m.openAfter(m.due.Sub(now), now, out)
-	case err.Type == watch.ErrorNotFound: // a list shows whether the kind is gone
+	case err.Type == watch.ErrorNotFound:
+		// A list shows whether the kind is gone.
 		m.consistent = true
 		m.scheduleRelist(now, m.tuning.backoff)
 		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
@@ -169,8 +194,9 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 	}
 }
 
-// reopenAfterWatch makes the request after a watch: at once if the watch was healthy, else after a
-// pause. If a list is planned for later, it may come earlier now.
+// reopenAfterWatch makes the request after a watch: at once if the watch was
+// healthy, else after a pause. If a list is planned for later, it may come
+// earlier now.
 func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects) {
 	healthy := m.watchWasHealthy(now) || isConnectionFailure(err) && m.watchEndIsNormal(now)
 	if healthy {
@@ -217,24 +243,28 @@ func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
 	return err.Type != watch.ErrorTooManyRequests && !errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// checkInterval is how long watches may fail before the machine checks whether lists work. It leaves time for a list
-// before the sink is stale.
+// checkInterval is how long watches may fail before the machine checks whether
+// lists work. It leaves time for a list before the sink is stale.
 const checkInterval = 15 * time.Second
 
-// retryWatchOrCheck follows a watch that has failed at once. If that repeats, a check shows whether lists can take its place.
+// retryWatchOrCheck follows a watch that has failed at once. If that repeats, a
+// check shows whether lists can take its place.
 func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effects) {
 	if m.uncheckedSince.IsZero() {
 		m.uncheckedSince = now
 	}
+
 	isCheckDue := now.Sub(m.uncheckedSince) >= checkInterval
 	if !m.progress && !m.isTransient(err) {
 		m.refusals++
 		isCheckDue = m.refusals > 1
 	}
+
 	if !isCheckDue || errors.Is(err, syscall.ECONNREFUSED) {
 		m.retryAfterFailure(err, out)
 		return
 	}
+
 	m.uncheckedSince = now
 	m.refusal = err
 
@@ -258,7 +288,8 @@ func (m *machine) isTransient(err *watch.Error) bool {
 	return allowsEarlyRetry(err) && m.retries < 10
 }
 
-// resetFailures forgets the failures.
+// resetFailures records that watches work again, so that the next backoff
+// starts from its shortest pause.
 func (m *machine) resetFailures() {
 	m.failures = 0
 	m.retries = 0
@@ -267,13 +298,15 @@ func (m *machine) resetFailures() {
 	m.polling = false
 }
 
-// retryAfterFailure pauses after a failure.
+// retryAfterFailure pauses after a failure. The pause grows slowly if the error
+// allows early retries, and exponentially otherwise.
 func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
 	m.noBookmarks = false
 	if !allowsEarlyRetry(err) {
 		m.backOff(0, out)
 		return
 	}
+
 	m.failures++
 	m.retries++
 	out.add(effect{kind: pause, delay: max(m.tuning.retry(m.retries), capRetryAfter(err.RetryAfter))})
@@ -288,17 +321,23 @@ func (m *machine) openAfter(delay time.Duration, now time.Time, out *effects) {
 	m.openNextRequest(now, out)
 }
 
-// backOff waits longer after each failure, and at least as long as the server asks for.
+// backOff waits longer after each failure, and at least as long as the server
+// asks for.
 func (m *machine) backOff(atLeast time.Duration, out *effects) {
 	m.failures++
+
+	// Transient failures have their own backoff, and do not lengthen this one.
 	out.add(effect{kind: pause, delay: max(m.tuning.backoff(m.failures-m.retries), capRetryAfter(atLeast))})
 }
 
-// waitForKind lists again after the backoff. The sink keeps its objects, because "not found" may be a passing fault.
+// waitForKind lists again after the backoff. The sink keeps its objects,
+// because "not found" may be a passing fault.
 func (m *machine) waitForKind(now time.Time, out *effects) {
 	m.due = now
 	m.consistent = true
-	m.list.fallback = true // one request for each try
+
+	// Skip the streaming list, so that each try costs only one request.
+	m.list.fallback = true
 	m.backOff(0, out)
 }
 
@@ -306,5 +345,5 @@ func isKindMissing(err *watch.Error) bool { return err != nil && err.Type == wat
 
 func isKindGone(err *watch.Error) bool { return err != nil && errors.Is(err, protocol.ErrKindGone) }
 
-// capRetryAfter limits a Retry-After.
+// capRetryAfter limits the pause that a server can ask for.
 func capRetryAfter(retryAfter time.Duration) time.Duration { return min(retryAfter, 5*time.Minute) }

@@ -23,16 +23,18 @@ type listState struct {
 	limit int64
 	// version is that of the first page.
 	version wire.Version
-	// cached lets the next try of the first list read any version, as client-go does. The server's
-	// cache may answer while etcd does not.
+	// cached lets the next try of the first list read any version, as client-go
+	// does. The server's cache may answer while etcd does not.
 	cached bool
 	// unpaged asks for the whole list at once, after a later page has failed.
 	unpaged bool
 	// fallback makes the next try a LIST instead of a streaming list.
 	fallback bool
-	// incomplete is set if an object could not be read. Then the end of the list deletes nothing.
+	// incomplete is set if an object could not be read. Then the end of the list
+	// deletes nothing.
 	incomplete bool
-	// marked is set when a streaming list has delivered a bookmark that is not its end.
+	// marked is set when a streaming list has delivered a bookmark that is not its
+	// end.
 	marked bool
 	// live is set when a streaming list has delivered changes before the bookmark at
 	// its end.
@@ -41,15 +43,17 @@ type listState struct {
 	newest uint64
 }
 
-// scheduleRelist plans a list after a pause since the last one. The pause grows if lists
-// are frequent.
+// scheduleRelist plans a list after a pause since the last one. The pause grows
+// if lists are frequent.
 func (m *machine) scheduleRelist(now time.Time, pause func(times int) time.Duration) {
+	// A list that is planned already is counted only once.
 	if m.due.IsZero() {
 		if now.Sub(m.listed) > relistResetInterval {
 			m.relists = 0
 		}
 		m.relists++
 	}
+
 	due := m.listed.Add(pause(m.relists))
 	if m.polling {
 		// Lists are the only news now, so a slow one must not also delay the next.
@@ -58,12 +62,15 @@ func (m *machine) scheduleRelist(now time.Time, pause func(times int) time.Durat
 	if due.Before(now) {
 		due = now
 	}
+
+	// A planned list may be brought forward, but is never postponed.
 	if m.due.IsZero() || due.Before(m.due) {
 		m.due = due
 	}
 }
 
-// relistResetInterval is the time after which the pause between lists is short again.
+// relistResetInterval is the time after which the pause between lists is short
+// again.
 const relistResetInterval = 10 * time.Minute
 
 func (m *machine) listDue(now time.Time) bool { return !m.due.IsZero() && !now.Before(m.due) }
@@ -73,19 +80,25 @@ var errContradiction = &watch.Error{
 	Type: watch.ErrorMalformed, Message: "the server contradicted an earlier answer; listing again",
 }
 
-// handleInconsistentEvent handles an event that contradicts the sink. The server may have sent it twice, may
-// have missed others, or may have been restored from a backup. A consistent list decides. The
-// watch continues until then.
+// handleInconsistentEvent handles an event that contradicts the sink. The
+// server may have sent it twice, may have missed others, or may have been
+// restored from a backup. A consistent list decides. The watch continues until
+// then.
 func (m *machine) handleInconsistentEvent(now time.Time, out *effects) {
 	isRelistPlanned := m.consistent && !m.due.IsZero()
 	if m.phase != watch.PhaseWatching || m.listHadNoVersion() || isRelistPlanned {
 		return
 	}
+
 	m.consistent = true
 	m.scheduleRelist(now, m.tuning.reread)
-	if !m.replaying { // a replay is no failure, but it lacks deletions
+
+	// A server that begins each watch with all objects has not failed. The list is
+	// still needed, because such a replay lacks the deletions.
+	if !m.replaying {
 		out.add(effect{kind: reportError, err: errContradiction})
 	}
+
 	if m.listDue(now) {
 		m.openNextRequest(now, out)
 		return
@@ -93,12 +106,15 @@ func (m *machine) handleInconsistentEvent(now time.Time, out *effects) {
 	m.extendDeadline(now, m.tuning.idle)
 }
 
-// handleUnreadable handles an object or event that could not be read. It may be a change of any object.
+// handleUnreadable handles an object or event that could not be read. It may be
+// a change of any object.
 func (m *machine) handleUnreadable(now time.Time) {
 	switch m.phase {
 	case watch.PhaseListing, watch.PhaseStreaming:
 		m.list.incomplete = true
 	case watch.PhaseWatching:
+		// The first list comes soon. If the object stays unreadable, further ones
+		// follow at the much longer intervals of reread.
 		m.scheduleRelist(now, m.tuning.reread)
 		if m.relists == 1 {
 			m.scheduleRelist(now, m.tuning.backoff)
@@ -107,15 +123,18 @@ func (m *machine) handleUnreadable(now time.Time) {
 	}
 }
 
+// openStreamingList begins a list that arrives as the initial events of a watch.
 func (m *machine) openStreamingList(now time.Time, out *effects) {
 	m.startDeadlines(watch.PhaseStreaming, now, m.tuning.listIdle, m.tuning.initialLimit)
 	m.timeout = m.tuning.watchTimeout()
+
 	m.beginList(out)
 	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{
 		ResourceVersion: m.list.read, SendInitialEvents: true, Timeout: m.timeout,
 	}})
 }
 
+// openList begins a list by LIST requests.
 func (m *machine) openList(now time.Time, out *effects) {
 	m.startDeadlines(watch.PhaseListing, now, m.tuning.listIdle, m.tuning.initialLimit)
 	m.beginList(out)
@@ -124,9 +143,13 @@ func (m *machine) openList(now time.Time, out *effects) {
 
 // beginList starts a list from the beginning.
 func (m *machine) beginList(out *effects) {
+	// An unfinished list may have passed objects to the sink that are newer than
+	// resume, so its versions count for the floor too.
 	l := listState{limit: m.tuning.pageSize, unpaged: m.list.unpaged, floor: max(m.resume.Number(), m.list.floor, m.list.newest)}
+
 	switch {
 	case m.consistent:
+		// A consistent read names no version.
 	case m.list.cached && l.floor == 0:
 		l.read = "0"
 	case m.resume.Number() > 0 && m.resume.Number() < l.floor:
@@ -134,6 +157,7 @@ func (m *machine) beginList(out *effects) {
 	default:
 		l.read = m.resume.String()
 	}
+
 	m.list = l
 	m.size = sizeEstimate{}
 	out.add(effect{kind: begin, newest: l.read == ""})
@@ -142,18 +166,23 @@ func (m *machine) beginList(out *effects) {
 // openPage asks for the first or next page.
 func (m *machine) openPage(now time.Time, out *effects) {
 	m.extendDeadline(now, m.tuning.listIdle)
+
 	options := protocol.ListOptions{ResourceVersion: m.list.read, Continue: m.list.token}
 	if options.Continue != "" {
-		options.ResourceVersion = "" // it is part of the token
+		// The version is part of the token, and the server refuses a second one.
+		options.ResourceVersion = ""
 	}
 	if options.ResourceVersion == "" && !m.list.unpaged {
-		options.Limit = m.list.limit // a list at a version comes from a cache, in one page
+		// Only a consistent read has pages. A list at a version comes from the
+		// server's cache, all at once.
+		options.Limit = m.list.limit
 	}
+
 	out.add(effect{kind: openList, list: options})
 }
 
-// handleInitialEvent handles an event of a streaming list. Only the bookmark at its end changes the
-// version to resume from.
+// handleInitialEvent handles an event of a streaming list. Only the bookmark at
+// its end changes the version to resume from.
 func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 	e := in.event
 	switch {
@@ -164,6 +193,7 @@ func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 	default:
 		version := wire.ParseVersion(e.ResourceVersion)
 		if m.acceptListOrRelist(version, in.stale, now, out) {
+			// The same request goes on as an ordinary watch.
 			m.phase = watch.PhaseWatching
 			m.progress = true
 			m.limit = m.answered.Add(m.timeout + m.tuning.grace)
@@ -172,9 +202,9 @@ func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 	}
 }
 
-// handleInitialChange handles an item of a streaming list, or a change that follows the
-// items. Items come in any order, and changes in the order of their versions. If a
-// change is out of order, the machine uses LIST instead.
+// handleInitialChange handles an item of a streaming list, or a change that
+// follows the items. Items come in any order, and changes in the order of their
+// versions. If a change is out of order, the machine uses LIST instead.
 func (m *machine) handleInitialChange(e *protocol.Event, now time.Time, out *effects) {
 	m.list.live = m.list.live || e.Type != watch.EventAdded
 	version := (*wire.Object)(e.Object).Version().Number()
@@ -183,25 +213,31 @@ func (m *machine) handleInitialChange(e *protocol.Event, now time.Time, out *eff
 		m.openList(now, out)
 		return
 	}
+
 	m.recordListed(e.Type, (*wire.Object)(e.Object))
+
+	// Only items extend the deadline. Otherwise the changes of a busy kind would
+	// hide that the server never marks the end of the list.
 	if !m.list.live {
 		m.extendDeadline(now, m.tuning.initialIdle)
 	}
 	out.add(effect{kind: apply})
 }
 
-// recordListed records the size and the version of an object that the sink gets during a list.
+// recordListed records the size and the version of an object that the sink gets
+// during a list.
 func (m *machine) recordListed(t watch.EventType, object *wire.Object) {
 	m.size.record(t, object)
 	m.list.newest = max(m.list.newest, object.Version().Number())
 }
 
-// errSamePage is the error of a page that leads to itself. Its list would never end.
+// errSamePage is the error of a page that leads to itself. Its list would never
+// end.
 var errSamePage = &watch.Error{Type: watch.ErrorMalformed, Message: "the list repeats a page"}
 
-// acceptListOrRelist reports whether a complete list can be used; otherwise it lists again. If the list
-// is older than the wanted version, the server is wrong or was restored from a backup. Then a
-// consistent read decides.
+// acceptListOrRelist returns true if a complete list can be used, and otherwise
+// starts another one. A list that is older than the sink means that the server
+// is wrong, or was restored from a backup. A consistent read decides which.
 func (m *machine) acceptListOrRelist(version wire.Version, stale bool, now time.Time, out *effects) bool {
 	isOlderThanSink := stale || version.Number() != 0 && version.Number() < m.list.floor
 	if m.list.read != "" && isOlderThanSink {
@@ -213,21 +249,24 @@ func (m *machine) acceptListOrRelist(version wire.Version, stale bool, now time.
 	return true
 }
 
-// finishList handles the end of a list at a version.
+// finishList commits a complete list, and forgets the failures that led to it.
 func (m *machine) finishList(version wire.Version, now time.Time, out *effects) {
 	incomplete := m.list.incomplete
 	if version == anyVersion && !m.tuning.likeClientGo {
 		version = wire.Version{}
 	}
+
 	m.resume = version
 	m.refusal = nil
 	m.list = listState{}
 	m.synced = true
 	m.consistent = false
+
 	m.due = time.Time{}
 	m.listed = now
 	m.listDuration = now.Sub(m.opened)
 	m.mayHaveDiverged = false
+
 	m.failures = 0
 	m.retries = 0
 	m.silence = 0
@@ -235,9 +274,12 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 	m.checkFailure = nil
 	m.graceEnd = time.Time{}
 	m.wasMissing = false
+
+	// An incomplete list deletes nothing, so another one must follow.
 	if incomplete {
 		m.scheduleRelist(now, m.tuning.reread)
 	}
+
 	m.extendDeadline(now, m.tuning.idle)
 	out.add(effect{kind: commit, version: version, keep: incomplete})
 }
@@ -248,6 +290,8 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 		m.handleVersionCheck(in.version, now, out)
 		return
 	}
+
+	// A page that leads to itself would make the list endless.
 	if in.token != "" && in.token == m.list.token {
 		if m.needsUnpagedList(errSamePage) {
 			m.listUnpaged(now, out)
@@ -257,6 +301,7 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 		m.backOff(0, out)
 		return
 	}
+
 	m.list.version = cmp.Or(m.list.version, in.version)
 	m.list.token = in.token
 	if in.token != "" {
@@ -266,6 +311,7 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 		m.openPage(now, out)
 		return
 	}
+
 	if m.acceptListOrRelist(m.list.version, in.stale, now, out) {
 		m.finishList(m.list.version, now, out)
 		m.openWatch(now, out)

@@ -15,29 +15,32 @@ type machine struct {
 	tuning settings
 
 	phase watch.Phase
-	// resume is the version up to which the sink has every change. A watch starts there.
-	// It stays zero while listHadNoVersion.
+	// resume is the version up to which the sink has every change. A watch starts
+	// there. It stays zero while listHadNoVersion.
 	resume wire.Version
-	// noStream is set when a streaming list has failed in a way that will repeat. From then
-	// on the machine uses LIST and WATCH.
+	// noStream is set when a streaming list has failed in a way that will repeat.
+	// From then on the machine uses LIST and WATCH.
 	noStream bool
-	// synced is set once the sink has held one complete state, or an optional kind was unavailable.
+	// synced is set once the sink has held one complete state, or an optional kind
+	// was unavailable.
 	synced bool
 
-	// due is the time of the next list, or zero if none is needed. Until then a watch may
-	// continue.
+	// due is the time of the next list, or zero if none is needed. Until then a
+	// watch may continue.
 	due time.Time
 	// consistent makes the next list a consistent read: one without a resourceVersion.
 	consistent bool
-	// relists counts the lists since the last long time without one (see relistResetInterval). The
-	// pause before the next list grows with it.
+	// relists counts the lists since the last long time without one (see
+	// relistResetInterval). The pause before the next list grows with it.
 	relists int
 	// listed is when the last list was complete.
 	listed time.Time
-	// graceEnd is the time from which a forbidden list makes an optional kind unavailable. It is set from the first
-	// such list until a list is complete, or finds the kind missing.
+	// graceEnd is the time from which a forbidden list makes an optional kind
+	// unavailable. It is set from the first such list until a list is complete, or
+	// finds the kind missing.
 	graceEnd time.Time
-	// wasMissing is set from a list that finds the kind missing until a list is complete.
+	// wasMissing is set from a list that finds the kind missing until a list is
+	// complete.
 	wasMissing bool
 	// list is the running list, or the last one if it was not completed.
 	list listState
@@ -48,11 +51,13 @@ type machine struct {
 
 	// proof is the running proof for CatchUp, or zero.
 	proof proof
-	// noProofUntil is set when the server has sent no bookmark that a proof needed. Until then CatchUp lists at once.
+	// noProofUntil is set when the server has sent no bookmark that a proof
+	// needed. Until then CatchUp lists at once.
 	noProofUntil time.Time
-	// mayHaveDiverged is set, until the next list is complete, if the sink may differ from the server at the same
-	// version. That is so after an outage, which may have been a restore from a backup, and after a change that did
-	// not raise the version.
+	// mayHaveDiverged is set, until the next list is complete, if the sink may
+	// differ from the server at the same version. That is so after an outage,
+	// which may have been a restore from a backup, and after a change that did not
+	// raise the version.
 	mayHaveDiverged bool
 
 	// failures is the number of pauses since the last event. The next pause grows
@@ -62,33 +67,37 @@ type machine struct {
 	retries int
 	// refusals counts the watches in a row that failed at once.
 	refusals int
-	// uncheckedSince is when watches began to fail, or when the last check during these failures began. It is zero
-	// while watches work.
+	// uncheckedSince is when watches began to fail, or when the last check during
+	// these failures began. It is zero while watches work.
 	uncheckedSince time.Time
 	// refusal is the error of the last watch, during the check that follows it.
 	refusal *watch.Error
-	// wasUnreachable is set from a watch whose connection was refused until the server's version is known again. A restore
-	// from a backup restarts the server, and its versions may soon pass the old ones.
+	// wasUnreachable is set from a watch whose connection was refused until the
+	// server's version is known again. A restore from a backup restarts the
+	// server, and its versions may soon pass the old ones.
 	wasUnreachable bool
 	// checkFailure is the error of a check that could not rule out a restore. It
 	// is set until a check or list succeeds, or takeFailedCheck passes it on.
 	checkFailure *watch.Error
-	// polling is set while lists work and watches do not. A list then follows each failed watch.
+	// polling is set while lists work and watches do not. A list then follows each
+	// failed watch.
 	polling bool
+
 	// opened is when the running request was sent.
 	opened time.Time
 	// answered is when the server answered the running watch.
 	answered time.Time
 	// progress is set when the running watch has delivered an event.
 	progress bool
-	// replaying is set while it has delivered only ADDED events. Some servers begin with all objects.
+	// replaying is set while the running watch has delivered only ADDED events.
+	// Some servers begin each watch with all objects.
 	replaying bool
 	// silence is how long watches have been open since the last event, list or check.
 	silence time.Duration
 	// bookmarks is set once a watch has delivered a bookmark.
 	bookmarks bool
-	// noBookmarks is set when the idle time has passed without one. Some kinds have none, such as
-	// Events. Silence is then normal, until the next failure.
+	// noBookmarks is set when the idle time has passed without one. Some kinds
+	// have none, such as Events. Silence is then normal, until the next failure.
 	noBookmarks bool
 
 	// timeout is how long the server was asked to keep the running watch open.
@@ -99,7 +108,8 @@ type machine struct {
 	limit time.Time
 }
 
-// settings has the options and times of the protocol: see Options.
+// settings holds the options and times of the protocol, with the defaults
+// filled in. See Options for their meaning.
 type settings struct {
 	pageSize       int64
 	pageGrowth     int64 // the factor from one page to the next
@@ -139,18 +149,22 @@ const (
 	catchUpCalled                  // CatchUp has ended the request or the pause
 )
 
+// input is something that has happened, and to which the machine reacts.
 type input struct {
-	kind  inputKind
-	event *protocol.Event // received
-	err   *watch.Error    // failed
-	// pageEnded
+	kind inputKind
+	// event is set for received.
+	event *protocol.Event
+	// err is set for failed and unreadable.
+	err *watch.Error
+	// version and token are the list's metadata, for pageEnded.
 	version wire.Version
 	token   string
 	// stale is set at the end of a list with an object older than the sink's.
 	stale bool
 }
 
-// effectKind is the type of an effect. The loop carries out effects in their order.
+// effectKind is the type of an effect. The loop carries out effects in their
+// order.
 type effectKind uint8
 
 const (
@@ -163,9 +177,14 @@ const (
 	pause                             // for effect.delay
 	reportError                       // report effect.err
 	suspend                           // an optional kind is unavailable for effect.err
-	caughtUp                          // a proof has succeeded, unless the event that was just applied contradicts the sink
+
+	// caughtUp says that a proof has succeeded, unless the event that was just
+	// applied contradicts the sink.
+	caughtUp
 )
 
+// effect is something that the machine asks the loop to do. Its kind says which
+// of the other fields are set.
 type effect struct {
 	kind    effectKind
 	list    protocol.ListOptions
@@ -177,7 +196,8 @@ type effect struct {
 	err     *watch.Error
 }
 
-// effects is a list without allocations.
+// effects collects the effects of one step. It is an array, so that an event
+// needs no allocation.
 type effects struct {
 	n    int
 	list [4]effect
@@ -188,8 +208,8 @@ func (e *effects) add(x effect) {
 	e.n++
 }
 
-// step handles one input and adds the effects to out. A running request must be closed before
-// an open or pause effect.
+// step handles one input and adds the effects to out. A running request must be
+// closed before an open or pause effect.
 func (m *machine) step(in input, now time.Time, out *effects) {
 	switch {
 	case in.kind == refreshed:
@@ -251,13 +271,14 @@ func (m *machine) openNextRequest(now time.Time, out *effects) {
 	}
 }
 
-// startDeadlines starts the times of a request: something must arrive within idle, and the request
-// ends after limit.
+// startDeadlines starts the times of a request: something must arrive within
+// idle, and the request ends after limit.
 func (m *machine) startDeadlines(phase watch.Phase, now time.Time, idle, limit time.Duration) {
 	m.phase = phase
 	m.answered = time.Time{}
 	m.progress = false
 	m.replaying = phase == watch.PhaseWatching
+
 	m.opened = now
 	m.limit = now.Add(limit)
 	m.extendDeadline(now, idle)
@@ -271,7 +292,8 @@ func (m *machine) recordResponse(now time.Time) {
 	}
 }
 
-// extendDeadline moves the deadline, but not past the request's limit or the next list.
+// extendDeadline moves the deadline, but not past the request's limit or the
+// next list.
 func (m *machine) extendDeadline(now time.Time, by time.Duration) {
 	m.deadline = now.Add(by)
 	isSilenceNormal := m.noBookmarks && m.phase == watch.PhaseWatching

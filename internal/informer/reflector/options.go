@@ -10,37 +10,43 @@ import (
 
 // Options say how an informer lists and watches. The zero value is ready to use.
 type Options struct {
-	// PageSize of lists. 0 means 500 for the first page, and eight times more for each further
-	// one. A negative value asks for the whole list at once.
+	// PageSize is the number of objects in each page of a list. 0 means 500 for
+	// the first page, and eight times more for each further one. A negative value
+	// asks for the whole list at once.
 	PageSize int64
 	// NoStreaming uses LIST and WATCH instead of a streaming list.
 	NoStreaming bool
-	// WatchTimeout is how long the server is asked to keep a watch open. Each watch uses a
-	// random time between one and two WatchTimeouts. 0 means 5 minutes.
+	// WatchTimeout is how long the server is asked to keep a watch open. Each
+	// watch uses a random time between one and two WatchTimeouts. 0 means 5
+	// minutes.
 	WatchTimeout time.Duration
 	// IdleTimeout ends a list or watch that has delivered nothing for this time.
-	// Servers send bookmarks about once a minute. For a kind without bookmarks it ends only the
-	// first watch. 0 means 150 seconds.
+	// Servers send bookmarks about once a minute. For a kind without bookmarks it
+	// ends only the first watch. 0 means 150 seconds.
 	IdleTimeout time.Duration
-	// MinBackoff and MaxBackoff limit the pause after a failure. The pause doubles with each
-	// failure, and varies by 20 %. After network errors and with Retry-After it grows slowly.
-	// 0 means 800 ms and 30 seconds.
+	// MinBackoff and MaxBackoff limit the pause after a failure. The pause doubles
+	// with each failure, and varies by 20 %. After network errors and with
+	// Retry-After it grows slowly. 0 means 800 ms and 30 seconds.
 	MinBackoff, MaxBackoff time.Duration
-	// StaleAfter is how long requests may fail before the sink counts as stale. It should exceed MaxBackoff.
-	// 0 means 40 seconds.
+	// StaleAfter is how long requests may fail before the sink counts as stale. It
+	// should exceed MaxBackoff. 0 means 40 seconds.
 	StaleAfter time.Duration
-	// OnUnavailable makes the kind optional. It is called whenever a list finds that the server lacks the kind, forbids
-	// it, or cannot reach the aggregated server that has it. Such a list counts for WaitSync and Refresh, and leaves the
-	// sink as it is. It must return soon.
+	// OnUnavailable makes the kind optional. It is called whenever a list finds
+	// that the server lacks the kind, forbids it, or cannot reach the aggregated
+	// server that has it. Such a list counts for WaitSync and Refresh, and leaves
+	// the sink as it is. It must return soon.
 	OnUnavailable func(*watch.Error)
 	// OnlyForbidden limits OnUnavailable to lists that are forbidden.
 	OnlyForbidden bool
-	// ForbiddenGrace delays OnUnavailable until lists have been forbidden for this time. It does not apply to the
-	// first list, or to a kind that has just appeared.
+	// ForbiddenGrace delays OnUnavailable until lists have been forbidden for this
+	// time. It does not apply to the first list, or to a kind that has just
+	// appeared.
 	ForbiddenGrace time.Duration
-	// Dispensable also calls OnUnavailable while the server fails to make the first list, even from its cache.
+	// Dispensable also calls OnUnavailable while the server fails to make the
+	// first list, even from its cache.
 	Dispensable bool
-	// Consistent makes the first list a consistent read, with no fallback to resourceVersion=0 after a failure.
+	// Consistent makes the first list a consistent read, with no fallback to
+	// resourceVersion=0 after a failure.
 	Consistent bool
 	// LikeClientGo is for the drop-ins. Lists have no timeouts, because their time
 	// includes the user's callbacks. After a list with the version "" or "0",
@@ -50,23 +56,27 @@ type Options struct {
 	// Its versions may mean nothing and its watch may have no history, so it gets
 	// no checks, its watches have no timeouts, and a list follows a failed watch.
 	CustomSource bool
-	// OnStatus is called when Phase, Reason or Synced has changed. It must return soon.
-	// For ErrListStalled, another goroutine than that of Run calls it.
+	// OnStatus is called when Phase, Reason or Synced has changed. It must return
+	// soon. For ErrListStalled, another goroutine than that of Run calls it.
 	OnStatus func(watch.Status)
-	// OnStale is called when watch.Status.Stale may have changed, also from another goroutine than OnStatus. It must return soon.
+	// OnStale is called when watch.Status.Stale may have changed, also from
+	// another goroutine than OnStatus. It must return soon.
 	OnStale func()
-	// OnBadObject is called for each object or event that cannot be read and is skipped.
-	// It must return soon.
+	// OnBadObject is called for each object or event that cannot be read and is
+	// skipped. It must return soon.
 	OnBadObject func(*watch.Error)
 }
 
 // never is a timeout that does not expire.
 const never = 365 * 24 * time.Hour
 
+// settingsOf returns the machine's settings, with defaults for the options that
+// are not set.
 func settingsOf(o Options) settings {
 	least := positiveOr(o.MinBackoff, 800*time.Millisecond)
 	most := max(positiveOr(o.MaxBackoff, 30*time.Second), least)
 	timeout := positiveOr(o.WatchTimeout, 5*time.Minute)
+
 	pageSize, pageGrowth := o.PageSize, int64(1)
 	if pageSize == 0 {
 		pageSize = 500
@@ -107,19 +117,21 @@ func settingsOf(o Options) settings {
 	return s
 }
 
-// jitter varies a pause, so that clients that failed together do not retry together.
+// jitter varies a pause, so that clients that failed together do not retry
+// together.
 func jitter(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * (0.8 + 0.4*rand.Float64()))
 }
 
-// exponentialBackoff returns least for the first failure, and doubles it with each further one up to
-// most.
+// exponentialBackoff returns least for the first failure, and doubles it with
+// each further one up to most.
 func exponentialBackoff(least, most time.Duration, failures int) time.Duration {
 	return time.Duration(min(math.Ldexp(float64(least), max(failures-1, 0)), float64(most)))
 }
 
-// gradualBackoff returns least for ten retries, and a seventh more for each further one up to most. So
-// the last pause adds less than a fifth to a long outage.
+// gradualBackoff returns least for ten retries, and a seventh more for each
+// further one up to most. So the last pause adds less than a fifth to a long
+// outage.
 func gradualBackoff(least, most time.Duration, retries int) time.Duration {
 	return time.Duration(min(float64(least)*math.Pow(8.0/7, float64(max(retries-10, 0))), float64(most)))
 }

@@ -8,44 +8,61 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// proof is the state of an attempt to show without a list that the sink is current. The machine asks for the server's
-// version (PhaseChecking), and then lets short watches reach it (PhaseWatching). A proof ends with the effect
+// proof is the state of an attempt to show without a list that the sink is
+// current. The machine asks for the server's version (PhaseChecking), and then
+// lets short watches reach it (PhaseWatching). A proof ends with the effect
 // caughtUp, or with a consistent list.
+//
+// For example, suppose that the sink is at version 100:
+//
+//	list one object    the server is at 120, which becomes the target
+//	watch from 100     a change at 110 arrives, so the sink was behind
+//	bookmark at 120    the sink has every change up to the target
 //
 // Invariant: no list is due during a proof.
 type proof struct {
-	// end is the time after which a list replaces the proof. It is zero unless a proof is running.
+	// end is the time after which a list replaces the proof. It is zero unless a
+	// proof is running.
 	end time.Time
 	// target is the server's version, once the server has named it.
 	target wire.Version
-	// hasBacklog is set when the running watch has delivered a change that is older than target.
+	// hasBacklog is set when the running watch has delivered a change that is
+	// older than target.
 	hasBacklog bool
 }
 
 func (p proof) isRunning() bool { return !p.end.IsZero() }
 
 const (
-	// proofWatchTimeout is the shortest timeout for which kube-apiserver sends a bookmark. It does so 2 s before the end.
+	// proofWatchTimeout is the shortest timeout for which kube-apiserver sends a
+	// bookmark. It does so 2 s before the end.
 	proofWatchTimeout = 3 * time.Second
-	// proofIdle is how long the watch of a proof may be silent. A proxy may hold events back until the watch ends.
+	// proofIdle is how long the watch of a proof may be silent. A proxy may hold
+	// events back until the watch ends.
 	proofIdle = proofWatchTimeout + time.Second
-	// minProofLimit is how long a watch that is behind may catch up. If the last list took longer, it gets that time.
+	// minProofLimit is how long a watch that is behind may catch up. If the last
+	// list took longer, it gets that time.
 	minProofLimit = 10 * time.Second
-	// proofRetryInterval is how long no proof is tried after the server has sent no bookmark for one.
+	// proofRetryInterval is how long no proof is tried after the server has sent
+	// no bookmark for one.
 	proofRetryInterval = time.Hour
-	// maxSmallList is the size in bytes up to which a list is better than a proof, which takes a second or two.
+	// maxSmallList is the size in bytes up to which a list is better than a proof,
+	// which takes a second or two.
 	maxSmallList = 50_000
 )
 
-// sizeEstimate estimates the bytes of a list from the objects that have arrived since the last one began.
+// sizeEstimate estimates the bytes of a list from the objects that have arrived
+// since the last one began.
 type sizeEstimate struct {
 	objects        int64 // in the sink
 	samples, bytes int64 // number and total size of the items and events
 }
 
+// record accounts for one list item or event.
 func (s *sizeEstimate) record(t watch.EventType, object *wire.Object) {
 	s.samples++
 	s.bytes += int64(object.Size())
+
 	switch t {
 	case watch.EventAdded:
 		s.objects++
@@ -62,22 +79,27 @@ func (m *machine) startCatchUp(now time.Time, out *effects) {
 		m.listNow(now, out)
 		return
 	}
+
 	m.proof = proof{end: now.Add(max(minProofLimit, m.listDuration))}
 	m.askForVersion(now, out)
 }
 
-// shouldTryProof reports whether a proof would be valid, is likely to succeed, and is worth its time.
+// shouldTryProof reports whether a proof would be valid, is likely to succeed,
+// and is worth its time.
 func (m *machine) shouldTryProof(now time.Time) bool {
 	switch {
 	case !m.due.IsZero(), m.resume.Number() == 0, m.mayHaveDiverged:
+		// A list is needed anyway, or reaching a version would prove nothing.
 		return false
 	case m.polling, m.noBookmarks, now.Before(m.noProofUntil):
+		// The watch would probably fail, or bring no bookmark.
 		return false
 	}
 	return m.size.listBytes() > m.tuning.smallList
 }
 
-// askForVersion lists one object. The request has the selectors of the watch, so it needs no further permission.
+// askForVersion lists one object. The request has the selectors of the watch,
+// so it needs no further permission.
 func (m *machine) askForVersion(now time.Time, out *effects) {
 	m.startDeadlines(watch.PhaseChecking, now, checkTimeout, checkTimeout)
 	options := protocol.ListOptions{Limit: 1, VersionOnly: true, SkipRateLimit: true}
@@ -110,14 +132,17 @@ func (m *machine) stepProof(in input, now time.Time, out *effects) {
 	}
 }
 
-// handleTargetVersion handles the server's version.
+// handleTargetVersion compares the server's version with the sink's, and opens
+// a watch if the sink may be behind.
 func (m *machine) handleTargetVersion(version wire.Version, now time.Time, out *effects) {
 	switch {
 	case version == m.resume:
 		m.finishProof(now, out)
 	case version.Number() == 0:
+		// Versions that are not integers cannot be ordered.
 		m.listNow(now, out)
-	case version.Older(m.resume): // a restore from a backup
+	case version.Older(m.resume):
+		// The server may have been restored from a backup.
 		out.add(effect{kind: reportError, err: errContradiction})
 		m.listNow(now, out)
 	default:
@@ -126,10 +151,12 @@ func (m *machine) handleTargetVersion(version wire.Version, now time.Time, out *
 	}
 }
 
+// openProofWatch opens a watch that is short enough to get a bookmark soon.
 func (m *machine) openProofWatch(now time.Time, out *effects) {
 	m.proof.hasBacklog = false
 	m.timeout = proofWatchTimeout
 	m.startDeadlines(watch.PhaseWatching, now, proofIdle, max(m.proof.end.Sub(now), proofIdle))
+
 	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
 }
 
@@ -146,6 +173,7 @@ func (m *machine) handleProofEvent(e *protocol.Event, now time.Time, out *effect
 		m.proof.hasBacklog = true
 		m.handleChange(e, now, out)
 	}
+
 	switch {
 	case m.mayHaveDiverged:
 		m.listNow(now, out)
@@ -153,7 +181,10 @@ func (m *machine) handleProofEvent(e *protocol.Event, now time.Time, out *effect
 		m.finishProof(now, out)
 	case m.proof.hasBacklog:
 		m.extendDeadline(now, proofIdle)
-	default: // the server's cache of a quiet kind does not learn etcd's version
+	default:
+		// The bookmark falls short of the target, although nothing has changed. This
+		// server's cache of a quiet kind does not learn etcd's version, so further
+		// proofs would fail too.
 		m.noProofUntil = now.Add(proofRetryInterval)
 		m.listNow(now, out)
 	}
@@ -165,13 +196,16 @@ func (m *machine) handleProofWatchEnd(now time.Time, out *effects) {
 		m.openProofWatch(now, out)
 		return
 	}
+
+	// The watch has run its course without the bookmark that a proof needs.
 	if !m.proof.hasBacklog && m.watchEndIsNormal(now) {
 		m.noProofUntil = now.Add(proofRetryInterval)
 	}
 	m.listNow(now, out)
 }
 
-// handleProofFailure handles a failed request. An overloaded server gets another try, because a list costs it more.
+// handleProofFailure handles a failed request. An overloaded server gets
+// another try, because a list costs it more.
 func (m *machine) handleProofFailure(err *watch.Error, now time.Time, out *effects) {
 	if err.Type == watch.ErrorTooManyRequests && now.Before(m.proof.end) {
 		m.retryAfterFailure(err, out)
@@ -185,6 +219,7 @@ func (m *machine) finishProof(now time.Time, out *effects) {
 	m.proof = proof{}
 	m.silence = 0
 	m.refusal = nil
+
 	out.add(effect{kind: caughtUp})
 	m.openWatch(now, out)
 }

@@ -15,23 +15,29 @@ import (
 
 // Reflector keeps a Sink equal to a Source.
 type Reflector struct {
-	source    protocol.Source
-	sink      Sink
-	options   Options
-	isStale   atomic.Bool
-	goneSince atomic.Pointer[time.Time] // nil unless IsKindGone
+	source  protocol.Source
+	sink    Sink
+	options Options
+	isStale atomic.Bool
+	// goneSince is when discovery first confirmed that the kind is gone. The next
+	// success sets it back to nil.
+	goneSince atomic.Pointer[time.Time]
 
-	mu      sync.Mutex
-	status  watch.Status // without ResourceVersion, which is resume, and without Stale
+	mu sync.Mutex
+	// status lacks ResourceVersion and Stale, which Status takes from resume and
+	// isStale.
+	status  watch.Status
 	resume  wire.Version
 	synced  chan struct{}
 	stopped chan struct{} // closed when Run has ended
 
 	refreshes, catchUps waiters
-	// interrupt ends the request or pause of Run, which then calls serveWaiters. It is nil before Run.
+	// interrupt ends the request or pause of Run, which then calls serveWaiters.
+	// It is nil before Run.
 	interrupt context.CancelFunc
-	// isInterruptible is set unless a list or proof is running, or the first list is still to come. If it is not set,
-	// releaseWaiters will see a new call of CatchUp.
+	// isInterruptible is set unless a list or proof is running, or the first list
+	// is still to come. If it is not set, releaseWaiters will see a new call of
+	// CatchUp.
 	isInterruptible bool
 }
 
@@ -46,22 +52,29 @@ func New(source protocol.Source, sink Sink, o Options) *Reflector {
 // ErrStopped is returned by WaitSync if Run ends before the sink is synced.
 var ErrStopped = errors.New("reflector: stopped")
 
-// Run lists and watches until ctx ends, and returns its cause. A second Run panics.
+// Run lists and watches until ctx ends, and returns its cause. A second Run
+// panics.
 func (r *Reflector) Run(ctx context.Context) error {
 	l := &loop{r: r, m: machine{tuning: settingsOf(r.options), consistent: r.options.Consistent}}
 	r.markStarted()
+
 	defer func() {
 		l.flushAndCloseRequest()
 		l.stopRepeatingCheck()
 		if l.endFailure != nil {
 			l.endFailure()
 		}
+
 		close(r.stopped)
 		r.updateStatus(func(s *watch.Status) {
 			s.Phase = watch.PhaseStopped
 			s.Retry = time.Time{}
 		})
 	}()
+
+	// Refresh and CatchUp interrupt the inner loop by canceling current. The input
+	// of the interrupted request is then dropped, so it does not count as a
+	// failure.
 	for ctx.Err() == nil {
 		current, in := r.serveWaiters(ctx)
 		for current.Err() == nil {
@@ -73,30 +86,45 @@ func (r *Reflector) Run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// loop is the state of Run's goroutine.
+// loop is the state of Run's goroutine. It does the I/O for the machine: it
+// turns responses into inputs, and carries out the effects.
 type loop struct {
 	r *Reflector
 	m machine
 
-	waiting      bool          // a pause runs
-	pausing      time.Duration // the pause
-	reason       *watch.Error  // Status.Reason
-	relistReason *watch.Error  // why a list is due while the watch continues
-	faulted      bool          // the running step has reported a failure
-	list         protocol.ListStream
-	stream       protocol.Stream
-	guard        *watchdog
-	failure      error // error of opening the request
-	event        protocol.Event
+	// waiting is set during a pause.
+	waiting bool
+	// pausing is the length of that pause.
+	pausing time.Duration
+	// reason is published as Status.Reason.
+	reason *watch.Error
+	// relistReason says why a list is due while the watch continues.
+	relistReason *watch.Error
+	// faulted is set if the running step has reported a failure.
+	faulted bool
+
+	// These fields describe the running request. At most one of list and stream is
+	// set.
+	list    protocol.ListStream
+	stream  protocol.Stream
+	guard   *watchdog
+	failure error // error of opening the request
+	event   protocol.Event
+
 	stale        bool // the running list has an object older than the sink's
 	isConsistent bool // the running list is a consistent read
 	contradicts  bool // the last event contradicts the sink
-	counts       watch.Counts
-	last         time.Time
-	// followsByLists is set when a LIST succeeds after a failure, and cleared when a watch is healthy again.
+
+	counts watch.Counts
+	last   time.Time
+
+	// followsByLists is set when a LIST succeeds after a failure, and cleared when
+	// a watch is healthy again.
 	followsByLists bool
-	// endFailure is set from a failure until the next success. It stops the timer that makes the sink stale.
+	// endFailure is set from a failure until the next success. It stops the timer
+	// that makes the sink stale.
 	endFailure func()
+
 	// cancelCheck ends the last goroutine of repeatFailedCheck, which then closes
 	// checkEnded. Both are nil before the first one.
 	cancelCheck context.CancelFunc
@@ -124,6 +152,7 @@ func (l *loop) nextEvent() input {
 	if awaitsRecovery && l.m.phase == watch.PhaseWatching {
 		read = l.readEventAfterFailure
 	}
+
 	event, err := read()
 	switch {
 	case err == io.EOF:
@@ -133,15 +162,19 @@ func (l *loop) nextEvent() input {
 	case !isWellFormed(&event):
 		return input{kind: unreadable, err: errNoObject}
 	}
+
 	l.event = event
 	return input{kind: received, event: &l.event, stale: l.stale}
 }
 
-// step asks the machine what an input means, and carries out its effects. For an ordinary event these are apply and
-// advance.
+// step asks the machine what an input means, and carries out its effects. For
+// an ordinary event these are apply and advance.
 func (l *loop) step(ctx context.Context, in input) {
 	now := time.Now()
 	l.faulted = false
+
+	// These calls judge the input by the request that has delivered it, so they
+	// must come before the machine moves on to the next one.
 	madeProgress := l.m.isProgress(in, now)
 	isCurrent := l.endFailure != nil && l.provesCurrent(in, now)
 	l.noteHowItFollows(in, now)
@@ -161,9 +194,15 @@ func (l *loop) step(ctx context.Context, in input) {
 	if isCurrent {
 		l.noteSuccess()
 	}
-	if !quiet || !in.event.More { // the next read may wait
+
+	// Wake the handlers if the next read may block. Events that have arrived
+	// together share one wake-up.
+	if !quiet || !in.event.More {
 		l.r.sink.Flush()
 	}
+
+	// Only the sink can tell that an event is contradictory, so the machine learns
+	// of it in a second step.
 	if l.contradicts {
 		l.contradicts = false
 		l.step(ctx, input{kind: contradicted})
@@ -172,8 +211,8 @@ func (l *loop) step(ctx context.Context, in input) {
 	l.publishStep(quiet, madeProgress)
 }
 
-// performEffect carries out one effect. quiet is true for effects that every event has.
-// These change only numbers of the status.
+// performEffect carries out one effect. quiet is true for the effects of an
+// ordinary event, which change only the counters and the version in the status.
 func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bool) {
 	switch e.kind {
 	case apply:
@@ -223,7 +262,8 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 	return false
 }
 
-// applyEvent passes an event to the sink. An ADDED event of a streaming list is a list item.
+// applyEvent passes an event to the sink. An ADDED event of a streaming list is
+// a list item.
 func (l *loop) applyEvent(e *protocol.Event) {
 	object := (*wire.Object)(e.Object)
 	isListItem := l.m.phase == watch.PhaseStreaming && e.Type == watch.EventAdded
@@ -232,6 +272,7 @@ func (l *loop) applyEvent(e *protocol.Event) {
 		l.contradicts = !follows && l.m.phase == watch.PhaseWatching
 		return
 	}
+
 	if isStale := l.r.sink.Put(object); isStale {
 		l.stale = true
 	}

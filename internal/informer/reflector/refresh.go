@@ -2,13 +2,20 @@ package reflector
 
 import "context"
 
-// waiters has the calls of Refresh, or those of CatchUp. Guarded by Reflector.mu.
+// waiters tracks the waiting calls of Refresh, or those of CatchUp. A list or
+// proof that began before a call may lack changes that the caller knows of, so
+// each call waits for the next one to begin, and then for it to end.
+//
+// It is guarded by Reflector.mu.
 type waiters struct {
-	next   chan struct{}   // of calls whose list or proof has not begun, or nil
-	served []chan struct{} // of calls whose list or proof has begun
+	// next is shared by the calls whose list or proof has not begun. It is nil if
+	// there are none.
+	next chan struct{}
+	// served has the channels of the calls whose list or proof has begun.
+	served []chan struct{}
 }
 
-// join returns the channel that is closed for a new call.
+// join registers a call, and returns a channel that is closed when it may return.
 func (w *waiters) join() <-chan struct{} {
 	if w.next == nil {
 		w.next = make(chan struct{})
@@ -34,37 +41,48 @@ func (w *waiters) release() {
 
 func (w *waiters) isEmpty() bool { return w.next == nil && len(w.served) == 0 }
 
-// Refresh waits for a consistent list that begins after the call. It ends the watch or the pause for
-// that. Calls during such a list share the next one. The error wraps the cause of ctx, or is ErrStopped.
+// Refresh waits for a consistent list that begins after the call. It ends the
+// watch or the pause for that. Calls during such a list share the next one. The
+// error wraps the cause of ctx, or is ErrStopped.
 func (r *Reflector) Refresh(ctx context.Context) error {
-	if err := r.WaitSync(ctx); err != nil { // the first list may come from the server's cache
+	// The first list does not count, because it may come from the server's cache.
+	if err := r.WaitSync(ctx); err != nil {
 		return err
 	}
+
+	// Let a list for earlier calls finish, or frequent calls would keep it from
+	// ever ending. A pause between its tries may be cut short.
 	r.mu.Lock()
 	listed := r.refreshes.join()
 	if len(r.refreshes.served) == 0 || !r.status.Retry.IsZero() {
 		r.interrupt()
 	}
 	r.mu.Unlock()
+
 	return r.await(ctx, listed)
 }
 
-// CatchUp waits until the sink is at least as new as the server was at the call. It proves that without a list if it
-// can: see the package comment. Any consistent list that begins after the call is enough too, and CatchUp interrupts no
-// list. Calls during a proof share the next one. Errors and unavailable kinds are as for Refresh.
+// CatchUp waits until the sink is at least as new as the server was at the
+// call. It proves that without a list if it can: see the package comment. Any
+// consistent list that begins after the call is enough too, and CatchUp
+// interrupts no list. Calls during a proof share the next one. Errors and
+// unavailable kinds are as for Refresh.
 func (r *Reflector) CatchUp(ctx context.Context) error {
+	// Join before waiting for the sync, so that the first list can serve this call.
 	r.mu.Lock()
 	current := r.catchUps.join()
 	if r.isInterruptible {
 		r.interrupt()
 	}
 	r.mu.Unlock()
+
 	if err := r.WaitSync(ctx); err != nil {
 		return err
 	}
 	return r.await(ctx, current)
 }
 
+// await waits until done is closed, Run has ended, or ctx ends.
 func (r *Reflector) await(ctx context.Context, done <-chan struct{}) error {
 	select {
 	case <-done:
@@ -76,10 +94,13 @@ func (r *Reflector) await(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// serveWaiters returns the machine's input for the calls that wait, and a context that the next call may end.
+// serveWaiters returns the machine's input for the calls that wait, and a
+// context that the next call may end.
 func (r *Reflector) serveWaiters(ctx context.Context) (context.Context, input) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	// Refresh takes precedence, because its list serves the calls of CatchUp too.
 	in := input{kind: catchUpCalled}
 	switch {
 	case r.interrupt == nil:
@@ -87,6 +108,7 @@ func (r *Reflector) serveWaiters(ctx context.Context) (context.Context, input) {
 	case !r.refreshes.isEmpty():
 		in.kind = refreshed
 	}
+
 	r.refreshes.serve()
 	r.catchUps.serve()
 	r.isInterruptible = false
@@ -94,7 +116,8 @@ func (r *Reflector) serveWaiters(ctx context.Context) (context.Context, input) {
 	return ctx, in
 }
 
-// noteListBegins records the beginning of a list. A consistent one serves the calls of CatchUp so far.
+// noteListBegins records the beginning of a list. A consistent one serves the
+// calls of CatchUp so far.
 func (r *Reflector) noteListBegins(servesCalls bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,16 +134,20 @@ func (r *Reflector) notePause(isSynced bool) {
 	r.isInterruptible = isSynced
 }
 
-// releaseWaiters is called at the end of a list or proof. isCurrent says that the sink is as new as the server was at
-// its beginning. A list with an unreadable object counts, as it does for WaitSync: that object may stay unreadable for
-// ever. No proof runs while a call of Refresh is served.
+// releaseWaiters is called at the end of a list or proof. isCurrent says that
+// the sink is as new as the server was at its beginning. A list with an
+// unreadable object counts, as it does for WaitSync: that object may stay
+// unreadable for ever. No proof runs while a call of Refresh is served.
 func (r *Reflector) releaseWaiters(isCurrent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.refreshes.release()
 	if isCurrent {
 		r.catchUps.release()
 	}
+
+	// The calls that are left need another list or proof.
 	r.isInterruptible = true
 	if !r.refreshes.isEmpty() || !r.catchUps.isEmpty() {
 		r.interrupt()

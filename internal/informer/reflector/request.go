@@ -19,6 +19,8 @@ var errNext = errors.New("reflector: request ended")
 // listBatch is the number of list items after which handlers are woken.
 const listBatch = 256
 
+// nextItem reads the running list until its page ends or something fails. The
+// items go straight to the sink, without a step of the machine.
 func (l *loop) nextItem() input {
 	for {
 		listed, err := l.list.Next()
@@ -29,12 +31,16 @@ func (l *loop) nextItem() input {
 			l.last = time.Now()
 			l.m.extendDeadline(l.last, l.m.tuning.listIdle)
 			l.updateWatchdog()
+
+			// A version check is a list too, but its item is not meant for the sink.
 			if l.m.phase == watch.PhaseListing {
 				l.m.recordListed(watch.EventAdded, object)
 				if isStale := l.r.sink.Put(object); isStale {
 					l.stale = true
 				}
 			}
+
+			// A page may be very long, so handlers and the status do not wait for its end.
 			if l.counts.Items%listBatch == 0 {
 				l.r.sink.Flush()
 				l.publishCounts() // a long page makes progress too
@@ -50,14 +56,16 @@ func (l *loop) nextItem() input {
 	}
 }
 
-// readEventAfterFailure reads the next event after a failure. A watch that stays open
-// counts as recovered, even without events.
+// readEventAfterFailure reads the next event after a failure. A watch that
+// stays open counts as recovered, even without events.
 func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
+	// Next blocks, so it needs its own goroutine while this one watches the time.
 	came := make(chan struct{})
 	go func() {
 		defer close(came)
 		event, err = l.stream.Next()
 	}()
+
 	quiet := time.NewTimer(healthyWatch)
 	defer quiet.Stop()
 	select {
@@ -92,6 +100,7 @@ func (l *loop) inputForError(err error) input {
 	known, ok := errors.AsType[*watch.Error](err)
 	switch {
 	case l.guard.hasExpired():
+		// The watchdog has canceled the request, and err is only the result of that.
 		return input{kind: timedOut}
 	case !ok:
 		known = &watch.Error{Type: watch.ErrorUnavailable, Err: err}
@@ -101,33 +110,43 @@ func (l *loop) inputForError(err error) input {
 	return input{kind: failed, err: known}
 }
 
+// openList replaces the running request by a list. An error is left in
+// l.failure, where nextInput finds it.
 func (l *loop) openList(ctx context.Context, o protocol.ListOptions) {
 	ctx = l.replaceRequestContext(ctx)
 	l.counts.Lists++
+
 	l.list, l.failure = l.r.source.List(ctx, o)
 	if l.list == nil && l.failure == nil {
 		l.failure = errNoAnswer
 	}
 }
 
+// openWatch is like openList for a watch or a streaming list.
 func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
 	ctx = l.replaceRequestContext(ctx)
 	l.counts.Watches++
-	if l.m.synced && !l.synced() { // a proxy may hold the response back until the first event
+
+	// Publish the first sync before the request, because a proxy may hold the
+	// response back until the first event.
+	if l.m.synced && !l.synced() {
 		l.clearFailure()
 		l.publishState()
 	}
+
 	l.stream, l.failure = l.r.source.Watch(ctx, o)
 	if l.stream == nil && l.failure == nil {
 		l.failure = errNoAnswer
 	}
+
 	if l.failure == nil {
 		l.m.recordResponse(time.Now())
 		l.repeatFailedCheck(ctx)
 	}
 }
 
-// replaceRequestContext ends the running request and returns the context of the next one.
+// replaceRequestContext ends the running request and returns the context of the
+// next one.
 func (l *loop) replaceRequestContext(ctx context.Context) context.Context {
 	l.flushAndCloseRequest()
 	ctx, l.guard = startWatchdog(ctx, l.m.deadline)
@@ -162,10 +181,11 @@ func (r *Reflector) reportStalledList(d *watchdog) {
 	})
 }
 
-// flushAndCloseRequest ends the running request. It flushes the sink first, because the next request
-// may take time.
+// flushAndCloseRequest ends the running request. It flushes the sink first,
+// because the next request may take time.
 func (l *loop) flushAndCloseRequest() {
 	l.r.sink.Flush()
+
 	if l.guard != nil {
 		l.guard.stop(errNext)
 	}
@@ -175,6 +195,7 @@ func (l *loop) flushAndCloseRequest() {
 	if l.stream != nil {
 		l.stream.Close()
 	}
+
 	l.guard = nil
 	l.list = nil
 	l.stream = nil
@@ -184,8 +205,9 @@ func (l *loop) flushAndCloseRequest() {
 // errTimeout is the cause when a request is canceled at its deadline.
 var errTimeout = errors.New("reflector: nothing came before the deadline")
 
-// watchdog cancels a request at its deadline. A later deadline does not reset the timer. The
-// timer starts again when it fires too early.
+// watchdog cancels a request at its deadline. Every event postpones the
+// deadline, so that does not reset the timer. Instead, a timer that fires too
+// early is started again.
 type watchdog struct {
 	cancel context.CancelCauseFunc
 
@@ -203,15 +225,20 @@ type watchdog struct {
 func startWatchdog(ctx context.Context, deadline time.Time) (context.Context, *watchdog) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	d := &watchdog{cancel: cancel, deadline: deadline, fires: deadline}
-	d.mu.Lock() // fire reads timer
+
+	// The timer may fire at once, and its function reads d.timer.
+	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.timer = time.AfterFunc(time.Until(deadline), d.fire)
 	return ctx, d
 }
 
+// setDeadline moves the deadline, and sets what happens there: see the field
+// report.
 func (d *watchdog) setDeadline(deadline time.Time, report func(*watchdog)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.deadline = deadline
 	d.report = report
 	if d.fires.IsZero() || deadline.Before(d.fires) {
@@ -226,10 +253,12 @@ func (d *watchdog) fire() {
 	}
 }
 
-// handleTimer returns the function to call without the lock, or nil.
+// handleTimer starts the timer again if the deadline has moved. Otherwise it
+// cancels the request, or returns the function to call without the lock.
 func (d *watchdog) handleTimer() (report func(*watchdog)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if left := time.Until(d.deadline); left > 0 {
 		d.fires = d.deadline
 		d.timer.Reset(left)
@@ -251,7 +280,7 @@ func (d *watchdog) isOverdue() bool {
 	return !d.stopped && !time.Now().Before(d.deadline)
 }
 
-// hasExpired reports whether the deadline has passed.
+// hasExpired reports whether the watchdog has canceled the request.
 func (d *watchdog) hasExpired() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -267,8 +296,10 @@ func (d *watchdog) stop(cause error) {
 	d.cancel(cause)
 }
 
+// waitForPause sleeps until the pause is over or ctx ends.
 func (l *loop) waitForPause(ctx context.Context) input {
-	_ = sleep.For(ctx, l.pausing) // Run checks ctx
+	// The error can be ignored, because Run checks ctx itself.
+	_ = sleep.For(ctx, l.pausing)
 	l.waiting = false
 	return input{kind: waitedLong}
 }

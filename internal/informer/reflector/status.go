@@ -13,6 +13,7 @@ import (
 func (r *Reflector) Status() watch.Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	status := r.status
 	status.ResourceVersion = r.resume.String()
 	status.Stale = r.IsStale()
@@ -22,8 +23,9 @@ func (r *Reflector) Status() watch.Status {
 // Synced is closed when the sink has held one complete state.
 func (r *Reflector) Synced() <-chan struct{} { return r.synced }
 
-// WaitSync waits until the sink has held one complete state. If ctx ends first, the error has
-// its cause and the newest failure. It is ErrStopped if Run ends first.
+// WaitSync waits until the sink has held one complete state. If ctx ends first,
+// the error has its cause and the newest failure. It is ErrStopped if Run ends
+// first.
 func (r *Reflector) WaitSync(ctx context.Context) error {
 	select {
 	case <-r.synced:
@@ -31,6 +33,8 @@ func (r *Reflector) WaitSync(ctx context.Context) error {
 	case <-r.stopped:
 	case <-ctx.Done():
 	}
+
+	// Several channels may have been ready at once. Success takes precedence.
 	status := r.Status()
 	switch {
 	case status.Synced: // at the same time
@@ -38,6 +42,7 @@ func (r *Reflector) WaitSync(ctx context.Context) error {
 	case ctx.Err() == nil:
 		return ErrStopped
 	}
+
 	if status.Reason != nil {
 		return fmt.Errorf("not synced (%w): %s: %w", context.Cause(ctx), status.Phase, status.Reason)
 	}
@@ -52,9 +57,11 @@ func (l *loop) publishState() {
 	case l.waiting:
 		phase = watch.PhaseWaiting
 		retry = time.Now().Add(l.pausing)
-	case l.m.wasMissing && isKindMissing(l.reason): // also during a retry
+	case l.m.wasMissing && isKindMissing(l.reason):
+		// A missing kind stays in this phase during its retries too.
 		phase = watch.PhaseWaiting
 	}
+
 	l.r.updateStatus(func(s *watch.Status) {
 		s.Phase = phase
 		s.Retry = retry
@@ -68,11 +75,13 @@ func (l *loop) publishState() {
 	})
 }
 
-// updateStatus changes the status. It calls OnStatus if the phase, the reason or Synced is new.
+// updateStatus changes the status. It calls OnStatus if the phase, the reason
+// or Synced is new.
 func (r *Reflector) updateStatus(change func(*watch.Status)) {
 	r.mu.Lock()
 	before := r.status
 	change(&r.status)
+
 	if r.status.Phase != before.Phase {
 		r.status.Since = time.Now()
 	}
@@ -82,18 +91,22 @@ func (r *Reflector) updateStatus(change func(*watch.Status)) {
 	case before.Reason == nil:
 		r.status.Failing = time.Now()
 	}
+
 	after := r.status
 	if after.Synced && !before.Synced {
 		close(r.synced)
 	}
 	r.mu.Unlock()
+
+	// OnStatus is the caller's code, so it runs without the lock.
 	hasChanged := after.Phase != before.Phase || after.Reason != before.Reason || after.Synced != before.Synced
 	if hasChanged && r.options.OnStatus != nil {
 		r.options.OnStatus(after)
 	}
 }
 
-// repeatsMissingKind reports whether a failure says nothing new about a missing kind, so that the earlier one remains the reason.
+// repeatsMissingKind reports whether a failure says nothing new about a missing
+// kind, so that the earlier one remains the reason.
 func repeatsMissingKind(earlier, err *watch.Error) bool {
 	if !isKindMissing(earlier) || !isKindMissing(err) {
 		return false
@@ -102,12 +115,15 @@ func repeatsMissingKind(earlier, err *watch.Error) bool {
 	return !addsCause && isKindGone(earlier) == isKindGone(err)
 }
 
+// markStarted leaves PhaseIdle. It panics if Run has been called before.
 func (r *Reflector) markStarted() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.status.Phase != watch.PhaseIdle {
 		panic("reflector: Run called twice")
 	}
+
 	r.status.Phase = watch.PhaseWaiting
 	r.status.Since = time.Now()
 }
@@ -117,13 +133,15 @@ func (l *loop) publishCounts() {
 	r := l.r
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.resume = l.m.resume
 	r.status.Failures = l.m.failures
 	r.status.LastEvent = l.last
 	r.status.Counts = l.counts
 }
 
-// clearFailure clears the reason. While a list is due, its cause remains the reason.
+// clearFailure clears the reason. While a list is due, its cause remains the
+// reason.
 func (l *loop) clearFailure() {
 	if !l.m.relistPending() {
 		l.reason = nil
@@ -144,7 +162,8 @@ func (l *loop) recordInput(in input, now time.Time) {
 			l.r.sink.Flush()
 			l.r.options.OnBadObject(in.err)
 		}
-	case in.kind == timedOut && l.m.phase == watch.PhaseWatching && l.m.listDue(now): // the list is due
+	case in.kind == timedOut && l.m.phase == watch.PhaseWatching && l.m.listDue(now):
+		// The watch was ended to make way for a list, which is no failure.
 	case in.kind == timedOut:
 		l.counts.Timeouts++
 		if !l.m.isTimeoutExpected(now) {
@@ -153,6 +172,7 @@ func (l *loop) recordInput(in input, now time.Time) {
 	case in.kind == failed:
 		l.reportRequestFailure(in.err, now)
 	case in.kind != received:
+		// The remaining cases are about events.
 	case in.event.Type == protocol.EventError:
 		l.reportRequestFailure(in.event.Err, now)
 	case in.event.Type == protocol.EventBookmark:
@@ -164,14 +184,16 @@ func (l *loop) recordInput(in input, now time.Time) {
 	}
 }
 
-// reportRequestFailure reports the failure of a request, unless another one takes its place.
+// reportRequestFailure reports the failure of a request, unless another one
+// takes its place.
 func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
 	if !l.m.hasFallbackRequest(err, now) {
 		l.reportFailure(err)
 	}
 }
 
-// reportFailure counts a failure towards staleness, and publishes it as Status.Reason.
+// reportFailure counts a failure towards staleness, and publishes it as
+// Status.Reason.
 func (l *loop) reportFailure(err *watch.Error) {
 	l.r.sink.Flush()
 	l.faulted = true
@@ -182,6 +204,8 @@ func (l *loop) reportFailure(err *watch.Error) {
 	l.publishState()
 }
 
+// synced reports whether Synced has been published. The machine's own flag is
+// set a little earlier.
 func (l *loop) synced() bool {
 	select {
 	case <-l.r.synced:
@@ -191,12 +215,15 @@ func (l *loop) synced() bool {
 	}
 }
 
-// publishStep updates the status after a step.
+// publishStep updates the status after a step. quiet says that the step has
+// changed only counters, and madeProgress is the result of machine.isProgress.
 func (l *loop) publishStep(quiet, madeProgress bool) {
 	switch {
 	case quiet:
 		l.publishCounts() // only numbers have changed
-	case l.failure != nil && l.m.phase == watch.PhaseWatching: // the next step publishes Synced with the reason
+	case l.failure != nil && l.m.phase == watch.PhaseWatching:
+		// The watch could not be opened. The next step handles that failure, and
+		// publishes the state together with its reason.
 	default:
 		if madeProgress && !l.faulted && l.m.phase == watch.PhaseWatching {
 			l.clearFailure()

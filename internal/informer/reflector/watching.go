@@ -12,6 +12,7 @@ import (
 func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	e := in.event
 	m.replaying = m.replaying && e.Type == watch.EventAdded
+
 	switch {
 	case e.Type == protocol.EventError:
 		m.handleFailure(e.Err, now, out)
@@ -20,6 +21,7 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	case e.Type == protocol.EventBookmark:
 		m.bookmarks = true
 		m.noBookmarks = false
+
 		version := wire.ParseVersion(e.ResourceVersion)
 		if version.Older(m.resume) && !m.tuning.customSource {
 			m.handleInconsistentEvent(now, out)
@@ -31,13 +33,18 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	}
 }
 
-// handleChange handles an event with an object. The sink checks it: see contradicted.
+// handleChange handles an event with an object. If the sink finds that the
+// event does not fit its content, the input contradicted follows.
 func (m *machine) handleChange(e *protocol.Event, now time.Time, out *effects) {
 	object := (*wire.Object)(e.Object)
 	m.size.record(e.Type, object)
+
+	// After a change that does not raise the version, equal versions no longer
+	// imply equal content.
 	if !m.resume.Older(object.Version()) {
 		m.mayHaveDiverged = true
 	}
+
 	out.add(effect{kind: apply})
 	m.recordProgress(object.Version(), now, out)
 }
@@ -69,11 +76,14 @@ func (m *machine) canResumeFrom(version wire.Version) bool {
 	return version.Number() >= m.resume.Number() || m.tuning.customSource
 }
 
+// openWatch opens a watch that starts at resume.
 func (m *machine) openWatch(now time.Time, out *effects) {
 	m.timeout = m.tuning.watchTimeout()
 	if m.listHadNoVersion() || m.relists > 2 {
-		m.timeout *= 2 // its end will probably cost a list
+		// The end of this watch will probably cost a list, so make it last longer.
+		m.timeout *= 2
 	}
+
 	m.startDeadlines(watch.PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
 	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
 }
@@ -86,14 +96,17 @@ func (m *machine) listHadNoVersion() bool { return !m.hasVersion() && !m.tuning.
 // hasVersion reports whether resume names a state of the server. "0" means any.
 func (m *machine) hasVersion() bool { return m.resume != wire.Version{} && m.resume != anyVersion }
 
+// anyVersion is the resourceVersion with which a client accepts any state.
 var anyVersion = wire.ParseVersion("0")
 
 // handleWatchEnd handles the regular end of a watch.
 func (m *machine) handleWatchEnd(now time.Time, out *effects) {
 	if m.phase == watch.PhaseStreaming {
+		// The stream has ended before the bookmark that completes the list.
 		m.fallBackToList(now, out)
 		return
 	}
+
 	if !m.progress && !m.watchEndIsNormal(now) {
 		out.add(effect{kind: reportError, err: errEnded})
 	}
@@ -103,8 +116,8 @@ func (m *machine) handleWatchEnd(now time.Time, out *effects) {
 // errEnded is the reason for a pause after a short watch without events.
 var errEnded = &watch.Error{Type: watch.ErrorUnavailable, Message: "the server ended the watch before the first event"}
 
-// watchWasHealthy reports whether the running watch has stayed open for long enough that the next one
-// may start at once.
+// watchWasHealthy reports whether the running watch has stayed open for long
+// enough that the next one may start at once.
 func (m *machine) watchWasHealthy(now time.Time) bool {
 	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.answered) >= healthyWatch
 }
@@ -112,8 +125,8 @@ func (m *machine) watchWasHealthy(now time.Time) bool {
 // healthyWatch is how long a watch must stay open to count as healthy.
 const healthyWatch = 5 * time.Second
 
-// watchEndIsNormal is like watchWasHealthy for a watch that ends without an error from the server. As in client-go, a
-// second since the request is enough.
+// watchEndIsNormal is like watchWasHealthy for a watch that ends without an
+// error from the server. As in client-go, a second since the request is enough.
 func (m *machine) watchEndIsNormal(now time.Time) bool {
 	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.opened) >= time.Second
 }
@@ -122,12 +135,15 @@ func (m *machine) watchEndIsNormal(now time.Time) bool {
 func (m *machine) handleTimeout(now time.Time, out *effects) {
 	switch {
 	case m.phase == watch.PhaseStreaming:
-		m.noStream = true // the server does not mark the end
+		// The server does not mark the end of the initial events.
+		m.noStream = true
 		m.openList(now, out)
 	case m.phase == watch.PhaseWatching && m.listDue(now):
 		m.openNextRequest(now, out)
 	case m.phase == watch.PhaseWatching:
 		m.mayHaveDiverged = m.mayHaveDiverged || m.answered.IsZero()
+
+		// In all other cases, openVersionCheck decides whether bookmarks are missing.
 		if m.progress || m.listHadNoVersion() {
 			m.noBookmarks = !m.bookmarks // else the check sets it
 		}
@@ -140,8 +156,10 @@ func (m *machine) handleTimeout(now time.Time, out *effects) {
 // errSilent is the reason for a request that has passed its deadline.
 var errSilent = &watch.Error{Type: watch.ErrorUnavailable, Message: "no object was received for too long; closed the request"}
 
-// isTimeoutExpected reports whether a deadline passes without a fault of the server.
+// isTimeoutExpected reports whether a deadline passes without a fault of the
+// server.
 func (m *machine) isTimeoutExpected(now time.Time) bool {
+	// A watch may well be silent if the server has never sent a bookmark.
 	if m.phase == watch.PhaseWatching && !m.proof.isRunning() {
 		return !m.bookmarks && !m.answered.IsZero() && now.Before(m.limit)
 	}
@@ -153,7 +171,8 @@ func (m *machine) isTimeoutExpected(now time.Time) bool {
 	return m.hasFallbackRequest(errSilent, now)
 }
 
-// isProgress reports whether an input shows that the requests work. It must be called before step.
+// isProgress reports whether an input shows that the requests work. It must be
+// called before step.
 func (m *machine) isProgress(in input, now time.Time) bool {
 	switch in.kind {
 	case received:

@@ -1,4 +1,5 @@
-// Package protocol has the interface between a reflector and its source of lists and watches.
+// Package protocol defines the interface between a reflector and its source of
+// lists and watches.
 package protocol
 
 import (
@@ -10,11 +11,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Source lists and watches the objects of one kind. listwatch.New returns one for a
-// server. Its methods are safe for concurrent use.
+// Source lists and watches the objects of one kind. listwatch.New returns one
+// for a server. Its methods are safe for concurrent use.
 //
-// A Source and its streams return a *watch.Error, io.EOF at the regular end of a stream, or the
-// cause of a context that ended.
+// A Source and its streams return a *watch.Error, io.EOF at the regular end of
+// a stream, or the cause of a context that ended.
 type Source interface {
 	// List opens a list, or one page of it.
 	List(context.Context, ListOptions) (ListStream, error)
@@ -24,8 +25,8 @@ type Source interface {
 
 // ListOptions are the parameters of a list. Selectors belong to the Source.
 type ListOptions struct {
-	// ResourceVersion is the oldest version that is wanted. "" asks for the newest state,
-	// "0" for any.
+	// ResourceVersion is the oldest version that is wanted. "" asks for the newest
+	// state, "0" for any.
 	ResourceVersion string
 	// Exact asks for the state at ResourceVersion, and no newer one.
 	Exact bool
@@ -36,46 +37,49 @@ type ListOptions struct {
 	// VersionOnly says that the caller wants only the list's resourceVersion, so
 	// the Source may leave the objects out.
 	VersionOnly bool
-	// SkipRateLimit is for a request that replaces a streaming list, which does not wait for the client's limit either.
+	// SkipRateLimit is for a request that replaces a streaming list, which does
+	// not wait for the client's limit either.
 	SkipRateLimit bool
 }
 
 // WatchOptions are the parameters of a watch.
 type WatchOptions struct {
-	// ResourceVersion after which the watch starts. With SendInitialEvents it is the oldest
-	// version that is wanted, as in ListOptions.
+	// ResourceVersion is the version after which the watch starts. With
+	// SendInitialEvents it is the oldest version that is wanted, as in
+	// ListOptions.
 	ResourceVersion string
 	// SendInitialEvents asks for a streaming list: an ADDED event for each object, a
 	// bookmark with InitialEventsEnd, then changes.
 	SendInitialEvents bool
-	// Timeout after which the server ends the watch, in whole seconds; 0 leaves it to the
-	// server.
+	// Timeout is the time after which the server ends the watch, in whole seconds.
+	// Zero leaves it to the server.
 	Timeout time.Duration
 }
 
-// ListStream reads a list object by object. It is for one goroutine. Only Close may be
-// called from another one.
+// ListStream reads a list object by object. It is for one goroutine. Only Close
+// may be called from another one.
 type ListStream interface {
-	// Next returns the next object, or io.EOF after the last one. The object may be valid
-	// only until the next call; Clone returns one that stays valid. After a *watch.Error of
-	// ErrorBadObject the next call returns the next object.
+	// Next returns the next object, or io.EOF after the last one. The object may
+	// be valid only until the next call; Clone returns one that stays valid. After
+	// a *watch.Error of ErrorBadObject the next call returns the next object.
 	Next() (*watch.Object, error)
-	// Meta returns the list's resourceVersion and its continue token. It is complete once
-	// Next has returned io.EOF.
+	// Meta returns the list's resourceVersion and its continue token. It is
+	// complete once Next has returned io.EOF.
 	Meta() (resourceVersion, continueToken string)
 	// Close frees the connection. It may be called more than once.
 	Close() error
 }
 
-// Stream reads a watch event by event. It is for one goroutine. Only Close may be called
-// from another one.
+// Stream reads a watch event by event. It is for one goroutine. Only Close may
+// be called from another one.
 type Stream interface {
-	// Next waits for the next event. It returns io.EOF when the server has ended the watch
-	// regularly. The event's Object may be valid only until the next call; Clone returns
-	// one that stays valid. After a *watch.Error of type ErrorBadObject the next call returns the next
-	// event.
+	// Next waits for the next event. It returns io.EOF when the server has ended
+	// the watch regularly. The event's Object may be valid only until the next
+	// call; Clone returns one that stays valid. After a *watch.Error of type
+	// ErrorBadObject the next call returns the next event.
 	Next() (Event, error)
-	// Close frees the connection and ends a blocked Next. It may be called more than once.
+	// Close frees the connection and ends a blocked Next. It may be called more
+	// than once.
 	Close() error
 }
 
@@ -85,7 +89,8 @@ const (
 	EventError    watch.EventType = "ERROR"
 )
 
-// Clone returns an object of a stream in a form that stays valid. It returns any other object itself.
+// Clone returns an object of a stream in a form that stays valid. It returns
+// any other object itself.
 func Clone(o *watch.Object) *watch.Object { return (*watch.Object)((*wire.Object)(o).Clone()) }
 
 // Event is one event of a Stream. Handlers get an informer.Event.
@@ -93,19 +98,23 @@ type Event struct {
 	Type watch.EventType
 	// Object is set unless Type is EventBookmark or EventError.
 	Object *watch.Object
-	// ResourceVersion of an EventBookmark: the server has sent every change up to it.
+	// ResourceVersion is set for an EventBookmark. The server has sent every
+	// change up to it.
 	ResourceVersion string
-	// InitialEventsEnd is set on the bookmark after the last object of a streaming list.
+	// InitialEventsEnd is set on the bookmark after the last object of a streaming
+	// list.
 	InitialEventsEnd bool
 	// Err is set when Type is EventError.
 	Err *watch.Error
-	// More reports that Next returns the next event without waiting, so that handlers can
-	// be woken once for several events. It may always be false.
+	// More reports that Next returns the next event without waiting, so that
+	// handlers can be woken once for several events. It may always be false.
 	More bool
 }
 
-// ErrDiscovery is wrapped by the error of a Source if the server has forbidden it to ask for an optional kind.
+// ErrDiscovery is wrapped by the error of a Source if the server has forbidden
+// it to ask for an optional kind.
 var ErrDiscovery = errors.New("discovery is forbidden")
 
-// ErrKindGone is wrapped by the error of a Source if the server's discovery confirms that it lacks the kind.
+// ErrKindGone is wrapped by the error of a Source if the server's discovery
+// confirms that it lacks the kind.
 var ErrKindGone = errors.New("the server does not have the kind")

@@ -1,5 +1,6 @@
-// Package restore lets the informers of one server tell each other that it was restored from a backup. Each would
-// otherwise find out alone, up to minutes later, and a controller would compare new children with old owners.
+// Package restore lets the informers of one server tell each other that it was
+// restored from a backup. Each would otherwise find out alone, up to minutes
+// later, and a controller would compare new children with old owners.
 package restore
 
 import (
@@ -9,19 +10,22 @@ import (
 	"time"
 )
 
-// A server that keeps contradicting itself, as some aggregated ones do, must not make all informers list again and
-// again. So reports are ignored for a pause, which grows with each one that is passed on.
+// A server that keeps contradicting itself, as some aggregated ones do, must
+// not make all informers list again and again. So reports are ignored for a
+// pause, which grows with each one that is passed on.
 const (
 	firstPause  = time.Minute
 	pauseGrowth = 4
 	maxPause    = 24 * time.Hour
 )
 
-// Notifier passes reports on to listeners. The zero value is ready to use. It is safe for concurrent use.
+// Notifier passes reports on to listeners. The zero value is ready to use. It
+// is safe for concurrent use.
 type Notifier struct {
 	mu        sync.Mutex
 	listeners map[*func()]bool
-	// reported is the time of the last report that was passed on, and pause is how long further ones are ignored.
+	// reported is the time of the last report that was passed on, and pause is how
+	// long further ones are ignored.
 	reported time.Time
 	pause    time.Duration
 }
@@ -30,10 +34,12 @@ type Notifier struct {
 func (n *Notifier) Listen(f func()) (stop func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if n.listeners == nil {
 		n.listeners = map[*func()]bool{}
 	}
 	n.listeners[&f] = true
+
 	return func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -48,12 +54,16 @@ func (n *Notifier) Report() {
 	}
 }
 
+// listenersToCall starts the next pause and returns the listeners, so that
+// Report can call them without the lock. During a pause it returns nil.
 func (n *Notifier) listenersToCall() []*func() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if time.Since(n.reported) < n.pause {
 		return nil
 	}
+
 	n.reported = time.Now()
 	n.pause = min(max(pauseGrowth*n.pause, firstPause), maxPause)
 	return slices.Collect(maps.Keys(n.listeners))
