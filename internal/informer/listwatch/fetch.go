@@ -14,13 +14,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// IdentityOf returns the part of an object that kube.SourceOptions.IdentityOnly keeps. It shares no memory with the
-// object. The error is a *watch.Error of the type ErrorBadObject.
+// IdentityOf returns the part of an object that kube.SourceOptions.IdentityOnly
+// keeps. It shares no memory with the object. The error is a *watch.Error of
+// the type ErrorBadObject.
 func IdentityOf(object *watch.Object) (*watch.Object, error) {
 	whole, err := kube.As[metav1.PartialObjectMetadata](object)
 	if err != nil {
 		return nil, &watch.Error{Type: watch.ErrorBadObject, Message: err.Error(), Err: err}
 	}
+
 	var kept metav1.PartialObjectMetadata
 	kept.Namespace = whole.Namespace
 	kept.Name = whole.Name
@@ -35,6 +37,7 @@ func IdentityOf(object *watch.Object) (*watch.Object, error) {
 	if owner := metav1.GetControllerOfNoCopy(whole); owner != nil {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}
 	}
+
 	identity, err := kube.Encode(&kept)
 	if err != nil {
 		return nil, &watch.Error{Type: watch.ErrorBadObject, Message: err.Error(), Err: err}
@@ -42,29 +45,36 @@ func IdentityOf(object *watch.Object) (*watch.Object, error) {
 	return identity, nil
 }
 
-// Narrow returns options that select only a target within what o selects: the object of a key, or the namespace of a key
-// without a name. labelSelector may be "".
+// Narrow returns options that select only a target within what o selects: the
+// object of a key, or the namespace of a key without a name. labelSelector may
+// be "".
 func Narrow(o kube.SourceOptions, target watch.Key, labelSelector string) kube.SourceOptions {
-	o.Optional = false // the caller knows the kind
+	// The caller knows the kind already, so no discovery is needed.
+	o.Optional = false
 	if target.Namespace != "" {
 		o.Namespace = target.Namespace
 	}
+
 	byName := fields.OneTermEqualSelector(nameField, target.Name).String()
 	if target.Name != "" && o.FieldSelector != byName {
 		o.FieldSelector = strings.TrimPrefix(o.FieldSelector+","+byName, ",")
 	}
+
 	o.LabelSelector = strings.Trim(o.LabelSelector+","+labelSelector, ",")
 	return o
 }
 
-// The size of a page of Fetch, and the time for it.
+// These limit the size and the duration of each page of Fetch.
 const (
 	fetchPageSize    = 500
 	fetchPageTimeout = time.Minute
 )
 
-// Fetch takes one consistent list, and returns its resourceVersion. It calls each for every object, which is valid
-// only during the call. Errors: a *watch.Error, also for one unreadable object, or the cause of ctx or of a timeout.
+// Fetch takes one consistent list, and returns its resourceVersion. It calls
+// each for every object, which is valid only during the call.
+//
+// The error is a *watch.Error, even if only one object is unreadable, or the
+// cause of ctx or of a timeout.
 func (s *Source) Fetch(ctx context.Context, each func(*watch.Object)) (version string, err error) {
 	page := protocol.ListOptions{Limit: fetchPageSize}
 	for {
@@ -75,14 +85,17 @@ func (s *Source) Fetch(ctx context.Context, each func(*watch.Object)) (version s
 	}
 }
 
+// fetchPage reads one page of Fetch.
 func (s *Source) fetchPage(ctx context.Context, o protocol.ListOptions, each func(*watch.Object)) (version, continueToken string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchPageTimeout)
 	defer cancel()
+
 	list, err := s.List(ctx, o)
 	if err != nil {
 		return "", "", err
 	}
 	defer list.Close()
+
 	for {
 		object, err := list.Next()
 		if err == io.EOF {

@@ -9,10 +9,11 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// OptionsFor returns o with the wire format for objects that are decoded into t, which is not a pointer
-// type. Generated API types get protobuf, and metav1.PartialObjectMetadata gets only metadata. All
-// other types, such as unstructured.Unstructured, get JSON, which has all fields of the server. For a kube.View,
-// the informer keeps only its fields.
+// OptionsFor returns o with the wire format for objects that are decoded into
+// t, which is not a pointer type. Generated API types get protobuf, and
+// metav1.PartialObjectMetadata gets only metadata. All other types, such as
+// unstructured.Unstructured, get JSON, which has all fields of the server. For
+// a kube.View, the informer keeps only its fields.
 func OptionsFor(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 	if kindType := view.KindType(t); kindType != nil {
 		return optionsForView(optionsForWhole(o, kindType), t)
@@ -20,6 +21,7 @@ func OptionsFor(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 	return optionsForWhole(o, t)
 }
 
+// optionsForWhole chooses the format for a type that is not a view.
 func optionsForWhole(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 	o.View = nil
 	o.JSON = o.JSON || !view.HasOwnUnmarshal(t)
@@ -27,9 +29,12 @@ func optionsForWhole(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 	return o
 }
 
+// optionsForView adapts the options of a kind to its view t.
 func optionsForView(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 	o.View = t
-	if plan, err := view.New(t); err == nil { // Validate returns the error
+
+	// An invalid view is reported later, by SourceOptions.Validate.
+	if plan, err := view.New(t); err == nil {
 		o.JSON = o.JSON || !plan.ReadsProtobuf
 		o.MetadataOnly = o.MetadataOnly || plan.MetadataOnly
 	}

@@ -16,13 +16,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// GuessKind returns a kind that the server has not confirmed. A Source with SourceOptions.Optional replaces it.
+// GuessKind returns a kind that the server has not confirmed. A Source with
+// SourceOptions.Optional replaces it.
 func GuessKind(gvk schema.GroupVersionKind) kube.Kind {
 	resource, singular := meta.UnsafeGuessKindToResource(gvk)
 	return kube.Kind{GVK: gvk, GVR: resource, Singular: singular.Resource, Namespaced: true, Watchable: true}
 }
 
-// GuessResource is like GuessKind for a type of which only resource and group are known. The version may be "".
+// GuessResource is like GuessKind for a type of which only resource and group
+// are known. The version may be "".
 func GuessResource(gvr schema.GroupVersionResource) kube.Kind {
 	return kube.Kind{GVK: gvr.GroupVersion().WithKind(""), GVR: gvr, Namespaced: true, Watchable: true}
 }
@@ -33,6 +35,7 @@ func (s *Source) discoverKind(ctx context.Context) (kube.Kind, error) {
 	if known.GVK.Kind == "" {
 		return s.resolveResource(ctx, known.GVR)
 	}
+
 	kind, err := s.client.DiscoverKind(ctx, known.GVK)
 	if _, isMissing := errors.AsType[*kube.NoKindError](err); isMissing && s.options.AnyVersion {
 		if other, found := s.findOtherVersion(ctx, known); found {
@@ -42,18 +45,21 @@ func (s *Source) discoverKind(ctx context.Context) (kube.Kind, error) {
 	return kind, err
 }
 
-// resolveResource finds the kind for a result of GuessResource. If the discovery of its API group fails, the error says
-// that the kind is unavailable, not that it is missing.
+// resolveResource finds the kind for a result of GuessResource. If the
+// discovery of its API group fails, the error says that the kind is
+// unavailable, not that it is missing.
 func (s *Source) resolveResource(ctx context.Context, gvr schema.GroupVersionResource) (kube.Kind, error) {
 	name := gvr.GroupResource().String()
 	if gvr.Version != "" {
 		name = gvr.Resource + "." + gvr.Version + "." + gvr.Group
 	}
+
 	kind, err := s.client.Resolve(ctx, name)
 	missing, isMissing := errors.AsType[*kube.NoKindError](err)
 	if !isMissing {
 		return kind, err
 	}
+
 	failed, _ := discovery.GroupDiscoveryFailedErrorGroups(missing.Err)
 	for version, reason := range failed {
 		if version.Group == gvr.Group {
@@ -63,8 +69,9 @@ func (s *Source) resolveResource(ctx context.Context, gvr schema.GroupVersionRes
 	return kind, err
 }
 
-// openOptional opens a request for a kind whose CRD may not be installed. It runs discovery before the first request
-// and after each 403 or 404, because without RBAC permission a missing kind gives 403 too.
+// openOptional opens a request for a kind whose CRD may not be installed. It
+// runs discovery before the first request and after each 403 or 404, because
+// without RBAC permission a missing kind gives 403 too.
 func (s *Source) openOptional(ctx context.Context, r connection.Request, parameters url.Values) (*responseBody, error) {
 	// A discovery that fails says nothing against a kind that has worked.
 	unconfirmed := s.confirmKind(ctx, r)
@@ -91,6 +98,7 @@ func (s *Source) confirmKind(ctx context.Context, r connection.Request) error {
 	if s.confirmed.Load() {
 		return nil
 	}
+
 	ctx, finish := s.limitDiscovery(ctx)
 	defer finish()
 
@@ -99,6 +107,7 @@ func (s *Source) confirmKind(ctx context.Context, r connection.Request) error {
 		return kindGoneError(r, missing)
 	}
 	if failure, ok := errors.AsType[*watch.Error](err); ok && failure.Type == watch.ErrorForbidden {
+		// Let the reflector tell a forbidden discovery from a forbidden list.
 		marked := *failure
 		marked.Err = errors.Join(protocol.ErrDiscovery, failure.Err)
 		return &marked

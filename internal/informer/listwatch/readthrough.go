@@ -20,18 +20,22 @@ func (s *Source) Writes() *writes.Hub { return s.connection.Writes }
 // Restores returns the notifier that the informers of the Source's client share.
 func (s *Source) Restores() *restore.Notifier { return s.connection.Restores }
 
-// ReadThrough makes a target in an informer's store as new as the server is now, without waiting for the watch. The
-// informer must have this Source. Its handlers get the changes later, from the watch.
+// ReadThrough makes a target in an informer's store as new as the server is
+// now, without waiting for the watch. The informer must have this Source. Its
+// handlers get the changes later, from the watch.
 //
-// The target is the object of a key. A key without a name stands for its namespace, and the zero key for all. Objects
-// that the store does not have yet stay hidden only if they are in alsoKeys. ReadThrough takes one consistent list,
-// which does not wait for the rate limit. The errors are those of Fetch.
+// The target is the object of a key. A key without a name stands for its
+// namespace, and the zero key for all. Objects that the store does not have yet
+// stay hidden only if they are in alsoKeys. ReadThrough takes one consistent
+// list, which does not wait for the rate limit. The errors are those of Fetch.
 func (s *Source) ReadThrough(ctx context.Context, i *informer.Informer, target watch.Key, alsoKeys ...watch.Key) error {
 	listed := map[watch.Key]bool{}
 	version, err := s.assumeList(ctx, i, Narrow(s.options, target, ""), func(k watch.Key) { listed[k.Clone()] = true })
 	if err != nil {
 		return err
 	}
+
+	// Whatever the list lacks was absent at the list's version.
 	for _, k := range slices.Concat(keysIn(i.Store(), target), alsoKeys) {
 		if !listed[k] && s.Covers(k) {
 			i.AssumeAbsence(k, wire.ParseVersion(version).Number())
@@ -40,17 +44,20 @@ func (s *Source) ReadThrough(ctx context.Context, i *informer.Informer, target w
 	return nil
 }
 
-// ReadCreated is like ReadThrough for an object that may have been created in a namespace, with an unknown name and
-// these labels. It hides no object.
+// ReadCreated is like ReadThrough for an object that may have been created in a
+// namespace, with an unknown name and these labels. It hides no object.
 func (s *Source) ReadCreated(ctx context.Context, i *informer.Informer, namespace string, set labels.Set) error {
 	selector, err := labels.ValidatedSelectorFromSet(set)
 	if err != nil {
-		return nil // the server has refused such an object
+		// The server refuses invalid labels, so no such object was created.
+		return nil
 	}
 	_, err = s.assumeList(ctx, i, Narrow(s.options, watch.Key{Namespace: namespace}, selector.String()), func(watch.Key) {})
 	return err
 }
 
+// assumeList lists what o selects, and shows each object in the informer's
+// store. It calls listed with each key, which is valid only during the call.
 func (s *Source) assumeList(ctx context.Context, i *informer.Informer, o kube.SourceOptions, listed func(watch.Key)) (version string, err error) {
 	return NewUnlimited(s.client, s.Kind(), o).Fetch(ctx, func(object *watch.Object) {
 		listed(object.Key())
@@ -58,7 +65,8 @@ func (s *Source) assumeList(ctx context.Context, i *informer.Informer, o kube.So
 	})
 }
 
-// keysIn returns the key of a target that has a name, or else those of the target's objects in a store.
+// keysIn returns the key of a target that has a name, or else those of the
+// target's objects in a store.
 func keysIn(store *informer.Store, target watch.Key) []watch.Key {
 	if target.Name != "" {
 		return []watch.Key{target}

@@ -25,13 +25,18 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Selection knows which objects the options of a list select, and what it keeps of them. It sends nothing.
+// Selection knows which objects the options of a list select, and what it keeps
+// of them. It sends nothing.
 type Selection struct {
-	kind       *atomic.Pointer[kube.Kind] // it changes with AnyVersion and Optional
-	options    kube.SourceOptions
-	namespaces []string   // of Source.Within, sorted; nil means no limit
-	view       *view.Plan // nil unless only the fields of a view are kept
-	selection  parsedSelectors
+	// kind may be replaced if AnyVersion or Optional is set. The Sources that are
+	// derived from one another share it.
+	kind    *atomic.Pointer[kube.Kind]
+	options kube.SourceOptions
+	// namespaces is the sorted argument of Source.Within. Nil means no limit.
+	namespaces []string
+	// view is nil unless only the fields of a view are kept.
+	view      *view.Plan
+	selection parsedSelectors
 }
 
 // NewSelection returns the Selection of a kind.
@@ -40,7 +45,9 @@ func NewSelection(kind kube.Kind, o kube.SourceOptions) *Selection {
 	s := &Selection{kind: new(atomic.Pointer[kube.Kind]), options: o, selection: parseSelection(o)}
 	s.kind.Store(&kind)
 	if t := o.View; t != nil && !o.IdentityOnly {
-		s.view, _ = view.New(t) // kube.SourceOptions.Validate returns the error, and so does each read
+		// The error can be ignored here, because kube.SourceOptions.Validate returns
+		// it, and so does each read.
+		s.view, _ = view.New(t)
 	}
 	return s
 }
@@ -80,7 +87,8 @@ func (s *Selection) describeNamespaces() string {
 // parsedSelectors has the parsed selectors of a Selection.
 type parsedSelectors struct {
 	labels labels.Selector // nil without one
-	// byKey are the terms of the field selector about name and namespace, byContent the others.
+	// byKey are the terms of the field selector about name and namespace,
+	// byContent the others.
 	byKey, byContent fields.Requirements
 }
 
@@ -89,11 +97,13 @@ const (
 	namespaceField = "metadata.namespace"
 )
 
-// parseSelection ignores invalid selectors, which the server refuses.
+// parseSelection parses the selectors of o. It ignores invalid ones, because
+// the server refuses them anyway.
 func parseSelection(o kube.SourceOptions) (s parsedSelectors) {
 	if parsed, err := labels.Parse(o.LabelSelector); err == nil && !parsed.Empty() {
 		s.labels = parsed
 	}
+
 	parsed, err := fields.ParseSelector(o.FieldSelector)
 	if err != nil {
 		return s
@@ -108,6 +118,8 @@ func parseSelection(o kube.SourceOptions) (s parsedSelectors) {
 	return s
 }
 
+// matchesRequirement reports whether a field's value satisfies a term with =,
+// == or !=.
 func matchesRequirement(term fields.Requirement, value string) bool {
 	return (value == term.Value) != (term.Operator == operators.NotEquals)
 }
@@ -118,7 +130,8 @@ func (s *Selection) Options() kube.SourceOptions { return s.options }
 // Client returns the client that has made the Source.
 func (s *Source) Client() *kube.Client { return s.client }
 
-// Name is like String, with version and selectors: `pods in namespace "default" (v1, app=web)`.
+// Name is like String, with version and selectors: `pods in namespace "default"
+// (v1, app=web)`.
 func (s *Selection) Name() string {
 	details := s.Kind().GVR.GroupVersion().String()
 	for _, selector := range []string{s.options.LabelSelector, s.options.FieldSelector} {
@@ -132,7 +145,8 @@ func (s *Selection) Name() string {
 	return fmt.Sprintf("%s (%s)", s, details)
 }
 
-// DescribeContent says which part of each object a Source keeps: "metadata only". It returns "" for whole objects.
+// DescribeContent says which part of each object a Source keeps: "metadata
+// only". It returns "" for whole objects.
 func DescribeContent(o kube.SourceOptions) string {
 	switch {
 	case o.IdentityOnly:
@@ -145,7 +159,8 @@ func DescribeContent(o kube.SourceOptions) string {
 	return ""
 }
 
-// NameUnder is like Name for an informer with a watch.InformerStatus.Scope, which may be "".
+// NameUnder is like Name for an informer with a watch.InformerStatus.Scope,
+// which may be "".
 func (s *Selection) NameUnder(scope string) string {
 	if scope == "" {
 		return s.Name()
@@ -178,6 +193,7 @@ func (s *Selection) CoversNamespace(namespace string) bool {
 			return false
 		}
 	}
+
 	if s.namespaces != nil && s.Namespaced() {
 		_, isNamed := slices.BinarySearch(s.namespaces, namespace)
 		return isNamed
@@ -185,7 +201,8 @@ func (s *Selection) CoversNamespace(namespace string) bool {
 	return s.namespace() == "" || s.namespace() == namespace
 }
 
-// NamespaceKind is the kind of the informer that a namespace selector needs. Every server has it.
+// NamespaceKind is the kind of the informer that a namespace selector needs.
+// Every server has it.
 var NamespaceKind = kube.Kind{
 	GVK:      schema.GroupVersionKind{Version: "v1", Kind: "Namespace"},
 	GVR:      schema.GroupVersionResource{Version: "v1", Resource: "namespaces"},
@@ -197,13 +214,14 @@ func NamespaceOptions(selector string) kube.SourceOptions {
 	return kube.SourceOptions{LabelSelector: selector, MetadataOnly: true, DropManagedFields: true}
 }
 
-// SelectsByContent reports whether the selectors may leave out an object whose key the Source covers.
+// SelectsByContent reports whether the selectors may leave out an object whose
+// key the Source covers.
 func (s *Selection) SelectsByContent() bool {
 	return s.selection.labels != nil || len(s.selection.byContent) > 0
 }
 
-// SelectsByMetadata is like Selects, but looks only at the key and the labels. So the object may be in another version
-// of the API.
+// SelectsByMetadata is like Selects, but looks only at the key and the labels.
+// So the object may be in another version of the API.
 func (s *Selection) SelectsByMetadata(object *watch.Object) (selected, certain bool) {
 	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches((*wire.Object)(object).Labels()) {
 		return false, true
@@ -211,23 +229,27 @@ func (s *Selection) SelectsByMetadata(object *watch.Object) (selected, certain b
 	return true, len(s.selection.byContent) == 0
 }
 
-// Selects reports whether the Source selects an object. certain is false if the object lacks a field
-// of the field selector: only the server knows its value then.
+// Selects reports whether the Source selects an object. certain is false if the
+// object lacks a field of the field selector: only the server knows its value
+// then.
 func (s *Selection) Selects(object *watch.Object) (selected, certain bool) {
 	selected, certain = s.SelectsByMetadata(object)
 	if certain {
 		return selected, true
 	}
+
 	terms := s.termsFor((*wire.Object)(object))
 	certain = len(terms) == len(s.selection.byContent)
 	var decoded unstructured.Unstructured
 	if len(terms) > 0 && s.Kind().Decode(object, &decoded) != nil {
 		certain = false
 	}
+
 	for _, term := range terms {
 		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, strings.Split(term.Field, ".")...)
 		switch value.(type) {
-		case map[string]any, []any: // the server selects by a part of it, as for the source of an Event
+		case map[string]any, []any:
+			// The server selects by some part of such a field, as for the source of an Event.
 			found = false
 		}
 		if found && !matchesRequirement(term, fmt.Sprint(value)) {
@@ -246,7 +268,8 @@ func (s *Selection) SelectsResponse(w *writes.Write, object *watch.Object) (sele
 	return s.SelectsByMetadata(object)
 }
 
-// CanStore reports whether an object in the response to a write has all that the readers decode.
+// CanStore reports whether an object in the response to a write has all that
+// the readers decode.
 func (s *Selection) CanStore(w *writes.Write, object *watch.Object) bool {
 	kind := s.Kind()
 	readsProtobuf := kind.Protobuf && !s.options.JSON && !s.options.AnyVersion
@@ -259,13 +282,15 @@ func (s *Selection) CanStore(w *writes.Write, object *watch.Object) bool {
 	return w.Resource.Version == kind.GVR.Version
 }
 
-// termsFor returns the field selector terms that can be evaluated on an object. It omits those on fields that were
-// stripped from a protobuf object, because these would decode as zero values.
+// termsFor returns the field selector terms that can be evaluated on an object.
+// It omits those on fields that were stripped from a protobuf object, because
+// these would decode as zero values.
 func (s *Selection) termsFor(object *wire.Object) fields.Requirements {
 	lacksFields := s.options.MetadataOnly || object.IsMasked()
 	if !lacksFields || object.Encoding() != wire.Protobuf {
 		return s.selection.byContent
 	}
+
 	var terms fields.Requirements
 	for _, term := range s.selection.byContent {
 		if s.view != nil && s.view.Keeps(term.Field) {
@@ -275,23 +300,28 @@ func (s *Selection) termsFor(object *wire.Object) fields.Requirements {
 	return terms
 }
 
-// Lookup asks the server for the UID of an object, whether the selectors match it or not. It needs
-// only the right to list, and does not wait for the rate limit. Errors: a *watch.Error, or the cause of ctx.
+// Lookup asks the server for the UID of an object, whether the selectors match
+// it or not. It needs only the permission to list, and does not wait for the
+// rate limit. The error is a *watch.Error, or the cause of ctx.
 func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
+	// No object can have a name or namespace that is invalid in a path.
 	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
 		return "", false, nil
 	}
+
 	uid, exists, err = s.lookupOnce(ctx, k, s.jsonOnly.Load())
 	switch {
 	case s.IsKindGone(ctx, err):
 		return "", false, nil
 	case err != nil && statusCode(err) != 429:
+		// The server may have refused the request for metadata.
 		return s.lookupOnce(ctx, k, true)
 	}
 	return uid, exists, err
 }
 
-// IsKindGone reports whether a request has failed because the kind was removed, and with it all its objects.
+// IsKindGone reports whether a request has failed because the kind was removed,
+// and with it all its objects.
 func (s *Source) IsKindGone(ctx context.Context, err error) bool {
 	return statusCode(err) == 404 && s.connection.Discovery.IsGone(ctx, s.Kind().GVR, s.Kind().GVK)
 }
@@ -304,6 +334,7 @@ func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid s
 	if err != nil {
 		return "", false, err
 	}
+
 	list := newListStream(b, one.reading)
 	defer list.Close()
 	for {
@@ -320,13 +351,19 @@ func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid s
 	}
 }
 
-// LabelsExclude reports whether no labels match both selectors, which must be valid.
+// LabelsExclude reports whether no labels match both selectors, which must be
+// valid.
+//
+// It looks for a requirement that allows only a few states of its label, all of
+// which other requirements reject. For example, "tier in (a,b)" allows a and b,
+// and "tier=c" rejects both.
 func LabelsExclude(a, b string) bool {
 	both, _ := labels.ParseToRequirements(strings.Trim(a+","+b, ","))
 	return slices.ContainsFunc(both, func(r labels.Requirement) bool {
 		isRejected := func(set labels.Set) bool {
 			return slices.ContainsFunc(both, func(other labels.Requirement) bool { return other.Key() == r.Key() && !other.Matches(set) })
 		}
+
 		switch r.Operator() {
 		case operators.DoesNotExist:
 			return isRejected(nil)

@@ -24,16 +24,27 @@ import (
 // Source lists and watches the objects of one kind. It implements protocol.Source.
 type Source struct {
 	*Selection
-	client          *kube.Client
-	connection      connection.Connection // of client; see NewUnlimited
-	confirmed       atomic.Bool           // with Optional: the server has named kind, and has not refused a request since
-	reading         wire.Options
-	secrets         bool                     // the objects are Secrets
-	configMaps      bool                     // the objects are ConfigMaps
-	jsonOnly        atomic.Bool              // the server refused protobuf or metadata only
-	readable        atomic.Bool              // an object was read, so the encoding works
-	fallback        atomic.Pointer[fallback] // the last one, or nil
-	slowDiscoveries atomic.Int32             // how many have exceeded limitDiscovery
+	client *kube.Client
+	// connection is a copy of the client's, so that NewUnlimited can replace its
+	// rate limiter.
+	connection connection.Connection
+	// confirmed is set, for an optional kind, from when the server has shown that
+	// it has the kind until it refuses a request.
+	confirmed  atomic.Bool
+	reading    wire.Options
+	secrets    bool // the objects are Secrets
+	configMaps bool // the objects are ConfigMaps
+
+	// jsonOnly makes requests ask for whole objects in JSON, for example because
+	// the server has refused protobuf or metadata.
+	jsonOnly atomic.Bool
+	// readable is set once an object has been read, which proves that the encoding
+	// works.
+	readable atomic.Bool
+	// fallback is the last fallback to plain requests, or nil. It may have expired.
+	fallback atomic.Pointer[fallback]
+	// slowDiscoveries counts the discoveries that have exceeded their time limit.
+	slowDiscoveries atomic.Int32
 	lists, watches  plainRequestFallback
 }
 
@@ -52,6 +63,9 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 	if kind.Protobuf && !s.options.MetadataOnly {
 		s.reading.Kind = kind.GVK.Kind
 	}
+
+	// An alpha or beta version may be removed, and only JSON can be decoded across
+	// versions.
 	s.jsonOnly.Store(o.AnyVersion && (strings.Contains(kind.GVR.Version, "alpha") || strings.Contains(kind.GVR.Version, "beta")))
 	return s
 }
@@ -63,8 +77,9 @@ func NewUnlimited(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source 
 	return s
 }
 
-// Within tells a new Source that its informer has only some named namespaces. The Source then covers no others, and its
-// name says so. None means no limit. Within returns s.
+// Within tells a new Source that its informer has only some named namespaces.
+// The Source then covers no others, and its name says so. None means no limit.
+// Within returns s.
 func (s *Source) Within(namespaces []string) *Source {
 	s.namespaces = slices.Sorted(slices.Values(namespaces))
 	return s
@@ -86,7 +101,8 @@ func (s *Source) inNamespace(namespace string) *Source {
 	return s.withOptions(o)
 }
 
-// withOptions returns a source that sees the same changes of the kind.
+// withOptions returns a Source with other options. The two share their kind, so
+// if one discovers another version, both use it.
 func (s *Source) withOptions(o kube.SourceOptions) *Source {
 	narrowed := New(s.client, s.Kind(), o)
 	narrowed.kind = s.kind
@@ -105,8 +121,8 @@ func resourcePath(kind kube.Kind, namespace string) string {
 	return strings.Join(append(segments, kind.GVR.Resource), "/")
 }
 
-// List opens a list, or one page of it. It returns a *watch.Error if the request fails, or the
-// cause of ctx.
+// List opens a list, or one page of it. It returns a *watch.Error if the
+// request fails, or the cause of ctx.
 func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
 	b, err := s.openWithVersionFallback(ctx, connection.Request{Verb: "list", SkipRateLimit: o.SkipRateLimit}, s.listParameters(o))
 	if err != nil {
@@ -115,7 +131,8 @@ func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 	return newListStream(b, s.reading), nil
 }
 
-// Watch opens a watch. It returns a *watch.Error if the request fails, or the cause of ctx.
+// Watch opens a watch. It returns a *watch.Error if the request fails, or the
+// cause of ctx.
 func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	b, err := s.openWithVersionFallback(ctx, connection.Request{Verb: "watch"}, s.watchParameters(o))
 	if err != nil {
@@ -129,13 +146,15 @@ const (
 	acceptBoth = wire.ContentTypeProtobuf + "," + wire.ContentTypeJSON
 )
 
-// openWithVersionFallback opens a request. If the server does not have the version of the kind, open
-// looks for another version.
+// openWithVersionFallback opens a request. If the server no longer has the
+// version of the kind, it looks for another one. With AnyVersion it switches to
+// that version, and otherwise names it in the error.
 func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Request, parameters url.Values) (*responseBody, error) {
 	r.What = s.String()
 	if s.options.Optional {
 		return s.openOptional(ctx, r, parameters)
 	}
+
 	kind := s.Kind()
 	b, err := s.openWithPlainFallback(ctx, r, kind, parameters)
 	missing, ok := err.(*watch.Error)
@@ -143,6 +162,8 @@ func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Reque
 		return b, err
 	}
 
+	// The status code does not tell a removed version from a removed kind or a
+	// passing fault, so ask discovery.
 	limited, finish := s.limitDiscovery(ctx)
 	other, found := s.findOtherVersion(limited, kind)
 	if !found {
@@ -157,14 +178,16 @@ func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Reque
 		s.kind.Store(&other)
 		return s.openWithPlainFallback(ctx, r, other, parameters)
 	}
+
 	why := &kube.NoKindError{Resource: kind.GVR.Resource, Group: kind.GVR.Group, Version: kind.GVR.Version, Served: other.GVR.Version}
 	missing.Message = r.String() + ": " + why.Error()
 	missing.Err = why
 	return nil, missing
 }
 
-// mayBeRemoved reports whether a request may have failed because its kind or version is no longer served. An add-on that
-// is uninstalled takes its Role with it, so the server then forbids what has worked before.
+// mayBeRemoved reports whether a request may have failed because its kind or
+// version is no longer served. An add-on that is uninstalled takes its Role
+// with it, so the server then forbids what has worked before.
 func (s *Source) mayBeRemoved(r connection.Request, err *watch.Error) bool {
 	group := s.Kind().GVR.Group
 	if err.Type == watch.ErrorForbidden && r.Verb == "list" {
@@ -183,7 +206,9 @@ const minDiscoveryLimit = 5 * time.Second
 // request, and so must not hold up the next try for long. The limit doubles each
 // time that it is exceeded, so that a slow server gets to answer in the end.
 func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, finish func()) {
-	if !s.hasWorked() { // Another try is unlikely to succeed without the answer.
+	// If no request has ever worked, another try is unlikely to succeed without
+	// the answer.
+	if !s.hasWorked() {
 		return ctx, func() {}
 	}
 
@@ -197,13 +222,15 @@ func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, f
 	}
 }
 
-// markIfGone asks discovery for the kind. It returns the failure of a request as it is, unless the kind is gone.
+// markIfGone asks discovery for the kind. It returns the failure of a request
+// as it is, unless the kind is gone.
 func (s *Source) markIfGone(ctx context.Context, r connection.Request, failure *watch.Error) *watch.Error {
 	_, err := s.client.DiscoverKind(ctx, s.Kind().GVK)
 	missing, isGone := errors.AsType[*kube.NoKindError](err)
 	if !isGone {
 		return failure
 	}
+
 	gone := kindGoneError(r, missing)
 	gone.Code = failure.Code
 	return gone
@@ -215,11 +242,22 @@ func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kin
 	if !found {
 		return kube.Kind{}, false
 	}
-	kind, err := s.client.KindFor(ctx, gvk) // sends nothing after a discovery
+
+	// This sends nothing, because the discovery above has filled the cache.
+	kind, err := s.client.KindFor(ctx, gvk)
 	return kind, err == nil
 }
 
-// openWithPlainFallback opens a request with its optional parameters, or without them if only that works.
+// openWithPlainFallback opens a request with its optional parameters, or
+// without them if only that works.
+//
+// For example, behind a proxy that refuses allowWatchBookmarks:
+//
+//	full request     fails
+//	plain request    works, but perhaps only because an outage has ended
+//	full request     fails again, so the parameters are the cause
+//
+// The plain response is then returned, and requests stay plain for a minute.
 func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values) (*responseBody, error) {
 	if wrong := content.IsPathSegmentName(s.namespace()); len(wrong) > 0 {
 		return nil, &watch.Error{
@@ -227,6 +265,8 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 			Message: r.String() + ": the namespace " + strings.Join(wrong, ", "),
 		}
 	}
+
+	// send repeats a request in JSON if the server refuses the media type.
 	send := func(parameters url.Values, accept string) (*responseBody, error) {
 		target := *s.connection.Base
 		target.Path += resourcePath(kind, s.namespace())
@@ -241,14 +281,21 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 		}
 		return b, err
 	}
+
 	f, accept := &s.lists, s.acceptHeader(kind, r.Verb)
 	if r.Verb == "watch" {
 		f = &s.watches
 	}
-	partial := parameters.Has("sendInitialEvents") || parameters.Has("continue") // the reflector falls back
-	if parameters.Get("resourceVersionMatch") == "Exact" {                       // a plain request would get another state
+
+	// Some requests have no plain form. For a streaming list or a later page, the
+	// reflector has its own fallback. A list at an exact version would get another
+	// state.
+	partial := parameters.Has("sendInitialEvents") || parameters.Has("continue")
+	if parameters.Get("resourceVersionMatch") == "Exact" { // a plain request would get another state
 		partial = true
 	}
+
+	// Keep to a recent fallback.
 	last, plainAccept := s.fallback.Load(), accept
 	if last != nil && last.json {
 		plainAccept = acceptJSON
@@ -256,8 +303,11 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 	if last != nil && time.Now().Before(last.until) && !partial {
 		return send(withoutOptionalParameters(parameters), plainAccept)
 	}
+
 	b, err := send(parameters, accept)
 	if !partial && f.shouldTryPlain(err, last != nil) {
+		// Until an object has been read, the encoding may be the cause too. But a
+		// likely outage is no reason to fetch whole objects instead of metadata.
 		outage := statusCode(err) == 0 || statusCode(err) > 500
 		if !s.readable.Load() && !(outage && s.options.MetadataOnly) {
 			plainAccept = acceptJSON
@@ -266,6 +316,8 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 		if plainErr != nil {
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
+
+		// Try the full request again. If it works now, an outage has just ended.
 		f.failures.Store(0)
 		b, err = send(parameters, accept)
 		if err != nil { // else an outage has just ended
@@ -274,6 +326,7 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 		}
 		_ = plain.Close()
 	}
+
 	if err == nil {
 		f.worked.Store(true)
 		f.failures.Store(0)
@@ -286,6 +339,7 @@ func (s *Source) acceptHeader(kind kube.Kind, verb string) string {
 	if s.jsonOnly.Load() {
 		return acceptJSON
 	}
+
 	whole := acceptJSON
 	if kind.Protobuf && !s.options.JSON {
 		whole = acceptBoth
@@ -293,6 +347,9 @@ func (s *Source) acceptHeader(kind kube.Kind, verb string) string {
 	if !s.options.MetadataOnly {
 		return whole
 	}
+
+	// Ask for the metadata in each media type first, and then for whole objects,
+	// in case the server cannot convert them.
 	as := metadataKind + "List"
 	if verb == "watch" {
 		as = metadataKind
@@ -303,13 +360,14 @@ func (s *Source) acceptHeader(kind kube.Kind, verb string) string {
 // metadataKind is the kind that objects name under MetadataOnly.
 const metadataKind = "PartialObjectMetadata"
 
-// listParameters are the query parameters of a list. The server refuses a resourceVersion
-// beside a continue token.
+// listParameters are the query parameters of a list. The server refuses a
+// resourceVersion beside a continue token.
 func (s *Source) listParameters(o protocol.ListOptions) url.Values {
 	q := s.selectorParameters()
 	if o.Limit > 0 {
 		q.Set("limit", strconv.FormatInt(o.Limit, 10))
 	}
+
 	switch {
 	case o.Continue != "":
 		q.Set("continue", o.Continue)
@@ -318,7 +376,9 @@ func (s *Source) listParameters(o protocol.ListOptions) url.Values {
 		q.Set("resourceVersionMatch", "Exact")
 	case o.ResourceVersion != "":
 		q.Set("resourceVersion", o.ResourceVersion)
-		if o.Limit > 0 { // without a limit it is the default
+
+		// Without a limit, NotOlderThan is the default.
+		if o.Limit > 0 {
 			q.Set("resourceVersionMatch", "NotOlderThan")
 		}
 	}
@@ -330,6 +390,7 @@ func (s *Source) watchParameters(o protocol.WatchOptions) url.Values {
 	q := s.selectorParameters()
 	q.Set("watch", "1")
 	q.Set("allowWatchBookmarks", "true")
+
 	if o.ResourceVersion != "" {
 		q.Set("resourceVersion", o.ResourceVersion)
 	}
@@ -338,7 +399,8 @@ func (s *Source) watchParameters(o protocol.WatchOptions) url.Values {
 		q.Set("resourceVersionMatch", "NotOlderThan")
 	}
 	if o.Timeout > 0 {
-		seconds := (o.Timeout + time.Second - 1) / time.Second // 0 would be the server's choice
+		// Round up, because 0 would leave the timeout to the server.
+		seconds := (o.Timeout + time.Second - 1) / time.Second
 		q.Set("timeoutSeconds", strconv.FormatInt(int64(seconds), 10))
 	}
 	return q

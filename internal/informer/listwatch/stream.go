@@ -34,12 +34,14 @@ func (s *watchStream) Next() (protocol.Event, error) {
 		return protocol.Event{}, s.failRead(err)
 	}
 	s.endRead()
+
 	if frame.Object != nil {
 		frame.Object, err = s.source.acceptObject(frame.Object)
 		if err != nil {
 			return protocol.Event{}, err
 		}
 	}
+
 	event := protocol.Event{
 		Type:             watch.EventType(frame.Type),
 		Object:           (*watch.Object)(frame.Object),
@@ -73,6 +75,7 @@ func (l *listStream) Next() (*watch.Object, error) {
 		return nil, l.failRead(err)
 	}
 	l.endRead()
+
 	object, err = l.source.acceptObject(object)
 	return (*watch.Object)(object), err
 }
@@ -83,9 +86,11 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 	return meta.ResourceVersion, meta.Continue
 }
 
-// acceptObject notes that an object was read, and returns what is kept of it. It marks Secrets and ConfigMaps.
+// acceptObject notes that an object was read, and returns what is kept of it.
+// It marks Secrets and ConfigMaps.
 func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	s.readable.Store(true)
+
 	if s.options.IdentityOnly {
 		identity, err := IdentityOf((*watch.Object)(object))
 		if err != nil {
@@ -93,6 +98,7 @@ func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 		}
 		object = (*wire.Object)(identity)
 	}
+
 	if s.secrets {
 		object.MarkSecret()
 	}
@@ -102,7 +108,8 @@ func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	return (*wire.Object)(s.ApplyView((*watch.Object)(object))), nil
 }
 
-// ApplyView returns what the Source's view keeps of an object, or the object itself if there is no view.
+// ApplyView returns what the Source's view keeps of an object, or the object
+// itself if there is no view.
 func (s *Source) ApplyView(object *watch.Object) *watch.Object {
 	if s.view == nil {
 		return object
@@ -110,8 +117,8 @@ func (s *Source) ApplyView(object *watch.Object) *watch.Object {
 	return (*watch.Object)(s.view.Apply((*wire.Object)(object)))
 }
 
-// responseBody is the body of a successful response. One goroutine reads it. Close may be called from
-// another one, also during a read.
+// responseBody is the body of a successful response. One goroutine reads it.
+// Close may be called from another one, also during a read.
 type responseBody struct {
 	source   *Source
 	request  connection.Request
@@ -129,8 +136,13 @@ type responseBody struct {
 // errClosed is the cause of a request's end after Close.
 var errClosed = errors.New("closed by its reader")
 
-// The states of a body. The goroutine that sets closed also closes stream. So stream is never
-// closed during a read.
+// These are the states of a responseBody. The goroutine that sets closed also
+// closes the stream, so that never happens during a read.
+//
+//	idle → reading → idle       an ordinary read
+//	idle → closed               Close between two reads
+//	reading → closing → closed  Close during a read; the reader cleans up
+//	reading → closed            a read has failed, or reached the end
 const (
 	idle    = iota
 	reading // inside Next
@@ -149,37 +161,44 @@ func (b *responseBody) beginRead() error {
 	return nil
 }
 
-// endRead ends a successful read.
+// endRead ends a successful read. If Close was called meanwhile, it frees the
+// connection.
 func (b *responseBody) endRead() {
 	if !b.state.CompareAndSwap(reading, idle) {
 		b.release()
 	}
 }
 
-// failRead ends a failed read and returns the error for the caller. Unless the next object can be
-// read, the error is final, and failRead frees the connection.
+// failRead ends a failed read and returns the error for the caller. Unless the
+// next object can be read, the error is final, and failRead frees the
+// connection.
 func (b *responseBody) failRead(err error) error {
 	err = b.translateError(err)
 	e, ok := err.(*watch.Error)
+
+	// If this server's protobuf has never been readable, ask for JSON next time.
 	isMalformedProtobuf := ok && e.Type == watch.ErrorMalformed && b.encoding == wire.Protobuf
 	if isMalformedProtobuf && !b.source.readable.Load() {
 		b.source.jsonOnly.Store(true)
 	}
+
 	if ok && e.Type == watch.ErrorBadObject {
 		b.endRead()
 		return err
 	}
+
 	b.final = err
 	b.unwatch()
 	if err != io.EOF {
-		b.cancel(errClosed) // otherwise closing could wait for the server
+		// Cancel first, because closing the body could otherwise wait for the server.
+		b.cancel(errClosed)
 	}
 	b.release()
 	return err
 }
 
-// release frees the connection after a read. It closes the body before it ends the request,
-// so that the connection can be reused.
+// release frees the connection after a read. It closes the body before it ends
+// the request, so that the connection can be reused.
 func (b *responseBody) release() {
 	b.state.Store(closed)
 	b.unwatch()
@@ -189,6 +208,7 @@ func (b *responseBody) release() {
 
 // Close ends the request and a running read, and frees the connection.
 func (b *responseBody) Close() error {
+	// A swap fails if a read begins or ends at this moment. Then look again.
 	for {
 		switch b.state.Load() {
 		case closing, closed:
@@ -208,8 +228,9 @@ func (b *responseBody) Close() error {
 	}
 }
 
-// closeIfReadHangs closes the connection if a read still runs a second after its request has
-// ended. An HTTP/2 transport would wait for a server that does not respond.
+// closeIfReadHangs closes the connection if a read still runs a second after
+// its request has ended. An HTTP/2 transport would wait for a server that does
+// not respond.
 func (b *responseBody) closeIfReadHangs() {
 	time.AfterFunc(time.Second, func() {
 		if state := b.state.Load(); b.conn != nil && (state == reading || state == closing) {
@@ -218,6 +239,8 @@ func (b *responseBody) closeIfReadHangs() {
 	})
 }
 
+// translateError turns the error of a read into one that protocol.Source
+// allows. If the request was canceled, that cause takes precedence.
 func (b *responseBody) translateError(err error) error {
 	cause := b.cause()
 	switch {
