@@ -11,21 +11,23 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// IndexFunc appends to dst the values under which an index keeps the object, and returns the
-// result. It is called without a lock. If it fails or panics, the object is kept under
-// Unindexed, and Stats counts the failure.
+// IndexFunc appends to dst the values under which an index keeps the object,
+// and returns the result. It is called without a lock. If it fails or panics,
+// the object is kept under Unindexed, and Stats counts the failure.
 type IndexFunc func(dst []string, object *wire.Object) ([]string, error)
 
 // Unindexed is the value of the objects for which an IndexFunc has failed.
 const Unindexed = "\x00unindexed"
 
-// AddIndex adds an index of the present and all later objects. It fails if the name is taken. No other
-// method of the Writer may run meanwhile, and no Plan may wait.
+// AddIndex adds an index of the present and all later objects. It fails if the
+// name is taken. No other method of the Writer may run meanwhile, and no Plan
+// may wait.
 func (w *Writer) AddIndex(name string, values IndexFunc) error {
 	s := w.store
 	if s.indexPosition(name) >= 0 {
 		return fmt.Errorf("there is an index %q already", name)
 	}
+
 	x := &index{name: name, values: values, sets: map[string]*indexBucket{}}
 	var failures []error
 	compute := func(object *wire.Object) []string {
@@ -35,17 +37,23 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 		}
 		return values
 	}
-	for _, r := range s.records { // readers use neither x nor record.buckets
+
+	// Build the index without the lock, so that reads go on meanwhile. That is
+	// safe because readers use neither x nor record.buckets.
+	for _, r := range s.records {
 		for _, value := range compute(r.object) {
 			r.addTo(x, value)
 		}
 	}
+
 	assumed := map[*assumption][]string{}
 	for _, e := range s.overlay.entries {
 		if e.object != nil {
 			assumed[e] = compute(e.object)
 		}
 	}
+
+	// Publish the complete index in one step.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for e, values := range assumed {
@@ -57,16 +65,20 @@ func (w *Writer) AddIndex(name string, values IndexFunc) error {
 	return nil
 }
 
-// RemoveIndex removes an index, under the conditions of AddIndex. It ignores an unknown name.
+// RemoveIndex removes an index, under the conditions of AddIndex. It ignores an
+// unknown name.
 func (w *Writer) RemoveIndex(name string) {
 	s := w.store
 	position := s.indexPosition(name)
 	if position < 0 {
 		return
 	}
-	for _, r := range s.records { // readers do not use record.buckets
+
+	// This needs no lock, because readers do not use record.buckets.
+	for _, r := range s.records {
 		r.buckets = r.buckets.without(s.indexes[position])
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.overlay.entries {
@@ -78,7 +90,8 @@ func (w *Writer) RemoveIndex(name string) {
 	w.scratch = slices.Delete(w.scratch, position, position+1)
 }
 
-// index is one index: value → records.
+// index maps each value of an IndexFunc to the records that have it. It has no
+// empty buckets.
 type index struct {
 	name   string
 	values IndexFunc
@@ -87,10 +100,14 @@ type index struct {
 
 // indexBucket has the records under one value of an index.
 type indexBucket struct {
-	index   *index
-	value   string // a copy: a part of an object's bytes would keep these in memory
+	index *index
+	// value is a copy, because a part of an object's bytes would keep all of them
+	// in memory.
+	value   string
 	members recordSet
-	alone   bucketList // shared by the records for which this is the first bucket
+	// alone is the list of only this bucket. The records whose first bucket this
+	// is share it, which saves each an allocation.
+	alone bucketList
 }
 
 // bucketList is an immutable list of buckets, the last one first. nil is empty.
@@ -105,11 +122,13 @@ func (l *bucketList) all(yield func(*indexBucket) bool) {
 	}
 }
 
-// without returns the list without the buckets of an index. It shares the parts that stay the same.
+// without returns the list without the buckets of an index. It shares the parts
+// that stay the same.
 func (l *bucketList) without(x *index) *bucketList {
 	if l == nil {
 		return nil
 	}
+
 	previous := l.previous.without(x)
 	switch {
 	case l.bucket.index == x:
@@ -120,8 +139,8 @@ func (l *bucketList) without(x *index) *bucketList {
 	return &bucketList{l.bucket, previous}
 }
 
-// computeValues calls the index function. It returns sorted values without repeats, and a panic as
-// an error.
+// computeValues calls the index function. It returns sorted values without
+// repeats, and a panic as an error.
 func (x *index) computeValues(dst []string, object *wire.Object) (values []string, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -129,10 +148,12 @@ func (x *index) computeValues(dst []string, object *wire.Object) (values []strin
 			err = fmt.Errorf("store: index %q panicked at %s: %v\n%s", x.name, watch.Key(object.Key()), r, debug.Stack())
 		}
 	}()
+
 	values, err = x.values(dst[:0], object)
 	if err != nil {
 		return []string{Unindexed}, fmt.Errorf("store: index %q at %s: %w", x.name, watch.Key(object.Key()), err)
 	}
+
 	slices.Sort(values)
 	return slices.Compact(values), nil
 }
@@ -146,6 +167,7 @@ func (r *record) addTo(x *index, value string) {
 		x.sets[value] = under
 		under.alone.bucket = under
 	}
+
 	under.members.add(r)
 	if r.buckets == nil {
 		r.buckets = &under.alone
@@ -154,6 +176,7 @@ func (r *record) addTo(x *index, value string) {
 	}
 }
 
+// remove takes r out of the bucket, and drops the bucket if it is then empty.
 func (s *indexBucket) remove(r *record) {
 	s.members.remove(r)
 	if s.members.len() == 0 {
@@ -175,9 +198,10 @@ func (x *index) shrink() {
 	x.sets = sets
 }
 
-// hasIndexValues reports whether r already has these values. values has one list for
-// each index.
+// hasIndexValues reports whether r already has these values. values has one
+// list for each index.
 func (r *record) hasIndexValues(indexes []*index, values [][]string) bool {
+	// The list has the last bucket first, so compare from the end.
 	rest := r.buckets
 	for i, x := range slices.Backward(indexes) {
 		for _, value := range slices.Backward(values[i]) {
@@ -190,12 +214,13 @@ func (r *record) hasIndexValues(indexes []*index, values [][]string) bool {
 	return rest == nil
 }
 
-// setIndexValues puts r under other values.
+// setIndexValues moves r from its present buckets to those of values.
 func (r *record) setIndexValues(indexes []*index, values [][]string) {
 	for under := range r.buckets.all {
 		under.remove(r)
 	}
 	r.buckets = nil
+
 	for i, x := range indexes {
 		for _, value := range values[i] {
 			r.addTo(x, value)
@@ -203,13 +228,14 @@ func (r *record) setIndexValues(indexes []*index, values [][]string) {
 	}
 }
 
-// recordSet is a set of records. Most values of an index have few objects, and a map would take more memory than
-// these do. At most one field is set.
+// recordSet is a set of records. Most values of an index have few objects, and
+// a map would take more memory than these do. At most one field is set.
 type recordSet struct {
 	few  []*record // up to maxFew
 	many map[*record]struct{}
 }
 
+// maxFew is the size above which a recordSet uses a map.
 const maxFew = 64
 
 func (s recordSet) len() int { return len(s.few) + len(s.many) }

@@ -11,28 +11,45 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// overlay holds object states that the watch has not delivered yet, such as responses to writes. They are called
-// assumptions, as in the scheduler's assume cache. Readers see them instead of the records.
+// overlay holds object states that the watch has not delivered yet, such as
+// responses to writes. They are called assumptions, as in the scheduler's
+// assume cache. Readers see them instead of the records.
 //
-// Guarded by Store.mu.
+// For example, the process updates a pod twice while the watch is behind:
+//
+//	                  record   assumptions   readers see
+//	at first          5        none          5
+//	responses 7, 9    5        7, 9          9
+//	event 7           7        9             9
+//	event 9           9        none          9
+//
+// An overlay is guarded by Store.mu.
 type overlay struct {
-	reached uint64 // the records have every change up to it; 0: unknown
-	listed  bool   // Advance was called; if reached is 0 then, the server's versions are no integers
-	lists   uint64 // number of consistent lists that have begun
+	// reached is the version up to which the records have every change, or 0 if
+	// that is unknown.
+	reached uint64
+	// listed is set once the store has advanced. If reached is still 0 then, the
+	// server's versions are not integers.
+	listed bool
+	// lists counts the consistent lists that have begun. An assumption or
+	// tombstone with a lower count was made before the newest of them.
+	lists uint64
 	// forgotten is the highest version that limitHistory has dropped, or 0.
 	forgotten uint64
 
-	// entries has the newest assumption of each key. An entry is dropped when the records reach its version:
-	// they then have that state, or a later one.
+	// entries has the newest assumption of each key. An entry is dropped when the
+	// records reach its version: they then have that state, or a later one.
 	entries map[watch.Key]*assumption
 	// byVersion has the entries and their older states, the lowest version first.
 	byVersion []*assumption
 	// bytes is the size of the objects in byVersion.
 	bytes int
 
-	// tombstones has the newest removal of each key, and byAge has them too, the oldest first. The response to a
-	// deletion has no version, so nothing says when the records have reached it. But a UID returns only by a restore
-	// from a backup, so a tombstone may stay. Beyond maxTombstones, those that the records have passed are dropped.
+	// tombstones has the newest removal of each key, and byAge has them too, the
+	// oldest first. The response to a deletion has no version, so nothing says
+	// when the records have reached it. But a UID returns only by a restore from a
+	// backup, so a tombstone may stay. Beyond maxTombstones, those that the
+	// records have passed are dropped.
 	tombstones map[watch.Key]*tombstone
 	byAge      []*tombstone
 }
@@ -127,9 +144,11 @@ func sizeOf(object *wire.Object) int {
 }
 
 const (
-	// maxOverlayBytes is reached only if the watch has stopped, or is very far behind the writes of the process.
+	// maxOverlayBytes is reached only if the watch has stopped, or is very far
+	// behind the writes of the process.
 	maxOverlayBytes = 64 << 20
-	// entryBytes is about the memory of an assumption or a tombstone, without an object.
+	// entryBytes is about the memory of an assumption or a tombstone, without an
+	// object.
 	entryBytes = 256
 )
 
@@ -143,8 +162,8 @@ func (w *Writer) OverlayIsFull() bool {
 	return o.bytes+entryBytes*(len(o.byVersion)+len(o.byAge)) > maxOverlayBytes
 }
 
-// DropOverlay forgets all assumptions. Until the next consistent list ends, a read may return an older state than an
-// earlier read did.
+// DropOverlay forgets all assumptions. Until the next consistent list ends, a
+// read may return an older state than an earlier read did.
 func (w *Writer) DropOverlay() {
 	s := w.store
 	s.mu.Lock()
@@ -162,21 +181,28 @@ type tombstone struct {
 	period  uint64 // Store.period at that time
 }
 
-// maxTombstones is enough for an object that leaves a selector and returns, while a watch is late.
+// maxTombstones is enough for an object that leaves a selector and returns,
+// while a watch is late.
 const maxTombstones = 1024
 
+// hides reports whether object is the removed one or a predecessor. It may be nil.
 func (t *tombstone) hides(object *wire.Object) bool {
 	return object != nil && (object.UID() == t.uid || versionOf(object) <= t.version)
 }
 
-// Assume adds a state that the server has sent, such as the response to a write. Reads see it until the store
-// reaches its version. Assume returns false if it ignores the state: if the store is as new, or if the version
-// is not an integer. It calls the index functions without a lock.
+// Assume adds a state that the server has sent, such as the response to a
+// write. Reads see it until the store reaches its version. Assume returns false
+// if it ignores the state: if the store is as new, or if the version is not an
+// integer. It calls the index functions without a lock.
 func (w *Writer) Assume(object *wire.Object) bool {
 	s := w.store
+
+	// This early check saves the copy and the index functions. addAssumption
+	// repeats it.
 	if !s.isNewer(object.Key(), versionOf(object)) {
 		return false
 	}
+
 	object = object.Clone()
 	e := &assumption{key: object.Key(), object: object, version: versionOf(object)}
 	var failures []error
@@ -187,10 +213,12 @@ func (w *Writer) Assume(object *wire.Object) bool {
 		}
 		e.indexed = append(e.indexed, values)
 	}
+
 	return s.addAssumption(e, failures)
 }
 
-// AssumeAbsence is like Assume for a key that has no object in the selection at a version.
+// AssumeAbsence is like Assume for a key that has no object in the selection at
+// a version.
 func (w *Writer) AssumeAbsence(k watch.Key, version uint64) bool {
 	return w.store.addAssumption(&assumption{key: k.Clone(), version: version}, nil)
 }
@@ -201,13 +229,15 @@ func (s *Store) isNewer(k watch.Key, version uint64) bool {
 	return s.isNewerLocked(k, version)
 }
 
-// isNewerLocked reports whether a state is newer than all that the store knows of its key.
+// isNewerLocked reports whether a state is newer than all that the store knows
+// of its key.
 func (s *Store) isNewerLocked(k watch.Key, version uint64) bool {
 	o := &s.overlay
 	canCompare := o.reached > 0 || !o.listed
 	if !canCompare || version <= o.reached {
 		return false
 	}
+
 	if e := o.entries[k]; e != nil && version <= e.version {
 		return false
 	}
@@ -231,10 +261,12 @@ func (s *Store) addAssumption(e *assumption, indexFailures []error) (isAdded boo
 	return true
 }
 
-// AssumeRemoval hides an object that the server has removed. version is that of any of its states. AssumeRemoval
-// does nothing if the version is 0, or the UID is "".
+// AssumeRemoval hides an object that the server has removed. version is that of
+// any of its states. AssumeRemoval does nothing if the version is 0, or the UID
+// is "".
 func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	t := &tombstone{key: k.Clone(), uid: strings.Clone(uid), version: version}
+
 	s := w.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -245,9 +277,11 @@ func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	if later := o.tombstones[t.key]; later != nil && later.version >= t.version {
 		return
 	}
+
 	if o.tombstones == nil {
 		o.tombstones = map[watch.Key]*tombstone{}
 	}
+
 	t.lists = o.lists
 	t.period = s.period
 	o.tombstones[t.key] = t
@@ -255,28 +289,34 @@ func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	s.pruneTombstones()
 }
 
-// pruneTombstones drops the oldest tombstones beyond maxTombstones, if they are no longer needed. The caller holds mu.
+// pruneTombstones drops the oldest tombstones beyond maxTombstones, if they are
+// no longer needed. The caller holds mu.
 func (s *Store) pruneTombstones() {
 	o := &s.overlay
 	for len(o.byAge) > maxTombstones {
 		t := o.byAge[0]
+
+		// byAge also has tombstones that were replaced or withdrawn. Those can always go.
 		if o.tombstones[t.key] == t {
 			if s.version.Number() < t.version || t.hides(s.newestObject(t.key)) {
 				return
 			}
 			delete(o.tombstones, t.key)
 		}
+
 		o.byAge[0] = nil
 		o.byAge = o.byAge[1:]
 	}
 }
 
-// IsRemoved reports whether an object of the running list is known to be removed. Either the list is old, or the
-// server was restored from a backup. A removal during a consistent list does not count.
+// IsRemoved reports whether an object of the running list is known to be
+// removed. Either the list is old, or the server was restored from a backup. A
+// removal during a consistent list does not count.
 func (w *Writer) IsRemoved(object *wire.Object) bool {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	t := s.overlay.tombstones[object.Key()]
 	if t == nil || !t.hides(object) {
 		return false
@@ -335,6 +375,8 @@ func (s *Store) advance(to wire.Version) (skipped []Skipped) {
 	return skipped
 }
 
+// recordedObject returns the object of a key without regard to the overlay, or
+// nil.
 func (s *Store) recordedObject(k watch.Key) *wire.Object {
 	if r := s.records[k]; r != nil {
 		return r.object
@@ -342,7 +384,8 @@ func (s *Store) recordedObject(k watch.Key) *wire.Object {
 	return nil
 }
 
-// newestObject returns the newer one of the record and the assumption of a key, or nil.
+// newestObject returns the newer one of the record and the assumption of a key,
+// or nil.
 func (s *Store) newestObject(k watch.Key) *wire.Object {
 	recorded := s.recordedObject(k)
 	if e := s.overlay.entries[k]; e != nil && e.version > versionOf(recorded) {
@@ -360,11 +403,13 @@ func (s *Store) visibleObject(k watch.Key) *wire.Object {
 	return object
 }
 
-// isOverlaid reports whether readers see something else than the record.
+// isOverlaid reports whether readers see something other than the record.
 func (s *Store) isOverlaid(r *record) bool {
-	if len(s.overlay.entries)+len(s.overlay.tombstones) == 0 { // a list of all then needs no look at the objects
+	// With an empty overlay, a list of all objects need not look at any of them.
+	if len(s.overlay.entries)+len(s.overlay.tombstones) == 0 {
 		return false
 	}
+
 	k := r.object.Key()
 	mayDiffer := s.overlay.entries[k] != nil || s.overlay.tombstones[k] != nil
 	return mayDiffer && s.visibleObject(k) != r.object
@@ -397,6 +442,8 @@ func (s *Store) visibleCount() int {
 			n++
 		}
 	}
+
+	// Correct the number once for each key that the overlay mentions.
 	for k := range s.overlay.entries {
 		count(k)
 	}

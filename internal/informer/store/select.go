@@ -15,15 +15,18 @@ type Term struct {
 	Values []string
 }
 
-// Select returns the objects that match all terms, of one moment and in no particular order. It looks only at the
-// objects of the rarest term, and stops at a limit unless that is 0. An object that has several values of a term may
-// come once for each. A term of an unknown index matches nothing.
+// Select returns a snapshot of the objects that match all terms, in no
+// particular order. It looks only at the objects of the rarest term, and stops
+// at limit unless that is 0. An object that has several values of a term may be
+// returned once for each. A term of an unknown index matches nothing.
 func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	if slices.ContainsFunc(terms, func(t Term) bool { return s.indexPosition(t.Index) < 0 }) {
 		return nil
 	}
+
 	rarest, count := s.rarestTerm(terms)
 	limit = cmp.Or(limit, math.MaxInt)
 	objects := make([]*wire.Object, 0, min(count, limit))
@@ -31,7 +34,10 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 		objects = append(objects, object)
 		return len(objects) < limit
 	}
-	for _, e := range s.overlay.byVersion { // the terms come first, because they need no lookup of the key
+
+	// Assumed objects are in no bucket, so each one must be tested. The terms are
+	// tested before the visibility, because they need no lookup of the key.
+	for _, e := range s.overlay.byVersion {
 		if e.newer != nil {
 			continue
 		}
@@ -40,7 +46,9 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 			return objects
 		}
 	}
+
 	s.eachRecord(rarest, func(r *record) (wantsMore bool) {
+		// The records are those of the rarest term, so a single term needs no test.
 		matches := len(terms) < 2 || s.recordMatches(r, terms)
 		if !matches || s.isOverlaid(r) {
 			return true
@@ -62,10 +70,13 @@ func (s *Store) Count(terms []Term) int {
 func (s *Store) IndexValues(name string) (values []string) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	position := s.indexPosition(name)
 	if position < 0 {
 		return nil
 	}
+
+	// A value counts only if readers see at least one of its records.
 	for value, bucket := range s.indexes[position].sets {
 		for r := range bucket.members.all {
 			if !s.isOverlaid(r) {
@@ -74,14 +85,17 @@ func (s *Store) IndexValues(name string) (values []string) {
 			}
 		}
 	}
+
 	for e := range s.visibleAssumptions {
 		values = append(values, e.indexed[position]...)
 	}
+
 	slices.Sort(values)
 	return slices.DeleteFunc(slices.Compact(values), func(value string) bool { return value == Unindexed })
 }
 
-// rarestTerm returns the term with the fewest records, and their number. Without terms it returns nil, and counts all.
+// rarestTerm returns the term with the fewest records, and their number.
+// Without terms it returns nil, and counts all.
 func (s *Store) rarestTerm(terms []Term) (rarest *Term, fewest int) {
 	fewest = len(s.records)
 	for at, t := range terms {
@@ -130,6 +144,7 @@ func (s *Store) assumptionMatches(e *assumption, terms []Term) bool {
 	return matchesAll(terms, func(index, value string) bool { return slices.Contains(e.indexed[s.indexPosition(index)], value) })
 }
 
+// matchesAll reports whether has is true for at least one value of every term.
 func matchesAll(terms []Term, has func(index, value string) bool) bool {
 	for _, t := range terms {
 		if !slices.ContainsFunc(t.Values, func(value string) bool { return has(t.Index, value) }) {

@@ -13,30 +13,41 @@ import (
 
 // record is the entry of one key.
 type record struct {
-	object  *wire.Object
-	round   uint64      // the list in which the object was last seen
-	buckets *bucketList // its places in the indexes: by index, then by value
+	object *wire.Object
+	// round is the Writer's round in which the object was last stored or listed.
+	round uint64
+	// buckets are its places in the indexes, added in the order of the indexes and
+	// then of their values. Only the Writer uses this field.
+	buckets *bucketList
 }
 
-// Options of a Store. The zero value keeps no index.
+// Options configure a Store. The zero value keeps no index.
 type Options struct {
-	// Indexes by name.
+	// Indexes maps the name of each index to its function.
 	Indexes map[string]IndexFunc
 }
 
-// Store is the read side of the cache; Writer is the write side. It is safe for concurrent use.
+// Store is the read side of the cache; Writer is the write side. It is safe for
+// concurrent use.
 type Store struct {
-	mu      sync.RWMutex
-	version wire.Version // records has every change up to it
+	mu sync.RWMutex
+	// version is the resourceVersion up to which records has every change.
+	version wire.Version
+	// records is the state that lists and watches have delivered. Only the
+	// Writer's goroutine changes it, so that one may read it without mu.
 	records map[watch.Key]*record
+	// overlay has newer states, which readers see instead of the records.
 	overlay overlay
-	peak    int // largest len(records) since the map was made
-	bytes   int // of all objects in records
+
+	peak  int // largest len(records) since the map was made
+	bytes int // of all objects in records
+
 	indexes []*index
 	failed  uint64 // failed calls of index functions
 	lastErr error
 
-	// period counts the periods in which the watch has made progress: see Writer.NoteProgress.
+	// period counts the periods in which the watch has made progress: see
+	// Writer.NoteProgress.
 	period      uint64
 	periodBegan time.Time // only the writer uses it
 }
@@ -47,6 +58,7 @@ func New(o Options) (*Store, *Writer) {
 	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
 		s.indexes = append(s.indexes, &index{name: name, values: o.Indexes[name], sets: map[string]*indexBucket{}})
 	}
+
 	w := &Writer{store: s, scratch: make([][]string, len(s.indexes))}
 	return s, w
 }
@@ -73,7 +85,7 @@ func (s *Store) All() iter.Seq[*wire.Object] {
 	}
 }
 
-// Snapshot returns the objects of All.
+// Snapshot returns all objects of one moment, in no particular order.
 func (s *Store) Snapshot() []*wire.Object { return s.Select(nil, 0) }
 
 // indexPosition returns the number of an index, or -1.
@@ -81,7 +93,7 @@ func (s *Store) indexPosition(name string) int {
 	return slices.IndexFunc(s.indexes, func(x *index) bool { return x.name == name })
 }
 
-// Stats are the numbers of a store.
+// Stats describes the size of a store and the failures of its indexes.
 type Stats struct {
 	Objects int
 	// Bytes is the size of the objects as the server sent them.

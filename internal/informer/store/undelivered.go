@@ -8,8 +8,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file is about assumptions that the watch does not deliver. A relist may skip them. Or they are wrong, for example
-// because a proxy has sent the write to another cluster.
+// This file is about assumptions that the watch does not deliver. A relist may
+// skip them. Or they are wrong, for example because a proxy has sent the write
+// to another cluster.
 
 // Skipped is an assumed state that has left the overlay without an event of the
 // watch. Readers may have seen it.
@@ -29,10 +30,14 @@ func (w *Writer) Confirm(k watch.Key, version wire.Version) []Skipped {
 	return w.store.overlay.confirm(k, version.Number())
 }
 
+// confirm implements Writer.Confirm. The caller holds Store.mu.
 func (o *overlay) confirm(k watch.Key, version uint64) []Skipped {
 	if version == 0 {
 		return nil
 	}
+
+	// The state at exactly this version has just been delivered, so it is dropped
+	// without counting as skipped.
 	skipped := o.takeUpTo(k, version-1)
 	o.takeUpTo(k, version)
 	return skipped
@@ -40,6 +45,7 @@ func (o *overlay) confirm(k watch.Key, version uint64) []Skipped {
 
 // takeUpTo removes and returns the assumptions of a key up to a version.
 func (o *overlay) takeUpTo(k watch.Key, version uint64) (taken []Skipped) {
+	// Begin with the oldest, because the newest of a key must be the last to go.
 	e := o.entries[k]
 	for e != nil && e.older != nil {
 		e = e.older
@@ -101,24 +107,28 @@ func (s *Store) withdrawTombstone(t *tombstone) []Skipped {
 	return []Skipped{{Key: t.key, Version: math.MaxUint64}}
 }
 
-// An assumption is overdue when the watch has made progress in overduePeriods later periods. That takes five to ten
-// minutes, since a quiet watch has a bookmark each minute. An outage counts as one period.
+// An assumption is overdue when the watch has made progress in overduePeriods
+// later periods. That takes five to ten minutes, since a quiet watch has a
+// bookmark each minute. An outage counts as one period.
 const (
 	minPeriod      = 30 * time.Second
 	overduePeriods = 10
 )
 
-// NoteProgress notes an event or a bookmark of the watch. Once in each period, it reports whether an overdue
-// assumption changes what readers see. Only a consistent list can tell whether it is wrong, or the watch is slow.
+// NoteProgress notes an event or a bookmark of the watch. Once in each period,
+// it reports whether an overdue assumption changes what readers see. Only a
+// consistent list can tell whether it is wrong, or the watch is slow.
 func (w *Writer) NoteProgress(now time.Time) (hasOverdue bool) {
 	s := w.store
 	if now.Sub(s.periodBegan) < minPeriod {
 		return false
 	}
 	s.periodBegan = now
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.period++
+
 	for k, e := range s.overlay.entries {
 		if s.period-e.period > overduePeriods && s.newestObject(k) != s.recordedObject(k) {
 			return true

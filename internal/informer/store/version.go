@@ -2,8 +2,8 @@ package store
 
 import "github.com/gocampus/hark/internal/informer/encoding/wire"
 
-// Version returns the resourceVersion up to which the store has every change. It is "" before
-// the first complete list.
+// Version returns the resourceVersion up to which the store has every change.
+// It is "" before the first complete list.
 func (s *Store) Version() string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -17,5 +17,6 @@ func (s *Store) HasReached(version uint64) bool {
 	return s.version.Number() >= version
 }
 
-// Version returns the store's Version.
+// Version returns the store's version. It takes no lock, because only the
+// Writer's goroutine changes it.
 func (w *Writer) Version() wire.Version { return w.store.version }

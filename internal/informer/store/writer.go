@@ -12,26 +12,31 @@ import (
 // shrinkFrom is the size from which shrink copies the maps.
 const shrinkFrom = 1024
 
-// Writer has the writing methods. It is for one goroutine, except for the methods that assume, GetStored
-// and AllStored.
+// Writer is the write side of a Store. Only one goroutine may use it, but any
+// may call Assume, AssumeAbsence, AssumeRemoval, GetStored and AllStored.
 type Writer struct {
-	store      *Store
-	compactor  wire.Compactor
-	round      uint64
-	consistent bool       // the argument of BeginList
-	scratch    [][]string // the index values of the current object
-	errs       []error
+	store     *Store
+	compactor wire.Compactor
+	// round counts the calls of BeginList. A record with a lower round has not
+	// been seen since the last list began.
+	round uint64
+	// consistent says whether that list is a consistent read.
+	consistent bool
+	// scratch and errs hold the results of the index functions for the current
+	// object. scratch has one element for each index.
+	scratch [][]string
+	errs    []error
 }
 
 // Outcome says whether an object is stored.
 type Outcome uint8
 
 const (
-	// Stored: the object is the newest version.
+	// Stored means that the object is the newest version.
 	Stored Outcome = iota
-	// Known: the store already has this version.
+	// Known means that the store already has this version.
 	Known
-	// Stale: the store has a newer version.
+	// Stale means that the store has a newer version.
 	Stale
 )
 
@@ -54,8 +59,9 @@ type Plan struct {
 // are the user's code, so the caller should not hold a lock. Store must follow
 // before any other change.
 //
-// Versions are compared as integers. Other versions count as newer if they differ.
-// The same version with other content counts as newer: some servers use versions again.
+// Versions are compared as integers. Other versions count as newer if they
+// differ. The same version with other content counts as newer: some servers use
+// versions again.
 //
 // listed says that the object comes from a list. It then also replaces a newer
 // version, unless the key has changed since BeginList.
@@ -80,9 +86,13 @@ func (w *Writer) NoteListed(object *wire.Object) Plan {
 
 // compare sets the Outcome of a plan, and marks a record that stays as listed.
 func (w *Writer) compare(object *wire.Object, listed bool) Plan {
-	p := Plan{New: object, record: w.store.records[object.Key()]} // only the writer writes: no lock to read
+	// Only this goroutine changes the records, so it reads them without the lock.
+	p := Plan{New: object, record: w.store.records[object.Key()]}
 	if p.record != nil {
 		p.Old = p.record.object
+
+		// A list may take an object back to an older version, as after a restore, but
+		// must not undo a change that has arrived since it began.
 		listed = listed && p.record.round != w.round
 		switch order := compareVersions(p.Old, object); {
 		case order == 0 && sameContent(p.Old, object):
@@ -90,6 +100,8 @@ func (w *Writer) compare(object *wire.Object, listed bool) Plan {
 		case order > 0 && !listed:
 			p.Outcome = Stale
 		}
+
+		// The record stays, so Unlisted must not report it.
 		if p.Outcome != Stored {
 			p.record.round = w.round
 		}
@@ -117,6 +129,7 @@ func (w *Writer) PrepareAll(objects []*wire.Object) []Plan {
 	return plans
 }
 
+// complete compacts the new object of a plan, and computes its index values.
 func (w *Writer) complete(p Plan) Plan {
 	p.New = w.compactor.Compact(p.New, p.Old)
 	w.computeIndexes(p.New)
@@ -125,8 +138,8 @@ func (w *Writer) complete(p Plan) Plan {
 	return p
 }
 
-// HasFixedVersion reports whether the store has objects, and a sample of them all have the version
-// of object. Some aggregated APIs never change it.
+// HasFixedVersion reports whether the store has objects, and a sample of them
+// all have the version of object. Some aggregated APIs never change it.
 func (w *Writer) HasFixedVersion(object *wire.Object) bool {
 	n := 0
 	for _, r := range w.store.records {
@@ -144,12 +157,14 @@ func (w *Writer) Store(p *Plan) {
 	if p.Outcome != Stored {
 		return
 	}
+
 	w.store.mu.Lock()
 	defer w.store.mu.Unlock()
 	p.New = w.store.overlay.reuse(p.New)
 	w.storeLocked(*p)
 }
 
+// storeLocked updates the record and the indexes. The caller holds Store.mu.
 func (w *Writer) storeLocked(p Plan) {
 	s := w.store
 	r := p.record
@@ -197,7 +212,9 @@ func (w *Writer) Put(object *wire.Object, listed bool) Plan {
 	return p
 }
 
-// compareVersions returns 0 for the same version of one object, and 1 if a is newer.
+// compareVersions returns 0 for the same version of one object, and 1 if a is
+// newer. In all other cases it returns -1, so that b counts as newer if the
+// versions cannot be ordered.
 func compareVersions(a, b *wire.Object) int {
 	x, y := a.Version(), b.Version()
 	switch {
@@ -209,8 +226,8 @@ func compareVersions(a, b *wire.Object) int {
 	return -1
 }
 
-// sameContent compares two objects of one version. In JSON, objects of a watch have kind and
-// apiVersion, and those of a list do not.
+// sameContent compares two objects of one version. In JSON, objects of a watch
+// have kind and apiVersion, and those of a list do not.
 func sameContent(a, b *wire.Object) bool {
 	switch {
 	case a.Equal(b):
@@ -220,12 +237,18 @@ func sameContent(a, b *wire.Object) bool {
 	case a.Size() < b.Size():
 		a, b = b, a
 	}
+
+	// The longer one must be the shorter one with its type in front:
+	//
+	//	{"kind":"Pod","apiVersion":"v1","metadata":{...}}
+	//	                               {"metadata":{...}}
 	long, short := a.AppendBytes(nil), b.AppendBytes(nil)
 	more, ok := bytes.CutSuffix(long, short[1:])
 	return ok && (bytes.HasPrefix(more, []byte(`{"kind":`)) || bytes.HasPrefix(more, []byte(`{"apiVersion":`)))
 }
 
-// computeIndexes calls the index functions.
+// computeIndexes calls the index functions, and leaves their results in
+// w.scratch and w.errs.
 func (w *Writer) computeIndexes(object *wire.Object) {
 	w.errs = w.errs[:0]
 	for i, x := range w.store.indexes {
@@ -245,7 +268,8 @@ func (s *Store) countIndexFailures(errs []error) {
 	}
 }
 
-// GetStored returns the stored version of a key, or nil, without responses from Assume.
+// GetStored returns the stored version of a key, or nil, without responses from
+// Assume.
 func (w *Writer) GetStored(k watch.Key) *wire.Object {
 	s := w.store
 	s.mu.RLock()
@@ -261,6 +285,7 @@ func (w *Writer) AllStored() []*wire.Object {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	objects := make([]*wire.Object, 0, len(s.records))
 	for _, r := range s.records {
 		objects = append(objects, r.object)
@@ -268,11 +293,13 @@ func (w *Writer) AllStored() []*wire.Object {
 	return objects
 }
 
-// IndexedStored is like AllStored for the objects that an index has under some values. The index must exist.
+// IndexedStored is like AllStored for the objects that an index has under some
+// values. The index must exist.
 func (w *Writer) IndexedStored(name string, values ...string) (objects []*wire.Object) {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	for _, value := range values {
 		for r := range s.members(name, value).all {
 			objects = append(objects, r.object)
@@ -315,7 +342,8 @@ func (s *Store) deleteLocked(k watch.Key) *wire.Object {
 	return r.object
 }
 
-// Shrink frees memory sooner than Delete does. It is for objects that are not expected to return.
+// Shrink frees memory sooner than Delete does. It is for objects that are not
+// expected to return.
 func (w *Writer) Shrink() {
 	s := w.store
 	s.mu.Lock()
@@ -323,24 +351,27 @@ func (w *Writer) Shrink() {
 	s.shrink(s.peak * 7 / 8)
 }
 
-// shrink copies the maps if at most limit objects are left. The caller holds mu.
+// shrink copies the maps if at most limit objects are left, because a Go map
+// never gives memory back. The caller holds mu.
 func (s *Store) shrink(limit int) {
 	if s.peak < shrinkFrom || len(s.records) > limit {
 		return
 	}
+
 	records := make(map[watch.Key]*record, len(s.records))
 	for k, r := range s.records {
 		records[k] = r
 	}
 	s.records = records
 	s.peak = len(records)
+
 	for _, x := range s.indexes {
 		x.shrink()
 	}
 }
 
-// BeginList starts a list. The store keeps its content until EndList. A consistent list shows the
-// server's state after this call.
+// BeginList starts a list. The store keeps its content until EndList. A
+// consistent list shows the server's state after this call.
 func (w *Writer) BeginList(consistent bool) {
 	w.round++
 	w.consistent = consistent
@@ -373,6 +404,7 @@ func (w *Writer) EndList(version wire.Version, deleted []watch.Key, plans []Plan
 	}
 	skipped = append(skipped, s.advance(version)...)
 
+	// A state that the list itself has delivered was not skipped.
 	isListed := func(state Skipped) bool {
 		listed := s.recordedObject(state.Key)
 		return state.Object != nil && listed != nil && compareVersions(state.Object, listed) == 0
@@ -390,7 +422,8 @@ func (w *Writer) HasAssumptions() bool {
 	return len(w.store.overlay.entries) > 0
 }
 
-// Unlisted returns the keys that have not been stored or confirmed since BeginList.
+// Unlisted returns the keys that have not been stored or confirmed since
+// BeginList.
 func (w *Writer) Unlisted() []watch.Key {
 	var keys []watch.Key
 	for k, r := range w.store.records {

@@ -1,4 +1,5 @@
-// Package selectors indexes a label, and the controlling owner, when a read first selects by it. See
+// Package selectors indexes a label, and the controlling owner, when a read
+// first selects by it. See
 // contributing/decisions/0028-selectors-use-indexes.md.
 package selectors
 
@@ -17,29 +18,36 @@ import (
 )
 
 const (
-	// MaxLabels bounds the labels with an index. An index takes 30 to 150 bytes for each object, the most if all values differ.
+	// MaxLabels bounds the labels with an index. An index takes 30 to 150 bytes
+	// for each object, the most if all values differ.
 	MaxLabels = 8
-	// fewCandidates are checked one by one. They are not worth a further index.
+	// fewCandidates is the number of objects up to which checking each one is
+	// better than a further index.
 	fewCandidates = 64
 )
 
-// The names of these indexes. No user can guess them by chance.
+// These names are chosen so that no user's index has them by chance.
 const (
 	ownerIndex       = "hark owner"
 	labelIndexPrefix = "hark label "
 )
 
-// Indexes has the indexes that reads have added to one informer. They stay until that ends. The zero value is
-// ready to use.
+// Indexes has the indexes that reads have added to one informer. They stay
+// until that ends. The zero value is ready to use.
 type Indexes struct {
-	// Limit takes the place of MaxLabels, unless it is 0. Lowering it removes no index.
+	// Limit takes the place of MaxLabels, unless it is 0. Lowering it removes no
+	// index.
 	Limit atomic.Int32
 
+	// adding is held while an index is built. Reads of existing indexes do not
+	// take it.
 	adding sync.Mutex
-	// complete has the names of the fully built indexes. It is replaced, never modified, and may be nil.
+	// complete has the names of the fully built indexes. It is replaced, never
+	// modified, and may be nil.
 	complete atomic.Pointer[map[string]bool]
 }
 
+// names returns the set of complete indexes, which must not be modified.
 func (s *Indexes) names() map[string]bool {
 	if names := s.complete.Load(); names != nil {
 		return *names
@@ -53,16 +61,19 @@ type term struct {
 	label string // "" for the owner
 }
 
-// termsOf returns the conditions of a read that an index can answer. Other operators need a look at each object.
+// termsOf returns the conditions of a read that an index can answer. Other
+// operators need a look at each object.
 func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
 	if ownerUID != "" {
 		terms = append(terms, term{Term: informer.Term{Index: ownerIndex, Values: []string{ownerUID}}})
 	}
+
 	for _, selector := range selectors {
 		requirements, _ := selector.Requirements()
 		for _, r := range requirements {
 			switch r.Operator() {
 			case selection.Equals, selection.DoubleEquals, selection.In:
+				// A repeated value would make the store return its objects twice.
 				values := r.ValuesUnsorted()
 				slices.Sort(values)
 				terms = append(terms, term{informer.Term{Index: labelIndexPrefix + r.Key(), Values: slices.Compact(values)}, r.Key()})
@@ -72,6 +83,7 @@ func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
 	return terms
 }
 
+// indexFunc returns the function of the index that answers t.
 func (t term) indexFunc() informer.IndexFunc {
 	if t.Index == ownerIndex {
 		return func(dst []string, o *watch.Object) ([]string, error) {
@@ -81,6 +93,7 @@ func (t term) indexFunc() informer.IndexFunc {
 			return dst, nil
 		}
 	}
+
 	return func(dst []string, o *watch.Object) ([]string, error) {
 		if value, exists := o.Label(t.label); exists {
 			dst = append(dst, value)
@@ -89,13 +102,16 @@ func (t term) indexFunc() informer.IndexFunc {
 	}
 }
 
-// Narrow appends index terms for ownerUID and selectors to terms, until few candidates remain. It may first build a
-// missing index. The result matches a superset of the wanted objects, so the caller must still filter by owner and
+// Narrow appends index terms for ownerUID and selectors to terms, until few
+// candidates remain. It may first build a missing index. The result matches a
+// superset of the wanted objects, so the caller must still filter by owner and
 // labels. An empty ownerUID or namespace means any.
 func (s *Indexes) Narrow(i *informer.Informer, namespace string, terms []informer.Term, ownerUID string, selectors ...labels.Selector) []informer.Term {
 	store := i.Store().ForNamespace(namespace)
 	further := termsOf(ownerUID, selectors)
-	for _, mayAdd := range []bool{false, true} { // an existing index may make a further one unnecessary
+
+	// The first pass uses only existing indexes, which may make a new one unnecessary.
+	for _, mayAdd := range []bool{false, true} {
 		var unused []term
 		for _, t := range further {
 			switch {
@@ -115,17 +131,21 @@ func (s *Indexes) Narrow(i *informer.Informer, namespace string, terms []informe
 // Len returns the number of indexes.
 func (s *Indexes) Len() int { return len(s.names()) }
 
-// hasIndexFor reports whether the store has the index of a term. With mayAdd it adds a missing one, within the bound.
+// hasIndexFor returns true if the index of a term can be used. With mayAdd it
+// first builds a missing one, unless the limit is reached.
 func (s *Indexes) hasIndexFor(i *informer.Informer, t term, mayAdd bool) bool {
 	if exists := s.names()[t.Index]; exists || !mayAdd {
 		return exists
 	}
+
+	// Another read may build the index while this one waits for the lock.
 	s.adding.Lock()
 	defer s.adding.Unlock()
 	names := s.names()
 	if names[t.Index] {
 		return true
 	}
+
 	indexedLabels := len(names)
 	if names[ownerIndex] {
 		indexedLabels--
@@ -134,6 +154,8 @@ func (s *Indexes) hasIndexFor(i *informer.Informer, t term, mayAdd bool) bool {
 	if isFull || !i.TryAddIndex(t.Index, t.indexFunc()) {
 		return false
 	}
+
+	// Publish a copy, because readers use the set without the lock.
 	more := map[string]bool{t.Index: true}
 	maps.Copy(more, names)
 	s.complete.Store(&more)
