@@ -1,8 +1,9 @@
-// Package delta has the DeltaFIFO: the events that wait between a store and one handler.
+// Package delta has the DeltaFIFO: the events that wait between a store and one
+// handler.
 //
-// Each change has the state before and after it. An entry of the queue keeps the
-// state that the handler saw last and the newest one. At the queue's bound a change
-// is merged into the newest entry of its key:
+// Each change has the state before and after it. An entry of the queue keeps
+// the state that the handler saw last and the newest one. At the queue's bound
+// a change is merged into the newest entry of its key:
 //
 //	Add    then Update                 one Added, newest state
 //	Add    then Delete                 nothing
@@ -12,5 +13,6 @@
 //	Delete then Add, the same UID      one Modified
 //	Resync while a change waits        the change
 //
-// A merge hides a state from the handler. So a mark follows, which reports the overflow.
+// A merge hides a state from the handler. So a mark follows, which reports the
+// overflow.
 package delta

@@ -22,7 +22,8 @@ type Event struct {
 	Overflow bool            // changes were merged since the last mark
 }
 
-// Mark is the Type of an Event that is no change of an object, but a position in the FIFO.
+// Mark is the Type of an Event that stands for a position in the FIFO, and not
+// for a change of an object.
 const Mark watch.EventType = "MARK"
 
 // Change is a change of one key in a store.

@@ -10,28 +10,32 @@ import (
 // ErrClosed is returned by Pop once the queue was closed.
 var ErrClosed = errors.New("delta: queue is closed")
 
-// FIFO is the DeltaFIFO: it has the events that wait for one handler. It is safe for concurrent use, but only one
-// goroutine may call Pop.
+// FIFO is the DeltaFIFO: it has the events that wait for one handler. It is
+// safe for concurrent use, but only one goroutine may call Pop.
 type FIFO struct {
-	wake chan struct{} // wakes Pop
+	// wake holds at most one token, so that a Wake between tryPop and the wait in
+	// Pop is not lost.
+	wake chan struct{}
 
 	mu      sync.Mutex
 	pending *eventList
-	asleep  bool // Pop waits
-	closed  bool
+	// asleep is set when Pop finds the queue empty, and cleared by the Wake that
+	// sends it a token.
+	asleep bool
+	closed bool
 }
 
 // Unbounded is the bound of a queue that merges nothing, as in client-go.
 const Unbounded = math.MaxInt
 
-// New returns an empty queue. bound is the number of events that may wait behind the first one of
-// their key. Further changes are merged.
+// New returns an empty queue. bound is the number of events that may wait
+// behind the first one of their key. Further changes are merged.
 func New(bound int) *FIFO {
 	return &FIFO{wake: make(chan struct{}, 1), pending: newEventList(bound)}
 }
 
-// Push adds a change without waking Pop: call Wake after the last change. It never blocks. A closed
-// queue drops the change.
+// Push adds a change without waking Pop: call Wake after the last change. It
+// never blocks. A closed queue drops the change.
 func (f *FIFO) Push(c Change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -40,8 +44,8 @@ func (f *FIFO) Push(c Change) {
 	}
 }
 
-// Mark adds a mark: an event of the type Mark, which Pop returns after all earlier events. It does not
-// wake Pop.
+// Mark adds a mark: an event of the type Mark, which Pop returns after all
+// earlier events. It does not wake Pop.
 func (f *FIFO) Mark(reached chan<- struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -57,7 +61,7 @@ func (f *FIFO) MarkMissedChanges() {
 	f.pending.markMissedChanges()
 }
 
-// Wake wakes Pop if there is an event.
+// Wake wakes a waiting Pop if there is an event, or the queue is closed.
 func (f *FIFO) Wake() {
 	f.mu.Lock()
 	wake := f.asleep && (f.closed || !f.pending.empty())
@@ -66,13 +70,16 @@ func (f *FIFO) Wake() {
 	if !wake {
 		return
 	}
+
 	select {
 	case f.wake <- struct{}{}:
-	default: // a token is left from a Pop whose ctx has ended
+	default:
+		// A token is left from a Pop whose context has ended, and one is enough.
 	}
 }
 
-// Pop waits for the next event. It returns ErrClosed after Close, or the cause of ctx.
+// Pop waits for the next event. It returns ErrClosed after Close, or the cause
+// of ctx.
 func (f *FIFO) Pop(ctx context.Context) (Event, error) {
 	for {
 		if ctx.Err() != nil {
@@ -81,6 +88,7 @@ func (f *FIFO) Pop(ctx context.Context) (Event, error) {
 		if event, ok, err := f.tryPop(); ok || err != nil {
 			return event, err
 		}
+
 		select {
 		case <-f.wake:
 		case <-ctx.Done():
@@ -88,12 +96,16 @@ func (f *FIFO) Pop(ctx context.Context) (Event, error) {
 	}
 }
 
+// tryPop returns the next event without waiting. If there is none, it sets
+// asleep under the same lock, so that the next Wake sees it.
 func (f *FIFO) tryPop() (event Event, ok bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.closed {
 		return Event{}, false, ErrClosed
 	}
+
 	event, ok = f.pending.pop()
 	f.asleep = !ok
 	return event, ok, nil
@@ -105,6 +117,7 @@ func (f *FIFO) Close() {
 	f.closed = true
 	f.pending = newEventList(0)
 	f.mu.Unlock()
+
 	f.Wake()
 }
 
