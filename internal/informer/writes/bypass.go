@@ -7,13 +7,15 @@ import (
 	"sync/atomic"
 )
 
-// bypassDetector notices writes that do not pass a hub. net/http tells it of the headers of every request with its context,
-// whichever client sends it. It may overlook such a write while another request with the context passes the hub.
+// bypassDetector notices writes that do not pass a hub. net/http tells it of
+// the headers of every request with its context, whichever client sends it. It
+// may overlook such a write while another request with the context passes the
+// hub.
 type bypassDetector struct {
 	hub    *Hub
 	report func()
-	// passing counts the requests that are in the hub's transport, and those that have failed there: the headers of these
-	// may still be written later.
+	// passing counts the requests that are in the hub's transport, and those that
+	// have failed there: the headers of these may still be written later.
 	passing atomic.Int32
 	// isForServer says whether the last host in a header was that of the hub.
 	isForServer atomic.Bool
@@ -21,17 +23,21 @@ type bypassDetector struct {
 
 type bypassKey struct{}
 
-// DetectBypass returns a context that calls report if it is used for a write to the hub's server, by a client that
-// is not made from the hub's configuration. report must not block.
+// DetectBypass returns a context that calls report if it is used for a write to
+// the hub's server, by a client that is not made from the hub's configuration.
+// report must not block.
 func (h *Hub) DetectBypass(ctx context.Context, report func()) context.Context {
 	d := &bypassDetector{hub: h, report: report}
 	return httptrace.WithClientTrace(context.WithValue(ctx, bypassKey{}, d), &httptrace.ClientTrace{WroteHeaderField: d.noteHeader})
 }
 
-// noteHeader relies on the host coming first, and on client-go sending a body only with a write.
+// noteHeader is called for each header that is sent, and reports a write when
+// it sees a Content-Type for the hub's host. It relies on the host coming
+// first, and on client-go sending a body only with a write.
 func (d *bypassDetector) noteHeader(name string, values []string) {
 	switch {
 	case d.passing.Load() > 0:
+		// The header may belong to a request that does pass the hub.
 	case name == "Host", name == ":authority":
 		d.isForServer.Store(values[0] == d.hub.host)
 	case strings.EqualFold(name, "Content-Type") && d.isForServer.Load():

@@ -30,22 +30,26 @@ type Request struct {
 // Deletes reports whether the request is a deletion or an eviction.
 func (r *Request) Deletes() bool { return r.Method == http.MethodDelete || r.Subresource == "eviction" }
 
-// IsOfNamespaces reports whether the request is for Namespaces, which also have finalizers in their spec.
+// IsOfNamespaces reports whether the request is for Namespaces, which also have
+// finalizers in their spec.
 func (r *Request) IsOfNamespaces() bool {
 	return r.Resource.GroupResource() == schema.GroupResource{Resource: "namespaces"}
 }
 
-// unchanging are the subresources whose requests change no object. Most of them open streams.
+// unchanging are the subresources whose requests change no object. Most of them
+// open streams.
 var unchanging = []string{"attach", "exec", "portforward", "proxy", "token"}
 
-// parseRequest returns nil for a request that is certain to change nothing on the hub's server.
-// See https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-uris.
+// parseRequest returns nil for a request that is certain to change nothing on
+// the hub's server. See
+// https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-uris.
 func (h *Hub) parseRequest(sent *http.Request) *Request {
 	switch sent.Method {
 	case http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
 	default:
 		return nil
 	}
+
 	r := h.parseURL(sent)
 	if r == nil || slices.Contains(unchanging, r.Subresource) || sent.URL.Query().Has("dryRun") {
 		return nil
@@ -54,11 +58,18 @@ func (h *Hub) parseRequest(sent *http.Request) *Request {
 }
 
 // parseURL returns nil unless a request is for a resource on the hub's server.
+// These are typical paths:
+//
+//	/api/v1/nodes/a                            resource, name
+//	/apis/apps/v1/namespaces/x/deployments     namespace, resource
+//	/api/v1/namespaces/x/pods/a/status         also name and subresource
+//	/api/v1/namespaces/x/status                the status of the Namespace x
 func (h *Hub) parseURL(sent *http.Request) *Request {
 	path, isBelowPrefix := strings.CutPrefix(sent.URL.Path, h.prefix+"/")
 	if !isBelowPrefix || sent.URL.Host != h.host {
 		return nil
 	}
+
 	r := &Request{Method: sent.Method}
 	segments := strings.Split(strings.Trim(path, "/"), "/")
 	switch {
@@ -72,15 +83,20 @@ func (h *Hub) parseURL(sent *http.Request) *Request {
 	default:
 		return nil
 	}
+
 	if hasNamespace(r.Resource.Group, segments) {
 		r.Key.Namespace = segments[1]
 		segments = segments[2:]
 	}
+
+	// Pad the path, because the name and the subresource are optional.
 	segments = append(segments, "", "")
 	r.Resource.Resource = segments[0]
 	r.Key.Name = segments[1]
 	r.Subresource = segments[2]
-	if r.Resource.GroupResource() == (schema.GroupResource{Resource: "bindings"}) { // only its body names the Pod
+
+	// Creating a Binding changes a Pod, which only the body names.
+	if r.Resource.GroupResource() == (schema.GroupResource{Resource: "bindings"}) {
 		r.Resource.Resource = "pods"
 		r.Subresource = "binding"
 	}
@@ -111,7 +127,8 @@ func (h *Hub) logOtherAddress(sent *http.Request) {
 // apiRoots are the first segments of the paths that name an API group.
 var apiRoots = []string{"api", "apis", "openapi"}
 
-// hasNamespace reports whether the segments of a path begin with a namespace, and not with an object Namespace.
+// hasNamespace reports whether a path leads to a resource within a namespace,
+// as opposed to a Namespace itself or one of its subresources.
 func hasNamespace(group string, segments []string) bool {
 	if segments[0] != "namespaces" || len(segments) < 3 {
 		return false
@@ -122,31 +139,39 @@ func hasNamespace(group string, segments []string) bool {
 // maxBody limits the bytes of a request or response that are inspected.
 const maxBody = wire.DefaultMaxObject
 
-// requestBody returns a copy of the body of a request that has been sent. ok is false if that is not possible.
+// requestBody returns a copy of the body of a request that has been sent. ok is
+// false if that is not possible.
 func requestBody(sent *http.Request) (body []byte, ok bool) {
 	if sent.GetBody == nil {
 		return nil, sent.Body == nil || sent.Body == http.NoBody
 	}
+
 	reader, err := sent.GetBody()
 	if err != nil {
 		return nil, false
 	}
 	defer reader.Close()
+
 	body, err = io.ReadAll(io.LimitReader(reader, maxBody))
 	return body, err == nil && len(body) < maxBody
 }
 
-// deleteOptions reads the options in the body of a deletion or eviction. ok is false if they cannot be read.
+// deleteOptions reads the options in the body of a deletion or eviction. ok is
+// false if they cannot be read.
 func deleteOptions(r *Request, sent *http.Request) (options metav1.DeleteOptions, ok bool) {
 	body, ok := requestBody(sent)
 	if !ok || len(body) == 0 {
 		return options, ok
 	}
-	eviction := policyv1.Eviction{DeleteOptions: &options} // its versions have the same fields
+
+	// Either form is decoded into options. All versions of Eviction have the same
+	// fields.
+	eviction := policyv1.Eviction{DeleteOptions: &options}
 	var into interface{ Unmarshal([]byte) error } = eviction.DeleteOptions
 	if r.Subresource == "eviction" {
 		into = &eviction
 	}
+
 	var err error
 	if envelope, isProtobuf := openEnvelope(body); isProtobuf {
 		err = into.Unmarshal(envelope.Raw)
@@ -164,17 +189,21 @@ type Collection struct {
 
 type findKey struct{}
 
-// FindHub returns a context for a list or watch. Each hub that the request passes on the way to its own server calls
-// found, before the request is sent. So an informer learns whose writes it can show, whichever client it has.
+// FindHub returns a context for a list or watch. Each hub that the request
+// passes on the way to its own server calls found, before the request is sent.
+// So an informer learns whose writes it can show, whichever client it has.
 func FindHub(ctx context.Context, found func(*Hub, Collection)) context.Context {
 	return context.WithValue(ctx, findKey{}, found)
 }
 
+// reportIfSought calls the function of FindHub, if the request has one and is
+// for a collection on the hub's server.
 func (h *Hub) reportIfSought(sent *http.Request) {
 	found, isSought := sent.Context().Value(findKey{}).(func(*Hub, Collection))
 	if !isSought {
 		return
 	}
+
 	if r := h.parseURL(sent); r != nil && r.Key.Name == "" {
 		query := sent.URL.Query()
 		found(h, Collection{r.Resource, r.Key.Namespace, query.Get("labelSelector"), query.Get("fieldSelector")})

@@ -12,26 +12,33 @@ import (
 
 type secretsKey struct{}
 
-// ReportSecrets returns a context that calls report with the Secrets in its requests and responses, if they pass a hub. It misses
-// watches, very long lists, and a refused request whose body has no name.
+// ReportSecrets returns a context that calls report with the Secrets in its
+// requests and responses, if they pass a hub. It misses watches, very long
+// lists, and a refused request whose body has no name.
 func ReportSecrets(ctx context.Context, report func(*watch.Object)) context.Context {
 	return context.WithValue(ctx, secretsKey{}, report)
 }
 
-// reportSecrets leaves the body of the response readable. The response may be nil.
+// reportSecrets passes the Secrets of one exchange to the function of
+// ReportSecrets, if the request has one. It leaves the body of the response
+// readable. The response may be nil.
 func (h *Hub) reportSecrets(sent *http.Request, response *http.Response) {
 	report, isWanted := sent.Context().Value(secretsKey{}).(func(*watch.Object))
 	if !isWanted {
 		return
 	}
+
 	r := h.parseURL(sent)
 	isForSecrets := r != nil && r.Resource.GroupResource() == schema.GroupResource{Resource: "secrets"}
 	if !isForSecrets || sent.URL.Query().Has("watch") {
 		return
 	}
+
+	// The Secret in the request counts even if the server has refused it.
 	if object, err := wire.NewObject(sentObject(sent)); err == nil {
 		report((*watch.Object)(object))
 	}
+
 	if response == nil || !isSuccess(response.StatusCode) {
 		return
 	}

@@ -1,5 +1,6 @@
-// Package writes tells informers of the writes of their process. It wraps the HTTP transport of a kube.Client, so it
-// sees the requests of every client that is made from that. It sends nothing, and changes neither requests nor
+// Package writes tells informers of the writes of their process. It wraps the
+// HTTP transport of a kube.Client, so it sees the requests of every client that
+// is made from that. It sends nothing, and changes neither requests nor
 // responses. See contributing/decisions/0007-responses-to-writes.md.
 package writes
 
@@ -25,16 +26,18 @@ type Subscriber interface {
 	Resource() string
 	// Current returns the state that readers get now, or nil.
 	Current(watch.Key) *watch.Object
-	// Apply is called after a write that has succeeded or may have, before the writer gets its response. It must not
-	// block. before is the result of Current from before the request was sent. It is nil if the request names no object.
+	// Apply is called after a write that has succeeded or may have, before the
+	// writer gets its response. It must not block. before is the result of Current
+	// from before the request was sent. It is nil if the request names no object.
 	Apply(w *Write, before *watch.Object)
 }
 
-// Recorder gets the writes that are made with a context: see WithRecorder. It gets only those for resources that
-// have a Subscriber.
+// Recorder gets the writes that are made with a context: see WithRecorder. It
+// gets only those for resources that have a Subscriber.
 type Recorder interface {
-	// Begin is called before a request is sent. end is called after the subscribers have the write. It gets nil
-	// if the server has refused the request.
+	// Begin is called before a request is sent. end is called after the
+	// subscribers have the write. It gets nil if the server has refused the
+	// request.
 	Begin(*Request) (end func(*Write))
 	// Writer returns the value of Write.Writer.
 	Writer() any
@@ -47,7 +50,8 @@ func WithRecorder(ctx context.Context, r Recorder) context.Context {
 	return context.WithValue(ctx, recorderKey{}, r)
 }
 
-// Hub passes the writes to one server on to its subscribers. It is safe for concurrent use.
+// Hub passes the writes to one server on to its subscribers. It is safe for
+// concurrent use.
 type Hub struct {
 	host string
 	// prefix is the path before /api and /apis, without a slash at its end.
@@ -56,7 +60,8 @@ type Hub struct {
 	hasLoggedOtherAddress atomic.Bool
 
 	mu sync.Mutex
-	// subscribers are by API group. It has no empty slices. A slice is replaced, never modified.
+	// subscribers maps each API group to its subscribers. It has no empty slices.
+	// A slice is replaced, never modified, so it can be read after mu is released.
 	subscribers map[string][]Subscriber
 }
 
@@ -79,12 +84,13 @@ func Install(config *rest.Config) *Hub {
 	return h
 }
 
-// Subscribe passes the writes of a resource in an API group to s, in any version, until cancel is called. s must be
-// comparable.
+// Subscribe passes the writes of a resource in an API group to s, in any
+// version, until cancel is called. s must be comparable.
 func (h *Hub) Subscribe(group string, s Subscriber) (cancel func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.subscribers[group] = append(slices.Clone(h.subscribers[group]), s)
+
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -96,10 +102,13 @@ func (h *Hub) Subscribe(group string, s Subscriber) (cancel func()) {
 	}
 }
 
+// subscribersOf returns the subscribers of a request's resource.
 func (h *Hub) subscribersOf(r *Request) []Subscriber {
 	h.mu.Lock()
 	inGroup := h.subscribers[r.Resource.Group]
 	h.mu.Unlock()
+
+	// Resource is the subscriber's code, so it is called without the lock.
 	var subscribers []Subscriber
 	for _, s := range inGroup {
 		if s.Resource() == r.Resource.Resource {
@@ -121,6 +130,7 @@ func WrapLike(old, next http.RoundTripper) http.RoundTripper {
 	return next
 }
 
+// transport reports the requests that pass through it to a hub.
 type transport struct {
 	hub  *Hub
 	next http.RoundTripper
@@ -132,10 +142,13 @@ func (t *transport) WrappedRoundTripper() http.RoundTripper { return t.next }
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(sent *http.Request) (response *http.Response, err error) {
 	defer func() { t.hub.reportSecrets(sent, response) }()
+
 	detector, _ := sent.Context().Value(bypassKey{}).(*bypassDetector)
 	if detector == nil || detector.hub != t.hub {
 		return t.send(sent)
 	}
+
+	// A failed request stays counted, because its headers may still be written later.
 	detector.passing.Add(1)
 	response, err = t.send(sent)
 	if err == nil {
@@ -152,12 +165,16 @@ func (t *transport) send(sent *http.Request) (*http.Response, error) {
 		t.hub.reportIfSought(sent)
 		return t.next.RoundTrip(sent)
 	}
+
+	// Read the caches before the request is sent. Afterwards, the watch may have
+	// delivered the write already, which would then seem to have changed nothing.
 	ctx := sent.Context()
 	subscribers := t.hub.subscribersOf(request)
 	before := make(map[Subscriber]*watch.Object, len(subscribers))
 	for _, s := range subscribers {
 		before[s] = s.Current(request.Key)
 	}
+
 	var write *Write
 	recorder, isRecorded := ctx.Value(recorderKey{}).(Recorder)
 	if isRecorded && len(subscribers) > 0 {
@@ -166,7 +183,9 @@ func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	}
 
 	response, err := t.next.RoundTrip(sent)
-	subscribers = t.hub.subscribersOf(request) // an informer may have started meanwhile
+
+	// Look again, because an informer may have started meanwhile.
+	subscribers = t.hub.subscribersOf(request)
 	if len(subscribers) > 0 {
 		write = writeOf(request, sent, response, err)
 	}
@@ -176,6 +195,8 @@ func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	if isRecorded {
 		write.Writer = recorder.Writer()
 	}
+
+	// Complete the write with what all caches knew, before any of them gets it.
 	for _, s := range subscribers {
 		write.noteEarlierState(before[s])
 	}
@@ -185,13 +206,15 @@ func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// writeOf returns what a request has done, or nil if it is certain to have changed nothing.
+// writeOf returns what a request has done, or nil if it is certain to have
+// changed nothing.
 func writeOf(r *Request, sent *http.Request, response *http.Response, err error) *Write {
 	isLost := mayHaveArrived(err) || err == nil && mayHaveBeenStored(response)
 	hasSucceeded := err == nil && isSuccess(response.StatusCode)
 	if !isLost && !hasSucceeded {
 		return nil
 	}
+
 	w, isReal := newWrite(r, sent)
 	switch {
 	case w == nil:
@@ -205,12 +228,14 @@ func writeOf(r *Request, sent *http.Request, response *http.Response, err error)
 	return w
 }
 
-// mayHaveBeenStored reports whether a response leaves the result of the request open: it is a timeout, or a server error
-// of a proxy. Any other Status is the refusal of the API server, for example because of a webhook.
+// mayHaveBeenStored reports whether a response leaves the result of the request
+// open: it is a timeout, or a server error of a proxy. Any other Status is the
+// refusal of the API server, for example because of a webhook.
 func mayHaveBeenStored(response *http.Response) bool {
 	if response.StatusCode < http.StatusInternalServerError {
 		return false
 	}
+
 	body, _ := peekBody(response)
 	encoding, raw := objectIn(body)
 	var status metav1.Status
@@ -220,7 +245,8 @@ func mayHaveBeenStored(response *http.Response) bool {
 	return response.StatusCode == http.StatusGatewayTimeout || status.Reason == metav1.StatusReasonServerTimeout
 }
 
-// mayHaveArrived reports whether a request has failed after it may have reached the server.
+// mayHaveArrived reports whether a request has failed after it may have reached
+// the server.
 func mayHaveArrived(err error) bool {
 	network, ok := errors.AsType[*net.OpError](err)
 	couldNotConnect := ok && network.Op == "dial"

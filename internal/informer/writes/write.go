@@ -17,28 +17,36 @@ import (
 
 // Write is a request that has succeeded or may have, and what its response says.
 type Write struct {
-	Request // its Key also has the name of a created object
-	Effect  Effect
-	// Writer is a comparable value that says who has written, or nil without a Recorder.
+	// Request is what was asked for. Its Key also has the name of a created object.
+	Request
+	Effect Effect
+	// Writer is a comparable value that says who has written, or nil without a
+	// Recorder.
 	Writer any
 
-	// UID and Version are those of the object in the response, or zero. Version is an integer. If the object is
-	// Removed, it is that of any state that the response or a cache has.
+	// UID and Version are those of the object in the response, or zero. Version is
+	// an integer. If the object is Removed, it is that of any state that the
+	// response or a cache has.
 	UID     string
 	Version uint64
 	// Object is the response if the Effect is Stored.
 	Object *watch.Object
-	// Items are the objects of a collection as they were before their deletion, if the Effect is DeletedItems.
+	// Items are the objects of a collection as they were before their deletion, if
+	// the Effect is DeletedItems.
 	Items []*watch.Object
 	// MetadataOnly says that Object and Items lack all other fields.
 	MetadataOnly bool
-	// SetsGracePeriod is set for a deletion with that option. It can also change an object that is terminating already.
+	// SetsGracePeriod is set for a deletion with that option. It can also change
+	// an object that is terminating already.
 	SetsGracePeriod bool
-	// IsNoOp is set if the write is known to have changed nothing. The response then has another writer's version.
+	// IsNoOp is set if the write is known to have changed nothing. The response
+	// then has another writer's version.
 	IsNoOp bool
-	// IsChange is set if the write is certain to have made the Version: a creation, or an update of another version.
+	// IsChange is set if the write is certain to have made the Version: a
+	// creation, or an update of another version.
 	IsChange bool
-	// Sent is the metadata in the request of a creation whose response does not name the object, or nil.
+	// Sent is the metadata in the request of a creation whose response does not
+	// name the object, or nil.
 	Sent *metav1.ObjectMeta
 }
 
@@ -46,30 +54,33 @@ type Write struct {
 type Effect uint8
 
 const (
-	// Unclear: the response does not show the new state. Only the server knows it.
+	// Unclear means that the response does not show the new state, so only the
+	// server knows it.
 	Unclear Effect = iota
-	// Lost: there is no response of the API server, or a timeout. The server may have carried out the request.
+	// Lost means that the API server has not responded, or has timed out. It may
+	// have carried out the request all the same.
 	Lost
-	// Stored: Write.Object is the new state.
+	// Stored means that Write.Object is the new state.
 	Stored
-	// Scaled: the new state has Write.Version.
+	// Scaled means that only the version of the new state is known: Write.Version.
 	Scaled
-	// Removed: the object with Write.UID is gone.
+	// Removed means that the object with Write.UID is gone.
 	Removed
-	// DeletedItems: each of Write.Items is gone or terminating.
+	// DeletedItems means that each of Write.Items is gone or terminating.
 	DeletedItems
 )
 
 // returningTheObject are the subresources whose response is the whole object.
 var returningTheObject = []string{"", "status", "approval", "ephemeralcontainers", "finalize", "resize"}
 
-// newWrite returns a write whose result is not known yet, or nil for a dry run. isReal is false if the options cannot
-// be read, so that it may be a dry run.
+// newWrite returns a write whose result is not known yet, or nil for a dry run.
+// isReal is false if the options cannot be read, so that it may be a dry run.
 func newWrite(r *Request, sent *http.Request) (w *Write, isReal bool) {
 	w = &Write{Request: *r, MetadataOnly: strings.Contains(sent.Header.Get("Accept"), "as=")}
 	if !r.Deletes() {
 		return w, true
 	}
+
 	options, ok := deleteOptions(r, sent)
 	if len(options.DryRun) > 0 {
 		return nil, false
@@ -84,17 +95,24 @@ func (w *Write) readResponse(sent *http.Request, response *http.Response) {
 	if err != nil {
 		return
 	}
+
 	body, ok := peekBody(response)
 	switch {
 	case !ok:
+		// The Effect stays Unclear.
 	case w.Method != http.MethodPost && w.Key.Name == "":
 		w.readItems(encoding, body)
 	default:
 		w.readObjectOrStatus(encoding, body)
 	}
-	if response.StatusCode == http.StatusAccepted && w.Effect == Removed { // the server has only begun
+
+	// With 202 Accepted, the server has only begun the deletion.
+	if response.StatusCode == http.StatusAccepted && w.Effect == Removed {
 		w.Effect = Unclear
 	}
+
+	// Find out whether this write has made the version. For a patch, the response
+	// does not tell.
 	switch {
 	case w.Version == 0:
 	case w.Method == http.MethodPost:
@@ -107,11 +125,13 @@ func (w *Write) readResponse(sent *http.Request, response *http.Response) {
 	}
 }
 
-// nameFromRequest gives a creation or binding without a usable response the name in its request.
+// nameFromRequest gives a creation or binding without a usable response the
+// name in its request.
 func (w *Write) nameFromRequest(sent *http.Request) {
 	if w.Method != http.MethodPost || w.Key.Name != "" {
 		return
 	}
+
 	var object metav1.PartialObjectMetadata
 	if encoding, raw := sentObject(sent); unmarshal(encoding, raw, &object) == nil {
 		w.Sent = &object.ObjectMeta
@@ -119,12 +139,14 @@ func (w *Write) nameFromRequest(sent *http.Request) {
 	}
 }
 
-// sentObject returns the object in the body of a request. It is empty if the body cannot be read.
+// sentObject returns the object in the body of a request. It is empty if the
+// body cannot be read.
 func sentObject(sent *http.Request) (wire.Encoding, []byte) {
 	body, _ := requestBody(sent)
 	return objectIn(body)
 }
 
+// objectIn returns the object in a body, without the envelope of protobuf.
 func objectIn(body []byte) (wire.Encoding, []byte) {
 	if envelope, isProtobuf := openEnvelope(body); isProtobuf {
 		return wire.Protobuf, envelope.Raw
@@ -132,7 +154,8 @@ func objectIn(body []byte) (wire.Encoding, []byte) {
 	return wire.JSON, body
 }
 
-// sentVersion returns the resourceVersion in the body of a PUT. It is 0 if there is none, or if it cannot be read.
+// sentVersion returns the resourceVersion in the body of a PUT. It is 0 if
+// there is none, or if it cannot be read.
 func sentVersion(sent *http.Request) uint64 {
 	object, err := wire.NewObject(sentObject(sent))
 	if err != nil {
@@ -141,11 +164,15 @@ func sentVersion(sent *http.Request) uint64 {
 	return object.Version().Number()
 }
 
-// peekBody returns the body of a response, and puts it back. ok is false if it is too long, or has failed.
+// peekBody returns the body of a response, and puts it back. ok is false if it
+// is too long, or has failed.
 func peekBody(response *http.Response) (body []byte, ok bool) {
 	var buffer bytes.Buffer
 	buffer.Grow(int(min(max(response.ContentLength, 0), maxBody)) + bytes.MinRead)
 	_, err := buffer.ReadFrom(io.LimitReader(response.Body, maxBody))
+
+	// The caller must get exactly what it would have got: the same bytes, and then
+	// the rest of the body or the same error.
 	rest := io.Reader(response.Body)
 	if err != nil {
 		rest = failingReader{err}
@@ -157,6 +184,7 @@ func peekBody(response *http.Response) (body []byte, ok bool) {
 	return buffer.Bytes(), err == nil && buffer.Len() < maxBody
 }
 
+// failingReader returns its error from every Read.
 type failingReader struct{ err error }
 
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
@@ -179,6 +207,8 @@ func unmarshal(encoding wire.Encoding, raw []byte, into interface{ Unmarshal([]b
 	return into.Unmarshal(raw)
 }
 
+// readItems reads the response for a collection. The Effect stays Unclear
+// unless all items can be read.
 func (w *Write) readItems(encoding wire.Encoding, body []byte) {
 	list := wire.NewListReader(bytes.NewReader(body), encoding, wire.Options{})
 	for {
@@ -191,9 +221,11 @@ func (w *Write) readItems(encoding wire.Encoding, body []byte) {
 		}
 		w.Items = append(w.Items, (*watch.Object)(object.Clone()))
 	}
+
 	w.Effect = DeletedItems
 }
 
+// readObjectOrStatus reads the response for a single object.
 func (w *Write) readObjectOrStatus(encoding wire.Encoding, raw []byte) {
 	if encoding == wire.Protobuf {
 		envelope, ok := openEnvelope(raw)
@@ -202,22 +234,28 @@ func (w *Write) readObjectOrStatus(encoding wire.Encoding, raw []byte) {
 		}
 		raw = envelope.Raw
 	}
+
 	object, err := wire.NewObject(encoding, raw)
-	if err != nil { // a Status has no name
+	if err != nil {
+		// This may be a Status, which has no name.
 		w.readStatus(encoding, raw)
 		return
 	}
+
+	// The URL of a creation does not name the object.
 	if w.Key.Name == "" {
 		w.Key.Name = strings.Clone(object.Key().Name)
 	}
 	if object.Key() != w.Key {
 		return
 	}
+
 	w.UID = strings.Clone(object.UID())
 	w.Version = object.Version().Number()
 	if w.Subresource == "scale" && w.Version != 0 {
 		w.Effect = Scaled
 	}
+
 	if !slices.Contains(returningTheObject, w.Subresource) {
 		return
 	}
@@ -233,6 +271,7 @@ func (w *Write) readStatus(encoding wire.Encoding, raw []byte) {
 	if unmarshal(encoding, raw, &status) != nil || status.Details == nil {
 		return
 	}
+
 	w.UID = string(status.Details.UID)
 	isDeletion := w.Method == http.MethodDelete && w.Subresource == ""
 	if isDeletion && w.UID != "" {
@@ -240,8 +279,9 @@ func (w *Write) readStatus(encoding wire.Encoding, raw []byte) {
 	}
 }
 
-// effectOf decides whether the object in a response still exists, or is the final state of a removed one. The server
-// removes a terminating object when it has neither finalizers nor a grace period, also in an update.
+// effectOf decides whether the object in a response still exists, or is the
+// final state of a removed one. The server removes a terminating object when it
+// has neither finalizers nor a grace period, also in an update.
 func (w *Write) effectOf(object *wire.Object) Effect {
 	switch {
 	case !object.Deleting() && w.Method == http.MethodDelete:
@@ -249,6 +289,7 @@ func (w *Write) effectOf(object *wire.Object) Effect {
 	case !object.Deleting():
 		return Stored
 	case w.IsOfNamespaces():
+		// A Namespace also has finalizers in its spec, so its metadata does not tell.
 		return Unclear
 	case IsBeingRemoved((*watch.Object)(object)):
 		return Removed
@@ -256,34 +297,41 @@ func (w *Write) effectOf(object *wire.Object) Effect {
 	return Stored
 }
 
-// IsBeingRemoved reports whether an object is terminating, and has neither finalizers nor a grace period. The request
-// that has made this state goes on to remove the object, unless it is a Namespace.
+// IsBeingRemoved reports whether an object is terminating, and has neither
+// finalizers nor a grace period. The request that has made this state goes on
+// to remove the object, unless it is a Namespace.
 func IsBeingRemoved(o *watch.Object) bool {
 	object := (*wire.Object)(o)
 	var metadata metav1.PartialObjectMetadata
 	if !object.Deleting() || unmarshal(object.Encoding(), object.AppendBytes(nil), &metadata) != nil {
 		return false
 	}
+
 	grace := metadata.DeletionGracePeriodSeconds
 	return len(metadata.Finalizers) == 0 && (grace == nil || *grace == 0)
 }
 
-// noteEarlierState compares the write with the state that a cache had before it. before may be nil.
+// noteEarlierState compares the write with the state that a cache had before
+// it. before may be nil.
 func (w *Write) noteEarlierState(before *watch.Object) {
 	if before == nil {
 		return
 	}
+
 	version := (*wire.Object)(before).Version().Number()
 	switch {
 	case w.Effect == Removed && before.UID() == w.UID:
+		// The response to a deletion may have no version, but the store needs one to
+		// hide the object.
 		w.Version = max(w.Version, version)
 	case w.Version != 0 && version >= w.Version:
+		// The cache had this version before the request, so the write cannot have made it.
 		w.IsNoOp = true
 	}
 }
 
-// MayBeRemoved reports whether a Stored object may be gone all the same. Some servers answer the removal of the last
-// finalizer with the state before it.
+// MayBeRemoved reports whether a Stored object may be gone all the same. Some
+// servers answer the removal of the last finalizer with the state before it.
 func (w *Write) MayBeRemoved() bool {
 	return w.Object.Deleting() && w.IsNoOp && w.Method != http.MethodDelete
 }
