@@ -8,8 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// stableKinds can be watched on every server since Kubernetes 1.25. As in client-go, they need
-// no discovery.
+// stableKinds can be watched on every server since Kubernetes 1.25. As in
+// client-go, they need no discovery. Each API version has its namespaced and
+// its cluster-scoped kinds, separated by spaces.
 var stableKinds = map[string]struct{ namespaced, cluster string }{
 	"v1": {
 		"ConfigMap Endpoints Event LimitRange PersistentVolumeClaim Pod PodTemplate ReplicationController ResourceQuota Secret Service ServiceAccount",
@@ -39,6 +40,7 @@ func lookupBuiltInKind(gvk schema.GroupVersionKind) (Kind, bool) {
 	if !namespaced && !slices.Contains(strings.Fields(kinds.cluster), gvk.Kind) {
 		return Kind{}, false
 	}
+
 	plural, singular := meta.UnsafeGuessKindToResource(gvk)
 	return Kind{GVR: plural, GVK: gvk, Singular: singular.Resource, Namespaced: namespaced, Protobuf: true, Watchable: true}, true
 }

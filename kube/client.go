@@ -20,16 +20,17 @@ import (
 	"github.com/gocampus/hark/internal/informer/writes"
 )
 
-// Options of a Client. The zero value is ready to use.
+// Options configure a Client. The zero value is ready to use.
 type Options struct {
-	// ResponseTimeout limits the time until the server begins to answer a request. It does
-	// not limit how long a list or watch takes. 0 means the configuration's Timeout, or
-	// 2 minutes without one.
+	// ResponseTimeout limits the time until the server begins to answer a request.
+	// It does not limit how long a list or watch takes. 0 means the
+	// configuration's Timeout, or 2 minutes without one.
 	ResponseTimeout time.Duration
-	// RediscoverInterval is the time between two discoveries that unknown kinds cause; 0
-	// means 5 s.
+	// RediscoverInterval is the time between two discoveries that unknown kinds
+	// cause; 0 means 5 s.
 	RediscoverInterval time.Duration
-	// Scheme maps Go types to kinds. Nil means client-go's scheme with all built-in kinds.
+	// Scheme maps Go types to kinds. Nil means client-go's scheme with all
+	// built-in kinds.
 	Scheme *runtime.Scheme
 }
 
@@ -46,8 +47,9 @@ type Client struct {
 	discovery  *discoveryCache
 }
 
-// Connect returns a Client for the cluster that kubectl would use, or for that of the program's pod. It sends nothing.
-// It returns the errors of LoadConfig and New. Make all other clients from Client.Config.
+// Connect returns a Client for the cluster that kubectl would use, or for that
+// of the program's pod. It sends nothing. It returns the errors of LoadConfig
+// and New. Make all other clients from Client.Config.
 func Connect(o Options) (*Client, error) {
 	config, _, err := LoadConfig(ConfigOptions{})
 	if err != nil {
@@ -56,23 +58,28 @@ func Connect(o Options) (*Client, error) {
 	return New(config, o)
 }
 
-// New returns a Client for a configuration. It sends nothing. Make all other clients from Client.Config, and not from
-// cfg: a controller logs a warning if its Reconcile writes with such a client.
+// New returns a Client for a configuration. It sends nothing. Make all other
+// clients from Client.Config, and not from cfg: a controller logs a warning if
+// its Reconcile writes with such a client.
 //
-// The Client uses the
-// configuration's transport, authentication, proxies, user agent and rate limit. The default
-// user agent is client-go's, which begins with the program's name. The configuration's Timeout
-// limits only the time until a response begins: see Options.ResponseTimeout. As in client-go,
-// watches do not wait for the rate limit. New returns an error if cfg is nil, or if its host, TLS
-// settings or credentials are invalid.
+// The Client uses the configuration's transport, authentication, proxies, user
+// agent and rate limit. The default user agent is client-go's, which begins
+// with the program's name. The configuration's Timeout limits only the time
+// until a response begins: see Options.ResponseTimeout. As in client-go,
+// watches do not wait for the rate limit. New returns an error if cfg is nil,
+// or if its host, TLS settings or credentials are invalid.
 func New(cfg *rest.Config, o Options) (*Client, error) {
 	if cfg == nil {
 		return nil, errors.New("kube: no configuration")
 	}
+
 	config := rest.CopyConfig(cfg)
 	if config.UserAgent == "" {
 		config.UserAgent = rest.DefaultKubernetesUserAgent()
 	}
+
+	// The configuration's Timeout would cover the whole response, and so cut off
+	// every watch.
 	timeout := firstPositive(o.ResponseTimeout, config.Timeout, defaultResponseTimeout)
 	config.Timeout = 0
 
@@ -81,6 +88,8 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		return nil, fmt.Errorf("kube: server address %q: %w", config.Host, err)
 	}
 	prefix := strings.TrimRight(base.Path, "/")
+
+	// The hub must be installed before any client is made from the configuration.
 	hub := writes.Install(config)
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
@@ -90,6 +99,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	if config.ExecProvider != nil {
 		client.Transport = cancelableTransport{client.Transport}
 	}
+
 	kinds := newDiscoveryCache(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval))
 	shared := &connection.Connection{
 		Config:          config,
@@ -104,19 +114,20 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	return &Client{connection: shared, scheme: cmp.Or(o.Scheme, scheme.Scheme), discovery: kinds}, nil
 }
 
-// Config returns a copy of the configuration, for other clients of the same server. Make every client that writes from
-// it, so that the caches of this Client show these writes at once. See
-// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md. Add to its WrapTransport only by
-// Wrap, and do not change its Host.
+// Config returns a copy of the configuration, for other clients of the same
+// server. Make every client that writes from it, so that the caches of this
+// Client show these writes at once. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md. Add to its
+// WrapTransport only by Wrap, and do not change its Host.
 func (c *Client) Config() *rest.Config { return rest.CopyConfig(c.connection.Config) }
 
-// HTTP returns the http.Client, so that a typed clientset can share its connections: see
-// NewForConfigAndClient of client-go. It follows no redirect to another host. Informers show its writes, as
-// for Config.
+// HTTP returns the http.Client, so that a typed clientset can share its
+// connections: see NewForConfigAndClient of client-go. It follows no redirect
+// to another host. Informers show its writes, as for Config.
 func (c *Client) HTTP() *http.Client { return c.connection.HTTP }
 
-// CloseIdle closes idle connections. Other clients with the same configuration may share
-// them.
+// CloseIdle closes idle connections. Other clients with the same configuration
+// may share them.
 func (c *Client) CloseIdle() {
 	utilnet.CloseIdleConnectionsFor(c.HTTP().Transport)
 }
@@ -126,6 +137,7 @@ func limiterOf(config *rest.Config) flowcontrol.RateLimiter {
 	if config.RateLimiter != nil {
 		return config.RateLimiter
 	}
+
 	qps, burst := cmp.Or(config.QPS, rest.DefaultQPS), cmp.Or(config.Burst, rest.DefaultBurst)
 	if qps < 0 {
 		return flowcontrol.NewFakeAlwaysRateLimiter()
@@ -133,8 +145,8 @@ func limiterOf(config *rest.Config) flowcontrol.RateLimiter {
 	return flowcontrol.NewTokenBucketRateLimiter(qps, burst)
 }
 
-// withoutCrossHostRedirects returns a copy of client that does not follow a redirect to another host:
-// client-go would send the user's credentials there.
+// withoutCrossHostRedirects returns a copy of client that does not follow a
+// redirect to another host: client-go would send the user's credentials there.
 func withoutCrossHostRedirects(client *http.Client) *http.Client {
 	c := *client
 	c.CheckRedirect = func(next *http.Request, via []*http.Request) error {

@@ -12,12 +12,13 @@ import (
 	"github.com/gocampus/hark/internal/client/renew"
 )
 
-// ConfigOptions select a configuration. The zero value follows kubectl's rules: $KUBECONFIG,
-// else ~/.kube/config, else the service account of the pod that the program runs in.
+// ConfigOptions select a configuration. The zero value follows kubectl's rules:
+// $KUBECONFIG, else ~/.kube/config, else the service account of the pod that
+// the program runs in.
 type ConfigOptions struct {
 	// Kubeconfig is the path of a file; "" follows kubectl's rules.
 	Kubeconfig string
-	// Context of the kubeconfig; "" means its current context.
+	// Context names a context of the kubeconfig; "" means its current context.
 	Context string
 	// Namespace replaces the configured namespace; "" keeps it.
 	Namespace string
@@ -25,7 +26,8 @@ type ConfigOptions struct {
 
 // NoConfigError is returned by LoadConfig if there is no configuration.
 type NoConfigError struct {
-	// Looked lists the places without a configuration, such as "$KUBECONFIG (not set)".
+	// Looked lists the places without a configuration, such as "$KUBECONFIG (not
+	// set)".
 	Looked []string
 	// Err is client-go's error.
 	Err error
@@ -39,15 +41,15 @@ func (e *NoConfigError) Error() string {
 // Unwrap returns client-go's error.
 func (e *NoConfigError) Unwrap() error { return e.Err }
 
-// LoadConfig returns the configuration of a cluster and its default namespace. It sends
-// nothing. When the server answers 401 Unauthorized, clients read the configuration again, for
-// renewed credentials.
+// LoadConfig returns the configuration of a cluster and its default namespace.
+// It sends nothing. When the server answers 401 Unauthorized, clients read the
+// configuration again, for renewed credentials.
 //
-// The configuration has no client-side rate limit, as in controller-runtime. Set its QPS and
-// Burst for one; client-go's default is 5 requests a second.
+// The configuration has no client-side rate limit, as in controller-runtime.
+// Set its QPS and Burst for one; client-go's default is 5 requests a second.
 //
-// Errors: a *NoConfigError, or client-go's error with the file, context or field that is
-// wrong.
+// The error is a *NoConfigError, or client-go's error with the file, context or
+// field that is wrong.
 func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = o.Kubeconfig
@@ -60,6 +62,9 @@ func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 	if err != nil {
 		return nil, "", configError(err, o, rules)
 	}
+
+	// Pin the context, so that a later "kubectl config use-context" does not
+	// change whose credentials are loaded.
 	if raw, err := loader.RawConfig(); err == nil && o.Context == "" {
 		overrides.CurrentContext = raw.CurrentContext // a later change of the file does not count
 	}
@@ -67,6 +72,7 @@ func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 		return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides).ClientConfig()
 	})
 	config.QPS = -1
+
 	namespace, _, err := loader.Namespace()
 	if err != nil {
 		return nil, "", fmt.Errorf("namespace of the configuration: %w", err)
@@ -74,6 +80,7 @@ func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 	return config, namespace, nil
 }
 
+// configError explains an error of client-go's loader.
 func configError(err error, o ConfigOptions, rules *clientcmd.ClientConfigLoadingRules) error {
 	if clientcmd.IsEmptyConfig(err) {
 		return &NoConfigError{Looked: searchedLocations(o, rules), Err: err}
@@ -84,7 +91,8 @@ func configError(err error, o ConfigOptions, rules *clientcmd.ClientConfigLoadin
 	return fmt.Errorf("configuration: %w", err)
 }
 
-// searchedLocations lists the places where a configuration was looked for, in order.
+// searchedLocations lists the places where a configuration was looked for, in
+// order.
 func searchedLocations(o ConfigOptions, rules *clientcmd.ClientConfigLoadingRules) []string {
 	var looked []string
 	if o.Kubeconfig != "" {
@@ -99,9 +107,11 @@ func searchedLocations(o ConfigOptions, rules *clientcmd.ClientConfigLoadingRule
 			looked = append(looked, fmt.Sprintf("%s %s (%s)", origin, path, describeConfigFile(path)))
 		}
 	}
+
 	return append(looked, "in-cluster service account (not in a pod)")
 }
 
+// describeConfigFile says why a file has yielded no configuration.
 func describeConfigFile(path string) string {
 	if _, err := os.Stat(path); err != nil {
 		if errors.Is(err, os.ErrNotExist) {

@@ -18,12 +18,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// As decodes an object into a new T, such as corev1.Pod. The object must be of T's kind. The caller
-// may modify the result, which shares no memory with the object. As fails if the object is nil or
-// cannot be decoded into T. The error names the object.
+// As decodes an object into a new T, such as corev1.Pod. The object must be of
+// T's kind. The caller may modify the result, which shares no memory with the
+// object. As fails if the object is nil or cannot be decoded into T. The error
+// names the object.
 //
-// For an object in JSON, T may be any struct with JSON tags. For one in protobuf, types without
-// generated code are an error. An informer chooses the right format for its own type.
+// For an object in JSON, T may be any struct with JSON tags. For one in
+// protobuf, types without generated code are an error. An informer chooses the
+// right format for its own type.
 func As[T any](obj *watch.Object) (*T, error) {
 	into := new(T)
 	if err := decode((*wire.Object)(obj), schema.GroupVersionKind{}, into); err != nil {
@@ -32,17 +34,19 @@ func As[T any](obj *watch.Object) (*T, error) {
 	return into, nil
 }
 
-// Decode decodes an object of this kind, as As does and with the same errors. into is a pointer to
-// an API type, a View, an unstructured.Unstructured or a metav1.PartialObjectMetadata, or for an object in
-// JSON to any struct with JSON tags. Decode replaces its content, and sets apiVersion and kind.
+// Decode decodes an object of this kind, as As does and with the same errors.
+// into is a pointer to an API type, a View, an unstructured.Unstructured or a
+// metav1.PartialObjectMetadata, or for an object in JSON to any struct with
+// JSON tags. Decode replaces its content, and sets apiVersion and kind.
 //
-// An Unstructured of a built-in kind has only the fields that this program's client-go knows,
-// unless the informer reads JSON: see SourceOptions.JSON.
+// An Unstructured of a built-in kind has only the fields that this program's
+// client-go knows, unless the informer reads JSON: see SourceOptions.JSON.
 func (k Kind) Decode(obj *watch.Object, into any) error {
 	return decode((*wire.Object)(obj), k.GVK, into)
 }
 
-// decode decodes an object of the kind gvk. If that is empty, the type of into decides.
+// decode decodes an object of the kind gvk. If that is empty, the type of into
+// decides.
 func decode(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	if obj == nil {
 		return errors.New("decode: there is no object")
@@ -53,12 +57,15 @@ func decode(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	return nil
 }
 
+// decodeInto resets into, and chooses the decoder for its type and the object's
+// encoding.
 func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	target := reflect.ValueOf(into)
 	if target.Kind() != reflect.Pointer || target.IsNil() {
 		return errors.New("a non-nil pointer is needed")
 	}
 	target.Elem().SetZero()
+
 	if obj.Encoding() == wire.Flat {
 		return decodeFlat(obj, into)
 	}
@@ -68,35 +75,43 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	if view.Is(into) {
 		return decodeView(obj, gvk, into)
 	}
+
 	known, err := expectKind(into, gvk)
 	if err == nil {
 		err = decodeTyped(obj, into)
 	}
+
+	// Objects in protobuf and the items of a list do not name their kind.
 	if object, ok := into.(interface{ GetObjectKind() schema.ObjectKind }); ok && err == nil && !known.Empty() {
 		object.GetObjectKind().SetGroupVersionKind(known)
 	}
 	return err
 }
 
-// decodeFlat is for the objects of a drop-in informer, which only observers get.
+// decodeFlat decodes an object of a drop-in informer by way of JSON. Only
+// observers get such objects.
 func decodeFlat(obj *wire.Object, into any) error {
 	encoded, err := json.Marshal(flat.Value(obj))
 	if err != nil {
 		return err
 	}
-	if tree, ok := into.(*unstructured.Unstructured); ok { // its own method requires a kind
+
+	// Decode into the map, because Unstructured.UnmarshalJSON requires a kind.
+	if tree, ok := into.(*unstructured.Unstructured); ok {
 		into = &tree.Object
 	}
 	return json.Unmarshal(encoded, into)
 }
 
-// decodeView is for an object that has no view of this type yet. An informer of the view makes its plan only once.
+// decodeView decodes an object into a View. It makes a plan for each call,
+// whereas an informer of the view does so only once.
 func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	viewType := reflect.TypeOf(into).Elem()
 	plan, err := view.New(viewType)
 	if err != nil {
 		return err
 	}
+
 	if _, err := expectKind(reflect.New(view.KindType(viewType)).Interface(), gvk); err != nil {
 		return err
 	}
@@ -106,13 +121,17 @@ func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 // expectKind returns the kind of into's type, and an error if that is not gvk.
 func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind, error) {
 	object, ok := into.(runtime.Object)
-	if _, partial := into.(*metav1.PartialObjectMetadata); !ok || partial { // it is the same for all kinds
+	if _, partial := into.(*metav1.PartialObjectMetadata); !ok || partial {
+		// The type says nothing about the kind. PartialObjectMetadata fits all kinds.
 		return gvk, nil
 	}
+
 	kinds, _, err := scheme.Scheme.ObjectKinds(object)
-	if err != nil { // not a built-in type
+	if err != nil {
+		// Only built-in types can be checked.
 		return gvk, nil
 	}
+
 	for _, kind := range kinds {
 		if gvk.Empty() || kind == gvk {
 			return kind, nil
@@ -123,7 +142,9 @@ func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind,
 
 var errNoKind = errors.New("the object does not name its kind; use Kind.Decode")
 
+// decodeUnstructured decodes an object into a map that has apiVersion and kind.
 func decodeUnstructured(obj *wire.Object, gvk schema.GroupVersionKind, into *unstructured.Unstructured) error {
+	// Protobuf has no field names, so it must pass through the generated type.
 	if obj.Encoding() == wire.Protobuf {
 		object, err := decodeBuiltIn(obj, gvk)
 		if err != nil {
@@ -136,10 +157,13 @@ func decodeUnstructured(obj *wire.Object, gvk schema.GroupVersionKind, into *uns
 		into.SetGroupVersionKind(gvk)
 		return nil
 	}
+
 	if err := decodeTyped(obj, &into.Object); err != nil {
 		return err
 	}
-	if into.GetKind() == "" || into.GetAPIVersion() == "" || into.GetKind() == metadataKind { // an item of a list, or only metadata
+
+	// An item of a list may lack its kind, and mere metadata names the wrong one.
+	if into.GetKind() == "" || into.GetAPIVersion() == "" || into.GetKind() == metadataKind {
 		if gvk.Empty() {
 			return errNoKind
 		}

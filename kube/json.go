@@ -13,10 +13,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// JSON returns an object of this kind as JSON on one line. apiVersion and kind come first.
-// JSON fails if the object cannot be decoded. The error names the object.
+// JSON returns an object of this kind as JSON on one line. apiVersion and kind
+// come first. JSON fails if the object cannot be decoded. The error names the
+// object.
 func (k Kind) JSON(object *watch.Object) ([]byte, error) {
 	obj := (*wire.Object)(object)
+
 	var document []byte
 	var err error
 	switch obj.Encoding() {
@@ -30,6 +32,7 @@ func (k Kind) JSON(object *watch.Object) ([]byte, error) {
 	default:
 		document, err = protobufToJSON(obj, k.GVK)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("%s %s at version %s as JSON: %w", k.Singular, object.Key(), obj.ResourceVersion(), err)
 	}
@@ -42,11 +45,15 @@ func protobufToJSON(obj *wire.Object, gvk schema.GroupVersionKind) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	object.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{}) // typeMetaPrefix writes it
+
+	// Leave out apiVersion and kind here, because typeMetaPrefix writes them.
+	object.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
 	fields, err := json.Marshal(object)
 	if err != nil {
 		return nil, err
 	}
+
+	// The prefix takes the place of the opening brace.
 	document := typeMetaPrefix(gvk.GroupVersion().String(), gvk.Kind, len(fields))
 	if len(fields) > len("{}") {
 		document = append(document, ',')
@@ -54,7 +61,9 @@ func protobufToJSON(obj *wire.Object, gvk schema.GroupVersionKind) ([]byte, erro
 	return append(document, fields[1:]...), nil
 }
 
-// typeMetaPrefix returns the beginning of a document: {"apiVersion":"v1","kind":"Pod".
+// typeMetaPrefix returns the beginning of a document:
+// {"apiVersion":"v1","kind":"Pod". It reserves room for that many further
+// bytes.
 func typeMetaPrefix(apiVersion, kind string, room int) []byte {
 	document := make([]byte, 0, room+len(apiVersion)+len(kind)+32)
 	document = append(document, `{"apiVersion":`...)
@@ -63,6 +72,7 @@ func typeMetaPrefix(apiVersion, kind string, room int) []byte {
 	return appendString(document, kind)
 }
 
+// appendString appends text as a JSON string.
 func appendString(document []byte, text string) []byte {
 	quoted, err := json.Marshal(text)
 	if err != nil {
@@ -71,8 +81,8 @@ func appendString(document []byte, text string) []byte {
 	return append(document, quoted...)
 }
 
-// withTypeMetaFirst copies a document with apiVersion and kind first. Their values are those of the
-// document, or of gvk if it has none.
+// withTypeMetaFirst copies a document with apiVersion and kind first. Their
+// values are those of the document, or of gvk if it has none.
 func withTypeMetaFirst(raw []byte, gvk schema.GroupVersionKind) ([]byte, error) {
 	apiVersion, kind := gvk.GroupVersion().String(), gvk.Kind
 	var rest bytes.Buffer
@@ -91,9 +101,12 @@ func withTypeMetaFirst(raw []byte, gvk schema.GroupVersionKind) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
+
+	// An object with only metadata does not name its real kind.
 	if kind == metadataKind {
 		apiVersion, kind = gvk.ToAPIVersionAndKind()
 	}
+
 	document := append(typeMetaPrefix(apiVersion, kind, rest.Len()), rest.Bytes()...)
 	return append(document, '}'), nil
 }
@@ -108,6 +121,7 @@ func eachField(raw []byte, f func(name string, value json.RawMessage) error) err
 	case start != json.Delim('{'):
 		return errors.New("not a JSON object")
 	}
+
 	for decoder.More() {
 		name, err := decoder.Token()
 		if err != nil {
@@ -121,6 +135,8 @@ func eachField(raw []byte, f func(name string, value json.RawMessage) error) err
 			return err
 		}
 	}
+
+	// Read the closing brace, so that a truncated document is an error.
 	_, err = decoder.Token()
 	return err
 }

@@ -26,22 +26,23 @@ type Kind struct {
 	Namespaced bool
 	// Protobuf is true for built-in kinds, which can be read in protobuf.
 	Protobuf bool
-	// Watchable is true if the kind can be listed and watched. Kinds such as tokenreviews
-	// can only be created.
+	// Watchable is true if the kind can be listed and watched. Kinds such as
+	// tokenreviews can only be created.
 	Watchable bool
 }
 
 // String returns the resource as kubectl names it: "pods", "deployments.apps".
 func (k Kind) String() string { return k.GVR.GroupResource().String() }
 
-// NoKindError is returned if the server does not have a kind. Its text is that of kubectl.
+// NoKindError is returned if the server does not have a kind. Its text is that
+// of kubectl.
 type NoKindError struct {
-	// Resource, Group and Version of the request. Group and Version may be "".
+	// Resource, Group and Version are what was asked for. Group and Version may be "".
 	Resource, Group, Version string
 	// Served is another version in which the server has the kind, or "".
 	Served string
-	// Err names the API groups that did not answer and may have the kind. It is nil if all
-	// answered.
+	// Err names the API groups that did not answer and may have the kind. It is
+	// nil if all answered.
 	Err error
 }
 
@@ -56,6 +57,7 @@ func (e *NoKindError) Error() string {
 	case e.Version != "":
 		text += fmt.Sprintf(" in version %q", e.Version)
 	}
+
 	if e.Served != "" {
 		text += fmt.Sprintf(", but in version %q", e.Served)
 	}
@@ -71,19 +73,23 @@ func (e *NoKindError) Unwrap() error { return e.Err }
 // Resolve returns the kind with a name that kubectl accepts: "pods", "po", "Pod",
 // "deployments.apps", "deployments.v1.apps", "widgets.example.com".
 //
-// The Client asks the server for its kinds once, and again for an unknown name, at most once
-// in Options.RediscoverInterval. Errors: a *NoKindError, a *watch.Error if discovery failed,
-// or the cause of ctx.
+// The Client asks the server for its kinds once, and again for an unknown name,
+// at most once in Options.RediscoverInterval. The error is a *NoKindError, a
+// *watch.Error if discovery has failed, or the cause of ctx.
 func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
 	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
 		if kind, ok := e.resolveResourceOrKind(arg); ok {
 			return kind, nil
 		}
+
+		// The kind is missing. If only its version is wrong, the error names the
+		// right one.
 		if full, _ := schema.ParseResourceArg(arg); full != nil {
 			if kind, ok := e.resolveResourceOrKind(full.GroupResource().String()); ok && kind.GVR.Group == full.Group {
 				return Kind{}, &NoKindError{Resource: full.Resource, Group: full.Group, Version: full.Version, Served: kind.GVR.Version, Err: e.failedGroupsError()}
 			}
 		}
+
 		// As kubectl does, take "a.b" as resource and group.
 		resource := schema.ParseGroupResource(arg)
 		missing := &NoKindError{Resource: resource.Resource, Group: resource.Group, Err: e.failedGroupsError()}
@@ -94,12 +100,13 @@ func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
 	})
 }
 
-// isVersion matches the version in "pods.v1", which reads like a group. The name of that kind is
-// "pods.v1." or "pods".
+// isVersion matches the version in "pods.v1", which reads like a group. The
+// name of that kind is "pods.v1." or "pods".
 var isVersion = regexp.MustCompile(`^v[0-9]+((alpha|beta)[0-9]+)?$`).MatchString
 
-// KindOf returns the kind of an API type such as appsv1.Deployment. The type must be in the
-// client's scheme. It returns the errors of Resolve, and an error for an unknown type.
+// KindOf returns the kind of an API type such as appsv1.Deployment. The type
+// must be in the client's scheme. It returns the errors of Resolve, and an
+// error for an unknown type.
 func KindOf[T any](ctx context.Context, c *Client) (Kind, error) {
 	gvk, err := c.GVKFor(new(T))
 	if err != nil {
@@ -108,16 +115,19 @@ func KindOf[T any](ctx context.Context, c *Client) (Kind, error) {
 	return c.KindFor(ctx, gvk)
 }
 
-// GVKFor returns the kind that the client's scheme has for the type of object, which is a
-// pointer to an API type or a View. It sends nothing. It returns an error if the scheme does not have the type.
+// GVKFor returns the kind that the client's scheme has for the type of object,
+// which is a pointer to an API type or a View. It sends nothing. It returns an
+// error if the scheme does not have the type.
 func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 	if view.Is(object) {
 		object = reflect.New(view.KindType(reflect.Indirect(reflect.ValueOf(object)).Type())).Interface()
 	}
+
 	known, ok := object.(runtime.Object)
 	if !ok {
 		return schema.GroupVersionKind{}, fmt.Errorf("kube: %T is not an API type", object)
 	}
+
 	kinds, _, err := c.scheme.ObjectKinds(known)
 	if err != nil {
 		return schema.GroupVersionKind{}, fmt.Errorf("kube: the kind of %T is not known: %w", object, err)
@@ -125,8 +135,9 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 	return kinds[0], nil
 }
 
-// KindFor returns the kind with a GroupVersionKind. It sends nothing for the stable built-in kinds,
-// and one request for others that exist. It returns the errors of Resolve.
+// KindFor returns the kind with a GroupVersionKind. It sends nothing for the
+// stable built-in kinds, and one request for others that exist. It returns the
+// errors of Resolve.
 func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
 	if kind, ok := lookupBuiltInKind(gvk); ok {
 		return kind, nil
@@ -134,6 +145,8 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 	if kind, ok := c.discovery.discoverKindInGroup(ctx, gvk); ok {
 		return kind, nil
 	}
+
+	// Only now use the discovery of all groups, some of which may be slow.
 	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
 		if kind, ok := e.kindOf(gvk.GroupKind(), gvk.Version); ok {
 			return kind, nil
@@ -142,22 +155,23 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 	})
 }
 
-// DiscoverKind is like KindFor, but always asks the server, by one request for the group and version. So it notices a
-// CRD that was just added or removed.
+// DiscoverKind is like KindFor, but always asks the server, by one request for
+// the group and version. So it notices a CRD that was just added or removed.
 func (c *Client) DiscoverKind(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
 	return c.discovery.discoverKind(ctx, gvk)
 }
 
-// hasProtobuf reports whether client-go has a generated type that decodes the kind from
-// protobuf.
+// hasProtobuf reports whether client-go has a generated type that decodes the
+// kind from protobuf.
 func hasProtobuf(gvk schema.GroupVersionKind) bool {
 	object, err := scheme.Scheme.New(gvk)
 	return err == nil && view.HasOwnUnmarshal(reflect.TypeOf(object).Elem())
 }
 
-// resolveResourceOrKind finds a kind as kubectl does: by resource, version and group, by resource and
-// group, or by the kind's name.
+// resolveResourceOrKind finds a kind as kubectl does: by resource, version and
+// group, by resource and group, or by the kind's name.
 func (e *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
+	// The mapper's errors can be ignored, because they leave gvk empty.
 	full, plain := schema.ParseResourceArg(arg)
 	var gvk schema.GroupVersionKind
 	if full != nil {
@@ -169,6 +183,7 @@ func (e *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
 	if !gvk.Empty() {
 		return e.kindOf(gvk.GroupKind(), gvk.Version)
 	}
+
 	versioned, groupKind := schema.ParseKindArg(arg)
 	if versioned != nil {
 		if kind, ok := e.kindOf(versioned.GroupKind(), versioned.Version); ok {
@@ -180,9 +195,13 @@ func (e *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
 
 // FindOtherVersion implements connection.Discovery.
 func (c *discoveryCache) FindOtherVersion(ctx context.Context, gone schema.GroupVersionResource) (schema.GroupVersionKind, bool) {
+	// One small request can rule out another version without a full discovery.
 	if !c.hasOtherVersion(ctx, gone.GroupVersion()) {
 		return schema.GroupVersionKind{}, false
 	}
+
+	// A result that still has the old version counts as a miss, so that findKind
+	// asks the server again.
 	kind, err := c.findKind(ctx, func(e *discoveryResult) (Kind, error) {
 		isGone := func(r metav1.APIResource) bool { return r.Name == gone.Resource }
 		kind, ok := e.resolveResourceOrKind(gone.GroupResource().String())
@@ -199,6 +218,7 @@ func (c *discoveryCache) IsGone(ctx context.Context, gvr schema.GroupVersionReso
 	if _, stable := lookupBuiltInKind(gvk); stable {
 		return false
 	}
+
 	result := c.current.Load()
 	if result == nil || time.Since(result.fetched) >= c.interval {
 		fresh, err := c.refresh(ctx, result)
@@ -207,6 +227,8 @@ func (c *discoveryCache) IsGone(ctx context.Context, gvr schema.GroupVersionReso
 		}
 		result = fresh
 	}
+
+	// A group that has not answered may still have the kind.
 	for failed := range result.failed {
 		if failed.Group == gvr.Group {
 			return false

@@ -5,14 +5,20 @@ import (
 	"net/http"
 )
 
-// cancelableTransport ends a request with its context even while a credential plugin runs. client-go
-// cannot stop a plugin, so a goroutine waits for its end.
+// cancelableTransport ends a request with its context even while a credential
+// plugin runs. client-go cannot stop a plugin, so a goroutine waits for its
+// end.
 type cancelableTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
 func (t cancelableTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
-	r = r.Clone(ctx) // the plugin's transport sets a header
+
+	// The plugin's transport sets a header, perhaps after this call has returned.
+	r = r.Clone(ctx)
+
+	// done has no buffer, so either the caller takes the response, or the
+	// goroutine closes it.
 	var response *http.Response
 	done := make(chan error)
 	go func() {
@@ -26,6 +32,7 @@ func (t cancelableTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 			}
 		}
 	}()
+
 	select {
 	case err := <-done:
 		return response, err

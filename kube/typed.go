@@ -26,15 +26,18 @@ func decodeTyped(obj *wire.Object, into any) error {
 	if obj.Encoding() == wire.JSON {
 		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
 	}
+
 	if !view.HasOwnUnmarshal(reflect.TypeOf(into).Elem()) {
 		return errors.New("this type cannot be decoded from protobuf; set SourceOptions.JSON")
 	}
 	return decodeFromCopy(obj, into.(protobufDecoder).Unmarshal)
 }
 
-// convertValue serves an observer that looks into the cache of a drop-in informer. It does not modify the value.
+// convertValue copies a decoded value into another type, for an observer that
+// looks into the cache of a drop-in informer. It does not modify the value.
 func convertValue(value, into any) (err error) {
-	if typed, isTyped := value.(metav1.ObjectMetaAccessor); isTyped { // these are much quicker than JSON
+	// These two conversions are much quicker than the detour through JSON.
+	if typed, isTyped := value.(metav1.ObjectMetaAccessor); isTyped {
 		switch into := into.(type) {
 		case *metav1.PartialObjectMetadata:
 			meta.AsPartialObjectMetadata(typed.GetObjectMeta()).DeepCopyInto(into)
@@ -44,6 +47,7 @@ func convertValue(value, into any) (err error) {
 			return err
 		}
 	}
+
 	raw, err := json.Marshal(value)
 	if err != nil {
 		return err
@@ -51,17 +55,19 @@ func convertValue(value, into any) (err error) {
 	return json.Unmarshal(raw, into)
 }
 
-// decodeBuffers are for decodeFromCopy.
+// decodeBuffers holds the buffers that decodeFromCopy reuses.
 var decodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // maxPooledBuffer keeps the buffers of huge objects out of the pool.
 const maxPooledBuffer = 256 << 10
 
-// decodeFromCopy calls decode with a copy of the object's bytes. decode may change but not keep it.
+// decodeFromCopy calls decode with a copy of the object's bytes. decode may
+// change but not keep it.
 func decodeFromCopy(obj *wire.Object, decode func(raw []byte) error) error {
 	buffer := decodeBuffers.Get().(*[]byte)
 	raw := obj.AppendBytes((*buffer)[:0])
 	err := decode(raw)
+
 	if cap(raw) <= maxPooledBuffer {
 		*buffer = raw
 		decodeBuffers.Put(buffer)

@@ -1,4 +1,5 @@
-// Package bounded limits the size of HTTP responses that client-go reads into memory.
+// Package bounded limits the size of HTTP responses that client-go reads into
+// memory.
 package bounded
 
 import (
@@ -18,8 +19,8 @@ func (e *TooLongError) Error() string {
 	return fmt.Sprintf("an answer over the limit of %d MiB", e.Limit>>20)
 }
 
-// Client returns a copy of client. All responses to it together have at most limit bytes, after
-// decompression. Reading more fails with a *TooLongError.
+// Client returns a copy of client. All responses to it together have at most
+// limit bytes, after decompression. Reading more fails with a *TooLongError.
 func Client(client *http.Client, limit int64) *http.Client {
 	c := *client
 	t := &limitedTransport{next: client.Transport, limit: limit}
@@ -27,14 +28,17 @@ func Client(client *http.Client, limit int64) *http.Client {
 		t.next = http.DefaultTransport
 	}
 	t.left.Store(limit)
+
 	c.Transport = t
 	return &c
 }
 
+// limitedTransport makes the bodies of all its responses share one budget.
 type limitedTransport struct {
 	next  http.RoundTripper
 	limit int64
-	left  atomic.Int64
+	// left is the rest of that budget. It is negative once the limit is exceeded.
+	left atomic.Int64
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -46,6 +50,7 @@ func (t *limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
+// limitedBody charges the bytes that are read to its transport.
 type limitedBody struct {
 	io.ReadCloser
 	transport *limitedTransport
