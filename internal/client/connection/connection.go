@@ -1,5 +1,6 @@
-// Package connection has what the packages kube and listwatch share: the connection of a
-// kube.Client, and the translation of failed requests into a *watch.Error.
+// Package connection has what the packages kube and listwatch share: the
+// connection of a kube.Client, and the translation of failed requests into a
+// *watch.Error.
 package connection
 
 import (
@@ -35,10 +36,12 @@ type Connection struct {
 	Restores *restore.Notifier
 }
 
-// Do sends a request with HTTP, and reports it to client-go's global counter, as a rest.Request does. controller-runtime and
-// k8s.io/component-base export that counter as rest_client_requests_total.
+// Do sends a request with HTTP, and reports it to client-go's global counter,
+// as a rest.Request does. controller-runtime and k8s.io/component-base export
+// that counter as rest_client_requests_total.
 func (c *Connection) Do(request *http.Request) (*http.Response, error) {
 	response, err := c.HTTP.Do(request)
+
 	code := "<error>"
 	if err == nil {
 		code = strconv.Itoa(response.StatusCode)
@@ -49,8 +52,10 @@ func (c *Connection) Do(request *http.Request) (*http.Response, error) {
 
 // Discovery explains why a server does not find a resource.
 type Discovery interface {
-	// FindOtherVersion returns the kind of a resource in another version, if the server has one.
+	// FindOtherVersion returns the kind of a resource in another version, if the
+	// server has one.
 	FindOtherVersion(context.Context, schema.GroupVersionResource) (schema.GroupVersionKind, bool)
-	// IsGone reports whether a recent discovery shows that the server has a kind in no version.
+	// IsGone reports whether a recent discovery shows that the server has a kind
+	// in no version.
 	IsGone(context.Context, schema.GroupVersionResource, schema.GroupVersionKind) bool
 }

@@ -39,7 +39,8 @@ type errorResponse struct {
 	text       string // an excerpt of a body that is not a Status
 }
 
-// parseStatus reads a metav1.Status, in JSON or protobuf. Any other body gives an excerpt.
+// parseStatus reads a metav1.Status, in JSON or protobuf. Any other body gives
+// an excerpt.
 func parseStatus(body []byte) (status metav1.Status, text string) {
 	object, _, _ := scheme.Codecs.UniversalDeserializer().Decode(body, &schema.GroupVersionKind{Version: "v1"}, nil)
 	if status, ok := object.(*metav1.Status); ok {
@@ -48,21 +49,23 @@ func parseStatus(body []byte) (status metav1.Status, text string) {
 	return status, excerpt(body)
 }
 
-// refusalError returns the error for a refusal.
+// refusalError translates the server's refusal into an error. A Retry-After
+// header takes precedence over the pause that the Status names.
 func (r Request) refusalError(a errorResponse) *watch.Error {
 	if a.retryAfter == 0 && a.status.Details != nil {
 		a.retryAfter = time.Duration(max(0, a.status.Details.RetryAfterSeconds)) * time.Second
 	}
+
 	kind := classifyStatus(a.status)
 	return &watch.Error{Type: kind, Code: int(a.status.Code), Message: r.errorMessage(kind, a), RetryAfter: a.retryAfter}
 }
 
-// plainNotFound is an API server's response for an unknown path, such as that of a kind whose
-// definition was deleted.
+// plainNotFound is an API server's response for an unknown path, such as that
+// of a kind whose definition was deleted.
 const plainNotFound = `"404 page not found"`
 
-// errorMessage returns the message for a refusal. It does not repeat the request if the server's
-// message names it.
+// errorMessage returns the message for a refusal. It does not repeat the
+// request if the server's message names it.
 func (r Request) errorMessage(kind watch.ErrorType, a errorResponse) string {
 	message := a.status.Message
 	lacksDetails := message == "" && (a.text == "" || a.text == plainNotFound)
@@ -87,8 +90,9 @@ func httpStatusText(code int) string {
 	return strings.TrimSpace(strconv.Itoa(code) + " " + http.StatusText(code))
 }
 
-// classifyStatus returns the error type of a Status. It looks at the reason first, because a code can have
-// several: 504 means a too large version or a timeout.
+// classifyStatus returns the error type of a Status. It looks at the reason
+// first, because a code can have several: 504 means a too large version or a
+// timeout.
 func classifyStatus(status metav1.Status) watch.ErrorType {
 	err := &apierrors.StatusError{ErrStatus: status}
 	switch {
@@ -111,8 +115,8 @@ func classifyStatus(status metav1.Status) watch.ErrorType {
 	return watch.ErrorUnavailable
 }
 
-// isTooLargeVersion reports whether the server has not reached the requested version. Servers
-// before Kubernetes 1.19 say so only in a message.
+// isTooLargeVersion reports whether the server has not reached the requested
+// version. Servers before Kubernetes 1.19 say so only in a message.
 func isTooLargeVersion(err *apierrors.StatusError) bool {
 	const words = "Too large resource version"
 	details := err.ErrStatus.Details
@@ -128,9 +132,12 @@ const maxRetryAfterHeader = 24 * time.Hour
 // parseRetryAfter reads a Retry-After header: seconds or an HTTP date (RFC 9110).
 func parseRetryAfter(header string, now time.Time) time.Duration {
 	header = strings.TrimSpace(header)
+
+	// For a number that is out of range, ParseUint returns the largest one.
 	if seconds, err := strconv.ParseUint(header, 10, 63); err == nil || errors.Is(err, strconv.ErrRange) {
 		return time.Duration(min(seconds, uint64(maxRetryAfterHeader/time.Second))) * time.Second
 	}
+
 	if date, err := http.ParseTime(header); err == nil {
 		return min(max(0, date.Sub(now)), maxRetryAfterHeader)
 	}
@@ -144,8 +151,12 @@ func (r Request) TransportError(err error) *watch.Error {
 		if u, parseErr := url.Parse(urlError.URL); parseErr == nil {
 			host = u.Host
 		}
-		err = urlError.Err // without the URL and its parameters
+
+		// Keep the URL and its parameters out of the message.
+		err = urlError.Err
 	}
+
+	// "proxyconnect" is how net/http marks a failure to reach the proxy.
 	text := err.Error()
 	if proxy, ok := errors.AsType[*net.OpError](err); ok && proxy.Op == "proxyconnect" { // net/http's word
 		text = "no connection to the proxy: " + proxy.Err.Error()
@@ -155,10 +166,12 @@ func (r Request) TransportError(err error) *watch.Error {
 	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": " + text, Err: err}
 }
 
-// ErrNoAnswer is the cause of a request's end after the response timeout: a net.Error with
-// a Timeout.
+// ErrNoAnswer is the cause of a request's end after the response timeout: a
+// net.Error with a Timeout.
 var ErrNoAnswer = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
 
+// TimeoutError returns the error for a request whose response has not begun in
+// time.
 func (r Request) TimeoutError(after time.Duration) *watch.Error {
 	return &watch.Error{
 		Type:    watch.ErrorUnavailable,
@@ -167,8 +180,9 @@ func (r Request) TimeoutError(after time.Duration) *watch.Error {
 	}
 }
 
-// ReadError returns the error for a body that cannot be read. A wire.Error with a cause means
-// that the connection broke: unavailable. Without a cause the content is wrong: malformed.
+// ReadError returns the error for a body that cannot be read. A wire.Error with
+// a cause means that the connection has broken, which is ErrorUnavailable.
+// Without a cause the content is wrong, which is ErrorMalformed.
 func (r Request) ReadError(err error) *watch.Error {
 	wireError, ok := errors.AsType[*wire.Error](err)
 	switch {
@@ -180,7 +194,8 @@ func (r Request) ReadError(err error) *watch.Error {
 	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": the connection was lost: " + err.Error(), Err: err}
 }
 
-// ResponseError reads a response with the code of a failure, and returns its error.
+// ResponseError reads a response with the code of a failure, and returns its
+// error.
 func (r Request) ResponseError(response *http.Response) *watch.Error {
 	return r.refusalError(readErrorResponse(response))
 }
@@ -206,12 +221,15 @@ const (
 // readErrorResponse reads a response with the code of a failure.
 func readErrorResponse(response *http.Response) errorResponse {
 	a := errorResponse{retryAfter: parseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
-	raw, _ := io.ReadAll(io.LimitReader(response.Body, maxStatusBody)) // the code is enough
+
+	// If the body cannot be read, the status code is enough.
+	raw, _ := io.ReadAll(io.LimitReader(response.Body, maxStatusBody))
 	if _, err := wire.EncodingOf(response.Header.Get("Content-Type")); err == nil {
 		a.status, a.text = parseStatus(raw)
 	} else {
 		a.text = excerpt(raw)
 	}
+
 	a.status.Code = int32(response.StatusCode)
 	if location := response.Header.Get("Location"); location != "" && response.StatusCode/100 == 3 {
 		a.text = "a redirect that is not followed, to " + RedactURL(location)
@@ -225,16 +243,18 @@ func RedactURL(location string) string {
 	if err != nil {
 		return "an unreadable address"
 	}
+
 	u.RawQuery = ""
 	u.Fragment = ""
 	u.User = nil
 	return u.String()
 }
 
-// NotAPIServerError returns the error for a response that is not from an API server, such as the
-// login page of a proxy.
+// NotAPIServerError returns the error for a response that is not from an API
+// server, such as the login page of a proxy.
 func (r Request) NotAPIServerError(contentType string, err error, from io.Reader) *watch.Error {
-	raw, _ := io.ReadAll(io.LimitReader(from, maxSample)) // for an excerpt
+	// Whatever can be read is enough for an excerpt.
+	raw, _ := io.ReadAll(io.LimitReader(from, maxSample))
 	text := r.String() + ": the answer is " + contentType + " and not an API object"
 	if sample := excerpt(raw); sample != "" {
 		text += ": " + sample

@@ -18,10 +18,11 @@ import (
 // pause is the least time between two calls of load.
 const pause = time.Second
 
-// Credentials changes config so that its requests call load when the server answers 401
-// Unauthorized, or has a certificate that config does not trust. If load returns other credentials
-// for the same server, requests use these from then on. A failed request is repeated if it has no
-// body. Requests with another Authorization header are not changed. load must not call Credentials.
+// Credentials changes config so that its requests call load when the server
+// answers 401 Unauthorized, or has a certificate that config does not trust. If
+// load returns other credentials for the same server, requests use these from
+// then on. A failed request is repeated if it has no body. Requests with
+// another Authorization header are not changed. load must not call Credentials.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	first := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
@@ -40,7 +41,8 @@ type renewingTransport struct {
 	loaded time.Time
 }
 
-// authenticatedTransport is a configuration and a transport with its credentials. It does not change.
+// authenticatedTransport is a configuration and a transport with its
+// credentials. It does not change.
 type authenticatedTransport struct {
 	config    *rest.Config
 	transport http.RoundTripper
@@ -48,26 +50,33 @@ type authenticatedTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	// A request with other credentials is not ours to renew.
 	if r.Header.Get("Authorization") != t.first {
 		return t.base.RoundTrip(r)
 	}
+
 	used := t.currentTransport()
 	response, err := t.send(used, r)
 	if !isAuthOrCertFailure(response, err) {
 		return response, err
 	}
+
+	// The first try has consumed the body, so such a request cannot be repeated.
+	// Renew all the same, for the requests that follow.
 	next := t.renew(used)
 	hasBody := r.Body != nil && r.Body != http.NoBody
 	if next == used || hasBody {
 		return response, err
 	}
+
 	if err == nil {
 		_ = response.Body.Close()
 	}
 	return t.send(next, r)
 }
 
-// isAuthOrCertFailure reports whether the server refuses the credentials, or the client the certificate.
+// isAuthOrCertFailure reports whether the server refuses the credentials, or
+// the client the certificate.
 func isAuthOrCertFailure(response *http.Response, err error) bool {
 	if err != nil {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
@@ -76,8 +85,10 @@ func isAuthOrCertFailure(response *http.Response, err error) bool {
 	return response.StatusCode == http.StatusUnauthorized
 }
 
+// send sends a request with the credentials of l.
 func (t *renewingTransport) send(l *authenticatedTransport, r *http.Request) (*http.Response, error) {
 	if l.transport != t.base {
+		// Remove the old header, or the new transport would not set its own.
 		r = r.Clone(r.Context())
 		r.Header.Del("Authorization") // l.transport sets its own
 	}
@@ -90,26 +101,32 @@ func (t *renewingTransport) currentTransport() *authenticatedTransport {
 	return t.login
 }
 
-// renew returns a new transport after one was refused, or the same one if there is no other.
+// renew returns a new transport after one was refused, or the same one if there
+// is no other.
 func (t *renewingTransport) renew(refused *authenticatedTransport) *authenticatedTransport {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	// Another request may have renewed the credentials already, or just tried to.
 	if t.login != refused || time.Since(t.loaded) < pause {
 		return t.login
 	}
+
 	t.loaded = time.Now()
 	config, err := t.load()
 	if err != nil || config.Host != refused.config.Host || sameCredentials(config, refused.config) {
-		return refused // the server's response has the reason
+		// The error of load is dropped, because the caller gets the server's refusal.
+		return refused
 	}
+
 	if next, err := t.transportFor(config); err == nil {
 		t.login = &authenticatedTransport{config: config, transport: next}
 	}
 	return t.login
 }
 
-// transportFor returns the transport for a configuration. It keeps the connections if only a token
-// or password is new.
+// transportFor returns the transport for a configuration. It keeps the
+// connections if only a token or password is new.
 func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper, error) {
 	if config.ExecProvider == nil && reflect.DeepEqual(config.TLSClientConfig, t.login.config.TLSClientConfig) {
 		return rest.HTTPWrappersForConfig(config, t.base)
@@ -128,7 +145,8 @@ func sameCredentials(a, b *rest.Config) bool {
 		reflect.DeepEqual(a.TLSClientConfig, b.TLSClientConfig) && reflect.DeepEqual(a.ExecProvider, b.ExecProvider)
 }
 
-// authorizationHeader returns the Authorization header of a configuration's requests.
+// authorizationHeader returns the Authorization header of a configuration's
+// requests.
 func authorizationHeader(c *rest.Config) string {
 	switch {
 	case c.BearerToken != "":
