@@ -121,7 +121,9 @@ const (
 	PhaseStopped
 )
 
-var phaseNames = [...]string{"idle", "streaming", "listing", "watching", "checking", "waiting", "stopped"}
+var phaseNames = [...]string{
+	"idle", "streaming", "listing", "watching", "checking", "waiting", "stopped",
+}
 
 // String returns the phase as one lower-case word.
 func (p Phase) String() string {
