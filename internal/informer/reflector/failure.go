@@ -42,7 +42,8 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		// Choose the form of the next try. If the first list has met a server error,
 		// the server's cache may still answer while etcd does not.
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
-		m.list.cached = m.phase == watch.PhaseListing && !m.synced && m.list.read == "" && err.Code >= 500
+		isFirstList := m.phase == watch.PhaseListing && !m.synced
+		m.list.cached = isFirstList && m.list.read == "" && err.Code >= 500
 		m.list.fallback = m.list.cached || m.retriesWithoutStreaming(err)
 		m.retryAfterFailure(err, out)
 	}
@@ -121,8 +122,10 @@ func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
 // needsUnpagedList reports whether err ends a list after its first page, and a
 // list without pages follows at once.
 func (m *machine) needsUnpagedList(err *watch.Error) bool {
-	return m.phase == watch.PhaseListing && m.list.token != "" && !m.list.unpaged &&
-		err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
+	if m.phase != watch.PhaseListing || m.list.token == "" {
+		return false
+	}
+	return !m.list.unpaged && err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
 }
 
 // isConnectionFailure reports whether a request has failed without a status
@@ -136,7 +139,8 @@ func isConnectionFailure(err *watch.Error) bool {
 func allowsEarlyRetry(err *watch.Error) bool {
 	// The errors of sockets are recognized by this method.
 	var network interface{ Timeout() bool }
-	return err.RetryAfter > 0 || errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return err.RetryAfter > 0 || errors.As(err, &network) ||
+		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // needsListFallback reports whether err ends a streaming list, and LIST follows
@@ -158,7 +162,9 @@ func (m *machine) needsListFallback(err *watch.Error) bool {
 
 // versionRefused reports whether the server refused the requested resourceVersion.
 func versionRefused(kind watch.ErrorType) bool {
-	return kind == watch.ErrorExpired || kind == watch.ErrorTooLargeVersion || kind == watch.ErrorInvalid
+	return kind == watch.ErrorExpired ||
+		kind == watch.ErrorTooLargeVersion ||
+		kind == watch.ErrorInvalid
 }
 
 // handleWatchFailure handles a watch that broke or could not be opened. If the
@@ -173,12 +179,13 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 		m.mayHaveDiverged = true
 	}
 
+	isMissingOrForbidden := err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden
 	switch {
 	case versionRefused(err.Type):
 		m.consistent = m.consistent || err.Type != watch.ErrorExpired
 		m.scheduleRelist(now, m.tuning.backoff)
 		m.openAfter(max(m.due.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
-	case m.isOptionalFor(err) && (err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden):
+	case m.isOptionalFor(err) && isMissingOrForbidden:
 		// Readers must soon learn that the optional kind is unavailable, which takes
 		// a list.
 		m.consistent = true
@@ -327,7 +334,10 @@ func (m *machine) backOff(atLeast time.Duration, out *effects) {
 	m.failures++
 
 	// Transient failures have their own backoff, and do not lengthen this one.
-	out.add(effect{kind: pause, delay: max(m.tuning.backoff(m.failures-m.retries), capRetryAfter(atLeast))})
+	out.add(effect{
+		kind:  pause,
+		delay: max(m.tuning.backoff(m.failures-m.retries), capRetryAfter(atLeast)),
+	})
 }
 
 // waitForKind lists again after the backoff. The sink keeps its objects,

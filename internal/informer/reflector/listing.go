@@ -145,7 +145,11 @@ func (m *machine) openList(now time.Time, out *effects) {
 func (m *machine) beginList(out *effects) {
 	// An unfinished list may have passed objects to the sink that are newer than
 	// resume, so its versions count for the floor too.
-	l := listState{limit: m.tuning.pageSize, unpaged: m.list.unpaged, floor: max(m.resume.Number(), m.list.floor, m.list.newest)}
+	l := listState{
+		limit:   m.tuning.pageSize,
+		unpaged: m.list.unpaged,
+		floor:   max(m.resume.Number(), m.list.floor, m.list.newest),
+	}
 
 	switch {
 	case m.consistent:
@@ -238,7 +242,9 @@ var errSamePage = &watch.Error{Type: watch.ErrorMalformed, Message: "the list re
 // acceptListOrRelist returns true if a complete list can be used, and otherwise
 // starts another one. A list that is older than the sink means that the server
 // is wrong, or was restored from a backup. A consistent read decides which.
-func (m *machine) acceptListOrRelist(version wire.Version, stale bool, now time.Time, out *effects) bool {
+func (m *machine) acceptListOrRelist(
+	version wire.Version, stale bool, now time.Time, out *effects,
+) bool {
 	isOlderThanSink := stale || version.Number() != 0 && version.Number() < m.list.floor
 	if m.list.read != "" && isOlderThanSink {
 		m.consistent = true
@@ -305,7 +311,8 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 	m.list.version = cmp.Or(m.list.version, in.version)
 	m.list.token = in.token
 	if in.token != "" {
-		if m.list.limit < 1<<20 {
+		const growthLimit = 1 << 20
+		if m.list.limit < growthLimit {
 			m.list.limit *= m.tuning.pageGrowth
 		}
 		m.openPage(now, out)

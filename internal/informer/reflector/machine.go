@@ -144,7 +144,7 @@ const (
 	failed                         // the request failed with input.err
 	unreadable                     // one object or event could not be read
 	timedOut                       // nothing arrived before the deadline
-	waitedLong                     // the pause is over
+	pauseEnded                     // the pause is over
 	refreshed                      // Refresh has ended the request or the pause
 	catchUpCalled                  // CatchUp has ended the request or the pause
 )
@@ -229,7 +229,7 @@ func (m *machine) stepListAndWatch(in input, now time.Time, out *effects) {
 	case started:
 		m.due = now
 		m.openNextRequest(now, out)
-	case waitedLong:
+	case pauseEnded:
 		m.openNextRequest(now, out)
 	case received:
 		m.handleEvent(in, now, out)

@@ -181,7 +181,7 @@ func parseInput(t *testing.T, words []string) input {
 	case "refresh":
 		return input{kind: refreshed}
 	case "waited":
-		return input{kind: waitedLong}
+		return input{kind: pauseEnded}
 	case "timeout":
 		return input{kind: timedOut}
 	case "closed":

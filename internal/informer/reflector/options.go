@@ -84,16 +84,22 @@ func settingsOf(o Options) settings {
 	}
 
 	s := settings{
-		pageSize:       max(pageSize, 0),
-		pageGrowth:     pageGrowth,
-		watchTimeout:   func() time.Duration { return timeout + rand.N(timeout) },
-		grace:          30 * time.Second,
-		idle:           positiveOr(o.IdleTimeout, 150*time.Second),
-		initialIdle:    15 * time.Second,
-		initialLimit:   10 * time.Minute,
-		backoff:        func(failures int) time.Duration { return jitter(exponentialBackoff(least, most, failures)) },
-		retry:          func(retries int) time.Duration { return jitter(gradualBackoff(least, most, retries)) },
-		reread:         func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) },
+		pageSize:     max(pageSize, 0),
+		pageGrowth:   pageGrowth,
+		watchTimeout: func() time.Duration { return timeout + rand.N(timeout) },
+		grace:        30 * time.Second,
+		idle:         positiveOr(o.IdleTimeout, 150*time.Second),
+		initialIdle:  15 * time.Second,
+		initialLimit: 10 * time.Minute,
+		backoff: func(failures int) time.Duration {
+			return jitter(exponentialBackoff(least, most, failures))
+		},
+		retry: func(retries int) time.Duration {
+			return jitter(gradualBackoff(least, most, retries))
+		},
+		reread: func(times int) time.Duration {
+			return exponentialBackoff(30*time.Second, 10*time.Minute, times)
+		},
 		optional:       o.OnUnavailable != nil,
 		onlyForbidden:  o.OnlyForbidden,
 		forbiddenGrace: o.ForbiddenGrace,
@@ -133,7 +139,8 @@ func exponentialBackoff(least, most time.Duration, failures int) time.Duration {
 // further one up to most. So the last pause adds less than a fifth to a long
 // outage.
 func gradualBackoff(least, most time.Duration, retries int) time.Duration {
-	return time.Duration(min(float64(least)*math.Pow(8.0/7, float64(max(retries-10, 0))), float64(most)))
+	growth := math.Pow(8.0/7, float64(max(retries-10, 0)))
+	return time.Duration(min(float64(least)*growth, float64(most)))
 }
 
 func positiveOr(d, otherwise time.Duration) time.Duration {

@@ -117,7 +117,7 @@ func (m *machine) stepProof(in input, now time.Time, out *effects) {
 		m.handleProofWatchEnd(now, out)
 	case failed:
 		m.handleProofFailure(in.err, now, out)
-	case waitedLong:
+	case pauseEnded:
 		m.askForVersion(now, out)
 	case timedOut:
 		if m.phase == watch.PhaseWatching && !m.proof.hasBacklog {
@@ -157,7 +157,10 @@ func (m *machine) openProofWatch(now time.Time, out *effects) {
 	m.timeout = proofWatchTimeout
 	m.startDeadlines(watch.PhaseWatching, now, proofIdle, max(m.proof.end.Sub(now), proofIdle))
 
-	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
+	out.add(effect{
+		kind:  openWatch,
+		watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout},
+	})
 }
 
 // handleProofEvent handles an event of a proof's watch.

@@ -44,8 +44,11 @@ type Reflector struct {
 // New returns a reflector. It does nothing before Run.
 func New(source protocol.Source, sink Sink, o Options) *Reflector {
 	return &Reflector{
-		source: source, sink: sink, options: o,
-		synced: make(chan struct{}), stopped: make(chan struct{}),
+		source:  source,
+		sink:    sink,
+		options: o,
+		synced:  make(chan struct{}),
+		stopped: make(chan struct{}),
 	}
 }
 
@@ -116,7 +119,7 @@ type loop struct {
 	contradicts  bool // the last event contradicts the sink
 
 	counts watch.Counts
-	last   time.Time
+	last   time.Time // when the last item or event arrived
 
 	// followsByLists is set when a LIST succeeds after a failure, and cleared when
 	// a watch is healthy again.
@@ -177,7 +180,7 @@ func (l *loop) step(ctx context.Context, in input) {
 	// must come before the machine moves on to the next one.
 	madeProgress := l.m.isProgress(in, now)
 	isCurrent := l.endFailure != nil && l.provesCurrent(in, now)
-	l.noteHowItFollows(in, now)
+	l.noteFollowsByLists(in, now)
 	l.recordInput(in, now)
 
 	var out effects
@@ -246,7 +249,10 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 		l.r.releaseWaiters(!l.contradicts)
 	case suspend:
 		l.r.options.OnUnavailable(e.err)
-		l.r.releaseWaiters(true)
+
+		// That the kind is unavailable is the server's current answer.
+		const isCurrent = true
+		l.r.releaseWaiters(isCurrent)
 	case pause:
 		l.flushAndCloseRequest()
 		l.pausing = e.delay

@@ -43,13 +43,18 @@ func (l *loop) nextItem() input {
 			// A page may be very long, so handlers and the status do not wait for its end.
 			if l.counts.Items%listBatch == 0 {
 				l.r.sink.Flush()
-				l.publishCounts() // a long page makes progress too
+				l.publishCounts()
 			}
 		case err == nil:
 			return input{kind: unreadable, err: errNoObject}
 		case err == io.EOF:
 			version, token := l.list.Meta()
-			return input{kind: pageEnded, version: wire.ParseVersion(version), token: token, stale: l.stale}
+			return input{
+				kind:    pageEnded,
+				version: wire.ParseVersion(version),
+				token:   token,
+				stale:   l.stale,
+			}
 		default:
 			return l.inputForError(err)
 		}
@@ -80,8 +85,14 @@ func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
 }
 
 var (
-	errNoObject = &watch.Error{Type: watch.ErrorBadObject, Message: "an event or list item has no object"}
-	errNoAnswer = &watch.Error{Type: watch.ErrorMalformed, Message: "the source returned neither a stream nor an error"}
+	errNoObject = &watch.Error{
+		Type:    watch.ErrorBadObject,
+		Message: "an event or list item has no object",
+	}
+	errNoAnswer = &watch.Error{
+		Type:    watch.ErrorMalformed,
+		Message: "the source returned neither a stream nor an error",
+	}
 )
 
 // isWellFormed reports whether an event has the fields of its type.
@@ -156,7 +167,8 @@ func (l *loop) replaceRequestContext(ctx context.Context) context.Context {
 
 // ErrListStalled is the Reason while a list without a timeout makes no progress.
 var ErrListStalled = &watch.Error{
-	Type: watch.ErrorUnavailable, Message: "the list has made no progress for a minute; still waiting for it",
+	Type:    watch.ErrorUnavailable,
+	Message: "the list has made no progress for a minute; still waiting for it",
 }
 
 // updateWatchdog passes the machine's deadline on. The lists of a drop-in have
@@ -301,5 +313,5 @@ func (l *loop) waitForPause(ctx context.Context) input {
 	// The error can be ignored, because Run checks ctx itself.
 	_ = sleep.For(ctx, l.pausing)
 	l.waiting = false
-	return input{kind: waitedLong}
+	return input{kind: pauseEnded}
 }

@@ -99,7 +99,7 @@ func (l *loop) provesCurrent(in input, now time.Time) bool {
 		// A watch that resumes begins with all that it has missed, so the sink is
 		// current only when no further event is waiting.
 		isEvent := in.kind == received && in.event.Err == nil
-		return isEvent && !in.event.More // a watch that resumes begins with all that it has missed
+		return isEvent && !in.event.More
 	case watch.PhaseChecking:
 		return in.kind == pageEnded && in.version == l.m.resume
 	}
@@ -114,9 +114,9 @@ func (r *Reflector) setStale(isStale bool) {
 	}
 }
 
-// noteHowItFollows sets followsByLists. It must be called before the machine's
+// noteFollowsByLists sets followsByLists. It must be called before the machine's
 // step.
-func (l *loop) noteHowItFollows(in input, now time.Time) {
+func (l *loop) noteFollowsByLists(in input, now time.Time) {
 	switch {
 	case in.kind == pageEnded && l.endFailure != nil:
 		l.followsByLists = true

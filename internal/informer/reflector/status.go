@@ -37,7 +37,7 @@ func (r *Reflector) WaitSync(ctx context.Context) error {
 	// Several channels may have been ready at once. Success takes precedence.
 	status := r.Status()
 	switch {
-	case status.Synced: // at the same time
+	case status.Synced:
 		return nil
 	case ctx.Err() == nil:
 		return ErrStopped
@@ -99,7 +99,9 @@ func (r *Reflector) updateStatus(change func(*watch.Status)) {
 	r.mu.Unlock()
 
 	// OnStatus is the caller's code, so it runs without the lock.
-	hasChanged := after.Phase != before.Phase || after.Reason != before.Reason || after.Synced != before.Synced
+	hasChanged := after.Phase != before.Phase ||
+		after.Reason != before.Reason ||
+		after.Synced != before.Synced
 	if hasChanged && r.options.OnStatus != nil {
 		r.options.OnStatus(after)
 	}
@@ -220,7 +222,7 @@ func (l *loop) synced() bool {
 func (l *loop) publishStep(quiet, madeProgress bool) {
 	switch {
 	case quiet:
-		l.publishCounts() // only numbers have changed
+		l.publishCounts()
 	case l.failure != nil && l.m.phase == watch.PhaseWatching:
 		// The watch could not be opened. The next step handles that failure, and
 		// publishes the state together with its reason.

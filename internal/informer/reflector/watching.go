@@ -85,7 +85,10 @@ func (m *machine) openWatch(now time.Time, out *effects) {
 	}
 
 	m.startDeadlines(watch.PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
-	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout}})
+	out.add(effect{
+		kind:  openWatch,
+		watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout},
+	})
 }
 
 // listHadNoVersion reports whether a list must precede each watch, because the
@@ -114,12 +117,16 @@ func (m *machine) handleWatchEnd(now time.Time, out *effects) {
 }
 
 // errEnded is the reason for a pause after a short watch without events.
-var errEnded = &watch.Error{Type: watch.ErrorUnavailable, Message: "the server ended the watch before the first event"}
+var errEnded = &watch.Error{
+	Type:    watch.ErrorUnavailable,
+	Message: "the server ended the watch before the first event",
+}
 
 // watchWasHealthy reports whether the running watch has stayed open for long
 // enough that the next one may start at once.
 func (m *machine) watchWasHealthy(now time.Time) bool {
-	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.answered) >= healthyWatch
+	isOpen := m.phase == watch.PhaseWatching && !m.answered.IsZero()
+	return isOpen && now.Sub(m.answered) >= healthyWatch
 }
 
 // healthyWatch is how long a watch must stay open to count as healthy.
@@ -128,7 +135,8 @@ const healthyWatch = 5 * time.Second
 // watchEndIsNormal is like watchWasHealthy for a watch that ends without an
 // error from the server. As in client-go, a second since the request is enough.
 func (m *machine) watchEndIsNormal(now time.Time) bool {
-	return m.phase == watch.PhaseWatching && !m.answered.IsZero() && now.Sub(m.opened) >= time.Second
+	isOpen := m.phase == watch.PhaseWatching && !m.answered.IsZero()
+	return isOpen && now.Sub(m.opened) >= time.Second
 }
 
 // handleTimeout handles a deadline that has passed.
@@ -145,7 +153,7 @@ func (m *machine) handleTimeout(now time.Time, out *effects) {
 
 		// In all other cases, openVersionCheck decides whether bookmarks are missing.
 		if m.progress || m.listHadNoVersion() {
-			m.noBookmarks = !m.bookmarks // else the check sets it
+			m.noBookmarks = !m.bookmarks
 		}
 		m.reopenAfterWatch(errSilent, now, out)
 	default:
@@ -154,7 +162,10 @@ func (m *machine) handleTimeout(now time.Time, out *effects) {
 }
 
 // errSilent is the reason for a request that has passed its deadline.
-var errSilent = &watch.Error{Type: watch.ErrorUnavailable, Message: "no object was received for too long; closed the request"}
+var errSilent = &watch.Error{
+	Type:    watch.ErrorUnavailable,
+	Message: "no object was received for too long; closed the request",
+}
 
 // isTimeoutExpected reports whether a deadline passes without a fault of the
 // server.

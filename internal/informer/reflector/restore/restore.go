@@ -49,14 +49,14 @@ func (n *Notifier) Listen(f func()) (stop func()) {
 
 // Report says that the server has gone back to an earlier state.
 func (n *Notifier) Report() {
-	for _, f := range n.listenersToCall() {
+	for _, f := range n.admitReport() {
 		(*f)()
 	}
 }
 
-// listenersToCall starts the next pause and returns the listeners, so that
+// admitReport starts the next pause and returns the listeners, so that
 // Report can call them without the lock. During a pause it returns nil.
-func (n *Notifier) listenersToCall() []*func() {
+func (n *Notifier) admitReport() []*func() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
