@@ -27,17 +27,18 @@ type plainRequestFallback struct {
 	failures atomic.Int32 // since the last success
 }
 
-// shouldTryPlain counts a failure, and returns true if the plain request should
+// recordFailure counts a failure, and returns true if the plain request should
 // be tried. Most failures are outages, so only every eighth leads to a try,
 // beginning with the second, or with the first if a try has helped before.
-func (f *plainRequestFallback) shouldTryPlain(err error, helped bool) bool {
+func (f *plainRequestFallback) recordFailure(err error, helped bool) (tryPlain bool) {
 	e, ok := err.(*watch.Error)
 	if !ok || e.RetryAfter > 0 || errors.Is(e, syscall.ECONNREFUSED) {
 		return false
 	}
 
 	switch e.Type {
-	case watch.ErrorExpired, watch.ErrorTooLargeVersion, watch.ErrorTooManyRequests, watch.ErrorUnauthorized, watch.ErrorNotFound:
+	case watch.ErrorExpired, watch.ErrorTooLargeVersion, watch.ErrorTooManyRequests,
+		watch.ErrorUnauthorized, watch.ErrorNotFound:
 		// These errors have causes other than the optional parameters.
 		return false
 	case watch.ErrorInvalid:

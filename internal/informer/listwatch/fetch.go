@@ -86,7 +86,9 @@ func (s *Source) Fetch(ctx context.Context, each func(*watch.Object)) (version s
 }
 
 // fetchPage reads one page of Fetch.
-func (s *Source) fetchPage(ctx context.Context, o protocol.ListOptions, each func(*watch.Object)) (version, continueToken string, err error) {
+func (s *Source) fetchPage(
+	ctx context.Context, o protocol.ListOptions, each func(*watch.Object),
+) (version, continueToken string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchPageTimeout)
 	defer cancel()
 

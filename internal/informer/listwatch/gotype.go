@@ -25,7 +25,8 @@ func OptionsFor(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 func optionsForWhole(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 	o.View = nil
 	o.JSON = o.JSON || !view.HasOwnUnmarshal(t)
-	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly || t == reflect.TypeFor[metav1.PartialObjectMetadata]()
+	isMetadata := t == reflect.TypeFor[metav1.PartialObjectMetadata]()
+	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly || isMetadata
 	return o
 }
 

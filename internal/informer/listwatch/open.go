@@ -19,7 +19,9 @@ import (
 // getResponseBody sends a GET request and returns the body of a successful
 // response. A list first waits for the rate limit. The error is a *watch.Error,
 // or the cause of ctx.
-func (s *Source) getResponseBody(ctx context.Context, r connection.Request, target *url.URL, accept string) (*responseBody, error) {
+func (s *Source) getResponseBody(
+	ctx context.Context, r connection.Request, target *url.URL, accept string,
+) (*responseBody, error) {
 	if r.Verb == "list" && !r.SkipRateLimit {
 		if err := s.connection.Limiter.Wait(ctx); err != nil {
 			return nil, cmp.Or[error](context.Cause(ctx), r.TransportError(err))
@@ -29,7 +31,9 @@ func (s *Source) getResponseBody(ctx context.Context, r connection.Request, targ
 	// The timeout covers only the wait for the response, and not its body. So it
 	// is a timer that can be stopped, and no deadline of the context.
 	requestCtx, cancel := context.WithCancelCause(ctx)
-	patience := time.AfterFunc(s.connection.ResponseTimeout, func() { cancel(connection.ErrNoAnswer) })
+	patience := time.AfterFunc(s.connection.ResponseTimeout, func() {
+		cancel(connection.ErrNoAnswer)
+	})
 	b, err := s.send(requestCtx, r, target, accept)
 
 	// If the timer has fired, even a successful response is useless, because its
@@ -56,7 +60,9 @@ func (s *Source) getResponseBody(ctx context.Context, r connection.Request, targ
 
 // send sends the request, and checks the status and the media type of its
 // response.
-func (s *Source) send(ctx context.Context, r connection.Request, target *url.URL, accept string) (*responseBody, error) {
+func (s *Source) send(
+	ctx context.Context, r connection.Request, target *url.URL, accept string,
+) (*responseBody, error) {
 	// Remember the connection for closeIfReadHangs.
 	var conn net.Conn
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -104,7 +110,9 @@ func (s *Source) handleWarnings(ctx context.Context, header http.Header) {
 	config := s.connection.Config
 	for _, w := range warnings {
 		if config.WarningHandlerWithContext != nil {
-			config.WarningHandlerWithContext.HandleWarningHeaderWithContext(ctx, w.Code, w.Agent, w.Text)
+			config.WarningHandlerWithContext.HandleWarningHeaderWithContext(
+				ctx, w.Code, w.Agent, w.Text,
+			)
 		} else if config.WarningHandler != nil {
 			config.WarningHandler.HandleWarningHeader(w.Code, w.Agent, w.Text)
 		} else {

@@ -20,13 +20,24 @@ import (
 // SourceOptions.Optional replaces it.
 func GuessKind(gvk schema.GroupVersionKind) kube.Kind {
 	resource, singular := meta.UnsafeGuessKindToResource(gvk)
-	return kube.Kind{GVK: gvk, GVR: resource, Singular: singular.Resource, Namespaced: true, Watchable: true}
+	return kube.Kind{
+		GVK:        gvk,
+		GVR:        resource,
+		Singular:   singular.Resource,
+		Namespaced: true,
+		Watchable:  true,
+	}
 }
 
 // GuessResource is like GuessKind for a type of which only resource and group
 // are known. The version may be "".
 func GuessResource(gvr schema.GroupVersionResource) kube.Kind {
-	return kube.Kind{GVK: gvr.GroupVersion().WithKind(""), GVR: gvr, Namespaced: true, Watchable: true}
+	return kube.Kind{
+		GVK:        gvr.GroupVersion().WithKind(""),
+		GVR:        gvr,
+		Namespaced: true,
+		Watchable:  true,
+	}
 }
 
 // discoverKind asks the server for the optional kind.
@@ -48,7 +59,9 @@ func (s *Source) discoverKind(ctx context.Context) (kube.Kind, error) {
 // resolveResource finds the kind for a result of GuessResource. If the
 // discovery of its API group fails, the error says that the kind is
 // unavailable, not that it is missing.
-func (s *Source) resolveResource(ctx context.Context, gvr schema.GroupVersionResource) (kube.Kind, error) {
+func (s *Source) resolveResource(
+	ctx context.Context, gvr schema.GroupVersionResource,
+) (kube.Kind, error) {
 	name := gvr.GroupResource().String()
 	if gvr.Version != "" {
 		name = gvr.Resource + "." + gvr.Version + "." + gvr.Group
@@ -63,7 +76,11 @@ func (s *Source) resolveResource(ctx context.Context, gvr schema.GroupVersionRes
 	failed, _ := discovery.GroupDiscoveryFailedErrorGroups(missing.Err)
 	for version, reason := range failed {
 		if version.Group == gvr.Group {
-			return kind, &watch.Error{Type: watch.ErrorUnavailable, Code: 503, Message: "discover " + version.String() + ": " + reason.Error()}
+			return kind, &watch.Error{
+				Type:    watch.ErrorUnavailable,
+				Code:    503,
+				Message: "discover " + version.String() + ": " + reason.Error(),
+			}
 		}
 	}
 	return kind, err
@@ -72,7 +89,9 @@ func (s *Source) resolveResource(ctx context.Context, gvr schema.GroupVersionRes
 // openOptional opens a request for a kind whose CRD may not be installed. It
 // runs discovery before the first request and after each 403 or 404, because
 // without RBAC permission a missing kind gives 403 too.
-func (s *Source) openOptional(ctx context.Context, r connection.Request, parameters url.Values) (*responseBody, error) {
+func (s *Source) openOptional(
+	ctx context.Context, r connection.Request, parameters url.Values,
+) (*responseBody, error) {
 	// A discovery that fails says nothing against a kind that has worked.
 	unconfirmed := s.confirmKind(ctx, r)
 	mayWork := s.hasWorked() && !errors.Is(unconfirmed, protocol.ErrKindGone)
@@ -123,5 +142,9 @@ func (s *Source) confirmKind(ctx context.Context, r connection.Request) error {
 
 // kindGoneError returns the error of a request for a kind that discovery lacks.
 func kindGoneError(r connection.Request, missing *kube.NoKindError) *watch.Error {
-	return &watch.Error{Type: watch.ErrorNotFound, Message: r.String() + ": " + missing.Error(), Err: errors.Join(missing, protocol.ErrKindGone)}
+	return &watch.Error{
+		Type:    watch.ErrorNotFound,
+		Message: r.String() + ": " + missing.Error(),
+		Err:     errors.Join(missing, protocol.ErrKindGone),
+	}
 }

@@ -28,9 +28,12 @@ func (s *Source) Restores() *restore.Notifier { return s.connection.Restores }
 // namespace, and the zero key for all. Objects that the store does not have yet
 // stay hidden only if they are in alsoKeys. ReadThrough takes one consistent
 // list, which does not wait for the rate limit. The errors are those of Fetch.
-func (s *Source) ReadThrough(ctx context.Context, i *informer.Informer, target watch.Key, alsoKeys ...watch.Key) error {
+func (s *Source) ReadThrough(
+	ctx context.Context, i *informer.Informer, target watch.Key, alsoKeys ...watch.Key,
+) error {
 	listed := map[watch.Key]bool{}
-	version, err := s.assumeList(ctx, i, Narrow(s.options, target, ""), func(k watch.Key) { listed[k.Clone()] = true })
+	markListed := func(k watch.Key) { listed[k.Clone()] = true }
+	version, err := s.assumeList(ctx, i, Narrow(s.options, target, ""), markListed)
 	if err != nil {
 		return err
 	}
@@ -46,19 +49,28 @@ func (s *Source) ReadThrough(ctx context.Context, i *informer.Informer, target w
 
 // ReadCreated is like ReadThrough for an object that may have been created in a
 // namespace, with an unknown name and these labels. It hides no object.
-func (s *Source) ReadCreated(ctx context.Context, i *informer.Informer, namespace string, set labels.Set) error {
+func (s *Source) ReadCreated(
+	ctx context.Context, i *informer.Informer, namespace string, set labels.Set,
+) error {
 	selector, err := labels.ValidatedSelectorFromSet(set)
 	if err != nil {
 		// The server refuses invalid labels, so no such object was created.
 		return nil
 	}
-	_, err = s.assumeList(ctx, i, Narrow(s.options, watch.Key{Namespace: namespace}, selector.String()), func(watch.Key) {})
+
+	candidates := Narrow(s.options, watch.Key{Namespace: namespace}, selector.String())
+	_, err = s.assumeList(ctx, i, candidates, func(watch.Key) {})
 	return err
 }
 
 // assumeList lists what o selects, and shows each object in the informer's
 // store. It calls listed with each key, which is valid only during the call.
-func (s *Source) assumeList(ctx context.Context, i *informer.Informer, o kube.SourceOptions, listed func(watch.Key)) (version string, err error) {
+func (s *Source) assumeList(
+	ctx context.Context,
+	i *informer.Informer,
+	o kube.SourceOptions,
+	listed func(watch.Key),
+) (version string, err error) {
 	return NewUnlimited(s.client, s.Kind(), o).Fetch(ctx, func(object *watch.Object) {
 		listed(object.Key())
 		i.Assume(object)

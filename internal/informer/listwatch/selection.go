@@ -223,7 +223,12 @@ func (s *Selection) SelectsByContent() bool {
 // SelectsByMetadata is like Selects, but looks only at the key and the labels.
 // So the object may be in another version of the API.
 func (s *Selection) SelectsByMetadata(object *watch.Object) (selected, certain bool) {
-	if !s.Covers(object.Key()) || s.selection.labels != nil && !s.selection.labels.Matches((*wire.Object)(object).Labels()) {
+	if !s.Covers(object.Key()) {
+		return false, true
+	}
+
+	selector := s.selection.labels
+	if selector != nil && !selector.Matches((*wire.Object)(object).Labels()) {
 		return false, true
 	}
 	return true, len(s.selection.byContent) == 0
@@ -246,7 +251,8 @@ func (s *Selection) Selects(object *watch.Object) (selected, certain bool) {
 	}
 
 	for _, term := range terms {
-		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, strings.Split(term.Field, ".")...)
+		path := strings.Split(term.Field, ".")
+		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, path...)
 		switch value.(type) {
 		case map[string]any, []any:
 			// The server selects by some part of such a field, as for the source of an Event.
@@ -315,7 +321,8 @@ func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bo
 		return "", false, nil
 	case err != nil && statusCode(err) != 429:
 		// The server may have refused the request for metadata.
-		return s.lookupOnce(ctx, k, true)
+		const whole = true
+		return s.lookupOnce(ctx, k, whole)
 	}
 	return uid, exists, err
 }
@@ -327,10 +334,19 @@ func (s *Source) IsKindGone(ctx context.Context, err error) bool {
 }
 
 // lookupOnce asks for the metadata of an object, or for the whole object in JSON.
-func (s *Source) lookupOnce(ctx context.Context, k watch.Key, whole bool) (uid string, exists bool, err error) {
-	one := New(s.client, s.Kind(), kube.SourceOptions{Namespace: k.Namespace, MaxObject: s.options.MaxObject, MetadataOnly: true})
+func (s *Source) lookupOnce(
+	ctx context.Context, k watch.Key, whole bool,
+) (uid string, exists bool, err error) {
+	one := New(s.client, s.Kind(), kube.SourceOptions{
+		Namespace:    k.Namespace,
+		MaxObject:    s.options.MaxObject,
+		MetadataOnly: true,
+	})
 	one.jsonOnly.Store(whole)
-	b, err := one.openWithVersionFallback(ctx, connection.Request{Verb: "look up"}, url.Values{"fieldSelector": {fields.OneTermEqualSelector(nameField, k.Name).String()}})
+
+	byName := fields.OneTermEqualSelector(nameField, k.Name).String()
+	request := connection.Request{Verb: "look up"}
+	b, err := one.openWithVersionFallback(ctx, request, url.Values{"fieldSelector": {byName}})
 	if err != nil {
 		return "", false, err
 	}
@@ -361,14 +377,18 @@ func LabelsExclude(a, b string) bool {
 	both, _ := labels.ParseToRequirements(strings.Trim(a+","+b, ","))
 	return slices.ContainsFunc(both, func(r labels.Requirement) bool {
 		isRejected := func(set labels.Set) bool {
-			return slices.ContainsFunc(both, func(other labels.Requirement) bool { return other.Key() == r.Key() && !other.Matches(set) })
+			return slices.ContainsFunc(both, func(other labels.Requirement) bool {
+				return other.Key() == r.Key() && !other.Matches(set)
+			})
 		}
 
 		switch r.Operator() {
 		case operators.DoesNotExist:
 			return isRejected(nil)
 		case operators.Equals, operators.DoubleEquals, operators.In:
-			return !slices.ContainsFunc(r.ValuesUnsorted(), func(value string) bool { return !isRejected(labels.Set{r.Key(): value}) })
+			return !slices.ContainsFunc(r.ValuesUnsorted(), func(value string) bool {
+				return !isRejected(labels.Set{r.Key(): value})
+			})
 		}
 		return false
 	})

@@ -66,7 +66,9 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 
 	// An alpha or beta version may be removed, and only JSON can be decoded across
 	// versions.
-	s.jsonOnly.Store(o.AnyVersion && (strings.Contains(kind.GVR.Version, "alpha") || strings.Contains(kind.GVR.Version, "beta")))
+	version := kind.GVR.Version
+	isPrerelease := strings.Contains(version, "alpha") || strings.Contains(version, "beta")
+	s.jsonOnly.Store(o.AnyVersion && isPrerelease)
 	return s
 }
 
@@ -124,7 +126,8 @@ func resourcePath(kind kube.Kind, namespace string) string {
 // List opens a list, or one page of it. It returns a *watch.Error if the
 // request fails, or the cause of ctx.
 func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
-	b, err := s.openWithVersionFallback(ctx, connection.Request{Verb: "list", SkipRateLimit: o.SkipRateLimit}, s.listParameters(o))
+	request := connection.Request{Verb: "list", SkipRateLimit: o.SkipRateLimit}
+	b, err := s.openWithVersionFallback(ctx, request, s.listParameters(o))
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +152,9 @@ const (
 // openWithVersionFallback opens a request. If the server no longer has the
 // version of the kind, it looks for another one. With AnyVersion it switches to
 // that version, and otherwise names it in the error.
-func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Request, parameters url.Values) (*responseBody, error) {
+func (s *Source) openWithVersionFallback(
+	ctx context.Context, r connection.Request, parameters url.Values,
+) (*responseBody, error) {
 	r.What = s.String()
 	if s.options.Optional {
 		return s.openOptional(ctx, r, parameters)
@@ -179,7 +184,12 @@ func (s *Source) openWithVersionFallback(ctx context.Context, r connection.Reque
 		return s.openWithPlainFallback(ctx, r, other, parameters)
 	}
 
-	why := &kube.NoKindError{Resource: kind.GVR.Resource, Group: kind.GVR.Group, Version: kind.GVR.Version, Served: other.GVR.Version}
+	why := &kube.NoKindError{
+		Resource: kind.GVR.Resource,
+		Group:    kind.GVR.Group,
+		Version:  kind.GVR.Version,
+		Served:   other.GVR.Version,
+	}
 	missing.Message = r.String() + ": " + why.Error()
 	missing.Err = why
 	return nil, missing
@@ -224,7 +234,9 @@ func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, f
 
 // markIfGone asks discovery for the kind. It returns the failure of a request
 // as it is, unless the kind is gone.
-func (s *Source) markIfGone(ctx context.Context, r connection.Request, failure *watch.Error) *watch.Error {
+func (s *Source) markIfGone(
+	ctx context.Context, r connection.Request, failure *watch.Error,
+) *watch.Error {
 	_, err := s.client.DiscoverKind(ctx, s.Kind().GVK)
 	missing, isGone := errors.AsType[*kube.NoKindError](err)
 	if !isGone {
@@ -258,7 +270,9 @@ func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kin
 //	full request     fails again, so the parameters are the cause
 //
 // The plain response is then returned, and requests stay plain for a minute.
-func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values) (*responseBody, error) {
+func (s *Source) openWithPlainFallback(
+	ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values,
+) (*responseBody, error) {
 	if wrong := content.IsPathSegmentName(s.namespace()); len(wrong) > 0 {
 		return nil, &watch.Error{
 			Type:    watch.ErrorInvalid,
@@ -290,22 +304,21 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 	// Some requests have no plain form. For a streaming list or a later page, the
 	// reflector has its own fallback. A list at an exact version would get another
 	// state.
-	partial := parameters.Has("sendInitialEvents") || parameters.Has("continue")
-	if parameters.Get("resourceVersionMatch") == "Exact" { // a plain request would get another state
-		partial = true
-	}
+	hasNoPlainForm := parameters.Has("sendInitialEvents") ||
+		parameters.Has("continue") ||
+		parameters.Get("resourceVersionMatch") == "Exact"
 
 	// Keep to a recent fallback.
 	last, plainAccept := s.fallback.Load(), accept
 	if last != nil && last.json {
 		plainAccept = acceptJSON
 	}
-	if last != nil && time.Now().Before(last.until) && !partial {
+	if last != nil && time.Now().Before(last.until) && !hasNoPlainForm {
 		return send(withoutOptionalParameters(parameters), plainAccept)
 	}
 
 	b, err := send(parameters, accept)
-	if !partial && f.shouldTryPlain(err, last != nil) {
+	if !hasNoPlainForm && f.recordFailure(err, last != nil) {
 		// Until an object has been read, the encoding may be the cause too. But a
 		// likely outage is no reason to fetch whole objects instead of metadata.
 		outage := statusCode(err) == 0 || statusCode(err) > 500
@@ -320,7 +333,7 @@ func (s *Source) openWithPlainFallback(ctx context.Context, r connection.Request
 		// Try the full request again. If it works now, an outage has just ended.
 		f.failures.Store(0)
 		b, err = send(parameters, accept)
-		if err != nil { // else an outage has just ended
+		if err != nil {
 			s.fallback.Store(&fallback{time.Now().Add(time.Minute), plainAccept == acceptJSON})
 			return plain, nil
 		}
