@@ -145,13 +145,16 @@ func (x *index) computeValues(dst []string, object *wire.Object) (values []strin
 	defer func() {
 		if r := recover(); r != nil {
 			values = []string{Unindexed}
-			err = fmt.Errorf("store: index %q panicked at %s: %v\n%s", x.name, watch.Key(object.Key()), r, debug.Stack())
+			err = fmt.Errorf("store: index %q panicked at %s: %v\n%s",
+				x.name, watch.Key(object.Key()), r, debug.Stack())
 		}
 	}()
 
 	values, err = x.values(dst[:0], object)
 	if err != nil {
-		return []string{Unindexed}, fmt.Errorf("store: index %q at %s: %w", x.name, watch.Key(object.Key()), err)
+		return []string{Unindexed}, fmt.Errorf(
+			"store: index %q at %s: %w", x.name, watch.Key(object.Key()), err,
+		)
 	}
 
 	slices.Sort(values)

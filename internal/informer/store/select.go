@@ -91,7 +91,9 @@ func (s *Store) IndexValues(name string) (values []string) {
 	}
 
 	slices.Sort(values)
-	return slices.DeleteFunc(slices.Compact(values), func(value string) bool { return value == Unindexed })
+	return slices.DeleteFunc(slices.Compact(values), func(value string) bool {
+		return value == Unindexed
+	})
 }
 
 // rarestTerm returns the term with the fewest records, and their number.
@@ -141,7 +143,9 @@ func (s *Store) recordMatches(r *record, terms []Term) bool {
 }
 
 func (s *Store) assumptionMatches(e *assumption, terms []Term) bool {
-	return matchesAll(terms, func(index, value string) bool { return slices.Contains(e.indexed[s.indexPosition(index)], value) })
+	return matchesAll(terms, func(index, value string) bool {
+		return slices.Contains(e.indexed[s.indexPosition(index)], value)
+	})
 }
 
 // matchesAll reports whether has is true for at least one value of every term.

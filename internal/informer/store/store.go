@@ -56,7 +56,11 @@ type Store struct {
 func New(o Options) (*Store, *Writer) {
 	s := &Store{records: map[watch.Key]*record{}}
 	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
-		s.indexes = append(s.indexes, &index{name: name, values: o.Indexes[name], sets: map[string]*indexBucket{}})
+		s.indexes = append(s.indexes, &index{
+			name:   name,
+			values: o.Indexes[name],
+			sets:   map[string]*indexBucket{},
+		})
 	}
 
 	w := &Writer{store: s, scratch: make([][]string, len(s.indexes))}
@@ -110,5 +114,11 @@ type Stats struct {
 func (s *Store) Stats() Stats {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return Stats{Objects: s.visibleCount(), Bytes: s.bytes, Assumed: len(s.overlay.entries), IndexFailures: s.failed, LastIndexError: s.lastErr}
+	return Stats{
+		Objects:        s.visibleCount(),
+		Bytes:          s.bytes,
+		Assumed:        len(s.overlay.entries),
+		IndexFailures:  s.failed,
+		LastIndexError: s.lastErr,
+	}
 }

@@ -93,11 +93,11 @@ func (w *Writer) compare(object *wire.Object, listed bool) Plan {
 
 		// A list may take an object back to an older version, as after a restore, but
 		// must not undo a change that has arrived since it began.
-		listed = listed && p.record.round != w.round
+		mayGoBack := listed && p.record.round != w.round
 		switch order := compareVersions(p.Old, object); {
 		case order == 0 && sameContent(p.Old, object):
 			p.Outcome = Known
-		case order > 0 && !listed:
+		case order > 0 && !mayGoBack:
 			p.Outcome = Stale
 		}
 
@@ -141,11 +141,13 @@ func (w *Writer) complete(p Plan) Plan {
 // HasFixedVersion reports whether the store has objects, and a sample of them
 // all have the version of object. Some aggregated APIs never change it.
 func (w *Writer) HasFixedVersion(object *wire.Object) bool {
+	const sampleSize = 8
+
 	n := 0
 	for _, r := range w.store.records {
 		n++
-		if n > 8 || r.object.Version() != object.Version() {
-			return n > 8
+		if n > sampleSize || r.object.Version() != object.Version() {
+			return n > sampleSize
 		}
 	}
 	return n > 0
@@ -244,7 +246,9 @@ func sameContent(a, b *wire.Object) bool {
 	//	                               {"metadata":{...}}
 	long, short := a.AppendBytes(nil), b.AppendBytes(nil)
 	more, ok := bytes.CutSuffix(long, short[1:])
-	return ok && (bytes.HasPrefix(more, []byte(`{"kind":`)) || bytes.HasPrefix(more, []byte(`{"apiVersion":`)))
+	beginsWithType := bytes.HasPrefix(more, []byte(`{"kind":`)) ||
+		bytes.HasPrefix(more, []byte(`{"apiVersion":`))
+	return ok && beginsWithType
 }
 
 // computeIndexes calls the index functions, and leaves their results in
@@ -385,7 +389,9 @@ func (w *Writer) BeginList(consistent bool) {
 // EndList deletes keys, carries out plans and advances to the version of a list,
 // all in one step for readers. It returns the assumed states that the list has
 // skipped. hasForgotten says that there were more than the overlay could keep.
-func (w *Writer) EndList(version wire.Version, deleted []watch.Key, plans []Plan) (skipped []Skipped, hasForgotten bool) {
+func (w *Writer) EndList(
+	version wire.Version, deleted []watch.Key, plans []Plan,
+) (skipped []Skipped, hasForgotten bool) {
 	s := w.store
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -65,7 +65,9 @@ type term struct {
 // operators need a look at each object.
 func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
 	if ownerUID != "" {
-		terms = append(terms, term{Term: informer.Term{Index: ownerIndex, Values: []string{ownerUID}}})
+		terms = append(terms, term{
+			Term: informer.Term{Index: ownerIndex, Values: []string{ownerUID}},
+		})
 	}
 
 	for _, selector := range selectors {
@@ -76,7 +78,11 @@ func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
 				// A repeated value would make the store return its objects twice.
 				values := r.ValuesUnsorted()
 				slices.Sort(values)
-				terms = append(terms, term{informer.Term{Index: labelIndexPrefix + r.Key(), Values: slices.Compact(values)}, r.Key()})
+				byLabel := informer.Term{
+					Index:  labelIndexPrefix + r.Key(),
+					Values: slices.Compact(values),
+				}
+				terms = append(terms, term{byLabel, r.Key()})
 			}
 		}
 	}
@@ -106,7 +112,13 @@ func (t term) indexFunc() informer.IndexFunc {
 // candidates remain. It may first build a missing index. The result matches a
 // superset of the wanted objects, so the caller must still filter by owner and
 // labels. An empty ownerUID or namespace means any.
-func (s *Indexes) Narrow(i *informer.Informer, namespace string, terms []informer.Term, ownerUID string, selectors ...labels.Selector) []informer.Term {
+func (s *Indexes) Narrow(
+	i *informer.Informer,
+	namespace string,
+	terms []informer.Term,
+	ownerUID string,
+	selectors ...labels.Selector,
+) []informer.Term {
 	store := i.Store().ForNamespace(namespace)
 	further := termsOf(ownerUID, selectors)
 
@@ -117,7 +129,7 @@ func (s *Indexes) Narrow(i *informer.Informer, namespace string, terms []informe
 			switch {
 			case store.Count(terms) <= fewCandidates:
 				return terms
-			case s.hasIndexFor(i, t, mayAdd):
+			case s.ensureIndex(i, t, mayAdd):
 				terms = append(terms, t.Term)
 			default:
 				unused = append(unused, t)
@@ -131,9 +143,9 @@ func (s *Indexes) Narrow(i *informer.Informer, namespace string, terms []informe
 // Len returns the number of indexes.
 func (s *Indexes) Len() int { return len(s.names()) }
 
-// hasIndexFor returns true if the index of a term can be used. With mayAdd it
+// ensureIndex returns true if the index of a term can be used. With mayAdd it
 // first builds a missing one, unless the limit is reached.
-func (s *Indexes) hasIndexFor(i *informer.Informer, t term, mayAdd bool) bool {
+func (s *Indexes) ensureIndex(i *informer.Informer, t term, mayAdd bool) bool {
 	if exists := s.names()[t.Index]; exists || !mayAdd {
 		return exists
 	}
