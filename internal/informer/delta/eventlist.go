@@ -71,12 +71,14 @@ func newEventList(bound int) *eventList {
 // list is full.
 func (p *eventList) push(c Change) {
 	waiting := p.last[c.Key]
+	hasRoom := p.length-len(p.last) < p.bound && p.old < maxOld
+
 	switch {
 	case waiting == nil, p.bound == Unbounded:
 		p.append(c, waiting)
 	case c.Cause == watch.CauseResync:
 		// The waiting event has the newest state.
-	case p.length-len(p.last) < p.bound && p.old < maxOld:
+	case hasRoom:
 		p.append(c, waiting)
 	default:
 		p.merge(waiting, c)
@@ -91,7 +93,14 @@ func (p *eventList) append(c Change, older *entry) {
 		return
 	}
 
-	e := &entry{key: c.Key, seen: c.Old, now: c.New, cause: c.Cause, received: c.Received, older: older}
+	e := &entry{
+		key:      c.Key,
+		seen:     c.Old,
+		now:      c.New,
+		cause:    c.Cause,
+		received: c.Received,
+		older:    older,
+	}
 	e.updateLastState(c)
 	if older != nil {
 		older.newer = e
