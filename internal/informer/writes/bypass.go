@@ -28,7 +28,8 @@ type bypassKey struct{}
 // report must not block.
 func (h *Hub) DetectBypass(ctx context.Context, report func()) context.Context {
 	d := &bypassDetector{hub: h, report: report}
-	return httptrace.WithClientTrace(context.WithValue(ctx, bypassKey{}, d), &httptrace.ClientTrace{WroteHeaderField: d.noteHeader})
+	ctx = context.WithValue(ctx, bypassKey{}, d)
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaderField: d.noteHeader})
 }
 
 // noteHeader is called for each header that is sent, and reports a write when

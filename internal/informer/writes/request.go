@@ -28,7 +28,9 @@ type Request struct {
 }
 
 // Deletes reports whether the request is a deletion or an eviction.
-func (r *Request) Deletes() bool { return r.Method == http.MethodDelete || r.Subresource == "eviction" }
+func (r *Request) Deletes() bool {
+	return r.Method == http.MethodDelete || r.Subresource == "eviction"
+}
 
 // IsOfNamespaces reports whether the request is for Namespaces, which also have
 // finalizers in their spec.
@@ -206,6 +208,11 @@ func (h *Hub) reportIfSought(sent *http.Request) {
 
 	if r := h.parseURL(sent); r != nil && r.Key.Name == "" {
 		query := sent.URL.Query()
-		found(h, Collection{r.Resource, r.Key.Namespace, query.Get("labelSelector"), query.Get("fieldSelector")})
+		found(h, Collection{
+			r.Resource,
+			r.Key.Namespace,
+			query.Get("labelSelector"),
+			query.Get("fieldSelector"),
+		})
 	}
 }

@@ -29,7 +29,8 @@ func (h *Hub) reportSecrets(sent *http.Request, response *http.Response) {
 	}
 
 	r := h.parseURL(sent)
-	isForSecrets := r != nil && r.Resource.GroupResource() == schema.GroupResource{Resource: "secrets"}
+	secrets := schema.GroupResource{Resource: "secrets"}
+	isForSecrets := r != nil && r.Resource.GroupResource() == secrets
 	if !isForSecrets || sent.URL.Query().Has("watch") {
 		return
 	}

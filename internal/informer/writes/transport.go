@@ -94,7 +94,9 @@ func (h *Hub) Subscribe(group string, s Subscriber) (cancel func()) {
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		others := slices.DeleteFunc(slices.Clone(h.subscribers[group]), func(other Subscriber) bool { return other == s })
+		others := slices.DeleteFunc(slices.Clone(h.subscribers[group]), func(other Subscriber) bool {
+			return other == s
+		})
 		h.subscribers[group] = others
 		if len(others) == 0 {
 			delete(h.subscribers, group)
@@ -242,7 +244,8 @@ func mayHaveBeenStored(response *http.Response) bool {
 	if unmarshal(encoding, raw, &status) != nil || status.Status != metav1.StatusFailure {
 		return true
 	}
-	return response.StatusCode == http.StatusGatewayTimeout || status.Reason == metav1.StatusReasonServerTimeout
+	return response.StatusCode == http.StatusGatewayTimeout ||
+		status.Reason == metav1.StatusReasonServerTimeout
 }
 
 // mayHaveArrived reports whether a request has failed after it may have reached

@@ -71,7 +71,9 @@ const (
 )
 
 // returningTheObject are the subresources whose response is the whole object.
-var returningTheObject = []string{"", "status", "approval", "ephemeralcontainers", "finalize", "resize"}
+var returningTheObject = []string{
+	"", "status", "approval", "ephemeralcontainers", "finalize", "resize",
+}
 
 // newWrite returns a write whose result is not known yet, or nil for a dry run.
 // isReal is false if the options cannot be read, so that it may be a dry run.
@@ -85,7 +87,8 @@ func newWrite(r *Request, sent *http.Request) (w *Write, isReal bool) {
 	if len(options.DryRun) > 0 {
 		return nil, false
 	}
-	w.SetsGracePeriod = options.GracePeriodSeconds != nil || sent.URL.Query().Has("gracePeriodSeconds")
+	w.SetsGracePeriod = options.GracePeriodSeconds != nil ||
+		sent.URL.Query().Has("gracePeriodSeconds")
 	return w, ok
 }
 
