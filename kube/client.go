@@ -100,7 +100,8 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		client.Transport = cancelableTransport{client.Transport}
 	}
 
-	kinds := newDiscoveryCache(config, client, timeout, firstPositive(o.RediscoverInterval, defaultRediscoverInterval))
+	interval := firstPositive(o.RediscoverInterval, defaultRediscoverInterval)
+	kinds := newDiscoveryCache(config, client, timeout, interval)
 	shared := &connection.Connection{
 		Config:          config,
 		HTTP:            client,
@@ -151,7 +152,8 @@ func withoutCrossHostRedirects(client *http.Client) *http.Client {
 	c := *client
 	c.CheckRedirect = func(next *http.Request, via []*http.Request) error {
 		first := via[0].URL
-		if len(via) >= maxRedirects || next.URL.Host != first.Host || next.URL.Scheme != first.Scheme {
+		isOtherServer := next.URL.Host != first.Host || next.URL.Scheme != first.Scheme
+		if len(via) >= maxRedirects || isOtherServer {
 			return http.ErrUseLastResponse
 		}
 		return nil

@@ -53,7 +53,7 @@ func (e *NoConfigError) Unwrap() error { return e.Err }
 func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = o.Kubeconfig
-	rules.WarnIfAllMissing = false // see NoConfigError
+	rules.WarnIfAllMissing = false // NoConfigError reports that.
 	overrides := &clientcmd.ConfigOverrides{CurrentContext: o.Context}
 	overrides.Context.Namespace = o.Namespace
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
@@ -66,7 +66,7 @@ func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 	// Pin the context, so that a later "kubectl config use-context" does not
 	// change whose credentials are loaded.
 	if raw, err := loader.RawConfig(); err == nil && o.Context == "" {
-		overrides.CurrentContext = raw.CurrentContext // a later change of the file does not count
+		overrides.CurrentContext = raw.CurrentContext
 	}
 	renew.Credentials(config, func() (*rest.Config, error) {
 		return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides).ClientConfig()

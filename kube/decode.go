@@ -52,7 +52,8 @@ func decode(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 		return errors.New("decode: there is no object")
 	}
 	if err := decodeInto(obj, gvk, into); err != nil {
-		return fmt.Errorf("decode %s at version %s into %T: %w", watch.Key(obj.Key()), obj.ResourceVersion(), into, err)
+		return fmt.Errorf("decode %s at version %s into %T: %w",
+			watch.Key(obj.Key()), obj.ResourceVersion(), into, err)
 	}
 	return nil
 }
@@ -82,7 +83,8 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	}
 
 	// Objects in protobuf and the items of a list do not name their kind.
-	if object, ok := into.(interface{ GetObjectKind() schema.ObjectKind }); ok && err == nil && !known.Empty() {
+	object, hasKind := into.(interface{ GetObjectKind() schema.ObjectKind })
+	if hasKind && err == nil && !known.Empty() {
 		object.GetObjectKind().SetGroupVersionKind(known)
 	}
 	return err
@@ -121,7 +123,8 @@ func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 // expectKind returns the kind of into's type, and an error if that is not gvk.
 func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind, error) {
 	object, ok := into.(runtime.Object)
-	if _, partial := into.(*metav1.PartialObjectMetadata); !ok || partial {
+	_, partial := into.(*metav1.PartialObjectMetadata)
+	if !ok || partial {
 		// The type says nothing about the kind. PartialObjectMetadata fits all kinds.
 		return gvk, nil
 	}
@@ -143,7 +146,9 @@ func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind,
 var errNoKind = errors.New("the object does not name its kind; use Kind.Decode")
 
 // decodeUnstructured decodes an object into a map that has apiVersion and kind.
-func decodeUnstructured(obj *wire.Object, gvk schema.GroupVersionKind, into *unstructured.Unstructured) error {
+func decodeUnstructured(
+	obj *wire.Object, gvk schema.GroupVersionKind, into *unstructured.Unstructured,
+) error {
 	// Protobuf has no field names, so it must pass through the generated type.
 	if obj.Encoding() == wire.Protobuf {
 		object, err := decodeBuiltIn(obj, gvk)
@@ -163,7 +168,8 @@ func decodeUnstructured(obj *wire.Object, gvk schema.GroupVersionKind, into *uns
 	}
 
 	// An item of a list may lack its kind, and mere metadata names the wrong one.
-	if into.GetKind() == "" || into.GetAPIVersion() == "" || into.GetKind() == metadataKind {
+	lacksKind := into.GetKind() == "" || into.GetAPIVersion() == ""
+	if lacksKind || into.GetKind() == metadataKind {
 		if gvk.Empty() {
 			return errNoKind
 		}

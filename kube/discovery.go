@@ -57,13 +57,23 @@ type shortName struct {
 	resource schema.GroupResource
 }
 
-func newDiscoveryCache(config *rest.Config, client *http.Client, timeout, interval time.Duration) *discoveryCache {
-	return &discoveryCache{config: config, http: client, timeout: timeout, interval: interval, turn: make(chan struct{}, 1)}
+func newDiscoveryCache(
+	config *rest.Config, client *http.Client, timeout, interval time.Duration,
+) *discoveryCache {
+	return &discoveryCache{
+		config:   config,
+		http:     client,
+		timeout:  timeout,
+		interval: interval,
+		turn:     make(chan struct{}, 1),
+	}
 }
 
 // findKind returns the kind that match finds in the current result. If it finds
 // nothing, and the result is older than the interval, it asks the server again.
-func (c *discoveryCache) findKind(ctx context.Context, match func(*discoveryResult) (Kind, error)) (Kind, error) {
+func (c *discoveryCache) findKind(
+	ctx context.Context, match func(*discoveryResult) (Kind, error),
+) (Kind, error) {
 	known := c.current.Load()
 	if known != nil {
 		kind, err := match(known)
@@ -81,7 +91,9 @@ func (c *discoveryCache) findKind(ctx context.Context, match func(*discoveryResu
 
 // discoverKindInGroup asks only for the kinds of one group and version, unless
 // all kinds are known. Other groups may be slow or broken.
-func (c *discoveryCache) discoverKindInGroup(ctx context.Context, gvk schema.GroupVersionKind) (Kind, bool) {
+func (c *discoveryCache) discoverKindInGroup(
+	ctx context.Context, gvk schema.GroupVersionKind,
+) (Kind, bool) {
 	if gvk.Version == "" || c.current.Load() != nil {
 		return Kind{}, false
 	}
@@ -89,11 +101,13 @@ func (c *discoveryCache) discoverKindInGroup(ctx context.Context, gvk schema.Gro
 	// The error is dropped, because the caller then runs a full discovery, and
 	// reports the error of that.
 	kind, err := c.discoverKind(ctx, gvk)
-	return kind, err == nil // after a failure the caller runs a full discovery, and reports its error
+	return kind, err == nil
 }
 
 // discoverKind asks for the kinds of one group and version, and keeps nothing.
-func (c *discoveryCache) discoverKind(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
+func (c *discoveryCache) discoverKind(
+	ctx context.Context, gvk schema.GroupVersionKind,
+) (Kind, error) {
 	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	client, err := c.newDiscoveryClient(limited)
@@ -123,7 +137,9 @@ func (c *discoveryCache) discoverKind(ctx context.Context, gvk schema.GroupVersi
 
 // refresh returns a result newer than known. Concurrent callers share one
 // discovery.
-func (c *discoveryCache) refresh(ctx context.Context, known *discoveryResult) (*discoveryResult, error) {
+func (c *discoveryCache) refresh(
+	ctx context.Context, known *discoveryResult,
+) (*discoveryResult, error) {
 	select {
 	case c.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -156,7 +172,9 @@ func (c *discoveryCache) newDiscoveryClient(ctx context.Context) (*discovery.Dis
 		if c.http.CheckRedirect(next, via) == nil {
 			return nil
 		}
-		return errors.New("a redirect that is not followed, to " + connection.RedactURL(next.URL.String()))
+		return errors.New(
+			"a redirect that is not followed, to " + connection.RedactURL(next.URL.String()),
+		)
 	}
 
 	client, err := discovery.NewDiscoveryClientForConfigAndClient(c.config, limited)
@@ -193,11 +211,15 @@ func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVer
 		// The caller already has an error to report.
 		return false
 	}
-	return slices.ContainsFunc(group.Versions, func(v metav1.GroupVersionForDiscovery) bool { return v.Version != gv.Version })
+	return slices.ContainsFunc(group.Versions, func(v metav1.GroupVersionForDiscovery) bool {
+		return v.Version != gv.Version
+	})
 }
 
 // fetch runs a full discovery. known is the previous result, or nil.
-func (c *discoveryCache) fetch(ctx context.Context, known *discoveryResult) (*discoveryResult, error) {
+func (c *discoveryCache) fetch(
+	ctx context.Context, known *discoveryResult,
+) (*discoveryResult, error) {
 	limited, cancel := context.WithTimeoutCause(ctx, c.timeout, connection.ErrNoAnswer)
 	defer cancel()
 	client, err := c.newDiscoveryClient(limited)
@@ -233,8 +255,12 @@ var discoveryRequest = connection.Request{Verb: "discover", What: "what the serv
 
 var errNoGroups = errors.New("the server serves no API group")
 
-func newDiscoveryResult(groups []*metav1.APIGroup, lists []*metav1.APIResourceList,
-	failed map[schema.GroupVersion]error, known *discoveryResult) *discoveryResult {
+func newDiscoveryResult(
+	groups []*metav1.APIGroup,
+	lists []*metav1.APIResourceList,
+	failed map[schema.GroupVersion]error,
+	known *discoveryResult,
+) *discoveryResult {
 	e := &discoveryResult{
 		fetched:   time.Now(),
 		resources: make(map[schema.GroupVersion][]metav1.APIResource, len(lists)),
@@ -263,7 +289,10 @@ func newDiscoveryResult(groups []*metav1.APIGroup, lists []*metav1.APIResourceLi
 func (e *discoveryResult) buildMapper(groups []*metav1.APIGroup) {
 	byGroup := make([]*restmapper.APIGroupResources, 0, len(groups))
 	for _, group := range groups {
-		g := &restmapper.APIGroupResources{Group: *group, VersionedResources: map[string][]metav1.APIResource{}}
+		g := &restmapper.APIGroupResources{
+			Group:              *group,
+			VersionedResources: map[string][]metav1.APIResource{},
+		}
 		for _, version := range group.Versions {
 			gv := schema.GroupVersion{Group: group.Name, Version: version.Version}
 			if resources, ok := e.resources[gv]; ok {
@@ -279,7 +308,8 @@ func (e *discoveryResult) buildMapper(groups []*metav1.APIGroup) {
 func (e *discoveryResult) addShortNames(gv schema.GroupVersion, resources []metav1.APIResource) {
 	for _, resource := range resources {
 		for _, name := range resource.ShortNames {
-			e.shortNames = append(e.shortNames, shortName{name, gv.WithResource(resource.Name).GroupResource()})
+			target := gv.WithResource(resource.Name).GroupResource()
+			e.shortNames = append(e.shortNames, shortName{name, target})
 		}
 	}
 }
@@ -341,13 +371,15 @@ func (e *discoveryResult) kindOf(kind schema.GroupKind, versions ...string) (Kin
 }
 
 func newKind(gv schema.GroupVersion, resource *metav1.APIResource) Kind {
+	watchable := slices.Contains(resource.Verbs, "list") &&
+		slices.Contains(resource.Verbs, "watch")
 	return Kind{
 		GVR:        gv.WithResource(resource.Name),
 		GVK:        gv.WithKind(resource.Kind),
 		Singular:   singularName(resource),
 		Namespaced: resource.Namespaced,
 		Protobuf:   hasProtobuf(gv.WithKind(resource.Kind)),
-		Watchable:  slices.Contains(resource.Verbs, "list") && slices.Contains(resource.Verbs, "watch"),
+		Watchable:  watchable,
 	}
 }
 
@@ -363,7 +395,11 @@ func (e *discoveryResult) failedGroupsError() error {
 // discoveryError returns the error for a failed discovery.
 func discoveryError(err error) *watch.Error {
 	if long, ok := errors.AsType[*bounded.TooLongError](err); ok {
-		return &watch.Error{Type: watch.ErrorMalformed, Message: discoveryRequest.String() + ": " + long.Error() + "; is this an API server?", Err: long}
+		return &watch.Error{
+			Type:    watch.ErrorMalformed,
+			Message: discoveryRequest.String() + ": " + long.Error() + "; is this an API server?",
+			Err:     long,
+		}
 	}
 
 	// errors.AsType cannot be used here, because APIStatus is not an error type.

@@ -34,7 +34,8 @@ func (k Kind) JSON(object *watch.Object) ([]byte, error) {
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("%s %s at version %s as JSON: %w", k.Singular, object.Key(), obj.ResourceVersion(), err)
+		return nil, fmt.Errorf("%s %s at version %s as JSON: %w",
+			k.Singular, object.Key(), obj.ResourceVersion(), err)
 	}
 	return document, nil
 }

@@ -85,14 +85,25 @@ func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
 		// The kind is missing. If only its version is wrong, the error names the
 		// right one.
 		if full, _ := schema.ParseResourceArg(arg); full != nil {
-			if kind, ok := e.resolveResourceOrKind(full.GroupResource().String()); ok && kind.GVR.Group == full.Group {
-				return Kind{}, &NoKindError{Resource: full.Resource, Group: full.Group, Version: full.Version, Served: kind.GVR.Version, Err: e.failedGroupsError()}
+			kind, ok := e.resolveResourceOrKind(full.GroupResource().String())
+			if ok && kind.GVR.Group == full.Group {
+				return Kind{}, &NoKindError{
+					Resource: full.Resource,
+					Group:    full.Group,
+					Version:  full.Version,
+					Served:   kind.GVR.Version,
+					Err:      e.failedGroupsError(),
+				}
 			}
 		}
 
 		// As kubectl does, take "a.b" as resource and group.
 		resource := schema.ParseGroupResource(arg)
-		missing := &NoKindError{Resource: resource.Resource, Group: resource.Group, Err: e.failedGroupsError()}
+		missing := &NoKindError{
+			Resource: resource.Resource,
+			Group:    resource.Group,
+			Err:      e.failedGroupsError(),
+		}
 		if kind, ok := e.resolveResourceOrKind(resource.Resource); ok && isVersion(resource.Group) {
 			missing.Served = kind.GVR.Version
 		}
@@ -120,7 +131,8 @@ func KindOf[T any](ctx context.Context, c *Client) (Kind, error) {
 // error if the scheme does not have the type.
 func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 	if view.Is(object) {
-		object = reflect.New(view.KindType(reflect.Indirect(reflect.ValueOf(object)).Type())).Interface()
+		viewType := reflect.Indirect(reflect.ValueOf(object)).Type()
+		object = reflect.New(view.KindType(viewType)).Interface()
 	}
 
 	known, ok := object.(runtime.Object)
@@ -130,7 +142,9 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 
 	kinds, _, err := c.scheme.ObjectKinds(known)
 	if err != nil {
-		return schema.GroupVersionKind{}, fmt.Errorf("kube: the kind of %T is not known: %w", object, err)
+		return schema.GroupVersionKind{}, fmt.Errorf(
+			"kube: the kind of %T is not known: %w", object, err,
+		)
 	}
 	return kinds[0], nil
 }
@@ -151,7 +165,12 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 		if kind, ok := e.kindOf(gvk.GroupKind(), gvk.Version); ok {
 			return kind, nil
 		}
-		return Kind{}, &NoKindError{Resource: gvk.Kind, Group: gvk.Group, Version: gvk.Version, Err: e.failedGroupsError()}
+		return Kind{}, &NoKindError{
+			Resource: gvk.Kind,
+			Group:    gvk.Group,
+			Version:  gvk.Version,
+			Err:      e.failedGroupsError(),
+		}
 	})
 }
 
@@ -194,7 +213,9 @@ func (e *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
 }
 
 // FindOtherVersion implements connection.Discovery.
-func (c *discoveryCache) FindOtherVersion(ctx context.Context, gone schema.GroupVersionResource) (schema.GroupVersionKind, bool) {
+func (c *discoveryCache) FindOtherVersion(
+	ctx context.Context, gone schema.GroupVersionResource,
+) (schema.GroupVersionKind, bool) {
 	// One small request can rule out another version without a full discovery.
 	if !c.hasOtherVersion(ctx, gone.GroupVersion()) {
 		return schema.GroupVersionKind{}, false
@@ -214,7 +235,9 @@ func (c *discoveryCache) FindOtherVersion(ctx context.Context, gone schema.Group
 }
 
 // IsGone implements connection.Discovery.
-func (c *discoveryCache) IsGone(ctx context.Context, gvr schema.GroupVersionResource, gvk schema.GroupVersionKind) bool {
+func (c *discoveryCache) IsGone(
+	ctx context.Context, gvr schema.GroupVersionResource, gvk schema.GroupVersionKind,
+) bool {
 	if _, stable := lookupBuiltInKind(gvk); stable {
 		return false
 	}
