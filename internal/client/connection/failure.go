@@ -42,7 +42,8 @@ type errorResponse struct {
 // parseStatus reads a metav1.Status, in JSON or protobuf. Any other body gives
 // an excerpt.
 func parseStatus(body []byte) (status metav1.Status, text string) {
-	object, _, _ := scheme.Codecs.UniversalDeserializer().Decode(body, &schema.GroupVersionKind{Version: "v1"}, nil)
+	defaults := &schema.GroupVersionKind{Version: "v1"}
+	object, _, _ := scheme.Codecs.UniversalDeserializer().Decode(body, defaults, nil)
 	if status, ok := object.(*metav1.Status); ok {
 		return *status, ""
 	}
@@ -57,7 +58,12 @@ func (r Request) refusalError(a errorResponse) *watch.Error {
 	}
 
 	kind := classifyStatus(a.status)
-	return &watch.Error{Type: kind, Code: int(a.status.Code), Message: r.errorMessage(kind, a), RetryAfter: a.retryAfter}
+	return &watch.Error{
+		Type:       kind,
+		Code:       int(a.status.Code),
+		Message:    r.errorMessage(kind, a),
+		RetryAfter: a.retryAfter,
+	}
 }
 
 // plainNotFound is an API server's response for an unknown path, such as that
@@ -119,11 +125,18 @@ func classifyStatus(status metav1.Status) watch.ErrorType {
 // version. Servers before Kubernetes 1.19 say so only in a message.
 func isTooLargeVersion(err *apierrors.StatusError) bool {
 	const words = "Too large resource version"
-	details := err.ErrStatus.Details
-	return details != nil && slices.ContainsFunc(details.Causes, func(c metav1.StatusCause) bool { return c.Message == words }) ||
-		apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge) ||
-		(apierrors.IsTimeout(err) || err.ErrStatus.Code == http.StatusGatewayTimeout) &&
-			strings.Contains(err.ErrStatus.Message, words)
+	status := err.ErrStatus
+
+	hasWords := func(c metav1.StatusCause) bool { return c.Message == words }
+	if status.Details != nil && slices.ContainsFunc(status.Details.Causes, hasWords) {
+		return true
+	}
+	if apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge) {
+		return true
+	}
+
+	isTimeout := apierrors.IsTimeout(err) || status.Code == http.StatusGatewayTimeout
+	return isTimeout && strings.Contains(status.Message, words)
 }
 
 // maxRetryAfterHeader keeps a large number from overflowing a Duration.
@@ -134,7 +147,8 @@ func parseRetryAfter(header string, now time.Time) time.Duration {
 	header = strings.TrimSpace(header)
 
 	// For a number that is out of range, ParseUint returns the largest one.
-	if seconds, err := strconv.ParseUint(header, 10, 63); err == nil || errors.Is(err, strconv.ErrRange) {
+	seconds, err := strconv.ParseUint(header, 10, 63)
+	if err == nil || errors.Is(err, strconv.ErrRange) {
 		return time.Duration(min(seconds, uint64(maxRetryAfterHeader/time.Second))) * time.Second
 	}
 
@@ -158,7 +172,7 @@ func (r Request) TransportError(err error) *watch.Error {
 
 	// "proxyconnect" is how net/http marks a failure to reach the proxy.
 	text := err.Error()
-	if proxy, ok := errors.AsType[*net.OpError](err); ok && proxy.Op == "proxyconnect" { // net/http's word
+	if proxy, ok := errors.AsType[*net.OpError](err); ok && proxy.Op == "proxyconnect" {
 		text = "no connection to the proxy: " + proxy.Err.Error()
 	} else if errors.Is(err, syscall.ECONNREFUSED) && host != "" {
 		text = "the connection to the server " + host + " was refused"
@@ -187,11 +201,23 @@ func (r Request) ReadError(err error) *watch.Error {
 	wireError, ok := errors.AsType[*wire.Error](err)
 	switch {
 	case ok && wireError.Object:
-		return &watch.Error{Type: watch.ErrorBadObject, Message: r.String() + ": " + err.Error(), Err: err}
+		return &watch.Error{
+			Type:    watch.ErrorBadObject,
+			Message: r.String() + ": " + err.Error(),
+			Err:     err,
+		}
 	case ok && wireError.Err == nil:
-		return &watch.Error{Type: watch.ErrorMalformed, Message: r.String() + ": " + err.Error(), Err: err}
+		return &watch.Error{
+			Type:    watch.ErrorMalformed,
+			Message: r.String() + ": " + err.Error(),
+			Err:     err,
+		}
 	}
-	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": the connection was lost: " + err.Error(), Err: err}
+	return &watch.Error{
+		Type:    watch.ErrorUnavailable,
+		Message: r.String() + ": the connection was lost: " + err.Error(),
+		Err:     err,
+	}
 }
 
 // ResponseError reads a response with the code of a failure, and returns its

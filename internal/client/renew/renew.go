@@ -26,7 +26,12 @@ const pause = time.Second
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	first := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
-		return &renewingTransport{load: load, base: base, first: authorizationHeader(first), login: &authenticatedTransport{config: first, transport: base}}
+		return &renewingTransport{
+			load:  load,
+			base:  base,
+			first: authorizationHeader(first),
+			login: &authenticatedTransport{config: first, transport: base},
+		}
 	})
 }
 
@@ -90,7 +95,7 @@ func (t *renewingTransport) send(l *authenticatedTransport, r *http.Request) (*h
 	if l.transport != t.base {
 		// Remove the old header, or the new transport would not set its own.
 		r = r.Clone(r.Context())
-		r.Header.Del("Authorization") // l.transport sets its own
+		r.Header.Del("Authorization")
 	}
 	return l.transport.RoundTrip(r)
 }
@@ -128,7 +133,9 @@ func (t *renewingTransport) renew(refused *authenticatedTransport) *authenticate
 // transportFor returns the transport for a configuration. It keeps the
 // connections if only a token or password is new.
 func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper, error) {
-	if config.ExecProvider == nil && reflect.DeepEqual(config.TLSClientConfig, t.login.config.TLSClientConfig) {
+	keepsConnections := config.ExecProvider == nil &&
+		reflect.DeepEqual(config.TLSClientConfig, t.login.config.TLSClientConfig)
+	if keepsConnections {
 		return rest.HTTPWrappersForConfig(config, t.base)
 	}
 
@@ -141,8 +148,10 @@ func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper
 }
 
 func sameCredentials(a, b *rest.Config) bool {
-	return authorizationHeader(a) == authorizationHeader(b) && a.BearerTokenFile == b.BearerTokenFile &&
-		reflect.DeepEqual(a.TLSClientConfig, b.TLSClientConfig) && reflect.DeepEqual(a.ExecProvider, b.ExecProvider)
+	return authorizationHeader(a) == authorizationHeader(b) &&
+		a.BearerTokenFile == b.BearerTokenFile &&
+		reflect.DeepEqual(a.TLSClientConfig, b.TLSClientConfig) &&
+		reflect.DeepEqual(a.ExecProvider, b.ExecProvider)
 }
 
 // authorizationHeader returns the Authorization header of a configuration's
