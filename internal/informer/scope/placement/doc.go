@@ -1,11 +1,13 @@
-// Package placement decides which watch stores each part of an informer's scope, and when readers may use it. A part
-// is a namespace, a shard, or everything that the source selects.
+// Package placement decides which watch stores each part of an informer's
+// scope, and when readers may use it. A part is a namespace, a shard, or
+// everything that the source selects.
 //
-// It is a state machine without I/O, clock, lock or goroutine. Each input returns the effects that the informer
-// carries out. testdata has scenarios.
+// It is a state machine without I/O, clock, lock or goroutine. Each input
+// returns the effects that the informer carries out. testdata has scenarios.
 //
-// The invariant: a part is readable only if one watch has stored a complete list of it, and every event since. For an
-// optional kind, the answer that it is missing or forbidden counts as such a list.
+// The invariant: a part is readable only if one watch has stored a complete
+// list of it, and every event since. For an optional kind, the answer that it
+// is missing or forbidden counts as such a list.
 //
 // # The states of a part
 //
@@ -24,18 +26,23 @@
 //
 // Leaving the scope makes a Ready part Leaving, and drops any other one at once.
 //
-// Readable means complete, not current. Whether a watch is stale, or lacks a write of this process, is no state of a
-// part. The informer checks that for each read: see Informer.BeginRead.
+// Readable means complete, not current. Whether a watch is stale, or lacks a
+// write of this process, is no state of a part. The informer checks that for
+// each read: see Informer.BeginRead.
 //
 // # Watches
 //
-// A part has a watch of its own namespace, or is on the shared watch of all namespaces: see Sharing. Two watches have
-// no common order of events, so a readable part never moves. If the server forbids the shared watch, its parts become
-// Leaving although they are in the scope, and each enters again with its own. For the same reason a part does not use a
-// list or join that may be older than what another watch has shown of it.
+// A part has a watch of its own namespace, or is on the shared watch of all
+// namespaces: see Sharing. Two watches have no common order of events, so a
+// readable part never moves. If the server forbids the shared watch, its parts
+// become Leaving although they are in the scope, and each enters again with its
+// own. For the same reason a part does not use a list or join that may be older
+// than what another watch has shown of it.
 //
 // # Synced
 //
-// The informer is synced when no part waits for a list that can be expected, and at least one part is readable or the
-// scope is empty. So one forbidden namespace stops no other, but an informer that may read nothing is never synced.
+// The informer is synced when no part waits for a list that can be expected,
+// and at least one part is readable or the scope is empty. So one forbidden
+// namespace stops no other, but an informer that may read nothing is never
+// synced.
 package placement

@@ -7,24 +7,42 @@ import (
 	"time"
 )
 
-// Machine is the state of one informer's parts and watches. Methods that return no effects change nothing, and may
-// run concurrently with each other.
+// Machine is the state of one informer's parts and watches. Methods that return
+// no effects change nothing, and may run concurrently with each other.
+//
+// For example, a namespace enters the scope of a synced informer, gets a watch
+// of its own, and later leaves again:
+//
+//	input      new state  effects
+//	Update     Waiting    Start
+//	ListBegan  Listing
+//	ListEnded  Ready      Show, Open
+//	Update     Leaving    Close
+//	Release    Absent     Hide, Drop, Stop
 type Machine struct {
 	sharing Sharing
 	parts   map[string]*Part // all that are not Absent
 	watches map[string]*watch
 	leaving map[string]bool // the parts in that state
+
 	// isSynced is set once, and not before the first Update.
 	isSynced bool
+
 	// sharedRefused is when the shared watch was last forbidden.
 	sharedRefused time.Time
-	lastSerial    uint64
-	effects       []Effect // of the running input
+
+	lastSerial uint64
+	effects    []Effect // of the running input
 }
 
 // New returns a machine whose scope is not known before the first Update.
 func New(sharing Sharing) *Machine {
-	return &Machine{sharing: sharing, parts: map[string]*Part{}, watches: map[string]*watch{}, leaving: map[string]bool{}}
+	return &Machine{
+		sharing: sharing,
+		parts:   map[string]*Part{},
+		watches: map[string]*watch{},
+		leaving: map[string]bool{},
+	}
 }
 
 // Part returns a part. Its State is Absent if there is none of this name.
@@ -41,7 +59,8 @@ func (m *Machine) Parts() []string { return slices.Sorted(maps.Keys(m.parts)) }
 // Leaving returns the names of the parts in that state.
 func (m *Machine) Leaving() []string { return slices.Sorted(maps.Keys(m.leaving)) }
 
-// Pending returns the parts that are not readable, and whose lists can be expected.
+// Pending returns the parts that are not readable, and whose lists can be
+// expected.
 func (m *Machine) Pending() (names []string) {
 	for _, w := range m.watches {
 		if w.failure == NoFailure {
@@ -60,21 +79,25 @@ func (m *Machine) IsPending(name string) bool {
 // IsSynced reports whether the first lists have ended: see the package comment.
 func (m *Machine) IsSynced() bool { return m.isSynced }
 
-// IsRequired reports whether watch is the shared watch, and watches per namespace cannot replace it.
+// IsRequired reports whether watch is the shared watch, and watches per
+// namespace cannot replace it.
 func (m *Machine) IsRequired(watch string) bool { return watch == Shared && m.sharing == Always }
 
 // FailureOf returns the failure of a running watch.
 func (m *Machine) FailureOf(watch string) Failure { return m.watches[watch].failure }
 
 // HasReadableParts reports whether readers get objects from a running watch.
-func (m *Machine) HasReadableParts(watch string) bool { return m.watches[watch].count(readable...) > 0 }
+func (m *Machine) HasReadableParts(watch string) bool {
+	return m.watches[watch].count(readable...) > 0
+}
 
 // HasStoredParts reports whether a running watch stores any object.
 func (m *Machine) HasStoredParts(watch string) bool {
 	return m.watches[watch].count(Initial, Listing, Ready, Leaving) > 0
 }
 
-// WantsList reports whether a running watch has parts that only a further list can store.
+// WantsList reports whether a running watch has parts that only a further list
+// can store.
 func (m *Machine) WantsList(watch string) bool {
 	w := m.watches[watch]
 	waiting := w.count(Waiting)
@@ -84,10 +107,14 @@ func (m *Machine) WantsList(watch string) bool {
 	case w.name != Shared, m.sharing == Always:
 		return true
 	}
+
+	// These parts could join one by one, but for many of them a single list is
+	// cheaper: see maxJoins.
 	return waiting > maxJoins && waiting*maxJoins > w.count(Ready)
 }
 
-// Update handles a change of the scope. A part that is in left and in entered has left and returned.
+// Update handles a change of the scope. A part that is in left and in entered
+// has left and returned.
 func (m *Machine) Update(left, entered []string, now time.Time) []Effect {
 	changed := map[*watch]bool{}
 	for _, name := range left {
@@ -96,19 +123,25 @@ func (m *Machine) Update(left, entered []string, now time.Time) []Effect {
 			m.leave(name, changed)
 		}
 	}
+
 	var added []string
 	for _, name := range entered {
 		switch p := m.parts[name]; {
 		case p == nil:
 			added = append(added, name)
 		case p.State != Leaving:
+			// The part is in the scope already.
 		case m.isRefusedShared(m.watches[p.Watch]):
+			// It cannot stay on a forbidden watch. Release gives it its own.
 			p.mustMove = true
 		default:
+			// It has returned before it was dropped, so its objects are still
+			// complete.
 			m.open(m.watches[p.Watch], name)
 			changed[m.watches[p.Watch]] = true // WantsList may have become false
 		}
 	}
+
 	shares := m.shouldShare(len(added), now)
 	if m.sharing == Always && m.watches[Shared] == nil {
 		m.start(Shared)
@@ -121,6 +154,8 @@ func (m *Machine) Update(left, entered []string, now time.Time) []Effect {
 			m.place(name, name)
 		}
 	}
+
+	// The watches are sorted to make the order of the effects deterministic.
 	for _, w := range slices.SortedFunc(maps.Keys(changed), compareWatches) {
 		m.settle(w)
 	}
@@ -129,7 +164,8 @@ func (m *Machine) Update(left, entered []string, now time.Time) []Effect {
 
 func compareWatches(a, b *watch) int { return cmp.Compare(a.name, b.name) }
 
-// ShareAlways changes the Sharing, for a kind that turns out to have no namespaces. An Update must follow.
+// ShareAlways changes the Sharing, for a kind that turns out to have no
+// namespaces. An Update must follow.
 func (m *Machine) ShareAlways() { m.sharing = Always }
 
 // Release drops a part that is Leaving. Nobody may read it any more.
@@ -144,12 +180,16 @@ func (m *Machine) Release(name string) []Effect {
 	return m.finish()
 }
 
-// ListBegan handles the start of a list, or of its retry. isRecent is false if the list may be older than a state that
-// another watch has shown. Parts that wait do not use it then.
+// ListBegan handles the start of a list, or of its retry. isRecent is false if
+// the list may be older than a state that another watch has shown. Parts that
+// wait do not use it then.
 func (m *Machine) ListBegan(watch string, isRecent bool) []Effect {
 	w := m.watches[watch]
 	w.phase = inList
-	m.setState(w, Waiting, w.names(Joining)...) // the events that were kept for them would have a gap
+
+	// Joins cannot go on, because the events kept for them would have a gap.
+	m.setState(w, Waiting, w.names(Joining)...)
+
 	switch {
 	case !isRecent:
 	case !m.isSynced && !w.hasListed:
@@ -163,16 +203,22 @@ func (m *Machine) ListBegan(watch string, isRecent bool) []Effect {
 // ListEnded handles a complete list.
 func (m *Machine) ListEnded(watch string) []Effect { return m.endList(m.watches[watch], watching) }
 
-// KindUnavailable handles a list that has found an optional kind missing or forbidden. The parts count as readable, and
-// the informer gives their readers the reason.
+// KindUnavailable handles a list that has found an optional kind missing or
+// forbidden. The parts count as readable, and the informer gives their readers
+// the reason.
 func (m *Machine) KindUnavailable(watch string) []Effect {
 	return m.endList(m.watches[watch], suspended)
 }
 
+// endList makes the parts of a finished list Ready, and moves the watch to its
+// next phase.
 func (m *Machine) endList(w *watch, next phase) []Effect {
 	w.phase = next
 	w.failure = NoFailure
 	w.hasListed = true
+
+	// Handlers have received the objects of Initial parts as they arrived, so
+	// only Listing parts need to be shown.
 	m.open(w, w.names(Initial)...)
 	m.showAndOpen(w, w.names(Listing)...)
 	m.settle(w)
@@ -182,10 +228,16 @@ func (m *Machine) endList(w *watch, next phase) []Effect {
 // ListFailed handles a failure of a watch that is not required.
 func (m *Machine) ListFailed(watch string, failure Failure, now time.Time) []Effect {
 	w := m.watches[watch]
+
+	// While no part is readable, the whole server may be down, so only a refusal
+	// is a reason to go on without this watch.
 	counts := failure == Forbidden || w.name != Shared && m.hasReadableParts()
 	if counts {
 		w.failure = max(w.failure, failure)
 	}
+
+	// Each part needs a watch of its own now. A readable part cannot move,
+	// because two watches have no common order of events, so it leaves first.
 	if m.isRefusedShared(w) {
 		m.sharedRefused = now
 		for _, name := range w.names(Ready) {
@@ -198,7 +250,8 @@ func (m *Machine) ListFailed(watch string, failure Failure, now time.Time) []Eff
 	return m.finish()
 }
 
-// JoinEnded handles the list of a part that is Joining. After a success the store has its objects.
+// JoinEnded handles the list of a part that is Joining. After a success the
+// store has its objects.
 func (m *Machine) JoinEnded(name string, isListed bool) []Effect {
 	w := m.watches[Shared]
 	if isListed {
@@ -210,6 +263,8 @@ func (m *Machine) JoinEnded(name string, isListed bool) []Effect {
 	return m.finish()
 }
 
+// isRefusedShared reports whether w is a forbidden shared watch that watches
+// per namespace can replace.
 func (m *Machine) isRefusedShared(w *watch) bool {
 	return w.name == Shared && m.sharing == WhenMany && w.failure == Forbidden
 }
@@ -246,7 +301,8 @@ func (m *Machine) start(name string) *watch {
 	return w
 }
 
-// leave handles a part that has left the scope. It notes the watch if that has lost the part.
+// leave handles a part that has left the scope. If the part is dropped at once,
+// its watch is added to changed.
 func (m *Machine) leave(name string, changed map[*watch]bool) {
 	p := m.parts[name]
 	w := m.watches[p.Watch]
@@ -260,6 +316,7 @@ func (m *Machine) leave(name string, changed map[*watch]bool) {
 	}
 }
 
+// close makes a Ready part Leaving.
 func (m *Machine) close(w *watch, name string) {
 	m.setState(w, Leaving, name)
 	m.emit(Close, w, name)
@@ -275,6 +332,8 @@ func (m *Machine) drop(w *watch, name string) {
 	delete(m.parts, name)
 }
 
+// moveToOwnWatches drops unreadable parts from the shared watch, and lets each
+// start over with a watch of its own.
 func (m *Machine) moveToOwnWatches(shared *watch, names ...string) {
 	for _, name := range names {
 		m.drop(shared, name)
@@ -289,10 +348,12 @@ func (m *Machine) showAndOpen(w *watch, names ...string) {
 	}
 }
 
+// open makes parts Ready, each with a new Serial.
 func (m *Machine) open(w *watch, names ...string) {
 	if len(names) == 0 {
 		return
 	}
+
 	m.setState(w, Ready, names...)
 	for _, name := range names {
 		m.lastSerial++
@@ -301,14 +362,18 @@ func (m *Machine) open(w *watch, names ...string) {
 	m.emit(Open, w, names...)
 }
 
-// settle arranges a relist or joins for the Waiting parts of a watch, or stops the watch if it has no part.
+// settle arranges a relist or joins for the Waiting parts of a watch, or stops
+// the watch if it has no part.
 func (m *Machine) settle(w *watch) {
 	waiting := w.names(Waiting)
 	switch {
 	case len(waiting) == 0:
 		m.stopIfIdle(w)
-	case w.phase == inList: // the end of the list leads back here
-	case w.phase == suspended: // the list that finds the kind will store them
+	case w.phase == inList:
+		// The end of the list calls settle again.
+	case w.phase == suspended:
+		// There is nothing to list now. The list that finds the kind will store
+		// them.
 		m.open(w, waiting...)
 	case m.WantsList(w.name):
 		m.emit(Relist, w)
@@ -319,6 +384,7 @@ func (m *Machine) settle(w *watch) {
 	}
 }
 
+// stopIfIdle stops a watch that has no parts left, unless it is required.
 func (m *Machine) stopIfIdle(w *watch) {
 	if w.count(unreadable...)+w.count(readable...) == 0 && !m.IsRequired(w.name) {
 		delete(m.watches, w.name)
@@ -326,7 +392,8 @@ func (m *Machine) stopIfIdle(w *watch) {
 	}
 }
 
-// setState is the only function that changes the state of a part.
+// setState is the only function that changes the state of a part. It keeps
+// w.parts and m.leaving in agreement with that state.
 func (m *Machine) setState(w *watch, state State, names ...string) {
 	for _, name := range names {
 		p := m.parts[name]
@@ -336,6 +403,7 @@ func (m *Machine) setState(w *watch, state State, names ...string) {
 		if state == Absent {
 			continue
 		}
+
 		if w.parts[state] == nil {
 			w.parts[state] = map[string]bool{}
 		}
@@ -350,17 +418,21 @@ func (m *Machine) emit(kind EffectKind, w *watch, parts ...string) {
 	m.effects = append(m.effects, Effect{kind, w.name, parts})
 }
 
-// finish updates isSynced and returns the collected effects. Each input calls it last.
+// finish updates isSynced and returns the collected effects. Each input calls
+// it last.
 func (m *Machine) finish() []Effect {
 	if !m.isSynced && m.hasEndedFirstLists() {
 		m.isSynced = true
 		m.restartInitialParts()
 	}
+
 	effects := m.effects
 	m.effects = nil
 	return effects
 }
 
+// hasEndedFirstLists reports whether the informer can count as synced: see the
+// package comment.
 func (m *Machine) hasEndedFirstLists() bool {
 	for _, w := range m.watches {
 		awaitsList := w.count(unreadable...) > 0 || !w.hasListed
@@ -380,8 +452,9 @@ func (m *Machine) hasReadableParts() bool {
 	return false
 }
 
-// restartInitialParts drops the partial results of failed first lists, and makes their parts Waiting again. Handlers
-// get the objects of these parts only when a later list is complete.
+// restartInitialParts drops the partial results of failed first lists, and
+// makes their parts Waiting again. Handlers get the objects of these parts only
+// when a later list is complete.
 func (m *Machine) restartInitialParts() {
 	for _, w := range slices.SortedFunc(maps.Values(m.watches), compareWatches) {
 		for _, name := range w.names(Initial) {

@@ -36,22 +36,33 @@ type Sharing uint8
 const (
 	// Never gives each namespace its own watch.
 	Never Sharing = iota
-	// WhenMany gives the first MaxOwnWatches namespaces their own, and tries the shared watch for further ones.
+
+	// WhenMany gives the first MaxOwnWatches namespaces their own, and tries the
+	// shared watch for further ones.
 	WhenMany
-	// Always is for parts that no request can select. The shared watch then also runs without a part.
+
+	// Always is for parts that no request can select. The shared watch then also
+	// runs without a part.
 	Always
 )
 
-// Shared is the name of the shared watch. Any other watch has the name of its namespace.
+// Shared is the name of the shared watch. Any other watch has the name of its
+// namespace.
 const Shared = ""
 
 const (
-	// MaxOwnWatches is small, but not 1, because the shared watch also receives the objects of all other namespaces.
+	// MaxOwnWatches is the number of watches per namespace beyond which WhenMany
+	// tries the shared one. It is more than 1, because the shared watch also
+	// receives the objects of all namespaces outside the scope.
 	MaxOwnWatches = 16
-	// maxJoins is the number of namespaces that are Joining at once. If more wait, and they are not few beside those
-	// that are Ready, one list of all is cheaper.
+
+	// maxJoins is the number of namespaces that may be Joining at once. If more
+	// are waiting, and they exceed 1/maxJoins of those that are Ready, one list
+	// of all namespaces is cheaper.
 	maxJoins = 16
-	// sharedRetry is the time after which a shared watch that was forbidden is tried again, for new namespaces.
+
+	// sharedRetry is the time after which a shared watch that was forbidden is
+	// tried again, for new namespaces.
 	sharedRetry = 5 * time.Minute
 )
 
@@ -61,21 +72,29 @@ type Failure uint8
 const (
 	// NoFailure is the value from the start of a watch, and after each complete list.
 	NoFailure Failure = iota
-	// Failing is any failure of a first list that has repeated. It counts only while other parts are readable, because
-	// otherwise the whole server may be down.
+
+	// Failing is any failure of a first list that has repeated. It counts only
+	// while other parts are readable, because otherwise the whole server may be
+	// down.
 	Failing
+
 	// Forbidden is a list that the server has refused.
 	Forbidden
 )
 
-// Part describes a part.
+// Part is the state of one namespace or shard, or of the whole selection.
 type Part struct {
 	State State
+
 	// Watch is the name of the part's watch, unless it is Absent.
 	Watch string
-	// Serial is higher than ever before each time that the part becomes Ready.
+
+	// Serial grows each time the part becomes Ready, even if it was Absent in
+	// between.
 	Serial uint64
-	// mustMove is set while the part is Leaving the forbidden shared watch, and is still in the scope.
+
+	// mustMove is set while the part is Leaving the forbidden shared watch, and
+	// is still in the scope.
 	mustMove bool
 }
 
@@ -88,16 +107,19 @@ const (
 	suspended              // after KindUnavailable
 )
 
-// watch is the state of one watch. It has at least one part, unless Sharing is Always.
+// watch is the state of one watch. It has at least one part, unless Sharing is
+// Always.
 type watch struct {
 	name      string
 	phase     phase
 	failure   Failure
 	hasListed bool // its phase has been watching or suspended
+
 	// parts has the name of each part of the watch under its state.
 	parts [numStates]map[string]bool
 }
 
+// count returns the number of the watch's parts that are in any of the states.
 func (w *watch) count(states ...State) (n int) {
 	for _, s := range states {
 		n += len(w.parts[s])
@@ -105,6 +127,8 @@ func (w *watch) count(states ...State) (n int) {
 	return n
 }
 
+// names returns the watch's parts that are in any of the states. They are
+// sorted, which keeps the machine deterministic.
 func (w *watch) names(states ...State) (names []string) {
 	for _, s := range states {
 		names = slices.AppendSeq(names, maps.Keys(w.parts[s]))
@@ -124,26 +148,37 @@ type EffectKind uint8
 const (
 	// Start starts a watch, which begins with a list.
 	Start EffectKind = iota + 1
+
 	// Stop stops a watch. Its further inputs must not reach the machine.
 	Stop
+
 	// Relist asks a watch for a consistent list, unless WantsList is false by then.
 	Relist
-	// Join lists the namespace of each part at the version that the watch has reached. JoinEnded must follow for a part
-	// that is still Joining then.
+
+	// Join lists the namespace of each part at the version that the watch has
+	// reached. JoinEnded must follow for a part that is still Joining then.
 	Join
+
 	// Show passes the stored objects of the parts to the handlers. Open follows.
 	Show
+
 	// Open announces that the parts are Ready.
 	Open
-	// Close announces that the parts are Leaving. Release must follow for each, unless it returns before.
+
+	// Close announces that the parts are Leaving. Release must follow for each,
+	// unless it returns before.
 	Close
-	// Hide tells the handlers that the stored objects of the parts are gone. Drop follows.
+
+	// Hide tells the handlers that the stored objects of the parts are gone. Drop
+	// follows.
 	Hide
+
 	// Drop removes the objects of the parts from the store of the watch.
 	Drop
 )
 
-// Effect is something that the informer must do. It does them in their order.
+// Effect is something that the informer must do. Effects must be carried out in
+// the order in which they are returned.
 type Effect struct {
 	Kind  EffectKind
 	Watch string
