@@ -11,23 +11,30 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// CatchUp makes sure that no later read is older than the server was at the call. Each watch proves that it is current,
-// or else lists: see reflector.Reflector.CatchUp. CatchUp does not wait for a watch whose requests keep failing or hang.
-// That one is stale until it has caught up, so only its readers wait. The error wraps the cause of ctx, or is ErrStopped.
+// CatchUp makes sure that no later read is older than the server was at the
+// time of the call. Each watch either proves that it is current or lists again:
+// see reflector.Reflector.CatchUp.
+//
+// CatchUp does not wait for a watch whose requests keep failing or hang. Such a
+// watch counts as stale until it has caught up, so only its readers wait. The
+// error wraps the cause of ctx, or is ErrStopped.
 func (i *Informer) CatchUp(ctx context.Context) error {
 	return i.catchUpSince(ctx, i.parts.nextLists())
 }
 
-// RetryNow ends the pauses of the watches that fail. It does not wait.
+// RetryNow cuts short the backoff of each failing watch. It does not wait for
+// the retries.
 func (i *Informer) RetryNow() {
 	for _, w := range i.parts.allWatchers() {
 		if w.reflector.Status().Reason != nil {
-			i.spawn(func(ctx context.Context) { _ = w.reflector.CatchUp(ctx) }) // it fails only at a stop
+			// CatchUp fails only when the watch stops.
+			i.spawn(func(ctx context.Context) { _ = w.reflector.CatchUp(ctx) })
 		}
 	}
 }
 
-// HasCaughtUp reports whether the watch of all namespaces, if there is one, has caught up for each earlier CatchUp.
+// HasCaughtUp reports whether the watch of all namespaces, if there is one, has
+// caught up for each earlier CatchUp.
 func (i *Informer) HasCaughtUp() bool {
 	isBehind := func(w *watcher) bool { return w.staleMarks.Load() > 0 }
 	return !slices.ContainsFunc(i.parts.watchersFor(placement.Shared), isBehind)
@@ -38,7 +45,8 @@ func (i *Informer) WaitCaughtUp(ctx context.Context) error {
 	return waitError(i.await(ctx, i.HasCaughtUp))
 }
 
-// WaitSyncUnlessFailing is like WaitSync, but also returns nil when the requests keep failing or hang.
+// WaitSyncUnlessFailing is like WaitSync, but also returns nil when the
+// requests keep failing or hang.
 func (i *Informer) WaitSyncUnlessFailing(ctx context.Context) error {
 	return waitUnlessFailing(ctx, i.synced, func() watch.Status {
 		status, _ := i.parts.status()
@@ -46,7 +54,7 @@ func (i *Informer) WaitSyncUnlessFailing(ctx context.Context) error {
 	})
 }
 
-// sharedCatchUp has the calls of CatchUpTogether that share their requests.
+// sharedCatchUp is one catch-up that serves several calls of CatchUpTogether.
 type sharedCatchUp struct {
 	calls     chan struct{}       // has a value after a further call
 	nextLists map[*watcher]uint64 // at the newest call; Informer.mu guards it
@@ -54,13 +62,14 @@ type sharedCatchUp struct {
 	err       error
 }
 
-// CatchUpTogether is like CatchUp, but first waits a moment for further calls. It is for shards, which move one after
-// the other.
+// CatchUpTogether is like CatchUp, but first waits a moment for further calls.
+// It is for shards, which move one after the other.
 func (i *Informer) CatchUpTogether(ctx context.Context) error {
 	shared := i.joinCatchUp()
 	if shared == nil {
 		return ErrStopped
 	}
+
 	select {
 	case <-shared.done:
 		return shared.err
@@ -69,13 +78,16 @@ func (i *Informer) CatchUpTogether(ctx context.Context) error {
 	}
 }
 
-// joinCatchUp returns nil unless the informer runs.
+// joinCatchUp returns the catch-up that is still accepting callers, and starts
+// one if there is none. It returns nil unless the informer is running.
 func (i *Informer) joinCatchUp() *sharedCatchUp {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	if i.state != started {
 		return nil
 	}
+
 	shared := i.nextCatchUp
 	if shared == nil {
 		shared = &sharedCatchUp{calls: make(chan struct{}, 1), done: make(chan struct{})}
@@ -83,24 +95,33 @@ func (i *Informer) joinCatchUp() *sharedCatchUp {
 		ctx := i.run
 		i.running.Go(func() { i.runCatchUp(ctx, shared) })
 	}
+
+	// A list that is recent enough for the newest caller serves the others too.
 	shared.nextLists = i.parts.nextLists()
 	chans.TrySignal(shared.calls)
 	return shared
 }
 
+// runCatchUp waits until callers have stopped joining, and then catches up once
+// for all of them.
 func (i *Informer) runCatchUp(ctx context.Context, shared *sharedCatchUp) {
 	defer close(shared.done)
 	debounce(ctx, shared.calls)
+
+	// Later callers start a new catch-up, so shared.nextLists no longer changes
+	// and can be read without the lock.
 	i.mu.Lock()
 	i.nextCatchUp = nil
 	i.mu.Unlock()
+
 	shared.err = i.catchUpSince(ctx, shared.nextLists)
 	if ctx.Err() != nil {
 		shared.err = ErrStopped
 	}
 }
 
-// nextLists returns the number of each watcher's next consistent list: see watcher.listsBegun.
+// nextLists returns the number of each watcher's next consistent list: see
+// watcher.listsBegun.
 func (s *partSet) nextLists() map[*watcher]uint64 {
 	numbers := map[*watcher]uint64{}
 	for _, w := range s.allWatchers() {
@@ -109,9 +130,14 @@ func (s *partSet) nextLists() map[*watcher]uint64 {
 	return numbers
 }
 
-// catchUpSince is CatchUp for the moment of a call of nextLists. Later watchers begin with a consistent list.
+// catchUpSince is like CatchUp, but catches up with the moment at which
+// nextLists was taken. Watchers that have started since then need nothing,
+// because they begin with a consistent list.
 func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint64) error {
 	s := i.parts
+
+	// Wait for the parts that have just entered the scope. That is unnecessary
+	// before the informer is synced, because nobody can read yet.
 	var pending []string
 	s.step(func() []placement.Effect {
 		effects := s.followScope()
@@ -124,6 +150,8 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 		return waitError(err)
 	}
 
+	// A watcher that has completed a consistent list in the meantime is current
+	// already. The others catch up in parallel.
 	errs := make(chan error, len(nextLists))
 	var running sync.WaitGroup
 	for w, list := range nextLists {
@@ -133,6 +161,7 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 	}
 	running.Wait()
 	close(errs)
+
 	if i.isStopping() {
 		return ErrStopped
 	}
@@ -144,10 +173,14 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 	return nil
 }
 
+// isAnyPending reports whether any of the parts is still waiting for a list
+// that can be expected to succeed.
 func (s *partSet) isAnyPending(parts []string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.ContainsFunc(parts, func(name string) bool { return s.machine.IsPending(name) && !s.cannotList(name) })
+	return slices.ContainsFunc(parts, func(name string) bool {
+		return s.machine.IsPending(name) && !s.cannotList(name)
+	})
 }
 
 // catchUp is CatchUp for one watcher.
@@ -161,6 +194,9 @@ func (w *watcher) catchUp(ctx context.Context) error {
 	if err != nil || chans.IsClosed(caughtUp) {
 		return err
 	}
+
+	// The watch is failing or hanging. Let the caller go on, but hold back the
+	// readers of this watch until it has caught up.
 	unmark := w.markStale()
 	w.informer.spawn(func(context.Context) {
 		defer unmark()
@@ -170,13 +206,16 @@ func (w *watcher) catchUp(ctx context.Context) error {
 }
 
 const (
-	// silenceLimit is how long a request may deliver nothing before it counts as hanging. A proof needs less.
+	// silenceLimit is how long a request may deliver nothing before it counts as
+	// hanging. A watch needs less time than that to prove that it is current.
 	silenceLimit = 5 * time.Second
-	// statusInterval is the time between two looks at the status.
+
+	// statusInterval is how often waitUnlessFailing polls the status.
 	statusInterval = 100 * time.Millisecond
 )
 
-// waitUnlessFailing returns nil when done is closed, or when the requests of a watch keep failing or hang.
+// waitUnlessFailing returns nil when done is closed, or when the requests of a
+// watch keep failing or hang.
 func waitUnlessFailing(ctx context.Context, done <-chan struct{}, status func() watch.Status) error {
 	start := time.Now()
 	for {
@@ -187,6 +226,7 @@ func waitUnlessFailing(ctx context.Context, done <-chan struct{}, status func() 
 			return context.Cause(ctx)
 		case <-time.After(statusInterval):
 		}
+
 		s := status()
 		if keepsFailing(s) || min(time.Since(start), time.Since(s.LastEvent)) >= silenceLimit {
 			return nil
@@ -206,17 +246,21 @@ func (w *watcher) hasFailed() bool {
 	return w.set.watchers[w.name] == w && w.set.machine.FailureOf(w.name) != placement.NoFailure
 }
 
-// debounce waits until no further request has come for a pause, but no longer than debounceLimit. The pause is
-// minDebounce, or debounceGaps times the longest time between two requests: on a slow server, shards move slowly.
+// These constants set the timing of debounce.
 const (
 	minDebounce   = 300 * time.Millisecond
 	debounceGaps  = 4
 	debounceLimit = 10 * time.Second
 )
 
+// debounce waits for a pause in the requests, but no longer than debounceLimit.
+// Shards move slowly on a slow server, so the pause adapts: it is debounceGaps
+// times the longest gap so far, and at least minDebounce. For example, after
+// requests at 0 and 200 ms, debounce returns at 1 s.
 func debounce(ctx context.Context, requests <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(ctx, debounceLimit)
 	defer cancel()
+
 	pause := minDebounce
 	for {
 		last := time.Now()

@@ -16,42 +16,54 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// HandlerOptions of one handler. The zero value is ready to use.
+// HandlerOptions configures one handler. The zero value is ready to use.
 type HandlerOptions struct {
-	// Name for Status.
+	// Name identifies the handler in Status.
 	Name string
-	// MaxPending bounds the events that wait behind an earlier one of the same key. 0 means
-	// 65,536, and a negative value none. The states between them may take 64 MiB, with their
-	// decoded views. One change of each key counts for neither bound, so a relist of any size fits.
-	// Below these bounds the handler gets every event. At a bound, a change is merged into the last
-	// waiting event of its key: the handler misses the state between them. It misses an object
-	// completely if its creation and its deletion are merged. delta.Unbounded lifts both bounds.
+
+	// MaxPending bounds the number of events that wait behind an earlier event of
+	// the same key. 0 means 65,536, and a negative value allows none. The states
+	// between these events may take 64 MiB, including their decoded views. The
+	// first change of each key counts toward neither bound, so a relist of any
+	// size fits. delta.Unbounded lifts both bounds.
+	//
+	// Below the bounds, the handler gets every event. At a bound, a change is
+	// merged into the last waiting event of its key, so the handler misses the
+	// state between them. If a creation and a deletion are merged, it misses the
+	// object completely.
 	MaxPending int
-	// OnMissedChanges is called in the handler's goroutine when readers of the Store may have seen
-	// states that the handler has missed: after a merge, when a list has skipped more states of
-	// Informer.Assume than could be kept, and when an optional kind comes or goes. It may be nil, and must not panic.
+
+	// OnMissedChanges is called in the handler's goroutine when readers of the
+	// Store may have seen states that the handler has missed: after a merge, when
+	// a list has skipped more states of Informer.Assume than could be kept, and
+	// when an optional kind comes or goes. It may be nil, and must not panic.
 	OnMissedChanges func()
-	// Resync is the interval at which the handler gets all objects again, as Modified events
-	// with CauseResync. It causes no requests. 0 means never.
+
+	// Resync is the interval at which the handler gets all objects again, as
+	// Modified events with CauseResync. It causes no requests. 0 means never.
 	Resync time.Duration
 }
 
-// Handler calls a function for the events in its DeltaFIFO. Its methods are safe for concurrent use, also from within
-// the handler.
+// Handler calls a function for the events in its DeltaFIFO. Its methods are
+// safe for concurrent use, also from within the handler.
 type Handler struct {
 	informer *Informer
 	handle   func(Event)
 	options  HandlerOptions
 	fifo     *delta.FIFO
-	closing  chan struct{} // closed by Close
-	done     chan struct{} // closed after Close and the last call
-	synced   chan struct{}
+
+	closing chan struct{} // closed by Close
+	done    chan struct{} // closed after Close and the last call
+	synced  chan struct{}
 
 	delivered atomic.Uint64
 	closed    atomic.Bool // set under mu
 
-	mu      sync.Mutex
-	calling bool // a call runs
+	mu sync.Mutex
+
+	// calling is set from beginCall until endCall. If Close finds it set, it
+	// leaves the closing of done to endCall.
+	calling bool
 	panics  uint64
 }
 
@@ -65,16 +77,17 @@ type PanicError struct {
 
 // Error implements error.
 func (e *PanicError) Error() string {
-	return fmt.Sprintf("informer: handler %q panicked at %s %s: %v", e.Handler, e.Event.Type, e.Event.Key, e.Value)
+	return fmt.Sprintf("informer: handler %q panicked at %s %s: %v",
+		e.Handler, e.Event.Type, e.Event.Key, e.Value)
 }
 
 const defaultMaxPending = 1 << 16
 
 var errClosed = errors.New("informer: the handler is closed")
 
-// Handle registers a handler, before or during Run. The handler gets an Added event for each
-// existing object, then every change, one at a time. Handle returns ErrStopped after Run has
-// returned. It panics if handle is nil.
+// Handle registers a handler, before or during Run. The handler gets an Added
+// event for each existing object, then every change, one at a time. Handle
+// returns ErrStopped after Run has returned. It panics if handle is nil.
 func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error) {
 	if handle == nil {
 		panic("informer: a handler is missing")
@@ -83,32 +96,47 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error
 		informer: i, handle: handle, options: o,
 		closing: make(chan struct{}), done: make(chan struct{}), synced: make(chan struct{}),
 	}
+
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	if i.state == stopped {
 		return nil, ErrStopped
 	}
+
+	// No change is stored while mu is held, so the handler gets each one exactly
+	// once: either in this snapshot or as a later event.
 	i.handlers = append(i.handlers, h)
 	objects, synced := i.store.allStored(), chans.IsClosed(i.synced)
 	h.fifo = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
-	if i.state == notStarted { // they are from Overwrite
+
+	// Before Run, objects can only come from Overwrite, which causes no events.
+	if i.state == notStarted {
 		objects = nil
 	}
+
 	now := time.Now()
 	for _, object := range objects {
-		h.fifo.Push(delta.Change{Key: object.Key(), New: object, Cause: watch.CauseInitial, Received: now})
+		h.fifo.Push(delta.Change{
+			Key:      object.Key(),
+			New:      object,
+			Cause:    watch.CauseInitial,
+			Received: now,
+		})
 	}
 	if synced {
 		h.fifo.Mark(h.synced)
 	}
+
 	if i.state == started {
 		i.startHandler(h)
 	}
 	return h, nil
 }
 
-// run calls the handler for the events in its FIFO, until ctx ends or the handler is closed. If
-// the handler ends the goroutine by runtime.Goexit, as t.FailNow does, run starts another one.
+// run calls the handler for the events in its FIFO, until ctx ends or the
+// handler is closed. If the handler ends the goroutine by runtime.Goexit, as
+// t.FailNow does, run starts another one.
 func (h *Handler) run(ctx context.Context) {
 	returned := false
 	defer func() {
@@ -116,12 +144,14 @@ func (h *Handler) run(ctx context.Context) {
 			h.informer.running.Go(func() { h.run(ctx) })
 		}
 	}()
+
 	for {
 		event, err := h.fifo.Pop(ctx)
 		if err != nil {
 			returned = true
 			return
 		}
+
 		switch event.Type {
 		case watch.EventAdded, watch.EventModified, watch.EventDeleted:
 			h.callHandler(ctx, event)
@@ -134,16 +164,27 @@ func (h *Handler) run(ctx context.Context) {
 // ErrGoexit is the PanicError.Value of a handler that called runtime.Goexit.
 var ErrGoexit = errors.New("runtime.Goexit was called")
 
-// callHandler calls the handler once, unless it is closed or ctx has ended. It reports a panic.
+// callHandler calls the handler once, unless it is closed or ctx has ended. It
+// reports a panic.
 func (h *Handler) callHandler(ctx context.Context, change delta.Event) {
 	if ctx.Err() != nil || !h.beginCall() {
 		return
 	}
 	defer h.endCall()
+
 	event := Event{
-		Type: change.Type, Key: change.Key, Old: (*watch.Object)(change.Old), New: (*watch.Object)(change.New),
-		Cause: change.Cause, FinalStateUnknown: change.FinalStateUnknown, Merged: change.Merged, Received: change.Received,
+		Type:              change.Type,
+		Key:               change.Key,
+		Old:               (*watch.Object)(change.Old),
+		New:               (*watch.Object)(change.New),
+		Cause:             change.Cause,
+		FinalStateUnknown: change.FinalStateUnknown,
+		Merged:            change.Merged,
+		Received:          change.Received,
 	}
+
+	// recover returns nil during runtime.Goexit, so assume that outcome until the
+	// handler has returned or panicked.
 	value := any(ErrGoexit)
 	defer func() {
 		if v := recover(); v != nil {
@@ -153,24 +194,28 @@ func (h *Handler) callHandler(ctx context.Context, change delta.Event) {
 			h.reportPanic(event, value)
 		}
 	}()
+
 	h.delivered.Add(1)
 	h.handle(event)
 	value = nil
 }
 
-// handleMark reports missed changes, and tells a caller of Flush or Synced that the handler has come this far.
+// handleMark reports missed changes, and tells a caller of Flush or Synced that
+// the handler has come this far.
 func (h *Handler) handleMark(mark delta.Event) {
 	mustReport := mark.Overflow && h.options.OnMissedChanges != nil
 	if mustReport && h.beginCall() {
 		h.options.OnMissedChanges()
 		h.endCall()
 	}
+
 	if mark.Reached != nil {
 		close(mark.Reached)
 	}
 }
 
-// beginCall starts a call unless the handler is closed.
+// beginCall records that a call is starting. It returns false if the handler is
+// closed, and the call must then be skipped.
 func (h *Handler) beginCall() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -178,7 +223,8 @@ func (h *Handler) beginCall() bool {
 	return h.calling
 }
 
-// endCall ends a call.
+// endCall records that a call has returned, and completes a Close that came in
+// during the call.
 func (h *Handler) endCall() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -194,17 +240,20 @@ func (h *Handler) reportPanic(event Event, value any) {
 	h.mu.Lock()
 	h.panics++
 	h.mu.Unlock()
+
 	if h.informer.options.OnPanic != nil {
 		h.informer.options.OnPanic(p)
 	}
 }
 
-// Close removes the handler and drops its waiting events. It does not wait for a running call: see
-// Done. It may be called more than once.
+// Close removes the handler and drops its waiting events. It does not wait for
+// a running call: see Done. It may be called more than once.
 func (h *Handler) Close() {
 	h.informer.removeHandler(h)
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if h.closed.Swap(true) {
 		return
 	}
@@ -214,24 +263,27 @@ func (h *Handler) Close() {
 	}
 }
 
-// Done is closed after Close, when the last call of the handler has returned. Do not wait for it in
-// the handler.
+// Done is closed after Close, when the last call of the handler has returned.
+// Do not wait for it in the handler.
 func (h *Handler) Done() <-chan struct{} { return h.done }
 
-// removeHandler removes a handler.
+// removeHandler stops passing changes to h, and closes its FIFO.
 func (i *Informer) removeHandler(h *Handler) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.handlers = slices.DeleteFunc(slices.Clone(i.handlers), func(other *Handler) bool { return other == h })
+	i.handlers = slices.DeleteFunc(slices.Clone(i.handlers), func(other *Handler) bool {
+		return other == h
+	})
 	h.fifo.Close()
 }
 
-// Synced is closed when the handler has handled all objects that existed when it was registered, or
-// when the Store was synced if that was later.
+// Synced is closed when the handler has handled all objects that existed when
+// it was registered, or when the Store was synced if that was later.
 func (h *Handler) Synced() <-chan struct{} { return h.synced }
 
-// WaitSync waits until Synced. If ctx ends first, the error says what is missing. It returns
-// ErrStopped if the informer stopped, and another error if the handler was closed.
+// WaitSync waits until Synced. If ctx ends first, the error says what is
+// missing. It returns ErrStopped if the informer stopped, and another error if
+// the handler was closed.
 func (h *Handler) WaitSync(ctx context.Context) error {
 	var err error
 	select {
@@ -244,20 +296,27 @@ func (h *Handler) WaitSync(ctx context.Context) error {
 	case <-ctx.Done():
 		err = h.notSyncedError(ctx)
 	}
-	if h.Status().Synced { // at the same time
+
+	// select picks at random among the ready cases, but being synced should win.
+	if h.Status().Synced {
 		return nil
 	}
 	return err
 }
 
-// Flush waits until the handler has handled all changes that are in the Store. It returns the cause
-// of ctx, ErrStopped, or another error if the handler is closed. Do not call it in the handler.
+// Flush waits until the handler has handled all changes that are in the Store.
+// It returns the cause of ctx, ErrStopped, or another error if the handler is
+// closed. Do not call it in the handler.
 func (h *Handler) Flush(ctx context.Context) error {
 	reached := make(chan struct{})
-	h.informer.mu.Lock() // a change is stored and queued in one step
+
+	// A change is stored and queued under mu, so holding it puts the mark behind
+	// every change that a reader can have seen.
+	h.informer.mu.Lock()
 	h.fifo.Mark(reached)
 	h.informer.mu.Unlock()
 	h.fifo.Wake()
+
 	select {
 	case <-reached:
 		return nil
@@ -275,7 +334,8 @@ func (h *Handler) notSyncedError(ctx context.Context) error {
 	if err := h.informer.WaitSync(ctx); err != nil {
 		return err
 	}
-	return fmt.Errorf("informer: handler %q is still handling initial events, %d wait: %w", h.options.Name, h.pendingEvents(), context.Cause(ctx))
+	return fmt.Errorf("informer: handler %q is still handling initial events, %d wait: %w",
+		h.options.Name, h.pendingEvents(), context.Cause(ctx))
 }
 
 // pendingEvents returns the number of waiting events.
@@ -292,7 +352,14 @@ func (h *Handler) Status() watch.HandlerStatus {
 	default:
 	}
 	pending := h.pendingEvents()
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return watch.HandlerStatus{Name: h.options.Name, Synced: synced, Pending: pending, Delivered: h.delivered.Load(), Panics: h.panics}
+	return watch.HandlerStatus{
+		Name:      h.options.Name,
+		Synced:    synced,
+		Pending:   pending,
+		Delivered: h.delivered.Load(),
+		Panics:    h.panics,
+	}
 }

@@ -16,49 +16,69 @@ import (
 // ErrStopped is returned by an informer after Run has returned.
 var ErrStopped = errors.New("informer: the informer is stopped")
 
-// Options of an Informer. The zero value is ready to use.
+// Options configures an Informer. The zero value is ready to use.
 type Options struct {
-	// Scope says which namespaces the informer has. Unless it is the zero value, the source must be a DivisibleSource.
+	// Scope says which namespaces the informer has. Unless it is the zero value,
+	// the source must be a DivisibleSource.
 	Scope Scope
-	// Reflector says how to list and watch. Its functions are called for all watches, also concurrently.
+
+	// Reflector says how to list and watch. Its functions are called for all
+	// watches, also concurrently.
 	Reflector reflector.Options
-	// Optional is that of kube.SourceOptions: see Informer.BeginRead.
+
+	// Optional says that the server may lack the kind. See kube.SourceOptions and
+	// Informer.BeginRead.
 	Optional bool
-	// AllowStale is that of kube.SourceOptions: see Informer.BeginRead.
+
+	// AllowStale lets reads succeed although the watch keeps failing. See
+	// kube.SourceOptions and Informer.BeginRead.
 	AllowStale bool
-	// TrustsWatch stores each event of the watch as it comes, as client-go does. Otherwise one that contradicts the Store
-	// causes a list. It is for sources whose versions may mean nothing, such as a fake clientset.
+
+	// TrustsWatch stores each event of the watch as it comes, as client-go does.
+	// Otherwise one that contradicts the Store causes a list. It is for sources
+	// whose versions may mean nothing, such as a fake clientset.
 	TrustsWatch bool
-	// Restores is told when the server has gone back, and makes the informer list when another one reports that. It may be nil.
+
+	// Restores is notified when the server's state has gone back in time, as
+	// after a restore from a backup. The informer lists again when another one
+	// reports that. It may be nil.
 	Restores *restore.Notifier
-	// Indexes of the store, by name.
+
+	// Indexes are the initial indexes of the store, by name.
 	Indexes map[string]IndexFunc
-	// OnPanic is called for each panic of a handler, in its goroutine. The handler gets the
-	// next event all the same. See also HandlerStatus.
+
+	// OnPanic is called for each panic of a handler, in its goroutine. The
+	// handler gets the next event all the same. See also HandlerStatus.
 	OnPanic func(*PanicError)
 }
 
-// Informer keeps a Store up to date and calls handlers. It is safe for concurrent use.
+// Informer keeps a Store up to date and calls handlers. It is safe for
+// concurrent use.
 type Informer struct {
 	options Options
 	store   Store
 	parts   *partSet
 	synced  chan struct{} // closed under mu
 
-	// waitMu guards what readers wait for. It is taken after writing, and before partSet.mu.
+	// waitMu guards what readers wait for. It is taken after writing, and before
+	// partSet.mu.
 	waitMu       sync.Mutex
 	changed      chan struct{}          // closed and replaced by notifyChange
 	waitingReads map[Read]chan struct{} // the open channels of whenCurrent
-	// pending has the oldest write first. The slice is replaced, never modified, so readers take no lock.
+
+	// pending has the oldest write first. The slice is replaced, never modified,
+	// so readers take no lock.
 	pending atomic.Pointer[[]*PendingWrite]
 
-	// writing is shared by all that change a store. AddIndex and the steps of the parts hold it alone. The order of
-	// the locks is writing, mu, partSet.mu.
+	// writing is held for reading by everything that changes a store. AddIndex
+	// and partSet.step hold it exclusively, so no store changes under them. The
+	// lock order is writing, mu, partSet.mu.
 	writing sync.RWMutex
 	indexes map[string]IndexFunc // changes only while writing is held alone
 
-	// mu is held while a change is stored and passed to the handlers. So a new handler gets
-	// each change exactly once: with the store's objects, or as an event.
+	// mu is held while a change is stored and passed to the handlers. So a new
+	// handler gets each change exactly once: with the store's objects, or as an
+	// event.
 	mu          sync.Mutex
 	handlers    []*Handler     // copied before a removal, so that it can be read without mu
 	nextCatchUp *sharedCatchUp // nil unless a call of CatchUpTogether waits for further ones
@@ -68,6 +88,7 @@ type Informer struct {
 	running     sync.WaitGroup  // the goroutines of handlers and of spawn
 }
 
+// lifeCycle says how far Run has come. It only moves forward.
 type lifeCycle uint8
 
 const (
@@ -76,18 +97,25 @@ const (
 	stopped
 )
 
-// New returns an informer for the objects of a source. kube.Client.Source returns one. The informer
-// does nothing before Run.
+// New returns an informer for the objects of a source. kube.Client.Source
+// returns one. The informer does nothing before Run.
 func New(source protocol.Source, o Options) *Informer {
-	i := &Informer{options: o, indexes: map[string]IndexFunc{}, synced: make(chan struct{}), ended: make(chan struct{})}
+	i := &Informer{
+		options: o,
+		indexes: map[string]IndexFunc{},
+		synced:  make(chan struct{}),
+		ended:   make(chan struct{}),
+	}
 	i.store.informer = i
 	i.changed = make(chan struct{})
 	i.waitingReads = map[Read]chan struct{}{}
 	i.pending.Store(new([]*PendingWrite))
+
 	maps.Copy(i.indexes, o.Indexes)
 	if o.Scope.Namespaces != nil {
 		i.indexes[NamespaceIndex] = IndexByNamespace
 	}
+
 	i.options.Reflector.Consistent = !o.AllowStale
 	i.options.Reflector.OnStale = func() {
 		i.notifyChange()
@@ -95,6 +123,7 @@ func New(source protocol.Source, o Options) *Informer {
 			o.Reflector.OnStale()
 		}
 	}
+
 	i.parts = newPartSet(i, source, o.Scope)
 	return i
 }
@@ -102,16 +131,21 @@ func New(source protocol.Source, o Options) *Informer {
 // Store returns the local copy of the objects.
 func (i *Informer) Store() *Store { return &i.store }
 
-// Run lists and watches until ctx ends. It returns nil after the last call of a handler has returned. A
-// second call returns an error, which is ErrStopped after the end of the first.
+// Run lists and watches until ctx ends. It returns nil after the last call of a
+// handler has returned. A second call returns an error, which is ErrStopped
+// after the end of the first.
 func (i *Informer) Run(ctx context.Context) error {
 	if err := i.start(ctx); err != nil {
 		return err
 	}
+
 	if i.options.Restores != nil {
 		defer i.options.Restores.Listen(i.listAfterRestore)()
 	}
 	i.parts.run(ctx)
+
+	// Release the blocked readers before waiting for the goroutines, because a
+	// handler may be among those readers.
 	i.stop()
 	i.settleDelivered()
 	i.notifyChange()
@@ -119,18 +153,23 @@ func (i *Informer) Run(ctx context.Context) error {
 	return nil
 }
 
-// Stopped is closed when the Store no longer follows the server, because the context of Run has ended.
+// Stopped is closed when the Store no longer follows the server, because the
+// context of Run has ended.
 func (i *Informer) Stopped() <-chan struct{} { return i.ended }
 
+// start marks the informer as running, and starts the handlers that were added
+// before Run.
 func (i *Informer) start(ctx context.Context) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	switch i.state {
 	case started:
 		return errors.New("informer: Run was called twice")
 	case stopped:
 		return ErrStopped
 	}
+
 	i.state = started
 	i.run = ctx
 	for _, h := range i.handlers {
@@ -139,6 +178,8 @@ func (i *Informer) start(ctx context.Context) error {
 	return nil
 }
 
+// stop marks the informer as stopped, so that it accepts no further handlers or
+// background work.
 func (i *Informer) stop() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -156,7 +197,8 @@ func (i *Informer) startHandler(h *Handler) {
 	}
 }
 
-// spawn calls f in a goroutine, with the context of Run. It does nothing unless the informer runs.
+// spawn calls f in a goroutine, with the context of Run. It does nothing unless
+// the informer runs.
 func (i *Informer) spawn(f func(context.Context)) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -175,12 +217,14 @@ func (i *Informer) isStopping() bool {
 	return i.state == stopped
 }
 
-// Synced is closed when the Store has all objects, except those of namespaces that cannot be listed: see package
-// placement. For handlers see Handler.Synced.
+// Synced is closed when the Store has all objects, except those of namespaces
+// that cannot be listed: see package placement. For handlers see
+// Handler.Synced.
 func (i *Informer) Synced() <-chan struct{} { return i.synced }
 
-// WaitSync waits until Synced. If ctx ends first, the error has the reason, such as a missing
-// permission. It returns ErrStopped if the informer stops first.
+// WaitSync waits until Synced. If ctx ends first, the error has the reason,
+// such as a missing permission. It returns ErrStopped if the informer stops
+// first.
 func (i *Informer) WaitSync(ctx context.Context) error {
 	select {
 	case <-i.synced:
@@ -188,6 +232,8 @@ func (i *Informer) WaitSync(ctx context.Context) error {
 	case <-i.ended:
 	case <-ctx.Done():
 	}
+
+	// Explain what is missing, unless the informer has synced at the last moment.
 	status, _ := i.parts.status()
 	_, isScopeKnown := i.parts.wantedParts()
 	switch {
@@ -196,13 +242,17 @@ func (i *Informer) WaitSync(ctx context.Context) error {
 	case ctx.Err() == nil:
 		return ErrStopped
 	case !isScopeKnown:
-		return fmt.Errorf("informer: not synced (%w): the namespaces are not known yet", context.Cause(ctx))
+		return fmt.Errorf("informer: not synced (%w): the namespaces are not known yet",
+			context.Cause(ctx))
 	case status.Reason != nil:
-		return fmt.Errorf("informer: not synced (%w): %s: %w", context.Cause(ctx), status.Phase, status.Reason)
+		return fmt.Errorf("informer: not synced (%w): %s: %w",
+			context.Cause(ctx), status.Phase, status.Reason)
 	}
 	return fmt.Errorf("informer: not synced (%w): %s", context.Cause(ctx), status.Phase)
 }
 
+// waitError translates the result of a wait for the callers of this package,
+// which know only one ErrStopped.
 func waitError(err error) error {
 	switch {
 	case err == nil:
@@ -213,7 +263,9 @@ func waitError(err error) error {
 	return fmt.Errorf("informer: %w", err)
 }
 
-// notifyChange is called after each change of the parts, or of the status of a watch.
+// notifyChange lets all waiting readers and calls of await check their
+// conditions again. It is called after each change of the parts, or of the
+// status of a watch.
 func (i *Informer) notifyChange() {
 	i.waitMu.Lock()
 	defer i.waitMu.Unlock()
@@ -231,9 +283,12 @@ func (i *Informer) nextChange() <-chan struct{} {
 	return i.changed
 }
 
-// await returns nil when a condition on the parts and watches holds. The error is the cause of ctx, or ErrStopped.
+// await returns nil when a condition on the parts and watches holds. The error
+// is the cause of ctx, or ErrStopped.
 func (i *Informer) await(ctx context.Context, holds func() bool) error {
 	for {
+		// Take the channel first, or a change right after the check would be
+		// missed.
 		changed := i.nextChange()
 		if holds() {
 			return nil

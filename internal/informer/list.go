@@ -32,21 +32,31 @@ type deferredChange struct {
 func (w *watcher) Begin(newest bool) {
 	w.step(func(m *placement.Machine) []placement.Effect {
 		w.isListing = true
+
+		// This list replaces the joins that are under way.
 		w.endJoins(slices.Collect(maps.Keys(w.joins)))
+
+		// Waiting parts may use the list only if it cannot be older than what
+		// readers have seen of them (see setFloor). A consistent list never is.
 		w.dropReachedFloors()
 		if newest {
 			clear(w.floors)
 		}
 		effects := m.ListBegan(w.name, len(w.floors) == 0)
+
+		// A process that holds no shard keeps its watch, but needs no objects.
 		w.source = w.all
 		if m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts() {
 			w.source = w.set.divisibleSource().Empty()
 		}
+
 		w.begin(newest)
 		return effects
 	})
 }
 
+// begin resets what the watcher knows about the running list. newest says that
+// the list is a consistent one.
 func (w *watcher) begin(newest bool) {
 	if newest {
 		w.listsBegun.Add(1)
@@ -74,9 +84,12 @@ func (w *watcher) startDeferring() {
 func (w *watcher) Put(object *wire.Object) (stale bool) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()
+
 	return w.stateOf(object.Key().Namespace).IsStored() && w.put(object)
 }
 
+// put stores or defers a listed object. It returns true once the list has shown
+// any state that is older than what the store knows.
 func (w *watcher) put(object *wire.Object) (stale bool) {
 	if w.writer.IsRemoved(object) {
 		w.hasReturned = true
@@ -116,6 +129,7 @@ func (w *watcher) deferObject(object *wire.Object) {
 	if w.hasDeferredNewer(object) {
 		return
 	}
+
 	plan := w.writer.NoteListed(object)
 	if plan.Outcome != store.Stored {
 		delete(w.deferred, object.Key())
@@ -130,6 +144,8 @@ func (w *watcher) deferObject(object *wire.Object) {
 	w.deferChange(deferredChange{object: plan.New})
 }
 
+// hasDeferredNewer reports whether the running list has already given a newer
+// state for the key of object.
 func (w *watcher) hasDeferredNewer(object *wire.Object) bool {
 	change, exists := w.deferred[object.Key()]
 	return exists && object.Version().Older(change.object.Version())
@@ -150,9 +166,11 @@ func (w *watcher) listCause() watch.Cause {
 
 // Commit implements reflector.Sink.
 func (w *watcher) Commit(version wire.Version, keep bool) {
+	// The list may have revealed that an optional kind is cluster-scoped.
 	if w.set.hasLostNamespaces() {
 		w.set.step(w.set.followScope)
 	}
+
 	w.commit(version, keep)
 	w.step(func(m *placement.Machine) []placement.Effect {
 		w.isListing = false
@@ -162,8 +180,13 @@ func (w *watcher) Commit(version wire.Version, keep bool) {
 	})
 }
 
+// commit stores the deferred changes of a complete list in one step, and passes
+// them to the handlers.
 func (w *watcher) commit(version wire.Version, keep bool) {
 	i := w.informer
+
+	// A consistent list shows the server's current state. If that is older than
+	// the store, the server has been restored, and other informers must list too.
 	wentBack := w.hasReturned || w.hasOlder || version.Older(w.writer.Version())
 	if restores := i.options.Restores; restores != nil && w.isConsistent && wentBack {
 		restores.Report()
@@ -172,6 +195,7 @@ func (w *watcher) commit(version wire.Version, keep bool) {
 	// The index functions are the user's code, so they run before mu is taken.
 	i.writing.RLock()
 	defer i.writing.RUnlock()
+
 	deleted := w.deletedKeys(keep)
 	plans := w.writer.PrepareAll(w.changedObjects())
 	changes := w.deletionsOf(deleted)
@@ -179,9 +203,15 @@ func (w *watcher) commit(version wire.Version, keep bool) {
 
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	skipped, hasForgotten := w.writer.EndList(version, deleted, plans)
 	for _, p := range plans {
-		changes = append(changes, delta.Change{Key: p.New.Key(), Old: p.Old, New: p.New, Cause: w.listCause()})
+		changes = append(changes, delta.Change{
+			Key:   p.New.Key(),
+			Old:   p.Old,
+			New:   p.New,
+			Cause: w.listCause(),
+		})
 	}
 	w.notifyInOrder(changes, skipped)
 
@@ -238,12 +268,17 @@ func (w *watcher) deletionsOf(deleted []watch.Key) (changes []delta.Change) {
 	return changes
 }
 
-// suspend handles a list that has found an optional kind unavailable. It is called in a step.
+// suspend handles a list that has found an optional kind unavailable. It is
+// called in a step.
 func (w *watcher) suspend(reason *watch.Error) {
 	before := w.unavailable.Swap(reason)
 	isNews := before == nil || before.Type != reason.Type
-	w.writer.DropOverlay() // nobody reads it, and the next list is consistent
+
+	// Nobody reads the assumed writes now, and the next list is consistent.
+	w.writer.DropOverlay()
 	w.listsEnded.Store(w.listsBegun.Load())
+
+	// Reads get a different answer from now on, but no event says so.
 	if isNews && w.synced {
 		w.informer.markMissedChanges()
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file is the one place that decides whether the Store can answer a read. If it cannot yet, there are three reasons:
+// This file is the one place that decides whether the Store can answer a read.
+// There are three reasons why it may not be able to yet:
 //
 //	not synced     the kind or namespace is not listed yet
 //	stale          its requests have been failing, or it must catch up with the server: see stale.go
@@ -22,19 +23,28 @@ import (
 
 // Read is a read of the Store.
 type Read struct {
-	// Key without a name stands for a list of its namespace, and the zero key for a list of all.
+	// Key is the object to read. A key without a name stands for a list of its
+	// namespace, and the zero key for a list of all namespaces.
 	Key watch.Key
-	// Reader is the PendingWrite.Writer that a reconcile has. Its lists wait only for its own writes, and it blocks only
-	// for those that are likely to arrive soon. It is nil for other readers, which wait for all writes.
+
+	// Reader identifies the reconcile that reads, and equals the
+	// PendingWrite.Writer of its writes. The lists of a reconcile wait only for
+	// its own writes, and it blocks only for those that are likely to arrive
+	// soon. Reader is nil for other readers, which wait for all writes.
 	Reader any
-	// Timeout limits how long the read blocks for a pending write. The time starts at the write, so all its readers
-	// share one deadline.
+
+	// Timeout limits how long the read blocks for a pending write. The time
+	// starts at the write, so all its readers share one deadline.
 	Timeout time.Duration
+
 	// AsksServer lets the read ask for the result of a pending write when Timeout
 	// has ended, and block for the answer. It is for readers that nobody repeats.
 	AsksServer bool
-	// AsIs accepts a Store that is stale, or lacks a write. It is for handlers, which get an event for all that is missing.
+
+	// AsIs accepts a Store that is stale, or lacks a write. It is for handlers,
+	// which get an event for all that is missing.
 	AsIs bool
+
 	// Partial lets a list of all namespaces go without those that are not listed yet.
 	Partial bool
 }
@@ -52,27 +62,32 @@ func WithRepetition(ctx context.Context, goOnWithout func([]*PendingWrite) bool)
 	return context.WithValue(ctx, repetitionKey, goOnWithout)
 }
 
-// These errors say that waiting will not bring an answer. Package informer documents them.
+// These errors say that waiting will not bring an answer. Package informer
+// documents them.
 var (
 	ErrKindMissing      = errors.New("the server does not have this optional kind")
 	ErrOutsideSelection = errors.New("outside of the watched selection")
 )
 
-// OutsideScopeError is ErrOutsideSelection for a namespace that is not in the Scope.
+// OutsideScopeError is ErrOutsideSelection for a namespace that is not in the
+// Scope.
 type OutsideScopeError struct{ Namespace string }
 
 // Error implements error.
 func (e *OutsideScopeError) Error() string {
-	return fmt.Sprintf("%s: the namespace %q is not watched by this process", ErrOutsideSelection, e.Namespace)
+	return fmt.Sprintf("%s: the namespace %q is not watched by this process",
+		ErrOutsideSelection, e.Namespace)
 }
 
 // Unwrap returns ErrOutsideSelection.
 func (e *OutsideScopeError) Unwrap() error { return ErrOutsideSelection }
 
-// BeginRead returns no error if the Store can answer a read. The namespaces of the read then stay in the Store until end
-// is called. The error is a *watch.NotYetError, an *OutsideScopeError, ErrKindMissing or ErrStopped.
+// BeginRead returns no error if the Store can answer a read. The namespaces of
+// the read then stay in the Store until end is called. The error is a
+// *watch.NotYetError, an *OutsideScopeError, ErrKindMissing or ErrStopped.
 func (i *Informer) BeginRead(ctx context.Context, r Read) (end func(), err error) {
 	pending := i.awaitPendingWrites(ctx, r)
+
 	end, err = i.pinIfCurrent(r)
 	if notYet, ok := errors.AsType[*watch.NotYetError](err); ok {
 		notYet.Done = i.whenCurrent(r)
@@ -80,6 +95,8 @@ func (i *Informer) BeginRead(ctx context.Context, r Read) (end func(), err error
 	if err != nil || pending == nil {
 		return end, err
 	}
+
+	// The Store is current, except for a write that this read must see.
 	end()
 	return nil, &watch.NotYetError{Reason: watch.PendingWrite, Key: pending.Key, Done: pending.done}
 }
@@ -93,7 +110,8 @@ func (i *Informer) Check(r Read) error {
 	return err
 }
 
-// awaitPendingWrites blocks for the writes that concern a read. It returns one that is still pending then, or nil.
+// awaitPendingWrites blocks for the writes that concern a read. It returns one
+// that is still pending then, or nil.
 func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite {
 	if r.AsIs {
 		return nil
@@ -121,6 +139,8 @@ func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite
 			return p
 		}
 
+		// The server has not answered either. The caller of WithRepetition decides
+		// once for all the writes that are still missing.
 		missing := slices.DeleteFunc(awaited, (*PendingWrite).hasEnded)
 		if len(missing) > 0 && !goOnWithout(missing) {
 			return missing[0]
@@ -130,7 +150,8 @@ func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite
 	return nil
 }
 
-// concerns reports whether a read waits for the write. A read of the written object always does.
+// concerns reports whether a read waits for the write. A read of the written
+// object always does.
 func (p *PendingWrite) concerns(r Read) bool {
 	bothHaveNamespaces := p.Key.Namespace != "" && r.Key.Namespace != ""
 	switch {
@@ -142,14 +163,19 @@ func (p *PendingWrite) concerns(r Read) bool {
 	return r.Reader == nil || r.Reader == p.Writer
 }
 
-// pinIfCurrent is BeginRead without the pending writes. A NotYetError lacks Done.
+// pinIfCurrent is like BeginRead, but ignores pending writes and does not set
+// NotYetError.Done.
 func (i *Informer) pinIfCurrent(r Read) (unpin func(), err error) {
 	if chans.IsClosed(i.ended) {
 		return nil, ErrStopped
 	}
+
 	s := i.parts
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
+	// A list of all namespaces needs every part of the scope, unless it accepts a
+	// partial result.
 	parts := []string{s.partOf(r.Key.Namespace)}
 	if r.Key.Namespace == "" && s.isDivided.Load() {
 		parts = nil
@@ -157,6 +183,7 @@ func (i *Informer) pinIfCurrent(r Read) (unpin func(), err error) {
 			parts, _ = s.wantedParts()
 		}
 	}
+
 	if err := s.checkSynced(r.Key.Namespace, parts); err != nil {
 		return nil, err
 	}
@@ -168,10 +195,12 @@ func (i *Informer) pinIfCurrent(r Read) (unpin func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return s.pin(parts), nil
 }
 
-// checkSynced returns an error unless the parts for the read of a namespace are listed. The caller holds mu.
+// checkSynced returns an error unless the parts for the read of a namespace are
+// listed. The caller holds mu.
 func (s *partSet) checkSynced(namespace string, parts []string) error {
 	for _, name := range parts {
 		switch {
@@ -179,23 +208,37 @@ func (s *partSet) checkSynced(namespace string, parts []string) error {
 		case s.machine.IsSynced() && !s.inScope(namespace):
 			return &OutsideScopeError{namespace}
 		case s.hasNamespaceParts():
-			return &watch.NotYetError{Reason: watch.NotSynced, Key: watch.Key{Namespace: name}, Failure: s.failureOf(name)}
+			return &watch.NotYetError{
+				Reason:  watch.NotSynced,
+				Key:     watch.Key{Namespace: name},
+				Failure: s.failureOf(name),
+			}
 		default:
-			return &watch.NotYetError{Reason: watch.NotSynced, Key: watch.Key{Namespace: namespace}, Failure: s.failureOf(name)}
+			return &watch.NotYetError{
+				Reason:  watch.NotSynced,
+				Key:     watch.Key{Namespace: namespace},
+				Failure: s.failureOf(name),
+			}
 		}
 	}
+
 	if !chans.IsClosed(s.informer.synced) {
 		return &watch.NotYetError{Reason: watch.NotSynced}
 	}
 	return nil
 }
 
-// checkCurrent returns an error unless a watcher that has listed still follows the server.
+// checkCurrent returns an error unless a watcher that has listed still follows
+// the server.
 func (w *watcher) checkCurrent(r Read) error {
 	refusesStale := !r.AsIs && !w.isAllowedToBeStale()
 	switch unavailable := w.unavailable.Load(); {
 	case refusesStale && w.isStale(r.Key):
-		return &watch.NotYetError{Reason: watch.Stale, Key: watch.Key{Namespace: w.name}, Failure: w.reflector.Status().Reason}
+		return &watch.NotYetError{
+			Reason:  watch.Stale,
+			Key:     watch.Key{Namespace: w.name},
+			Failure: w.reflector.Status().Reason,
+		}
 	case refusesStale && w.hasLeftovers(r.Key):
 		return ErrKindMissing
 	case unavailable == nil:
@@ -207,30 +250,40 @@ func (w *watcher) checkCurrent(r Read) error {
 	}
 }
 
-// whenCurrent returns a channel that is closed when the namespace of a read is neither stale nor unlisted.
+// whenCurrent returns a channel that is closed when the namespace of a read is
+// neither stale nor unlisted.
 func (i *Informer) whenCurrent(r Read) <-chan struct{} {
+	// Reduce the read to what matters for the wait, so that readers share
+	// channels.
 	r = Read{Key: watch.Key{Namespace: r.Key.Namespace}, AsIs: r.AsIs, Partial: r.Partial}
 	if !i.parts.isDivided.Load() {
 		r.Key.Namespace = ""
 	}
+
 	i.waitMu.Lock()
 	defer i.waitMu.Unlock()
+
 	done := i.waitingReads[r]
 	if done == nil {
 		done = make(chan struct{})
 		r.Key = r.Key.Clone()
 		i.waitingReads[r] = done
-		i.endWaitIfCurrent(r) // notifyChange may have come in between
+
+		// notifyChange may have run since the caller found the Store not current.
+		i.endWaitIfCurrent(r)
 	}
 	return done
 }
 
-// endWaitIfCurrent closes the channel of whenCurrent if it is time. The caller holds waitMu.
+// endWaitIfCurrent closes the channel of whenCurrent once the read would
+// succeed, or would fail in a way that waiting cannot mend. The caller holds
+// waitMu.
 func (i *Informer) endWaitIfCurrent(r Read) {
 	unpin, err := i.pinIfCurrent(r)
 	if err == nil {
 		unpin()
 	}
+
 	if !errors.Is(err, watch.ErrNotSynced) {
 		close(i.waitingReads[r])
 		delete(i.waitingReads, r)

@@ -8,7 +8,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// resyncLoop calls Resync at each interval, until ctx ends or the handler is closed.
+// resyncLoop calls Resync at each interval, until ctx ends or the handler is
+// closed.
 func (h *Handler) resyncLoop(ctx context.Context) {
 	ticker := time.NewTicker(h.options.Resync)
 	defer ticker.Stop()
@@ -27,13 +28,14 @@ func (h *Handler) resyncLoop(ctx context.Context) {
 // resyncBatch is the number of keys for which Resync holds the informer's lock.
 const resyncBatch = 256
 
-// Resync adds all objects to the handler's queue. It holds the informer's lock meanwhile, so that it
-// never adds an outdated version.
+// Resync adds all objects to the handler's queue. It works in batches, so that
+// the watch can store changes in between.
 func (h *Handler) Resync() {
 	var keys []watch.Key
 	for _, object := range h.informer.store.allStored() {
 		keys = append(keys, object.Key())
 	}
+
 	for len(keys) > 0 {
 		n := min(len(keys), resyncBatch)
 		h.resyncKeys(keys[:n])
@@ -41,13 +43,23 @@ func (h *Handler) Resync() {
 	}
 }
 
+// resyncKeys queues the current state of each key that still exists. It looks
+// the objects up under the informer's lock, so that it never queues an outdated
+// version behind a newer one.
 func (h *Handler) resyncKeys(keys []watch.Key) {
 	i := h.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	for _, k := range keys {
 		if object := i.store.GetStored(k); object != nil {
-			h.fifo.Push(delta.Change{Key: k, Old: object, New: object, Cause: watch.CauseResync, Received: time.Now()})
+			h.fifo.Push(delta.Change{
+				Key:      k,
+				Old:      object,
+				New:      object,
+				Cause:    watch.CauseResync,
+				Received: time.Now(),
+			})
 		}
 	}
 	h.fifo.Wake()

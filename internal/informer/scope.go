@@ -12,33 +12,43 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Scope says which namespaces an informer has. The zero value has all that its source selects. Scopes are comparable.
+// Scope says which namespaces an informer has. The zero value has all that its
+// source selects. Scopes are comparable.
 //
-// A scope consists of parts, which enter and leave as a whole. With Namespaces, each namespace is a part. With Shards
-// alone, each shard is one. Otherwise, and for a kind without namespaces, there is just one part. Package placement
+// A scope consists of parts, which enter and leave as a whole. With Namespaces,
+// each namespace is a part. With Shards alone, each shard is one. Otherwise,
+// and for a kind without namespaces, there is just one part. Package placement
 // decides which watcher stores each part.
 //
-// A part that enters is listed, and handlers get its objects as Added events with watch.CauseScope. A part that leaves stays
-// readable while it is pinned. Then handlers get Deleted events with that cause, which are no deletions.
+// A part that enters is listed, and handlers get its objects as Added events
+// with watch.CauseScope. A part that leaves stays readable while it is pinned.
+// After that, handlers get Deleted events with the same cause, although the
+// objects still exist on the server.
 type Scope struct {
 	// Namespaces limits the scope to a set. It may be nil.
 	Namespaces *NamespaceSet
-	// Shards limits the scope to the namespaces in the shards of this process. It may be nil.
+
+	// Shards limits the scope to the namespaces in the shards of this process. It
+	// may be nil.
 	Shards Shards
 }
 
-// Shards divides the namespaces among processes. An implementation must be comparable.
+// Shards divides the namespaces among processes. An implementation must be
+// comparable.
 type Shards interface {
 	// ShardOf returns the shard of a namespace. It must not block.
 	ShardOf(namespace string) int
-	// Held returns the shards of this process, and a channel that is closed when they may have changed.
+
+	// Held returns the shards of this process, and a channel that is closed when
+	// they may have changed.
 	Held() (shards []int, changed <-chan struct{})
 }
 
 // IsAll reports whether the scope leaves nothing out.
 func (s Scope) IsAll() bool { return s == Scope{} }
 
-// String returns a text such as "namespaces with team=web in own shards", or "" if the scope leaves nothing out.
+// String returns a text such as "namespaces with team=web in own shards", or ""
+// if the scope leaves nothing out.
 func (s Scope) String() string {
 	switch {
 	case s.IsAll():
@@ -51,7 +61,8 @@ func (s Scope) String() string {
 	return s.Namespaces.description + " in own shards"
 }
 
-// NamespaceSet is a set of namespaces that informers follow. It is safe for concurrent use.
+// NamespaceSet is a set of namespaces that informers follow. It is safe for
+// concurrent use.
 type NamespaceSet struct {
 	description string
 	isFixed     bool // RBAC may allow only these namespaces, so no request is cluster-wide
@@ -62,14 +73,19 @@ type NamespaceSet struct {
 	isKnown bool // informers wait until it is set
 }
 
-// NamedNamespaces returns a set that never changes. Each of its namespaces has a watch of its own.
+// NamedNamespaces returns a set that never changes. Each of its namespaces has
+// a watch of its own.
 func NamedNamespaces(names []string) *NamespaceSet {
-	s := &NamespaceSet{description: "namespaces " + strings.Join(slices.Sorted(slices.Values(names)), ", "), isFixed: true}
+	s := &NamespaceSet{
+		description: "namespaces " + strings.Join(slices.Sorted(slices.Values(names)), ", "),
+		isFixed:     true,
+	}
 	s.Set(names)
 	return s
 }
 
-// NewNamespaceSet returns a set that is not known before Set or Follow. The description completes "namespaces …".
+// NewNamespaceSet returns a set whose members are unknown until Set or Follow
+// provides them. The description completes the phrase "namespaces …".
 func NewNamespaceSet(description string) *NamespaceSet {
 	return &NamespaceSet{description: "namespaces " + description, names: map[string]bool{}}
 }
@@ -80,8 +96,10 @@ func (s *NamespaceSet) Set(names []string) {
 	for _, name := range names {
 		next[name] = true
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var changed []string
 	for name := range s.names {
 		if !next[name] {
@@ -93,20 +111,25 @@ func (s *NamespaceSet) Set(names []string) {
 			changed = append(changed, name)
 		}
 	}
+
 	s.names = next
 	s.isKnown = true
 	s.listeners.announce(changed...)
 }
 
-// Follow keeps the set equal to the objects of an informer of Namespaces, until ctx ends. The caller runs that informer.
+// Follow keeps the set equal to the objects of an informer of Namespaces, until
+// ctx ends. The caller runs that informer.
 func (s *NamespaceSet) Follow(ctx context.Context, namespaces *Informer) {
 	handler, err := namespaces.Handle(s.handleNamespace, HandlerOptions{Name: "scope"})
 	if err != nil {
 		return // it has stopped
 	}
+
+	// The set is incomplete until the handler has seen the whole first list.
 	if handler.WaitSync(ctx) == nil {
 		s.markKnown()
 	}
+
 	<-ctx.Done()
 	handler.Close()
 	<-handler.Done()
@@ -114,8 +137,10 @@ func (s *NamespaceSet) Follow(ctx context.Context, namespaces *Informer) {
 
 func (s *NamespaceSet) handleNamespace(e Event) {
 	name := e.Key.Clone().Name
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch e.Type {
 	case watch.EventAdded:
 		s.names[name] = true
@@ -126,6 +151,8 @@ func (s *NamespaceSet) handleNamespace(e Event) {
 	}
 }
 
+// markKnown declares the set complete, and wakes the informers that wait for
+// it.
 func (s *NamespaceSet) markKnown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,21 +160,24 @@ func (s *NamespaceSet) markKnown() {
 	s.listeners.announce()
 }
 
-// Names returns the namespaces, sorted. isKnown is false while they are incomplete.
+// Names returns the namespaces, sorted. isKnown is false while they are
+// incomplete.
 func (s *NamespaceSet) Names() (names []string, isKnown bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return slices.Sorted(maps.Keys(s.names)), s.isKnown
 }
 
-// has reports whether a namespace is in the set. It is false while that is not known.
+// has reports whether a namespace is in the set. It is false while that is not
+// known.
 func (s *NamespaceSet) has(name string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.isKnown && s.names[name]
 }
 
-// Changes collects the names of namespaces or parts that have changed. It is safe for concurrent use.
+// Changes collects the names of namespaces or parts that have changed. It is
+// safe for concurrent use.
 type Changes struct {
 	ready chan struct{}
 
@@ -156,9 +186,11 @@ type Changes struct {
 }
 
 // NewChanges returns an empty collection.
-func NewChanges() *Changes { return &Changes{ready: make(chan struct{}, 1), names: map[string]bool{}} }
+func NewChanges() *Changes {
+	return &Changes{ready: make(chan struct{}, 1), names: map[string]bool{}}
+}
 
-// Ready has a value after a change.
+// Ready returns a channel that receives a value after a change.
 func (c *Changes) Ready() <-chan struct{} { return c.ready }
 
 // Take returns the names that have changed since the last call, sorted.
@@ -170,7 +202,7 @@ func (c *Changes) Take() []string {
 	return names
 }
 
-// add signals Ready, also without a name.
+// add records the names and signals Ready. Without names, it only signals.
 func (c *Changes) add(names ...string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,19 +212,24 @@ func (c *Changes) add(names ...string) {
 	chans.TrySignal(c.ready)
 }
 
-// listeners passes names on to some Changes. It is safe for concurrent use.
+// listeners broadcasts changed names to the registered Changes. It is safe for
+// concurrent use.
 type listeners struct {
 	mu     sync.Mutex
 	counts map[*Changes]int // the calls of add without one of remove
 }
 
+// add registers l until remove is called. If l is added several times, it stays
+// until each of these has been undone.
 func (s *listeners) add(l *Changes) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.counts == nil {
 		s.counts = map[*Changes]int{}
 	}
 	s.counts[l]++
+
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -214,10 +251,16 @@ func (s *listeners) announce(names ...string) {
 // DivisibleSource is a source that can be read one namespace at a time.
 type DivisibleSource interface {
 	protocol.Source
+
 	// InNamespace returns the same selection in one namespace.
 	InNamespace(namespace string) protocol.Source
-	// Empty returns a source that needs the same RBAC permissions, but selects almost no objects.
+
+	// Empty returns a source that needs the same RBAC permissions, but selects
+	// almost no objects.
 	Empty() protocol.Source
-	// Namespaced may become false, when the server confirms an optional kind.
+
+	// Namespaced reports whether the kind has namespaces. For an optional kind
+	// that is a guess at first, and may become false when the server has the
+	// kind.
 	Namespaced() bool
 }

@@ -15,8 +15,18 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A namespace joins the shared watch by a list of its own, at exactly the version that the watch has reached. So the
-// watch goes on, and its later events apply to that list.
+// A namespace joins the shared watch through a list of its own, taken at
+// exactly the version that the watch has reached. The watch need not restart,
+// because its later events apply to that list.
+//
+// Suppose that the namespace "shop" enters while the watch is at version 100:
+//
+//	startJoin    asks for the objects of "shop" as they were at 100
+//	keep         saves an event: the pod shop/a was deleted at 103
+//	storeJoined  stores the list, which has shop/a and shop/b
+//	finishJoin   applies the deletion, and shows shop/b to the handlers
+//
+// If the list fails, the namespace gets a watch of its own.
 
 // join is the state of a part that is Joining.
 type join struct {
@@ -29,11 +39,13 @@ type backlogEvent struct {
 	object    *wire.Object
 }
 
+// keep saves a copy of an event until the list has been stored.
 func (j *join) keep(t watch.EventType, object *wire.Object) {
 	j.backlog = append(j.backlog, backlogEvent{t, object.Clone()})
 }
 
-// joinBatch is the number of listed objects that are stored while the other namespaces wait.
+// joinBatch is the number of listed objects that are stored at a time. The
+// events of all other namespaces wait during a batch.
 const joinBatch = 256
 
 // joinTimeout limits the list of one namespace, and so the length of its backlog.
@@ -41,12 +53,16 @@ const joinTimeout = 30 * time.Second
 
 // startJoin lists a namespace in the background. It is called in a step.
 func (w *watcher) startJoin(namespace string) {
+	// The join fails without a request if the watch has no version, or is behind
+	// what readers have already seen of the namespace.
 	version := w.reached
 	isUsable := version != 0 && version >= w.floors[namespace]
 	source := w.set.divisibleSource().InNamespace(namespace)
+
 	listing, cancel := context.WithTimeout(w.ctx, joinTimeout)
 	j := &join{cancel: cancel}
 	w.joins[namespace] = j
+
 	w.spawn(func(context.Context) {
 		var objects []*wire.Object
 		err := errNoVersion
@@ -60,7 +76,8 @@ func (w *watcher) startJoin(namespace string) {
 	})
 }
 
-// storeJoined stores listed objects, unless the part has left or the watcher lists. Nobody sees them before finishJoin.
+// storeJoined stores listed objects, unless the part has left or the watcher
+// lists. Nobody sees them before finishJoin.
 func (w *watcher) storeJoined(namespace string, j *join, objects []*wire.Object) {
 	w.informer.writing.Lock()
 	defer w.informer.writing.Unlock()
@@ -71,15 +88,20 @@ func (w *watcher) storeJoined(namespace string, j *join, objects []*wire.Object)
 	}
 }
 
-// finishJoin applies the backlog to the stored list of a namespace.
+// finishJoin applies the backlog to the stored list of a namespace, and reports
+// the outcome to the machine.
 func (w *watcher) finishJoin(namespace string, j *join, isListed bool) {
 	s := w.set
 	s.informer.writing.Lock()
 	defer s.informer.writing.Unlock()
+
+	// In the meantime the part may have left, or a relist may have replaced the
+	// join.
 	if w.joins[namespace] != j {
 		return
 	}
 	w.endJoins([]string{namespace})
+
 	for _, e := range j.backlog {
 		switch e.eventType {
 		case watch.EventAdded, watch.EventModified:
@@ -88,6 +110,7 @@ func (w *watcher) finishJoin(namespace string, j *join, isListed bool) {
 			w.writer.Delete(e.object.Key())
 		}
 	}
+
 	s.stepLocked(func() []placement.Effect { return s.machine.JoinEnded(namespace, isListed) })
 }
 
@@ -101,13 +124,15 @@ func (w *watcher) endJoins(parts []string) {
 	}
 }
 
-// setFloor records a resourceVersion of a namespace that readers may have seen, for example through another watch. If
-// the namespace later joins this watcher, its list must be at least that new.
+// setFloor records a resourceVersion of a namespace that readers may have seen,
+// for example through another watch. If the namespace later joins this watcher,
+// its list must be at least that new.
 func (w *watcher) setFloor(namespace string, version uint64) {
 	w.floors[namespace] = max(w.floors[namespace], version)
 	w.dropReachedFloors()
 }
 
+// dropReachedFloors forgets the floors that the watch has caught up with.
 func (w *watcher) dropReachedFloors() {
 	maps.DeleteFunc(w.floors, func(_ string, floor uint64) bool { return floor <= w.reached })
 }
@@ -120,6 +145,7 @@ func listAt(ctx context.Context, source protocol.Source, version uint64) ([]*wir
 		return nil, err
 	}
 	defer list.Close()
+
 	var objects []*wire.Object
 	for {
 		object, err := list.Next()
@@ -131,6 +157,8 @@ func listAt(ctx context.Context, source protocol.Source, version uint64) ([]*wir
 		}
 		objects = append(objects, (*wire.Object)(object).Clone())
 	}
+
+	// The backlog fits only a list of exactly this version.
 	if listed, _ := list.Meta(); listed != exact {
 		return nil, errNoVersion
 	}

@@ -7,14 +7,21 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file has what readers ask about parts, and the pins that keep a part while it is read.
+// This file answers the questions of readers about parts. It also has the pins,
+// which keep a part in the Store while it is being read, even if it leaves the
+// scope.
 
 // pins counts the reads and reconciles that use a part.
 type pins struct {
 	count atomic.Int64 // grows only under partSet.mu
-	// isAwaited is set while the part is Leaving. The last call of unpin then wakes partSet.run.
+
+	// isAwaited is set while the part is Leaving. The last call of unpin then
+	// wakes partSet.run.
 	isAwaited atomic.Bool
-	unpin     func()
+
+	// unpin removes one pin. All pins share it, so that a read allocates no
+	// closure.
+	unpin func()
 }
 
 func newPins(wake *Changes) *pins {
@@ -32,8 +39,11 @@ func (p *pins) add() (unpin func()) {
 	return p.unpin
 }
 
-// awaitZero reports whether there is no pin. Otherwise the last one will wake partSet.run.
+// awaitZero arranges for the last unpin to wake partSet.run. It returns true
+// if there is no pin to wait for.
 func (p *pins) awaitZero() bool {
+	// Set the flag first. Otherwise the last unpin could fall between the two
+	// statements, and nobody would release the part.
 	p.isAwaited.Store(true)
 	return p.count.Load() == 0
 }
@@ -43,6 +53,7 @@ func (s *partSet) pin(names []string) (unpin func()) {
 	if len(names) == 1 {
 		return s.pins[names[0]].add()
 	}
+
 	unpins := make([]func(), len(names))
 	for at, name := range names {
 		unpins[at] = s.pins[name].add()
@@ -66,11 +77,12 @@ func (s *partSet) failureOf(name string) *watch.Error {
 // Scope returns Options.Scope.
 func (i *Informer) Scope() Scope { return i.parts.scope }
 
-// InScope reports whether the informer has a namespace, or is about to. It is true for "".
+// InScope reports whether the informer has a namespace, or is about to. It is
+// true for "".
 func (i *Informer) InScope(namespace string) bool { return i.parts.inScope(namespace) }
 
-// Pin keeps a namespace readable until unpin is called once, also if it leaves the scope. Pin fails if the namespace has
-// left already, or is not readable.
+// Pin keeps a namespace readable until unpin is called once, also if it leaves
+// the scope. Pin fails if the namespace has left already, or is not readable.
 func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
 	s := i.parts
 	s.mu.RLock()
@@ -82,11 +94,13 @@ func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
 	return s.pins[name].add(), true
 }
 
-// Unlisted returns the parts of the scope that are not listed yet, each with the failure of its list, or nil.
+// Unlisted returns the parts of the scope that are not listed yet, each with
+// the failure of its list, or nil.
 func (i *Informer) Unlisted() map[string]*watch.Error {
 	s := i.parts
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	unlisted := map[string]*watch.Error{}
 	names, _ := s.wantedParts()
 	for _, name := range names {
@@ -100,22 +114,26 @@ func (i *Informer) Unlisted() map[string]*watch.Error {
 // PartOf returns the name of the part that has a namespace.
 func (i *Informer) PartOf(namespace string) string { return i.parts.partOf(namespace) }
 
-// Parts returns the names of all parts, including those that are not listed yet or are leaving.
+// Parts returns the names of all parts, including those that are not listed yet
+// or are leaving.
 func (i *Informer) Parts() []string {
 	i.parts.mu.RLock()
 	defer i.parts.mu.RUnlock()
 	return i.parts.machine.Parts()
 }
 
-// Serial returns 0 unless a part is ready for Pin. Each time that it becomes so, the number is higher than ever before.
-// exists reports whether Parts has it. If the kind has no namespaces, each name stands for its only part.
+// Serial returns a number that grows each time a part becomes ready for Pin, or
+// 0 while it is not ready. exists reports whether Parts includes it. If the
+// kind has no namespaces, any name stands for its only part.
 func (i *Informer) Serial(name string) (serial uint64, exists bool) {
 	s := i.parts
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	if !s.isDivided.Load() {
 		name = wholeKind
 	}
+
 	p := s.machine.Part(name)
 	if p.State != placement.Ready {
 		return 0, p.State != placement.Absent
@@ -123,11 +141,15 @@ func (i *Informer) Serial(name string) (serial uint64, exists bool) {
 	return p.Serial, true
 }
 
-// NotifyParts adds each part to changes that has gone, cannot be listed, or has a higher Serial, until stop is called.
-// The name "" stands for all parts.
-func (i *Informer) NotifyParts(changes *Changes) (stop func()) { return i.parts.listeners.add(changes) }
+// NotifyParts adds the name of a part to changes whenever the part is dropped,
+// cannot be listed, or gets a higher Serial, until stop is called. The name ""
+// stands for all parts.
+func (i *Informer) NotifyParts(changes *Changes) (stop func()) {
+	return i.parts.listeners.add(changes)
+}
 
-// CannotList reports whether a part of the scope is not listed, and its requests keep failing.
+// CannotList reports whether a part of the scope is not listed, and its
+// requests keep failing.
 func (i *Informer) CannotList(name string) bool {
 	s := i.parts
 	s.mu.RLock()
@@ -135,6 +157,7 @@ func (i *Informer) CannotList(name string) bool {
 	return s.cannotList(name)
 }
 
+// cannotList is CannotList for a caller that holds mu.
 func (s *partSet) cannotList(name string) bool {
 	p := s.machine.Part(name)
 	if p.State == placement.Absent || p.State.IsReadable() {

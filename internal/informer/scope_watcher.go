@@ -15,16 +15,22 @@ import (
 )
 
 const (
-	// maxPartBackoff limits the pause after a failure in one namespace, so that a Role that comes late is noticed soon.
+	// maxPartBackoff limits the pause after a failure in one namespace, so that a
+	// Role that comes late is noticed soon.
 	maxPartBackoff = 10 * time.Second
-	// forbiddenGrace is how long lists may be forbidden without consequences. A kube-apiserver that starts forbids all
-	// requests until it has read the roles. The parts of a shared watch would then get a watch each, for good.
+
+	// forbiddenGrace is how long lists may be forbidden without consequences. A
+	// kube-apiserver that starts forbids all requests until it has read the
+	// roles. The parts of a shared watch would then get a watch each, for good.
 	forbiddenGrace = 4 * time.Second
-	// repeatedFailures is the number of failures in a row after which the informer goes on without a namespace.
+
+	// repeatedFailures is the number of failures in a row after which the
+	// informer goes on without a namespace.
 	repeatedFailures = 2
 )
 
-// step gives the machine an input of this watcher, unless that has stopped.
+// step gives the machine an input from this watcher. It drops the input if the
+// watcher has stopped, because the machine no longer knows it.
 func (w *watcher) step(input func(*placement.Machine) []placement.Effect) {
 	w.set.step(func() []placement.Effect {
 		if w.isStopped {
@@ -34,11 +40,14 @@ func (w *watcher) step(input func(*placement.Machine) []placement.Effect) {
 	})
 }
 
-// hasSeveralParts is false if the watcher's only part has its name.
-func (w *watcher) hasSeveralParts() bool { return w.name == placement.Shared && w.set.isDivided.Load() }
+// hasSeveralParts reports whether this is the shared watcher of a divided
+// scope. Any other watcher has a single part, which has the watcher's name.
+func (w *watcher) hasSeveralParts() bool {
+	return w.name == placement.Shared && w.set.isDivided.Load()
+}
 
-// stateOf returns the state of a namespace's part, or Absent if this watcher does not have it. The caller holds
-// Informer.writing.
+// stateOf returns the state of a namespace's part, or Absent if this watcher
+// does not have it. The caller holds Informer.writing.
 func (w *watcher) stateOf(namespace string) placement.State {
 	p := w.set.machine.Part(w.set.partOf(namespace))
 	if p.Watch != w.name || w.isStopped {
@@ -57,12 +66,14 @@ func (w *watcher) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.
 	return w.source.Watch(ctx, o)
 }
 
-// handleUnavailable handles a list that is forbidden, a failed first list of a namespace, and an optional kind that is
-// unavailable.
+// handleUnavailable handles a list that is forbidden, a failed first list of a
+// namespace, and an optional kind that is unavailable.
 func (w *watcher) handleUnavailable(reason *watch.Error) {
+	// The request may have revealed that an optional kind is cluster-scoped.
 	if w.set.hasLostNamespaces() {
 		w.set.step(w.set.followScope)
 	}
+
 	w.step(func(m *placement.Machine) []placement.Effect {
 		switch {
 		case w.needsOwnWatches(reason):
@@ -77,13 +88,15 @@ func (w *watcher) handleUnavailable(reason *watch.Error) {
 	})
 }
 
-// needsOwnWatches reports whether a failure only says that each namespace needs its own watch.
+// needsOwnWatches reports whether a failure only says that each namespace needs
+// its own watch.
 func (w *watcher) needsOwnWatches(reason *watch.Error) bool {
 	isForbidden := reason != nil && reason.Type == watch.ErrorForbidden
 	return isForbidden && w.name == placement.Shared && w.set.hasNamespaceParts()
 }
 
-// isReplaced reports whether watches per namespace replace this forbidden one. Its status is then not reported.
+// isReplaced reports whether watches per namespace replace this forbidden one.
+// Its status is then not reported.
 func (w *watcher) isReplaced(status watch.Status) bool {
 	return w.needsOwnWatches(status.Reason) && (!status.Synced || w.isRetired.Load())
 }
@@ -91,6 +104,8 @@ func (w *watcher) isReplaced(status watch.Status) bool {
 // handleStatus is the reflector's OnStatus.
 func (w *watcher) handleStatus(status watch.Status) {
 	i := w.informer
+
+	// Every case wakes those who wait for a change, because a step does that too.
 	switch {
 	case !status.Synced && keepsFailing(status) && w.name != placement.Shared:
 		w.step(func(m *placement.Machine) []placement.Effect {
@@ -101,19 +116,24 @@ func (w *watcher) handleStatus(status watch.Status) {
 	default:
 		i.notifyChange()
 	}
+
+	// The result of CannotList may have changed.
 	if keepsFailing(status) {
 		w.set.listeners.announce(w.name)
 	}
+
 	if onStatus := i.options.Reflector.OnStatus; onStatus != nil && !w.isReplaced(status) {
 		onStatus(status)
 	}
 }
 
-// objectsOf returns the stored objects of some parts of the watcher. The names are sorted.
+// objectsOf returns the stored objects of some parts of the watcher. parts must
+// be sorted.
 func (w *watcher) objectsOf(parts []string) []*wire.Object {
 	if w.hasSeveralParts() && w.set.hasNamespaceParts() {
 		return w.writer.IndexedStored(NamespaceIndex, parts...)
 	}
+
 	return slices.DeleteFunc(w.writer.AllStored(), func(object *wire.Object) bool {
 		_, isInParts := slices.BinarySearch(parts, w.set.partOf(object.Key().Namespace))
 		return !isInParts
@@ -123,22 +143,28 @@ func (w *watcher) objectsOf(parts []string) []*wire.Object {
 // drop frees the objects of some parts.
 func (w *watcher) drop(parts []string) {
 	w.endJoins(parts)
+
 	for _, p := range w.informer.pendingWrites() {
-		// The write has no known version, so no later state of this watch is certain to have it.
+		// The write has no known version, so no later state of this watch is
+		// certain to have it.
 		if p.watcher == w && p.IsShownBy != nil && slices.Contains(parts, p.Key.Namespace) {
 			w.setFloor(p.Key.Namespace, math.MaxUint64)
 		}
 	}
+
 	for _, object := range w.objectsOf(parts) {
 		w.writer.Delete(object.Key())
 	}
 	w.writer.Shrink()
+
+	// Otherwise the end of the running list would bring the objects back.
 	maps.DeleteFunc(w.deferred, func(k watch.Key, _ deferredChange) bool {
 		return slices.Contains(parts, w.set.partOf(k.Namespace))
 	})
 }
 
-// requestList asks for a consistent relist in the background. It is skipped if no part needs it by then.
+// requestList asks for a consistent relist in the background. It is skipped if
+// no part needs it by then.
 func (w *watcher) requestList() {
 	if w.listRequests == nil {
 		w.listRequests = make(chan struct{}, 1)
@@ -147,6 +173,7 @@ func (w *watcher) requestList() {
 	chans.TrySignal(w.listRequests)
 }
 
+// serveListRequests carries out the relists of requestList until ctx ends.
 func (w *watcher) serveListRequests(ctx context.Context) {
 	for {
 		select {
@@ -154,15 +181,20 @@ func (w *watcher) serveListRequests(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if w.set.scope.Shards != nil { // shards arrive one by one; let them share one relist
+
+		// Shards arrive one by one, so wait a moment to let them share a relist.
+		if w.set.scope.Shards != nil {
 			debounce(ctx, w.listRequests)
 		}
+
 		if w.wantsList() {
 			_ = w.reflector.Refresh(ctx) // it fails only at a stop
 		}
 	}
 }
 
+// wantsList reports whether the watcher is still running and has parts that
+// need a relist.
 func (w *watcher) wantsList() bool {
 	w.set.mu.RLock()
 	defer w.set.mu.RUnlock()

@@ -10,18 +10,25 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file takes an event from the Reflector to the Store and the DeltaFIFOs. A watcher is one Reflector with its Store.
+// This file takes an event from the Reflector to the Store and the DeltaFIFOs.
+// A watcher is one Reflector with its Store.
 
-// Apply implements reflector.Sink. It gets each event of the watch. follows is false if the event contradicts the Store.
+// Apply implements reflector.Sink. It gets each event of the watch. follows is
+// false if the event contradicts the Store.
 func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()
+
+	// During a list, the watcher does not have every change up to the version of
+	// an event yet. Commit sets reached then.
 	if !w.isListing {
 		w.reached = max(w.reached, object.Version().Number())
 	}
+
 	namespace := object.Key().Namespace
 	switch state := w.stateOf(namespace); {
-	case state.IsStored(): // always, unless the informer has a Scope
+	case state.IsStored():
+		// This is always the case unless the informer has a Scope.
 		return w.apply(t, object)
 	case state == placement.Joining:
 		w.joins[namespace].keep(t, object)
@@ -29,6 +36,7 @@ func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 	return true
 }
 
+// apply handles an event of a part that this watcher stores.
 func (w *watcher) apply(t watch.EventType, object *wire.Object) (follows bool) {
 	switch {
 	case w.isListing:
@@ -60,15 +68,20 @@ func (w *watcher) applyAddOrUpdate(t watch.EventType, object *wire.Object) (foll
 	}
 
 	w.storeAndNotify(plan, watch.CauseWatch)
+
+	// An ADDED for a known object or a MODIFIED for an unknown one means that the
+	// watch has missed an event.
 	return isNew == (t == watch.EventAdded)
 }
 
-// storeAndNotify puts an object into the Store, and its change into the DeltaFIFOs. Both happen under one lock, so a
-// handler that is added meanwhile gets the change exactly once.
+// storeAndNotify puts an object into the Store, and its change into the
+// DeltaFIFOs. Both happen under one lock, so a handler that is added meanwhile
+// gets the change exactly once.
 func (w *watcher) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	if plan.Outcome != store.Stored {
 		return
 	}
+
 	i := w.informer
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -88,7 +101,8 @@ func (w *watcher) notify(change delta.Change, skipped []store.Skipped) {
 	w.notifyInOrder([]delta.Change{change}, skipped)
 }
 
-// notifyHandlers pushes a change, unless its namespace is still entering the Scope. The caller holds writing and mu.
+// notifyHandlers pushes a change, unless its namespace is still entering the
+// Scope. The caller holds writing and mu.
 func (i *Informer) notifyHandlers(change delta.Change) {
 	if i.isVisible(change.Key) {
 		i.pushChange(change)
@@ -103,7 +117,8 @@ func (i *Informer) pushChange(change delta.Change) {
 	}
 }
 
-// Flush implements reflector.Sink. It wakes the handlers once for all changes that have arrived together.
+// Flush implements reflector.Sink. It wakes the handlers once for all changes
+// that have arrived together.
 func (w *watcher) Flush() {
 	w.informer.settleDelivered()
 	w.informer.mu.Lock()
@@ -118,7 +133,8 @@ func (i *Informer) wakeHandlers() {
 	}
 }
 
-// applyDelete handles a DELETED event. It ignores an event for an earlier object of the same key.
+// applyDelete handles a DELETED event. It ignores an event for an earlier
+// object of the same key.
 func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
 	i := w.informer
 	i.mu.Lock()
@@ -130,7 +146,12 @@ func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
 	}
 
 	_, skipped := w.writer.DeleteAt(current.Key(), final.Version())
-	w.notify(delta.Change{Key: current.Key(), Old: current, Final: final.Clone(), Cause: watch.CauseWatch}, skipped)
+	w.notify(delta.Change{
+		Key:   current.Key(),
+		Old:   current,
+		Final: final.Clone(),
+		Cause: watch.CauseWatch,
+	}, skipped)
 	return current.UID() == final.UID()
 }
 
@@ -146,12 +167,15 @@ func (w *watcher) Advance(version wire.Version) {
 		w.informer.mu.Unlock()
 	}
 
+	// If a working watch has not confirmed a write for minutes, a list must check
+	// it. A proxy may have sent the write to another cluster.
 	if w.writer.NoteProgress(time.Now()) {
 		w.relist(nil)
 	}
 }
 
-// markMissedChanges has the handlers' OnMissedChanges called. The caller holds mu.
+// markMissedChanges queues a call of OnMissedChanges for each handler that has
+// one. The caller holds mu.
 func (i *Informer) markMissedChanges() {
 	for _, h := range i.handlers {
 		if h.options.OnMissedChanges != nil {

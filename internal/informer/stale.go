@@ -7,7 +7,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// isStale reports whether the store may be far behind the server for a key. A key without a name stands for all objects.
+// isStale reports whether the store may be far behind the server for a key. A
+// key without a name stands for all objects.
 func (w *watcher) isStale(k watch.Key) bool {
 	isGone, isCertain := w.reflector.IsKindGone()
 	switch {
@@ -19,11 +20,13 @@ func (w *watcher) isStale(k watch.Key) bool {
 	return w.staleMarks.Load() > 0
 }
 
-// hasLeftovers reports whether the store has objects of a key although their kind is gone. The watch has missed their
-// deletions, or the kind is only hidden, so handlers get no event for them.
+// hasLeftovers reports whether the store has objects of a key although their
+// kind is gone. The watch has missed their deletions, or the kind is only
+// hidden, so handlers get no event for them.
 func (w *watcher) hasLeftovers(k watch.Key) bool {
 	switch isGone, _ := w.reflector.IsKindGone(); {
-	case !isGone, w.informer.options.Optional: // see watcher.unavailable
+	case !isGone, w.informer.options.Optional:
+		// For an optional kind, watcher.unavailable tells readers that it is gone.
 		return false
 	case k.Name != "":
 		return w.writer.GetStored(k) != nil
@@ -31,7 +34,8 @@ func (w *watcher) hasLeftovers(k watch.Key) bool {
 	return len(w.writer.AllStored()) > 0
 }
 
-// isAllowedToBeStale reports whether Options.AllowStale applies now. It does so only when waiting has not helped.
+// isAllowedToBeStale reports whether Options.AllowStale applies now. It does so
+// only when waiting has not helped.
 func (w *watcher) isAllowedToBeStale() bool {
 	isGone, _ := w.reflector.IsKindGone()
 	cannotFollow := isGone || w.reflector.IsStale()
@@ -47,28 +51,33 @@ func (w *watcher) markStale() (unmark func()) {
 	}
 }
 
-// relist makes the store stale until a consistent list that begins after the call. Before that list it calls forget, which
-// may drop what the list will bring. forget may be nil.
+// relist asks for a consistent list, and marks the store as stale until that
+// list is complete. If forget is not nil, relist calls it once the mark is set,
+// so it can safely drop anything that the list will bring.
 func (w *watcher) relist(forget func()) {
 	unmark := w.markStale()
 	if forget != nil {
 		forget()
 	}
+
 	w.informer.spawn(func(ctx context.Context) {
 		defer unmark()
 		w.awaitCurrent(ctx, w.reflector.Refresh)
 	})
 }
 
-// awaitCurrent calls the reflector's Refresh or CatchUp, and waits until the store is current. These also return for a
-// namespace that cannot be listed.
+// awaitCurrent calls catchUp, which is the reflector's Refresh or CatchUp, and
+// waits until the store is current.
 func (w *watcher) awaitCurrent(ctx context.Context, catchUp func(context.Context) error) {
 	if catchUp(ctx) == nil {
-		_ = w.informer.await(ctx, func() bool { return !w.hasFailed() }) // the next complete list is a consistent one
+		// catchUp also returns for a namespace that cannot be listed. That failure
+		// ends with the next complete list, which is a consistent one.
+		_ = w.informer.await(ctx, func() bool { return !w.hasFailed() })
 	}
 }
 
-// listAfterRestore handles a report of Options.Restores.
+// listAfterRestore relists each synced watch when Options.Restores reports that
+// the server was restored from a backup.
 func (i *Informer) listAfterRestore() {
 	for _, w := range i.parts.allWatchers() {
 		if chans.IsClosed(w.reflector.Synced()) {

@@ -14,6 +14,7 @@ func (i *Informer) Status() watch.InformerStatus {
 	i.mu.Lock()
 	handlers := slices.Clone(i.handlers)
 	i.mu.Unlock()
+
 	s := watch.InformerStatus{Scope: i.Scope().String()}
 	s.Reflector, s.Watches = i.parts.status()
 	for _, w := range i.parts.allWatchers() {
@@ -25,6 +26,7 @@ func (i *Informer) Status() watch.InformerStatus {
 		s.LastIndexError = cmp.Or(stored.LastIndexError, s.LastIndexError)
 	}
 	s.PendingWrites = len(i.pendingWrites())
+
 	for _, h := range handlers {
 		s.Handlers = append(s.Handlers, h.Status())
 	}
@@ -37,15 +39,17 @@ func (i *Informer) Watches() []watch.PartStatus {
 	return watches
 }
 
-// CannotListAnyPart reports whether the informer watches single namespaces, and can list none of them. It is
-// false for an optional kind.
+// CannotListAnyPart reports whether the informer watches single namespaces, and
+// can list none of them. It is false for an optional kind.
 func (i *Informer) CannotListAnyPart() bool {
 	s := i.parts
 	if i.options.Optional {
 		return false
 	}
+
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	for name, w := range s.watchers {
 		hasNeverListed := !s.machine.HasReadableParts(name) && w.reflector.Status().Reason != nil
 		cannotList := hasNeverListed || s.machine.FailureOf(name) != placement.NoFailure
@@ -56,10 +60,13 @@ func (i *Informer) CannotListAnyPart() bool {
 	return len(s.watchers) > 0
 }
 
-// status returns the state of each watch, and one for all: that of the watch with the worst problem.
+// status returns a summary and the state of each watch. The summary is the
+// state of the watch with the worst problem, with the counts of all watches,
+// including those that have ended.
 func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	counts := s.endedCounts
 	for _, w := range s.watchers {
 		status := w.reflector.Status()
@@ -67,27 +74,41 @@ func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 		if w.isReplaced(status) {
 			continue
 		}
+
 		status.Stale = status.Reason != nil && w.isStale(watch.Key{})
-		isUnavailable := s.machine.FailureOf(w.name) != placement.NoFailure || w.unavailable.Load() != nil
-		watches = append(watches, watch.PartStatus{Namespace: w.name, Unavailable: isUnavailable, Status: status})
+		isUnavailable := s.machine.FailureOf(w.name) != placement.NoFailure ||
+			w.unavailable.Load() != nil
+		watches = append(watches, watch.PartStatus{
+			Namespace:   w.name,
+			Unavailable: isUnavailable,
+			Status:      status,
+		})
 	}
-	slices.SortFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(a.Namespace, b.Namespace) })
+	slices.SortFunc(watches, func(a, b watch.PartStatus) int {
+		return cmp.Compare(a.Namespace, b.Namespace)
+	})
 
 	isSynced := chans.IsClosed(s.informer.synced)
 	switch {
 	case len(watches) > 0:
-		all = slices.MaxFunc(watches, func(a, b watch.PartStatus) int { return cmp.Compare(severity(a), severity(b)) }).Status
+		all = slices.MaxFunc(watches, func(a, b watch.PartStatus) int {
+			return cmp.Compare(severity(a), severity(b))
+		}).Status
 	case chans.IsClosed(s.informer.ended):
 		all.Phase = watch.PhaseStopped
 	case isSynced:
 		all.Phase = watch.PhaseWatching
 	}
+
 	all.Synced = isSynced
 	all.Stale = slices.ContainsFunc(watches, func(w watch.PartStatus) bool { return w.Stale })
 	all.Counts = counts
 	return all, watches
 }
 
+// severity ranks a watch for the summary; higher is worse. A failure that the
+// informer cannot go on without ranks above one that it can, and a missing kind
+// is the mildest of those.
 func severity(w watch.PartStatus) int {
 	switch {
 	case w.Reason != nil && !w.Unavailable:
@@ -115,7 +136,8 @@ func addCounts(a, b watch.Counts) watch.Counts {
 	return a
 }
 
-// Availability says which answers the watches of an optional kind have got. There may be several watches.
+// Availability says which answers the watches of an optional kind have got.
+// There may be several watches.
 type Availability struct{ Listed, Missing, Refused bool }
 
 // Availability returns the zero value unless the kind is optional.
@@ -123,6 +145,7 @@ func (i *Informer) Availability() (a Availability) {
 	if !i.options.Optional {
 		return a
 	}
+
 	for _, w := range i.parts.allWatchers() {
 		switch reason := w.unavailable.Load(); {
 		case reason == nil:

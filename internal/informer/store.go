@@ -9,15 +9,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Store is an informer's local copy of the objects. Reads never wait for the network or for
-// handlers. It is safe for concurrent use. It may lack a namespace, or have it partly: see Informer.BeginRead.
+// Store is an informer's local copy of the objects. Reads never wait for the
+// network or for handlers. It is safe for concurrent use. It may lack a
+// namespace, or have it partly: see Informer.BeginRead.
 type Store struct {
 	informer  *Informer
 	namespace string // the argument of ForNamespace
 }
 
-// ForNamespace reads only the watch that serves a namespace. That watch may serve others too, so the caller must still
-// filter. "" stands for all.
+// ForNamespace returns a Store that reads only from the watch that serves a
+// namespace, or from all watches for "". That watch may serve other namespaces
+// too, so the caller must still filter.
 func (s *Store) ForNamespace(namespace string) Store { return Store{s.informer, namespace} }
 
 // Term selects the objects that an index has under any of some values.
@@ -29,9 +31,13 @@ func (s *Store) Count(terms []Term) (count int) {
 	return count
 }
 
-// Select is store.Store.Select. The limit is for each watch.
+// Select returns the objects that match all terms: see store.Store.Select. The
+// limit applies to each watch separately.
 func (s *Store) Select(terms []Term, limit int) []*watch.Object {
-	found := s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object { return w.store.Select(terms, limit) })
+	found := s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object {
+		return w.store.Select(terms, limit)
+	})
+
 	objects := make([]*watch.Object, len(found))
 	for at, object := range found {
 		objects[at] = (*watch.Object)(object)
@@ -39,21 +45,26 @@ func (s *Store) Select(terms []Term, limit int) []*watch.Object {
 	return objects
 }
 
-// IndexValues returns the values under which an index has objects, once for each watch.
+// IndexValues returns the values under which an index has objects, once for
+// each watch.
 func (s *Store) IndexValues(index string) (values []string) {
-	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) { values = append(values, w.store.IndexValues(index)...) })
+	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) {
+		values = append(values, w.store.IndexValues(index)...)
+	})
 	return values
 }
 
-// IndexFunc appends to dst the values under which an index keeps the object, and returns the
-// result. It is called once for each version, and must be safe for concurrent use. When it
-// fails or panics the object is missing in that index, and Status counts the failure.
+// IndexFunc appends to dst the values under which an index keeps the object,
+// and returns the result. It is called once for each version, and must be safe
+// for concurrent use. When it fails or panics the object is missing in that
+// index, and Status counts the failure.
 type IndexFunc func(dst []string, object *watch.Object) ([]string, error)
 
-// NamespaceIndex is the name of the index of IndexByNamespace. An informer with Scope.Namespaces always has it.
+// NamespaceIndex is the name of the index of IndexByNamespace. An informer with
+// Scope.Namespaces always has it.
 const NamespaceIndex = "hark namespace"
 
-// IndexByNamespace is an IndexFunc.
+// IndexByNamespace is an IndexFunc that keeps each object under its namespace.
 func IndexByNamespace(dst []string, o *watch.Object) ([]string, error) {
 	return append(dst, o.Key().Namespace), nil
 }
@@ -62,6 +73,8 @@ func (f IndexFunc) indexWireObject(dst []string, object *wire.Object) ([]string,
 	return f(dst, (*watch.Object)(object))
 }
 
+// storeOptions returns the options for the store of a new watcher, with all
+// indexes added so far. The caller holds writing.
 func (i *Informer) storeOptions() store.Options {
 	indexes := make(map[string]store.IndexFunc, len(i.indexes))
 	for name, values := range i.indexes {
@@ -79,7 +92,8 @@ func (s *Store) Get(k watch.Key) (*watch.Object, bool) {
 	return (*watch.Object)(object), object != nil
 }
 
-// lookUp returns the result of read for the watcher of a key, or nil if its part is not visible.
+// lookUp returns the result of read for the watcher of a key, or nil if its
+// part is not visible.
 func (s *Store) lookUp(k watch.Key, read func(*watcher) *wire.Object) *wire.Object {
 	parts := s.informer.parts
 	parts.mu.RLock()
@@ -95,6 +109,7 @@ func (s *Store) Len() (n int) {
 	parts := s.informer.parts
 	parts.eachWatcherOf(s.namespace, func(w *watcher) {
 		if w.hasSeveralParts() {
+			// The store may also hold parts that readers must not see yet.
 			n += len(parts.keepVisible(w, w.store.Snapshot()))
 		} else {
 			n += w.store.Len()
@@ -103,13 +118,15 @@ func (s *Store) Len() (n int) {
 	return n
 }
 
-// InPart returns the objects of a part, in no particular order: see Informer.PartOf.
+// InPart returns the objects of a part, in no particular order: see
+// Informer.PartOf.
 func (s *Store) InPart(name string) (objects []*watch.Object) {
 	parts := s.informer.parts
 	candidates := s.All()
 	if parts.hasNamespaceParts() {
 		candidates = new(s.ForNamespace(name)).Indexed(NamespaceIndex, name)
 	}
+
 	for object := range candidates {
 		if parts.partOf(object.Key().Namespace) == name {
 			objects = append(objects, object)
@@ -123,18 +140,23 @@ func (s *Store) All() iter.Seq[*watch.Object] {
 	return s.iterate(func(w *watcher) []*wire.Object { return w.store.Snapshot() })
 }
 
-// Indexed iterates over a snapshot of the objects that an index keeps
-// under some values, in no particular order. It yields an object once for each of its values, and nothing if there is no
-// such index.
+// Indexed iterates over a snapshot of the objects that an index keeps under
+// some values, in no particular order. It yields an object once for each of its
+// values, and nothing if there is no such index.
 func (s *Store) Indexed(index string, values ...string) iter.Seq[*watch.Object] {
-	return s.iterate(func(w *watcher) []*wire.Object { return w.store.Select([]Term{{Index: index, Values: values}}, 0) })
+	return s.iterate(func(w *watcher) []*wire.Object {
+		return w.store.Select([]Term{{Index: index, Values: values}}, 0)
+	})
 }
 
-// Unindexed is like Indexed, for the objects for which the function of the index has failed.
+// Unindexed is like Indexed, for the objects for which the function of the
+// index has failed.
 func (s *Store) Unindexed(index string) iter.Seq[*watch.Object] {
 	return s.Indexed(index, store.Unindexed)
 }
 
+// iterate returns an iterator that takes its snapshot when the loop begins. No
+// lock is held while the body of the loop runs.
 func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Object] {
 	return func(yield func(*watch.Object) bool) {
 		for _, object := range s.informer.parts.collect(s.namespace, read) {
@@ -145,9 +167,12 @@ func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Obje
 	}
 }
 
-// allStored returns the objects that handlers know: those from the watch, without the states of Assume.
+// allStored returns the objects that handlers know: those from the watch,
+// without the states of Assume.
 func (s *Store) allStored() []*wire.Object {
-	return s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object { return w.writer.AllStored() })
+	return s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object {
+		return w.writer.AllStored()
+	})
 }
 
 // GetStored returns the state of a key that handlers know, or nil.
@@ -155,16 +180,17 @@ func (s *Store) GetStored(k watch.Key) *wire.Object {
 	return s.lookUp(k, func(w *watcher) *wire.Object { return w.writer.GetStored(k) })
 }
 
-// AddIndex adds an index to the Store, before or during Run. Changes wait until the existing objects are
-// indexed. It returns an error if the name is taken.
+// AddIndex adds an index to the Store, before or during Run. Changes wait until
+// the existing objects are indexed. It returns an error if the name is taken.
 func (i *Informer) AddIndex(name string, values IndexFunc) error {
 	i.writing.Lock()
 	defer i.writing.Unlock()
 	return i.addIndex(name, values)
 }
 
-// TryAddIndex is AddIndex for a reader, which must not wait for the index functions of others. It reports false while
-// a change is being stored.
+// TryAddIndex is like AddIndex, but gives up and returns false if a change is
+// being stored. It is for readers, which must not wait for the index functions
+// of others.
 func (i *Informer) TryAddIndex(name string, values IndexFunc) (isAdded bool) {
 	if !i.writing.TryLock() {
 		return false
@@ -173,10 +199,13 @@ func (i *Informer) TryAddIndex(name string, values IndexFunc) (isAdded bool) {
 	return i.addIndex(name, values) == nil
 }
 
+// addIndex adds an index to the current watchers, and records it for later
+// ones. The caller holds writing exclusively.
 func (i *Informer) addIndex(name string, values IndexFunc) error {
 	if i.indexes[name] != nil {
 		return fmt.Errorf("there is an index %q already", name)
 	}
+
 	for _, w := range i.parts.allWatchers() {
 		if err := w.writer.AddIndex(name, values.indexWireObject); err != nil {
 			return err

@@ -10,7 +10,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file changes the Store without comparing versions, as client-go does. It is for informers without a Scope.
+// This file changes the Store without comparing versions, as client-go does. It
+// is for informers without a Scope.
 
 // applyUnchecked handles an event under Options.TrustsWatch.
 func (w *watcher) applyUnchecked(t watch.EventType, object *wire.Object) {
@@ -21,6 +22,7 @@ func (w *watcher) applyUnchecked(t watch.EventType, object *wire.Object) {
 
 	switch t {
 	case watch.EventAdded, watch.EventModified:
+		// The index functions are the user's code, so they run before mu is taken.
 		plan := w.writer.PrepareOverwrite(object)
 		i.mu.Lock()
 		defer i.mu.Unlock()
@@ -78,7 +80,8 @@ func (i *Informer) Overwrite(objects []*wire.Object, deleted []watch.Key) {
 	writer.Overwrite(deleted, writer.PrepareAll(objects))
 }
 
-// Version returns the resourceVersion up to which the Store has every change, or "" before the first list.
+// Version returns the resourceVersion up to which the Store has every change,
+// or "" before the first list.
 func (i *Informer) Version() (version string) {
 	i.parts.eachWatcherOf("", func(w *watcher) { version = w.store.Version() })
 	return version

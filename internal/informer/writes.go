@@ -8,22 +8,27 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file shows the writes of the process to readers before the watch delivers them.
+// This file shows the writes of the process to readers before the watch
+// delivers them.
 
-// Assume adds a state that the server has sent, such as the response to a write, to the Store. So reads see it
-// before the watch delivers it. Assume ignores a state that is not newer than the Store, and returns false.
-// Handlers get the change from the watch, or from the relist that skips it.
+// Assume adds a state that the server has sent, such as the response to a
+// write, to the Store. So reads see it before the watch delivers it. Assume
+// ignores a state that is not newer than the Store, and returns false. Handlers
+// get the change from the watch, or from the relist that skips it.
 func (i *Informer) Assume(object *watch.Object) bool {
-	return i.assume(object.Key(), func(w *store.Writer) bool { return w.Assume((*wire.Object)(object)) })
+	return i.assume(object.Key(), func(w *store.Writer) bool {
+		return w.Assume((*wire.Object)(object))
+	})
 }
 
-// AssumeAbsence is like Assume for a key that has no object in the selection at a resourceVersion.
+// AssumeAbsence is like Assume for a key that has no object in the selection at
+// a resourceVersion.
 func (i *Informer) AssumeAbsence(k watch.Key, version uint64) bool {
 	return i.assume(k, func(w *store.Writer) bool { return w.AssumeAbsence(k, version) })
 }
 
-// AssumeRemoval hides an object that the server has removed from the readers of the Store. version is that of any of
-// its states.
+// AssumeRemoval hides an object that the server has removed from the readers of
+// the Store. version may be the resourceVersion of any state of that object.
 func (i *Informer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	i.assume(k, func(w *store.Writer) bool {
 		w.AssumeRemoval(k, uid, version)
@@ -31,7 +36,8 @@ func (i *Informer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	})
 }
 
-// assume changes the overlay of each watcher of a key.
+// assume calls add for each watcher that receives the events of a key. It
+// returns true if any of the calls did.
 func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
 	i.writing.RLock()
 	defer i.writing.RUnlock()

@@ -10,19 +10,34 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// PendingWrite is a write whose result the Store lacks, so that its readers must wait. It ends by the first evidence that
-// comes: the watch delivers the result, a consistent list that has begun later is complete, or Settle is called.
+// PendingWrite is a write whose result the Store lacks, so that its readers
+// must wait. The wait ends as soon as the watch delivers the result, a
+// consistent list that began after the write is complete, or Settle is called.
+//
+// For example, the response to scaling a Deployment has the new
+// resourceVersion, say 105, but not the Deployment. A PendingWrite with that
+// Key and Version holds back a Get of the Deployment until the watch has
+// reached 105. A Get of another Deployment does not wait.
 type PendingWrite struct {
-	// Key is that of the object. Without a name it stands for any object of its namespace.
+	// Key identifies the written object. Without a name, it stands for any object
+	// of its namespace.
 	Key watch.Key
-	// Writer says who has written: see Read.Reader. It may be nil.
+
+	// Writer identifies the reconcile that made the write: see Read.Reader. It
+	// may be nil.
 	Writer any
-	// The watch has delivered the result when it has reached Version, and IsShownBy is true for the object of Key, which
-	// may be nil. Either may be left out. Without both, the watch gives no evidence.
+
+	// Version and IsShownBy say when the watch has delivered the result: it has
+	// reached Version, and IsShownBy returns true for the object of Key, which is
+	// nil if there is none. Either may be left out. If both are, no event can end
+	// the wait.
 	Version   uint64
 	IsShownBy func(*watch.Object) bool
-	// IsAmbiguous says that IsShownBy may also be true for an older state. It then counts only after Delay.
+
+	// IsAmbiguous says that IsShownBy may also be true for an older state. It
+	// then counts only after Delay.
 	IsAmbiguous bool
+
 	// IsEvent says that the process knows of the write from an event of another
 	// informer, and not from a response.
 	IsEvent bool
@@ -30,10 +45,15 @@ type PendingWrite struct {
 	// AddPendingWrite sets these fields.
 	watcher *watcher
 	since   time.Time
-	list    uint64        // the number of the first consistent list that has the result: see watcher.listsBegun
+
+	// list is the number of the first consistent list that is certain to have the
+	// result: see watcher.listsBegun.
+	list uint64
+
 	done    chan struct{} // closed when the write has left Informer.pending
 	delayed chan struct{} // closed by Delay
 	asked   chan struct{} // closed by ask
+
 	// ask ends AwaitWatch. It returns the time of its first call.
 	ask func() time.Time
 }
@@ -49,12 +69,14 @@ const answerTimeout = 5 * time.Second
 // maxPendingWrites bounds Informer.pending. Beyond it the informer lists again.
 const maxPendingWrites = 4096
 
-// AddPendingWrite makes the readers of a write wait. It returns nil if the Store has the result already.
+// AddPendingWrite makes the readers of a write wait. It returns nil if the
+// Store has the result already.
 func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 	p := &write
 	if !i.Lacks(p) {
 		return nil
 	}
+
 	p.since = time.Now()
 	p.done = make(chan struct{})
 	p.delayed = make(chan struct{})
@@ -68,9 +90,15 @@ func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 	all := append(slices.Clip(i.pendingWrites()), p)
 	i.pending.Store(&all)
 	i.waitMu.Unlock()
-	if p.isOver() { // settleDelivered may have missed it
+
+	// If the result has arrived since the check above, settleDelivered may have
+	// run too early to see p.
+	if p.isOver() {
 		p.Settle()
 	}
+
+	// At the bound, one relist replaces all the writes of the watcher that has
+	// the oldest one. Their readers still wait, because it is stale until then.
 	if len(all) > maxPendingWrites {
 		slowest := all[0].watcher
 		slowest.relist(func() {
@@ -80,23 +108,28 @@ func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 	return p
 }
 
-// Lacks reports whether the Store lacks the result of a write that has not been added. It sets the write's watcher.
+// Lacks reports whether the Store lacks the result of a write that has not been
+// added. It sets the write's watcher.
 func (i *Informer) Lacks(p *PendingWrite) bool {
 	watchers := i.parts.watchersFor(p.Key.Namespace)
 	if len(watchers) == 0 {
 		return false
 	}
+
 	p.watcher = watchers[0]
 	p.list = p.watcher.listsBegun.Load() + 1
 	return !p.isOver()
 }
 
+// pendingWrites returns a snapshot, oldest first. The caller must not modify
+// it.
 func (i *Informer) pendingWrites() []*PendingWrite { return *i.pending.Load() }
 
 // settle ends the pending writes that match.
 func (i *Informer) settle(matches func(*PendingWrite) bool) {
 	i.waitMu.Lock()
 	defer i.waitMu.Unlock()
+
 	var left []*PendingWrite
 	for _, p := range i.pendingWrites() {
 		if matches(p) {
@@ -110,21 +143,28 @@ func (i *Informer) settle(matches func(*PendingWrite) bool) {
 
 // settleDelivered ends the pending writes whose results the watchers have stored.
 func (i *Informer) settleDelivered() {
+	// This runs after each batch of events, so take the lock only if there is
+	// something to do.
 	if slices.ContainsFunc(i.pendingWrites(), (*PendingWrite).isOver) {
 		i.settle((*PendingWrite).isOver)
 	}
 }
 
-// isOver reports whether the watcher has the result of the write, or is no longer read.
+// isOver reports whether the watcher has the result of the write, or is no
+// longer read.
 func (p *PendingWrite) isOver() bool {
 	w := p.watcher
 	switch {
 	case w.listsEnded.Load() >= p.list, w.isRetired.Load(), chans.IsClosed(w.informer.ended):
 		return true
 	case p.Version == 0 && p.IsShownBy == nil, p.IsAmbiguous && !chans.IsClosed(p.delayed):
+		// Nothing in the store can prove that the result has arrived.
 		return false
 	}
-	hasReached := p.Version == 0 || w.store.HasReached(p.Version) // first: the object must not be older than that
+
+	// Check the version before reading the object. In the other order, the object
+	// could be older than the version that the watch is found to have reached.
+	hasReached := p.Version == 0 || w.store.HasReached(p.Version)
 	object, exists := w.store.Get(p.Key)
 	if p.IsShownBy != nil && !p.IsShownBy((*watch.Object)(object)) {
 		return false
@@ -137,8 +177,9 @@ func (p *PendingWrite) hasEnded() bool { return chans.IsClosed(p.done) || p.isOv
 
 // await blocks a read for a limited time, and returns true if the write has ended.
 //
-// Other keys wait for the worker of a reconcile. So that does not block for a
-// list that has failed, or for a watch that is late with an earlier write.
+// A blocked reconcile occupies a worker that other keys need. So it does not
+// block for a list that has failed, or for a watch that is already late with an
+// earlier write.
 func (p *PendingWrite) await(ctx context.Context, r Read, isRepetition bool) bool {
 	switch {
 	case p.hasEnded():
@@ -148,6 +189,7 @@ func (p *PendingWrite) await(ctx context.Context, r Read, isRepetition bool) boo
 		if p.askServer(ctx) {
 			return true
 		}
+
 		// Only a write with a version is certain to have been stored, so that
 		// the watch may still bring it.
 		deadline := p.oldestOfSameWatch().since.Add(answerTimeout)
@@ -193,11 +235,13 @@ func (p *PendingWrite) block(ctx context.Context, deadline time.Time, giveUp <-c
 	return p.hasEnded()
 }
 
-// oldestOfSameWatch returns the oldest write that waits for a version from the same watch as p, or else p.
+// oldestOfSameWatch returns the oldest write that waits for a version from the
+// same watch as p, or else p.
 func (p *PendingWrite) oldestOfSameWatch() *PendingWrite {
 	if p.Version == 0 {
 		return p
 	}
+
 	for _, other := range p.watcher.informer.pendingWrites() {
 		if other.watcher == p.watcher && other.Version != 0 {
 			return other
@@ -216,6 +260,7 @@ func (p *PendingWrite) AwaitWatch(ctx context.Context, limit time.Duration) {
 		if !p.IsEvent && p.IsWatchFailing() {
 			return
 		}
+
 		select {
 		case <-changed:
 			continue
@@ -228,10 +273,12 @@ func (p *PendingWrite) AwaitWatch(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// IsWatchFailing reports whether the watch that would deliver the result has a failure.
+// IsWatchFailing reports whether the watch that would deliver the result has a
+// failure.
 func (p *PendingWrite) IsWatchFailing() bool { return p.watcher.reflector.Status().Reason != nil }
 
-// Settle ends the wait, usually after the caller has passed the result of the write to Informer.Assume.
+// Settle ends the wait, usually after the caller has passed the result of the
+// write to Informer.Assume.
 func (p *PendingWrite) Settle() {
 	p.watcher.informer.settle(func(other *PendingWrite) bool { return other == p })
 }
@@ -244,6 +291,8 @@ func (p *PendingWrite) Delay() {
 	if !chans.IsClosed(p.delayed) {
 		close(p.delayed)
 	}
+
+	// An ambiguous state in the store counts as the result from now on.
 	if p.isOver() {
 		p.Settle()
 	}

@@ -31,6 +31,7 @@ import (
 // rankedChange is a change with its place in that order.
 type rankedChange struct {
 	delta.Change
+
 	// rank is rankKnown, the version of a skipped state, or rankCurrent. A deletion
 	// has the rank of the state that it ends.
 	rank uint64
@@ -82,7 +83,9 @@ func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped)
 
 // appendHistory divides the change of one key into the steps that lead through
 // its skipped states.
-func appendHistory(ranked []rankedChange, whole delta.Change, skipped []store.Skipped) []rankedChange {
+func appendHistory(
+	ranked []rankedChange, whole delta.Change, skipped []store.Skipped,
+) []rankedChange {
 	known := whole.Old
 	rankOfKnown := uint64(rankKnown)
 
