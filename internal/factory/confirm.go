@@ -16,27 +16,46 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// confirmations sends the small lists that end the pending writes of an informer. Writes that need the same list share it, and
-// it is sent once at a time. The retries of a namespace take turns, so a server that refuses them gets one at a time, and
-// other namespaces do not wait.
+// confirmations sends the small lists that end the pending writes of an
+// informer. Writes that need the same list share it, and only one such request
+// is in flight at a time.
+//
+// Suppose that three writes to one pod have unknown results. The first starts a
+// list of that pod. The other two arrive while it is in flight, so it may not
+// show them. They share a second list, which is sent when the first has
+// returned.
+//
+// Failed lists of one namespace take turns to retry, so a server that refuses
+// them gets one at a time, and other namespaces do not wait.
 type confirmations struct {
 	log *slog.Logger // with the name of the watch
 
+	// mu guards all fields below.
 	mu sync.Mutex
-	// ctx is that of the informer, so the writer's context does not matter. It is nil unless the informer runs.
+	// ctx is the informer's context, so a list outlives the context of its
+	// writer. It is nil unless the informer is running.
 	ctx context.Context
-	// pending has each list that a goroutine is sending, with the writes that it has not taken yet.
+
+	// pending has an entry for each list that a goroutine is sending. The value
+	// holds the writes that this goroutine has not taken yet.
 	pending map[listID][]*informer.PendingWrite
+
 	// retries has the namespaces in which a list is being retried.
 	retries map[string]*retries
+
 	running sync.WaitGroup // grows only under mu, while ctx is set
 }
 
 // listID is equal for lists that answer the same writes.
 type listID struct {
 	key watch.Key
-	// labels are those of a creation without a name. collection is the deletion of one, which shares its list with no other.
-	labels     string
+
+	// labels is set for a creation without a name, whose object can only be found
+	// by its labels.
+	labels string
+
+	// collection is set for the deletion of a collection, which shares its list
+	// with no other write.
 	collection *writes.Write
 }
 
@@ -51,21 +70,30 @@ var confirmationBackoff = workqueue.Backoff{Base: 100 * time.Millisecond, Max: 3
 const (
 	// maxRetryAfter limits the pause that a server can ask for.
 	maxRetryAfter = 5 * time.Minute
-	// quietFailures is the number of failures of a list that are not logged. Healthy servers refuse single requests.
+
+	// quietFailures is the number of failures of a list that are not logged.
+	// Healthy servers refuse single requests.
 	quietFailures = 2
 )
 
-// start has list called in the background, after a time for the watch, until it succeeds or the wait ends in another way.
-func (c *confirmations) start(write *informer.PendingWrite, id listID, forWatch time.Duration, list func(context.Context) error) {
+// start confirms a write in the background. It gives the watch the time
+// forWatch to deliver the result, and then calls list until that succeeds or
+// the write ends in another way.
+func (c *confirmations) start(
+	write *informer.PendingWrite, id listID, forWatch time.Duration, list func(context.Context) error,
+) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	ctx := c.ctx
 	if ctx == nil {
 		return
 	}
+
 	if write.Version == 0 && !write.IsEvent {
 		c.running.Go(func() { c.expire(ctx, write, informer.WaitLimit) })
 	}
+
 	c.running.Go(func() {
 		write.AwaitWatch(ctx, forWatch)
 		if isFirst := c.add(id, write); isFirst {
@@ -74,7 +102,8 @@ func (c *confirmations) start(write *informer.PendingWrite, id listID, forWatch 
 	})
 }
 
-// leaveToWatch is start for a write that no list may confirm.
+// leaveToWatch is like start for a write that must not cause a list. Its
+// readers wait until the limit has passed: see expire.
 func (c *confirmations) leaveToWatch(write *informer.PendingWrite, limit time.Duration) {
 	write.Delay()
 
@@ -85,7 +114,8 @@ func (c *confirmations) leaveToWatch(write *informer.PendingWrite, limit time.Du
 	}
 }
 
-// add reports whether the caller must send the list.
+// add queues a write for a list. It returns true if no goroutine is sending
+// that list yet, and the caller must then do so.
 func (c *confirmations) add(id listID, write *informer.PendingWrite) (isFirst bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,12 +124,18 @@ func (c *confirmations) add(id listID, write *informer.PendingWrite) (isFirst bo
 	return !isBeingSent
 }
 
-// take returns the pending writes that the next list answers: earlier ones, and those that have come since. If there are
-// none, the caller must send no further list.
+// take returns the pending writes that the next list answers: earlier ones, and
+// those that have come since. If there are none, the caller must send no
+// further list.
 func (c *confirmations) take(id listID, earlier []*informer.PendingWrite) []*informer.PendingWrite {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	waiting := slices.DeleteFunc(append(earlier, c.pending[id]...), func(p *informer.PendingWrite) bool { return chans.IsClosed(p.Done()) })
+
+	waiting := slices.DeleteFunc(append(earlier, c.pending[id]...), func(p *informer.PendingWrite) bool {
+		return chans.IsClosed(p.Done())
+	})
+
+	// The entry stays while there is work, so that add starts no second sender.
 	c.pending[id] = nil
 	if len(waiting) == 0 {
 		delete(c.pending, id)
@@ -112,12 +148,14 @@ func (c *confirmations) send(ctx context.Context, id listID, list func(context.C
 	var waiting []*informer.PendingWrite
 	endTurn := func() {}
 	defer func() { endTurn() }()
+
 	failures := 0
 	for ctx.Err() == nil {
 		waiting = c.take(id, waiting)
 		if len(waiting) == 0 {
 			return
 		}
+
 		err := list(ctx)
 		if err == nil {
 			for _, write := range waiting {
@@ -125,14 +163,21 @@ func (c *confirmations) send(ctx context.Context, id listID, list func(context.C
 			}
 			continue
 		}
+
+		// Reconciles should not block their workers during the retries.
 		for _, write := range waiting {
 			write.Delay()
 		}
+
 		failures++
 		if failures == quietFailures+1 && ctx.Err() == nil {
-			c.log.Warn("cannot read the result of a write, retrying; reads of these objects wait", "key", id.key, "reason", err,
+			c.log.Warn("cannot read the result of a write, retrying; reads of these objects wait",
+				"key", id.key, "reason", err,
 				"hint", "check the load of the API server, and the permission to list")
 		}
+
+		// The wait for the turn counts toward the pause. Once this goroutine has
+		// the turn, it keeps it until it returns.
 		due := time.Now().Add(pauseAfter(failures, err))
 		if failures == 1 {
 			endTurn = c.awaitTurn(ctx, id.key.Namespace)
@@ -141,7 +186,8 @@ func (c *confirmations) send(ctx context.Context, id listID, list func(context.C
 	}
 }
 
-// awaitTurn blocks until no other list of a namespace is being retried, or ctx ends.
+// awaitTurn blocks until no other list of a namespace is being retried, or ctx
+// ends.
 func (c *confirmations) awaitTurn(ctx context.Context, namespace string) (end func()) {
 	shared := c.join(namespace)
 	select {
@@ -155,7 +201,8 @@ func (c *confirmations) awaitTurn(ctx context.Context, namespace string) (end fu
 	}
 }
 
-// pauseAfter returns the pause that the server has asked for, or else that of the backoff.
+// pauseAfter returns the pause that the server has asked for, or else that of
+// the backoff.
 func pauseAfter(failures int, err error) time.Duration {
 	if refusal, ok := errors.AsType[*watch.Error](err); ok && refusal.RetryAfter > 0 {
 		return min(refusal.RetryAfter, maxRetryAfter)
@@ -163,6 +210,8 @@ func pauseAfter(failures int, err error) time.Duration {
 	return confirmationBackoff.Delay(failures)
 }
 
+// join returns the retries of a namespace, which exist until each caller has
+// called leave.
 func (c *confirmations) join(namespace string) *retries {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,6 +238,7 @@ func (c *confirmations) open(ctx context.Context) {
 	c.ctx = ctx
 }
 
+// close prevents further goroutines, so that it is safe to wait for c.running.
 func (c *confirmations) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -197,7 +247,9 @@ func (c *confirmations) close() {
 
 // expire ends a pending write after a limit, unless the watch fails.
 // Without a version the write may never have been stored, so no event may come.
-func (c *confirmations) expire(ctx context.Context, write *informer.PendingWrite, limit time.Duration) {
+func (c *confirmations) expire(
+	ctx context.Context, write *informer.PendingWrite, limit time.Duration,
+) {
 	for {
 		select {
 		case <-write.Done():
@@ -206,6 +258,7 @@ func (c *confirmations) expire(ctx context.Context, write *informer.PendingWrite
 			return
 		case <-time.After(limit):
 		}
+
 		if !write.IsWatchFailing() {
 			c.giveUp(write)
 		}

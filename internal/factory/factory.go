@@ -1,8 +1,8 @@
-// Package factory shares untyped informers among their users. Package informer gives them Go types, and
-// a hark.Controller is a user too.
+// Package factory shares untyped informers among their users. Package informer
+// gives them Go types, and a hark.Controller is a user too.
 //
-// An informer counts its users. It runs from the first Start until the last Release. So no user can stop
-// the informer of another one.
+// An informer counts its users. It runs from the first Start until the last
+// Release. So no user can stop the informer of another one.
 package factory
 
 import (
@@ -22,7 +22,8 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Factory has one informer for each kind and selection that has users. It is safe for concurrent use.
+// Factory has one informer for each kind and selection that has users. It is
+// safe for concurrent use.
 type Factory struct {
 	client *kube.Client
 	log    *slog.Logger
@@ -41,14 +42,20 @@ type identity struct {
 
 // New returns a factory. It logs the failures of watches and handlers.
 func New(client *kube.Client, log *slog.Logger) *Factory {
-	return &Factory{client: client, log: log, informers: map[identity]*Shared{}, scopes: map[Rule]*sharedScope{}}
+	return &Factory{
+		client:    client,
+		log:       log,
+		informers: map[identity]*Shared{},
+		scopes:    map[Rule]*sharedScope{},
+	}
 }
 
 // Client returns the client of all informers.
 func (f *Factory) Client() *kube.Client { return f.client }
 
-// Acquire returns the informer of a kind and selection, and counts one more user. The user must call Release once. A
-// cluster-scoped kind ignores the rule.
+// Acquire returns the informer of a kind and selection, and counts one more
+// user. The user must call Release once. A cluster-scoped kind ignores the
+// rule.
 func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions, r Rule) *Shared {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -66,8 +73,10 @@ func (f *Factory) acquire(id identity) *Shared {
 	return i
 }
 
-// identityOf writes equal selections in one way.
+// identityOf normalizes a selection, so that users who spell it differently
+// still share an informer.
 func identityOf(kind kube.Kind, o kube.SourceOptions, r Rule) identity {
+	// A single namespace needs no scope, because the request can select it.
 	if names := r.Names.List(); len(names) == 1 && r.Shards == nil {
 		o.Namespace = names[0]
 		r.Names = Names{}
@@ -76,9 +85,13 @@ func identityOf(kind kube.Kind, o kube.SourceOptions, r Rule) identity {
 		o.Namespace = ""
 		r = Rule{}
 	}
+
+	// If the kind has only JSON, asking for JSON makes no difference.
 	if !kind.Protobuf && !o.Optional {
 		o.JSON = false // the kind has only JSON
 	}
+
+	// Parsing and printing a selector gives it a canonical order and spacing.
 	if selector, err := labels.Parse(o.LabelSelector); err == nil {
 		o.LabelSelector = selector.String()
 	}
@@ -88,12 +101,16 @@ func identityOf(kind kube.Kind, o kube.SourceOptions, r Rule) identity {
 	return identity{kind, o, r}
 }
 
-// WaitKind asks the server for a kind until it has it. It logs each new reason, and passes it to failed
-// unless that is nil. If ctx ends first, the error wraps its cause and the last reason.
-func (f *Factory) WaitKind(ctx context.Context, gvk schema.GroupVersionKind, failed func(error)) (kube.Kind, error) {
+// WaitKind looks a kind up, and retries until the server has it. It logs each
+// new reason for a failure, and passes every failure to failed, which may be
+// nil. If ctx ends first, the error wraps its cause and the last reason.
+func (f *Factory) WaitKind(
+	ctx context.Context, gvk schema.GroupVersionKind, failed func(error),
+) (kube.Kind, error) {
 	pauses := workqueue.Backoff{Base: 800 * time.Millisecond, Max: 30 * time.Second}
 	log := failureLog{log: f.log, watch: gvk.GroupKind().String()}
 	find := f.client.KindFor
+
 	var reason error
 	for failures := 1; ; failures++ {
 		kind, err := find(ctx, gvk)
@@ -101,6 +118,7 @@ func (f *Factory) WaitKind(ctx context.Context, gvk schema.GroupVersionKind, fai
 			log.recovered()
 			return kind, nil
 		}
+
 		if ctx.Err() == nil {
 			reason = err
 			if failed != nil {
@@ -108,9 +126,12 @@ func (f *Factory) WaitKind(ctx context.Context, gvk schema.GroupVersionKind, fai
 			}
 			log.failed(err)
 		}
+
+		// For the retries it is enough to ask for one API group instead of all.
 		if missing, ok := errors.AsType[*kube.NoKindError](err); ok && missing.Version != "" {
 			find = f.client.DiscoverKind // it asks for one group, and not for all
 		}
+
 		if ended := sleep.For(ctx, pauses.Delay(failures)); ended != nil {
 			return kind, errors.Join(ended, reason)
 		}
@@ -122,17 +143,20 @@ type failureLog struct {
 	log    *slog.Logger
 	watch  string
 	reason string // the last one in the log; "" while the watch works
+
 	// isStale is set once the log has said that the cache is stale.
 	isStale bool
 }
 
-// stale logs once that a watch has failed for so long that its cache is out of date.
+// stale logs once that a watch has failed for so long that its cache is out of
+// date.
 func (l *failureLog) stale(reason error, isAllowed bool) {
 	if l.isStale {
 		return
 	}
 	l.isStale = true
 	l.reason = reason.Error()
+
 	message := "cache is stale; its readers wait until the watch works again"
 	if isAllowed {
 		message = "cache is stale; its readers get old objects, because AllowStale is set"
@@ -141,14 +165,17 @@ func (l *failureLog) stale(reason error, isAllowed bool) {
 		"hint", "fix the reason; no restart is needed")
 }
 
+// failed logs a failure, unless its reason is the same as last time.
 func (l *failureLog) failed(err error) {
 	if err.Error() != l.reason {
 		l.reason = err.Error()
-		l.log.Warn("watch failed, retrying", append([]any{"watch", l.watch, "reason", l.reason}, hintFor(err)...)...)
+		l.log.Warn("watch failed, retrying",
+			append([]any{"watch", l.watch, "reason", l.reason}, hintFor(err)...)...)
 	}
 }
 
-// hintFor returns an attribute that says what to do about the failure of a watch, or nil if waiting may be enough.
+// hintFor returns an attribute that says what to do about the failure of a
+// watch, or nil if waiting may be enough.
 func hintFor(err error) []any {
 	reason, _ := errors.AsType[*watch.Error](err)
 	_, isMissing := errors.AsType[*kube.NoKindError](err)
@@ -160,12 +187,14 @@ func hintFor(err error) []any {
 	case reason.Type == watch.ErrorForbidden:
 		return []any{"hint", "grant the verbs list and watch on this resource by RBAC"}
 	case reason.Type == watch.ErrorUnauthorized:
-		return []any{"hint", "the server does not accept the credentials; renew the token or the kubeconfig"}
+		return []any{"hint",
+			"the server does not accept the credentials; renew the token or the kubeconfig"}
 	}
 	return nil
 }
 
-// missing logs that the server lacks an optional kind, which is no failure.
+// missing logs once that the server lacks an optional kind. That is not a
+// failure.
 func (l *failureLog) missing() {
 	if l.reason != informer.ErrKindMissing.Error() {
 		l.reason = informer.ErrKindMissing.Error()
@@ -173,6 +202,7 @@ func (l *failureLog) missing() {
 	}
 }
 
+// recovered logs that the watch works again, if a problem was logged before.
 func (l *failureLog) recovered() {
 	if l.reason != "" {
 		l.reason = ""

@@ -15,29 +15,34 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Rule says which namespaces an informer has. The zero Rule leaves that to its kube.SourceOptions. Informers with
-// equal rules have equal scopes.
+// Rule says which namespaces an informer has. The zero Rule leaves that to its
+// kube.SourceOptions. Informers with equal rules have equal scopes.
 type Rule struct {
-	// At most one of Names, Selector and Set is used. Selector is a label selector for Namespaces.
+	// At most one of Names, Selector and Set is used. Selector is a label
+	// selector for Namespaces.
 	Names    Names
 	Selector string
 	Set      *informer.NamespaceSet
-	// Shards is that of informer.Scope.
+
+	// Shards limits the namespaces to those of this process: see informer.Scope.
 	Shards informer.Shards
 }
 
 // Names is a comparable set of namespaces. The zero value stands for all.
 type Names struct{ joined string }
 
-// nameSeparator is in no name that a user would write, so Validate sees a name such as "a,b" whole.
+// nameSeparator occurs in no name that a user would write. With a comma, the
+// invalid name "a,b" would pass Validate as two names.
 const nameSeparator = "\x00"
 
-// NamesOf returns the set of some namespaces. None, or metav1.NamespaceAll among them, means all.
+// NamesOf returns the set of some namespaces. None, or metav1.NamespaceAll
+// among them, means all.
 func NamesOf(namespaces ...string) Names {
 	if slices.Contains(namespaces, metav1.NamespaceAll) {
 		return Names{}
 	}
-	return Names{strings.Join(slices.Compact(slices.Sorted(slices.Values(namespaces))), nameSeparator)}
+	return Names{strings.Join(slices.Compact(slices.Sorted(slices.Values(namespaces))),
+		nameSeparator)}
 }
 
 // List returns the namespaces, or nil for all.
@@ -61,19 +66,25 @@ func (r Rule) Validate() error {
 	return nil
 }
 
-// MayOverlap reports whether two valid rules may have a namespace in common. It takes a Set as it is now, and ignores Shards.
+// MayOverlap reports whether two valid rules may have a namespace in common. It
+// takes a Set as it is now, and ignores Shards.
 func (r Rule) MayOverlap(other Rule) bool {
 	if r.Selector != "" && other.Selector != "" {
 		return !listwatch.LabelsExclude(r.Selector, other.Selector)
 	}
+
 	names, isNamed := r.currentNames()
 	otherNames, isOtherNamed := other.currentNames()
 	if !isNamed || !isOtherNamed || r.Set != nil && r.Set == other.Set {
 		return true
 	}
-	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(otherNames, name) })
+	return slices.ContainsFunc(names, func(name string) bool {
+		return slices.Contains(otherNames, name)
+	})
 }
 
+// currentNames returns the namespaces of the rule. isNamed is false if they
+// cannot be enumerated, as for a selector or all namespaces.
 func (r Rule) currentNames() (names []string, isNamed bool) {
 	if r.Set != nil {
 		return r.Set.Names()
@@ -81,18 +92,24 @@ func (r Rule) currentNames() (names []string, isNamed bool) {
 	return r.Names.List(), r.Names != Names{}
 }
 
-// sharedScope is the scope of one Rule. It runs from the Start of its first informer until the Release of its last.
+// sharedScope is the scope of one Rule. It runs from the Start of its first
+// informer until the Release of its last.
 type sharedScope struct {
 	informer.Scope
-	selected *Shared // of the Namespaces, or nil without Rule.Selector; the scope is one of its users
-	running  sync.WaitGroup
+
+	// selected is the informer of the Namespaces that match Rule.Selector, or nil
+	// without a selector. The scope is one of its users.
+	selected *Shared
+
+	running sync.WaitGroup
 
 	// Factory.mu guards these fields.
 	users int                // informers
 	stop  context.CancelFunc // nil unless it follows selected
 }
 
-// acquireScope returns the scope of a rule, and counts one more user. The caller holds mu.
+// acquireScope returns the scope of a rule, and counts one more user. The
+// caller holds mu.
 func (f *Factory) acquireScope(r Rule) *sharedScope {
 	s := f.scopes[r]
 	if s == nil {
@@ -103,6 +120,7 @@ func (f *Factory) acquireScope(r Rule) *sharedScope {
 	return s
 }
 
+// newScope returns a scope without users. The caller holds mu.
 func (f *Factory) newScope(r Rule) *sharedScope {
 	s := &sharedScope{Scope: informer.Scope{Namespaces: r.Set, Shards: r.Shards}}
 	switch {
@@ -110,23 +128,27 @@ func (f *Factory) newScope(r Rule) *sharedScope {
 		s.Namespaces = informer.NamedNamespaces(r.Names.List())
 	case r.Selector != "":
 		s.Namespaces = informer.NewNamespaceSet("with " + r.Selector)
-		s.selected = f.acquire(identityOf(listwatch.NamespaceKind, listwatch.NamespaceOptions(r.Selector), Rule{}))
+		s.selected = f.acquire(identityOf(listwatch.NamespaceKind,
+			listwatch.NamespaceOptions(r.Selector), Rule{}))
 	}
 	return s
 }
 
-// start makes the scope follow its selector, unless it does so already. The caller holds Factory.mu.
+// start makes the scope follow its selector, unless it does so already. The
+// caller holds Factory.mu.
 func (s *sharedScope) start() {
 	if s.selected == nil || s.stop != nil {
 		return
 	}
+
 	s.selected.start()
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	s.running.Go(func() { s.Namespaces.Follow(ctx, s.selected.Informer) })
 }
 
-// releaseScope counts one user less. For the last user it stops the scope.
+// releaseScope undoes one acquireScope, and stops the scope after its last
+// user.
 func (f *Factory) releaseScope(r Rule) {
 	f.mu.Lock()
 	s := f.scopes[r]
@@ -139,6 +161,9 @@ func (f *Factory) releaseScope(r Rule) {
 	if !isLast {
 		return
 	}
+
+	// Nobody else can reach the scope now. The lock must not be held here,
+	// because Release takes it.
 	if s.stop != nil {
 		s.stop()
 		s.running.Wait()
@@ -148,5 +173,6 @@ func (f *Factory) releaseScope(r Rule) {
 	}
 }
 
-// Namespaces returns the informer of the Namespaces that Rule.Selector selects, or nil. It runs as long as s does.
+// Namespaces returns the informer of the Namespaces that Rule.Selector selects,
+// or nil. It runs as long as s does.
 func (s *Shared) Namespaces() *Shared { return s.scope.selected }

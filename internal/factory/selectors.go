@@ -10,14 +10,25 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Candidates iterates over the objects of a namespace that match some terms. It leaves out most of those that lack a
-// controlling owner or the labels of some selectors, so the caller must check these. "" selects all.
-func (s *Shared) Candidates(namespace, ownerUID string, terms []informer.Term, selectors ...labels.Selector) iter.Seq[*watch.Object] {
+// Candidates iterates over the objects of a namespace that match the terms. The
+// namespace "" means all.
+//
+// It uses indexes to leave out most objects that do not match the selectors, or
+// whose controlling owner is not ownerUID (unless that is ""). Some may remain,
+// so the caller must still check both.
+func (s *Shared) Candidates(
+	namespace, ownerUID string, terms []informer.Term, selectors ...labels.Selector,
+) iter.Seq[*watch.Object] {
 	if namespace != "" {
-		terms = append(slices.Clip(terms), informer.Term{Index: informer.NamespaceIndex, Values: []string{namespace}})
+		terms = append(slices.Clip(terms), informer.Term{
+			Index:  informer.NamespaceIndex,
+			Values: []string{namespace},
+		})
 	}
+
 	return func(yield func(*watch.Object) bool) {
-		narrow := s.selectorIndexes.Narrow(s.Informer, namespace, slices.Clip(terms), ownerUID, selectors...)
+		narrow := s.selectorIndexes.Narrow(s.Informer,
+			namespace, slices.Clip(terms), ownerUID, selectors...)
 		slices.Values(new(s.Informer.Store().ForNamespace(namespace)).Select(narrow, 0))(yield)
 	}
 }

@@ -18,8 +18,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// KeepsView reports whether an event is an update that the readers of a view cannot see. A list or a merged event may
-// skip states, so the view may have changed and changed back. A reconcile may have caused the first of these changes.
+// KeepsView reports whether an event is an update that leaves the view
+// unchanged, so that its readers cannot see it.
+//
+// That is certain only for a single change. A list or a merged event may skip
+// states, so the view may have changed, perhaps through a reconcile, and
+// changed back.
 func KeepsView(e informer.Event) bool {
 	isOneChange := e.Cause == watch.CauseWatch && e.Merged == 0
 	return isOneChange && view.Unchanged(e.Old, e.New)
@@ -28,8 +32,9 @@ func KeepsView(e informer.Event) bool {
 // schemaTimeout limits the request for an OpenAPI document.
 const schemaTimeout = 10 * time.Second
 
-// CheckView returns an error if the options have a view of another kind. For a kind without a Go type, it
-// checks the fields by the server's schema. If the server has no schema, CheckView logs that. The options must be valid.
+// CheckView returns an error if the options have a view of another kind. For a
+// kind without a Go type, it checks the fields by the server's schema. If the
+// server has no schema, CheckView logs that. The options must be valid.
 func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOptions) error {
 	if o.View == nil {
 		return nil
@@ -38,6 +43,9 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOp
 	if err != nil {
 		return err
 	}
+
+	// The view names a Go type, so only its kind is left to check. A view of the
+	// metadata fits every kind.
 	if !plan.NeedsSchema {
 		viewed, unknown := f.client.GVKFor(reflect.New(o.View).Interface())
 		if unknown == nil && viewed != kind.GVK && viewed.Kind != "PartialObjectMetadata" {
@@ -45,6 +53,7 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOp
 		}
 		return nil
 	}
+
 	document, reason := f.fetchSchemas(ctx, kind)
 	if reason == nil {
 		isChecked, err := plan.CheckSchema(document, metav1.GroupVersionKind(kind.GVK))
@@ -53,7 +62,10 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOp
 		}
 		reason = errors.New("the OpenAPI document lacks the kind")
 	}
-	f.log.Warn("cannot check the fields of a view", "view", o.View.String(), "kind", kind.GVK.GroupKind().String(), "reason", reason,
+
+	// The view may well be right, so a missing schema does not stop the program.
+	f.log.Warn("cannot check the fields of a view",
+		"view", o.View.String(), "kind", kind.GVK.GroupKind().String(), "reason", reason,
 		"hint", "a misspelled field would stay empty; compare the JSON names with the CRD")
 	return nil
 }
@@ -62,16 +74,20 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOp
 func (f *Factory) fetchSchemas(ctx context.Context, kind kube.Kind) (*view.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, schemaTimeout)
 	defer cancel()
+
 	group := path.Join("apis", kind.GVK.Group)
 	if kind.GVK.Group == "" {
 		group = "api"
 	}
+
 	c := f.client.Internal()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Base.JoinPath("openapi/v3", group, kind.GVK.Version).String(), nil)
+	request, err := http.NewRequestWithContext(ctx,
+		http.MethodGet, c.Base.JoinPath("openapi/v3", group, kind.GVK.Version).String(), nil)
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Accept", "application/json")
+
 	response, err := c.Do(request)
 	if err != nil {
 		return nil, err
@@ -80,6 +96,7 @@ func (f *Factory) fetchSchemas(ctx context.Context, kind kube.Kind) (*view.Docum
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("get %s: %s", request.URL.Path, response.Status)
 	}
+
 	document := new(view.Document)
 	return document, json.NewDecoder(response.Body).Decode(document)
 }

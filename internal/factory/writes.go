@@ -13,8 +13,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// subscriber shows the writes of the process to the readers of an informer. It implements writes.Subscriber. For each
-// write it takes the first of three ways that works:
+// subscriber shows the writes of the process to the readers of an informer. It
+// implements writes.Subscriber. For each write it takes the first of three ways
+// that works:
 //
 //   - The response shows the new state. The store gets it at once.
 //   - The watch is certain to bring it. Its readers wait for that, or for a small list if the watch fails
@@ -36,6 +37,7 @@ func (s subscriber) Apply(w *writes.Write, before *watch.Object) {
 	if !s.covers(w.Key) {
 		return
 	}
+
 	isHandled := false
 	switch w.Effect {
 	case writes.Removed:
@@ -47,17 +49,21 @@ func (s subscriber) Apply(w *writes.Write, before *watch.Object) {
 	case writes.DeletedItems:
 		isHandled = s.awaitDeletions(w)
 	}
+
 	if !isHandled {
 		s.awaitUnknown(w, before)
 	}
 }
 
-// covers reports whether the informer can have an object of a key. A key without a name stands for its namespace.
+// covers reports whether the informer can have an object of a key. A key
+// without a name stands for its namespace.
 func (s subscriber) covers(k watch.Key) bool {
 	return s.Informer.CanAssume(k.Namespace) && s.selectionCovers(k)
 }
 
-// applyRemoval hides a removed object. Without any of its versions, the watch may still bring earlier objects of the name.
+// applyRemoval hides a removed object. It gives up if no version of the object
+// is known, because the watch might then still bring earlier objects of the
+// same name.
 func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
 	if w.Version == 0 || s.warnIfOverlayIsFull(w.Key.Namespace) {
 		return false
@@ -66,10 +72,13 @@ func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
 	return true
 }
 
+// applyObject handles a response that contains the written object. If the store
+// cannot take the object as it is, readers wait for its version instead.
 func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandled bool) {
 	if w.MayBeRemoved() || s.contradictsDeletion(w) {
 		return false
 	}
+
 	selected, certain := s.Source.SelectsResponse(w, w.Object)
 	switch {
 	case s.warnIfOverlayIsFull(w.Key.Namespace):
@@ -104,6 +113,7 @@ func (s subscriber) warnIfOverlayIsFull(namespace string) (isFull bool) {
 	if !s.Informer.OverlayIsFull(namespace) {
 		return false
 	}
+
 	s.fullOverlayLog.Do(func() {
 		s.factory.log.Warn("too many writes are waiting for the watch, so reads wait for further ones",
 			"watch", s.Source.Name(), "hint", "find out why the watch is late; this ends when it has caught up")
@@ -111,16 +121,22 @@ func (s subscriber) warnIfOverlayIsFull(namespace string) (isFull bool) {
 	return true
 }
 
-// The times that a watch gets to deliver the result of a write, before a list asks for it.
+// The times that a watch gets to deliver the result of a write, before a list
+// asks for it.
 const (
 	// unlessFailing is for a result that the watch is certain to bring.
 	unlessFailing = time.Duration(math.MaxInt64)
+
 	// watchGrace is for one that may cause no event.
 	watchGrace = 5 * time.Second
 )
 
-// awaitVersion lets readers wait until the watch has the version of a write. isSelected says that it will get it.
-func (s subscriber) awaitVersion(w *writes.Write, before *watch.Object, isSelected bool) (isHandled bool) {
+// awaitVersion makes readers wait until the watch has reached the version of a
+// write. isSelected says that the object is in the selection, so that an event
+// is certain to come.
+func (s subscriber) awaitVersion(
+	w *writes.Write, before *watch.Object, isSelected bool,
+) (isHandled bool) {
 	pending := informer.PendingWrite{Key: w.Key, Version: w.Version}
 	wasSelected := before != nil && before.UID() == w.UID
 	switch {
@@ -128,7 +144,9 @@ func (s subscriber) awaitVersion(w *writes.Write, before *watch.Object, isSelect
 		return false
 	case isSelected:
 		s.addPending(w, pending, unlessFailing)
-	case wasSelected: // the object may have left the selection meanwhile
+	case wasSelected:
+		// The object may have left the selection meanwhile, so an event is likely
+		// but not certain.
 		s.addPending(w, pending, watchGrace)
 	default:
 		s.addPending(w, pending, 0)
@@ -136,19 +154,28 @@ func (s subscriber) awaitVersion(w *writes.Write, before *watch.Object, isSelect
 	return true
 }
 
-// awaitDeletions lets the readers of each item of a collection wait until the watch shows it as gone or terminating.
+// awaitDeletions lets the readers of each item of a collection wait until the
+// watch shows it as gone or terminating.
 func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 	for _, item := range w.Items {
 		version := (*wire.Object)(item).Version().Number()
 		selected, certain := s.Source.SelectsResponse(w, item)
 		changesGracePeriod := item.Deleting() && w.SetsGracePeriod
+
+		// If the namespace is not listed yet, the absence of the item proves
+		// nothing.
 		isListed := s.Informer.Check(informer.Read{Key: item.Key(), AsIs: true}) == nil
 		mayEnterLater := !isListed && s.covers(item.Key()) // the lack of the item would prove nothing
+
 		switch {
 		case version == 0, !certain, changesGracePeriod, mayEnterLater:
 			return false
 		case selected:
-			s.addPending(w, informer.PendingWrite{Key: item.Key(), Version: version, IsShownBy: showsDeletion(w, item)}, unlessFailing)
+			s.addPending(w, informer.PendingWrite{
+				Key:       item.Key(),
+				Version:   version,
+				IsShownBy: showsDeletion(w, item),
+			}, unlessFailing)
 		case s.covers(item.Key()):
 			s.Informer.AssumeAbsence(item.Key(), version)
 		}
@@ -156,7 +183,8 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 	return true
 }
 
-// showsDeletion returns a function that reports whether a state of a key follows the deletion of an object.
+// showsDeletion returns a function that reports whether a state of a key
+// follows the deletion of an object.
 func showsDeletion(w *writes.Write, deleted *watch.Object) func(*watch.Object) bool {
 	return func(o *watch.Object) bool {
 		if o == nil || o.UID() != deleted.UID() {
@@ -167,16 +195,24 @@ func showsDeletion(w *writes.Write, deleted *watch.Object) func(*watch.Object) b
 	}
 }
 
-// awaitUnknown lets readers wait for a write whose response has neither a state nor a version.
+// awaitUnknown lets readers wait for a write whose response has neither a state
+// nor a version.
 func (s subscriber) awaitUnknown(w *writes.Write, before *watch.Object) {
 	pending := informer.PendingWrite{Key: w.Key}
 	switch {
 	case w.Key.Name == "":
-	case w.Sent != nil && w.Subresource == "": // a late cache may still have an earlier object of the name
+		// Without a name, there is no object to look at.
+	case w.Sent != nil && w.Subresource == "":
+		// A late cache may still have an earlier object of the same name.
 		pending.IsAmbiguous = true
-		pending.IsShownBy = func(o *watch.Object) bool { return o != nil && hasLabels(o, w.Sent.Labels) }
+		pending.IsShownBy = func(o *watch.Object) bool {
+			return o != nil && hasLabels(o, w.Sent.Labels)
+		}
 	case !w.Deletes(), before == nil:
-	case before.Deleting(): // its grace period may have become shorter
+		// No state in the store would prove that this write has arrived.
+	case before.Deleting():
+		// The object was terminating already, and the write may have shortened its
+		// grace period. Only its removal is proof.
 		pending.IsShownBy = func(o *watch.Object) bool { return o == nil || o.UID() != before.UID() }
 	default:
 		pending.IsShownBy = showsDeletion(w, before)
@@ -193,13 +229,17 @@ func hasLabels(o *watch.Object, wanted map[string]string) bool {
 	return true
 }
 
-// addPending lets the readers of a write wait. After a time for the watch, it asks the server by a list.
-func (s subscriber) addPending(w *writes.Write, pending informer.PendingWrite, forWatch time.Duration) {
+// addPending makes the readers of a write wait. If the watch has not delivered
+// the result within forWatch, a list asks the server for it.
+func (s subscriber) addPending(
+	w *writes.Write, pending informer.PendingWrite, forWatch time.Duration,
+) {
 	pending.Writer = w.Writer
 	p := s.Informer.AddPendingWrite(pending)
 	if p == nil {
 		return
 	}
+
 	k := w.Key
 	switch {
 	case k.Name != "":
@@ -207,10 +247,16 @@ func (s subscriber) addPending(w *writes.Write, pending informer.PendingWrite, f
 			return s.Source.ReadThrough(ctx, s.Informer, k)
 		})
 	case w.Sent != nil && len(w.Sent.Labels) > 0:
-		s.confirmations.start(p, listID{key: k, labels: labels.Set(w.Sent.Labels).String()}, forWatch, func(ctx context.Context) error {
+		// The name of the new object is unknown, but its labels narrow the list.
+		s.confirmations.start(p, listID{
+			key:    k,
+			labels: labels.Set(w.Sent.Labels).String(),
+		}, forWatch, func(ctx context.Context) error {
 			return s.Source.ReadCreated(ctx, s.Informer, k.Namespace, w.Sent.Labels)
 		})
-	case w.Effect == writes.Lost: // only a list of the namespace could tell, and a server that fails must not get that
+	case w.Effect == writes.Lost:
+		// Only a list of the whole namespace could tell, and that is too much load
+		// for a server that is already failing.
 		s.confirmations.leaveToWatch(p, watchGrace)
 	default:
 		s.confirmations.start(p, listID{key: k, collection: w}, forWatch, func(ctx context.Context) error {
