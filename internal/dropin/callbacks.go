@@ -9,6 +9,7 @@ type callbackLock struct {
 	// held has a value while the lock is held. A mutex would stop the clock of
 	// testing/synctest while a callback sleeps.
 	held chan struct{}
+
 	// steps counts the starts and the ends of calls, so it is odd during a call.
 	steps atomic.Uint64
 }

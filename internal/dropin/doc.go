@@ -1,5 +1,7 @@
-// Package dropin puts Hark's informer behind the interfaces of client-go. Packages clientgo and harkctrl offer it. Here
-// client-go's contract holds, and not the rules of Hark's own API: see contributing/decisions/0020-the-drop-in-informer.md.
+// Package dropin puts Hark's informer behind the interfaces of client-go.
+// Packages clientgo and harkctrl offer it. Here client-go's contract holds, and
+// not the rules of Hark's own API: see
+// contributing/decisions/0020-the-drop-in-informer.md.
 //
 // The path of a change:
 //
@@ -9,5 +11,6 @@
 //	(informer)    stores these, and queues an event for each handler
 //	handler.go    calls the user's handler with the decoded object
 //
-// indexer.go and read.go serve the reads, and writes.go shows them the writes of the process.
+// indexer.go and read.go serve the reads, and writes.go shows them the writes
+// of the process.
 package dropin

@@ -42,6 +42,7 @@ func namesSecretKind(value any) bool {
 	return ok && object.GetObjectKind().GroupVersionKind().GroupKind() == secretKind
 }
 
+// newEncoder returns an encoder for values of the example's type.
 func newEncoder(example runtime.Object) encoder {
 	e := encoder{pointer: reflect.TypeOf(example)}
 	if _, hasMetadata := example.(metav1.Object); hasMetadata && e.pointer.Kind() == reflect.Pointer {
@@ -55,28 +56,34 @@ var (
 	errTransform = errors.New("transform")
 )
 
-// accept returns what the store keeps of a value that has arrived: the result of the transform, with the UID and the
-// version of the server.
+// accept runs the transform on a value that has arrived, and returns the result
+// in the form that the store keeps, with the server's UID and resourceVersion.
 func (i *SharedIndexInformer) accept(value any) (object *watch.Object, err error) {
 	i.transforming.lock()
 	defer i.transforming.unlock()
+
+	// If ReallyCrash is off, HandleCrash swallows a panic, and this error
+	// remains.
 	defer utilruntime.HandleCrash()
 	err = errPanicked // unless the next call returns
 	object, err = i.transformAndEncode(value)
 	return object, err
 }
 
+// transformAndEncode does the work of accept. The caller holds i.transforming.
 func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, error) {
 	if i.shardErr != nil {
 		return nil, i.shardErr
 	}
+
 	sent, err := meta.Accessor(value)
 	if err != nil {
 		return nil, err
 	}
 	isRestricted := i.namespace != "" && sent.GetNamespace() != ""
 	if isRestricted && sent.GetNamespace() != i.namespace {
-		return nil, fmt.Errorf("the factory is for the namespace %q: pass clientgo.Use a client for that namespace", i.namespace)
+		return nil, fmt.Errorf("the factory is for the namespace %q: pass clientgo.Use a client for that namespace",
+			i.namespace)
 	}
 
 	// The transform may drop these, but the store needs them to order states.
@@ -101,7 +108,8 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, erro
 	return i.encode(header, value), nil
 }
 
-// encode returns the stored form of a value. Its indexes and handlers get the value itself, if they come soon.
+// encode returns the stored form of a value. A value that would not survive
+// encoding unchanged is stored as it is.
 func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch.Object {
 	e := &i.encoder
 	encoded, isText := e.flatten(header, value)
@@ -114,6 +122,7 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch
 		return (*watch.Object)(flat.Wrap(header, value))
 	}
 
+	// An unchanged object, as in a relist, needs no second copy.
 	stored := i.core.Store().GetStored(encoded.Key())
 	if stored != nil && stored.Equal(encoded) {
 		return (*watch.Object)(stored)
@@ -126,6 +135,9 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch
 		encoded.MarkText()
 	}
 	object := (*watch.Object)(e.compactor.Compact(encoded, stored))
+
+	// Indexes and handlers that come soon get this value without decoding it
+	// again.
 	_, _ = i.values.Share(object, func(*watch.Object) (any, error) { return value, nil })
 	return object
 }
@@ -138,9 +150,10 @@ func (e *encoder) flatten(header metav1.ObjectMeta, value any) (encoded *wire.Ob
 	return e.codec.EncodeWith(header, value.(metav1.Object))
 }
 
-// copiesExactly reports whether decoding the flat form of a value gives the same
-// as its DeepCopyObject, which the peer's readers call. A handwritten one may
-// leave fields out. Those of Kubernetes' own types are generated.
+// copiesExactly reports whether decoding the flat form of a value gives the
+// same result as its DeepCopyObject, which readers would call without Hark. A
+// handwritten method may leave fields out. Those of Kubernetes' own types are
+// generated, so they need no check.
 func (e *encoder) copiesExactly(header metav1.ObjectMeta, value any, encoded *wire.Object) bool {
 	if strings.HasPrefix(e.pointer.Elem().PkgPath(), "k8s.io/") {
 		return true
@@ -149,9 +162,11 @@ func (e *encoder) copiesExactly(header metav1.ObjectMeta, value any, encoded *wi
 	return copied != nil && copied.Equal(encoded)
 }
 
+// logDecoded logs why a value stays decoded, but only for the first such value.
 func (i *SharedIndexInformer) logDecoded(reason string) {
 	if !i.encoder.hasLogged {
 		i.encoder.hasLogged = true
-		i.logger().Info("An object stays decoded as in client-go, so it saves no memory; further ones are not logged", "reason", reason)
+		i.logger().Info("An object stays decoded as in client-go, so it saves no memory; further ones are not logged",
+			"reason", reason)
 	}
 }

@@ -17,17 +17,23 @@ import (
 )
 
 // AddEventHandler implements cache.SharedInformer.
-func (i *SharedIndexInformer) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEventHandlerRegistration, error) {
+func (i *SharedIndexInformer) AddEventHandler(
+	h cache.ResourceEventHandler,
+) (cache.ResourceEventHandlerRegistration, error) {
 	return i.AddEventHandlerWithOptions(h, cache.HandlerOptions{})
 }
 
 // AddEventHandlerWithResyncPeriod implements cache.SharedInformer.
-func (i *SharedIndexInformer) AddEventHandlerWithResyncPeriod(h cache.ResourceEventHandler, period time.Duration) (cache.ResourceEventHandlerRegistration, error) {
+func (i *SharedIndexInformer) AddEventHandlerWithResyncPeriod(
+	h cache.ResourceEventHandler, period time.Duration,
+) (cache.ResourceEventHandlerRegistration, error) {
 	return i.AddEventHandlerWithOptions(h, cache.HandlerOptions{ResyncPeriod: &period})
 }
 
 // AddEventHandlerWithOptions implements cache.SharedInformer.
-func (i *SharedIndexInformer) AddEventHandlerWithOptions(h cache.ResourceEventHandler, o cache.HandlerOptions) (cache.ResourceEventHandlerRegistration, error) {
+func (i *SharedIndexInformer) AddEventHandlerWithOptions(
+	h cache.ResourceEventHandler, o cache.HandlerOptions,
+) (cache.ResourceEventHandlerRegistration, error) {
 	log := ptr.Deref(o.Logger, klog.Background())
 
 	hasPanicked := false
@@ -43,9 +49,11 @@ func (i *SharedIndexInformer) AddEventHandlerWithOptions(h cache.ResourceEventHa
 		hasPanicked = false
 	}
 
+	// client-go never merges events, so the handler's queue must have no bound.
 	added, err := i.core.Handle(handle, informer.HandlerOptions{MaxPending: delta.Unbounded})
 	if err != nil {
-		return nil, fmt.Errorf("handler %v was not added to shared informer because it has stopped already", h)
+		return nil, fmt.Errorf("handler %v was not added to shared informer because it has stopped already",
+			h)
 	}
 
 	r := &registration{informer: i, handler: added}
@@ -57,6 +65,7 @@ func (i *SharedIndexInformer) AddEventHandlerWithOptions(h cache.ResourceEventHa
 	return r, nil
 }
 
+// deliver decodes the objects of an event, and calls the matching method of h.
 func (i *SharedIndexInformer) deliver(h cache.ResourceEventHandler, e informer.Event) {
 	object := i.Share(e.Object())
 	switch {
@@ -71,8 +80,9 @@ func (i *SharedIndexInformer) deliver(h cache.ResourceEventHandler, e informer.E
 	}
 }
 
-// crash lets the panic of a handler end the process, as client-go does unless utilruntime.ReallyCrash is off. The
-// handler has lost an event, and only a restart would make up for that.
+// crash lets the panic of a handler end the process, as client-go does unless
+// utilruntime.ReallyCrash is off. The handler has lost an event, and only a
+// restart would make up for that.
 func crash(p *informer.PanicError) {
 	if err, _ := p.Value.(error); !errors.Is(err, informer.ErrGoexit) {
 		panic(p.Value)
@@ -80,11 +90,14 @@ func crash(p *informer.PanicError) {
 }
 
 // RemoveEventHandler implements cache.SharedInformer.
-func (i *SharedIndexInformer) RemoveEventHandler(handle cache.ResourceEventHandlerRegistration) error {
+func (i *SharedIndexInformer) RemoveEventHandler(
+	handle cache.ResourceEventHandlerRegistration,
+) error {
 	r, ok := handle.(*registration)
 	if !ok {
 		return fmt.Errorf("%T is no registration of this informer", handle)
 	}
+
 	if r.informer == i {
 		r.handler.Close()
 		i.cancelResyncs(r)
@@ -96,6 +109,7 @@ func (i *SharedIndexInformer) RemoveEventHandler(handle cache.ResourceEventHandl
 type registration struct {
 	informer *SharedIndexInformer
 	handler  *informer.Handler
+
 	// resyncPeriod is the least time between two resyncs, or 0 for none.
 	resyncPeriod time.Duration
 }

@@ -35,6 +35,8 @@ func (i *SharedIndexInformer) AddIndexers(indexers cache.Indexers) error {
 	return indexer{i}.AddIndexers(indexers)
 }
 
+// indexFunc returns the function of an index, or an error if there is no such
+// index.
 func (i *SharedIndexInformer) indexFunc(name string) (cache.IndexFunc, error) {
 	if f := (indexer{i}).GetIndexers()[name]; f != nil {
 		return f, nil
@@ -42,8 +44,8 @@ func (i *SharedIndexInformer) indexFunc(name string) (cache.IndexFunc, error) {
 	return nil, fmt.Errorf("Index with name %s does not exist", name) //nolint:staticcheck // client-go's text
 }
 
-// IndexValues calls the function of an index for an object. The error says that there is no such index, or that the
-// function has failed or panicked.
+// IndexValues calls the function of an index for an object. The error says that
+// there is no such index, or that the function has failed or panicked.
 func (i *SharedIndexInformer) IndexValues(name string, object *watch.Object) ([]string, error) {
 	f, err := i.indexFunc(name)
 	if err != nil {
@@ -52,7 +54,11 @@ func (i *SharedIndexInformer) IndexValues(name string, object *watch.Object) ([]
 	return i.callIndexFunc(f, i.Share(object))
 }
 
-func (i *SharedIndexInformer) callIndexFunc(f cache.IndexFunc, value any) (values []string, err error) {
+// callIndexFunc calls f when no other index function is running, and turns a
+// panic into an error.
+func (i *SharedIndexInformer) callIndexFunc(
+	f cache.IndexFunc, value any,
+) (values []string, err error) {
 	i.indexing.lock()
 	defer i.indexing.unlock()
 	defer func() {
@@ -66,6 +72,8 @@ func (i *SharedIndexInformer) callIndexFunc(f cache.IndexFunc, value any) (value
 // indexer implements cache.Indexer.
 type indexer struct{ informer *SharedIndexInformer }
 
+// awaitWrites is AwaitWrites for the methods of cache.Indexer, which have no
+// context. Without one, the wait cannot fail.
 func (x indexer) awaitWrites(k watch.Key) {
 	_ = x.informer.AwaitWrites(context.Background(), k) // only a context can fail it
 }
@@ -77,11 +85,13 @@ func (x indexer) GetIndexers() cache.Indexers {
 }
 
 func (x indexer) AddIndexers(indexers cache.Indexers) error {
+	// Check all names first, so that a conflict adds none of the indexes.
 	for name := range indexers {
 		if x.GetIndexers()[name] != nil {
 			return conflictError(name)
 		}
 	}
+
 	for name, f := range indexers {
 		if err := x.addIndex(name, f); err != nil {
 			return err
@@ -93,16 +103,21 @@ func (x indexer) AddIndexers(indexers cache.Indexers) error {
 // conflictError has the text of client-go, which programs test for.
 func conflictError(name string) error { return fmt.Errorf("indexer conflict: map[%s:{}]", name) }
 
+// addIndex indexes the existing objects, and then makes the index known to
+// readers.
 func (x indexer) addIndex(name string, f cache.IndexFunc) error {
 	i := x.informer
 	valuesOf := func(dst []string, object *watch.Object) ([]string, error) {
 		values, err := i.callIndexFunc(f, i.Share(object))
 		if err != nil {
-			i.logger().Error(err, "An index function has failed, so that index lacks this object until it changes", "index", name, "object", object.Key(),
+			i.logger().Error(err,
+				"An index function has failed, so that index lacks this object until it changes", "index", name, "object", object.Key(),
 				"hint", "fix the function")
 		}
 		return append(dst, values...), err
 	}
+
+	// The namespace is part of the key, so this common index needs no decoding.
 	if indexesNamespaces(f) {
 		valuesOf = informer.IndexByNamespace // it needs no decoding
 	}
@@ -111,6 +126,7 @@ func (x indexer) addIndex(name string, f cache.IndexFunc) error {
 		return conflictError(name)
 	}
 
+	// GetIndexers hands the map out, so it is replaced rather than modified.
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.indexers = maps.Clone(i.indexers)
@@ -137,6 +153,7 @@ func (x indexer) GetByKey(key string) (item any, exists bool, err error) {
 	return x.informer.Read(object, decoded.NoList), true, nil
 }
 
+// parseKey parses a key of client-go, which is "namespace/name" or "name".
 func parseKey(key string) watch.Key {
 	if namespace, name, hasSlash := strings.Cut(key, "/"); hasSlash && namespace != "" {
 		return watch.Key{Namespace: namespace, Name: name}
@@ -170,11 +187,17 @@ func (x indexer) Index(name string, obj any) ([]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	values, err := f(obj) // as in client-go; waiting for the other callbacks could be a deadlock
+
+	// As in client-go, f runs without a lock here. Waiting for the other
+	// callbacks could deadlock.
+	values, err := f(obj)
 	if err != nil {
 		return nil, err
 	}
+
 	found, _ := x.find(name, values...) // the index exists
+
+	// An object is found once for each of its values, so remove the duplicates.
 	if len(values) > 1 {
 		slices.SortFunc(found, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
 		found = slices.Compact(found)
@@ -193,8 +216,10 @@ func (x indexer) all() []*watch.Object {
 	return objects
 }
 
+// find returns the objects that an index has under any of the values.
 func (x indexer) find(index string, values ...string) ([]*watch.Object, error) {
-	// Any write may move its object into another index than that of namespaces.
+	// A write cannot change the namespace of its object, so a lookup by namespace
+	// waits only for the writes there. In any other index, any write may matter.
 	var listed watch.Key
 	if len(values) == 1 && indexesNamespaces(x.GetIndexers()[index]) {
 		listed.Namespace = values[0]
@@ -209,7 +234,9 @@ func (x indexer) find(index string, values ...string) ([]*watch.Object, error) {
 func List(from cache.Indexer, namespace string, selector labels.Selector) (values []any, err error) {
 	x, isHarks := from.(indexer)
 	if !isHarks {
-		err = cache.ListAllByNamespace(from, namespace, selector, func(value any) { values = append(values, value) })
+		err = cache.ListAllByNamespace(from, namespace, selector, func(value any) {
+			values = append(values, value)
+		})
 		return values, err
 	}
 
@@ -267,6 +294,7 @@ func (x indexer) Add(obj any) error {
 	return nil
 }
 
+// wrap returns a stored object that holds obj itself instead of its bytes.
 func wrap(obj any) (*wire.Object, error) {
 	metadata, err := meta.Accessor(obj)
 	if err != nil {
@@ -308,12 +336,14 @@ func (x indexer) Replace(objs []any, version string) error {
 	return nil
 }
 
-// bookmark is a version that the user has given the store. It counts while the watch stays at watchVersion.
+// bookmark is a resourceVersion that the user has given to the store. It is
+// valid only until the watch moves on from watchVersion.
 type bookmark struct{ version, watchVersion string }
 
 func (x indexer) Bookmark(version string) {
 	i := x.informer
 	watchVersion := i.core.Version()
+
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.bookmark = bookmark{version, watchVersion}
@@ -322,6 +352,7 @@ func (x indexer) Bookmark(version string) {
 func (x indexer) LastStoreSyncResourceVersion() string {
 	i := x.informer
 	watchVersion := i.core.Version()
+
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.bookmark.watchVersion == watchVersion {

@@ -26,7 +26,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// SharedIndexInformer implements cache.SharedIndexInformer. It is safe for concurrent use.
+// SharedIndexInformer implements cache.SharedIndexInformer. It is safe for
+// concurrent use.
 type SharedIndexInformer struct {
 	core      *informer.Informer
 	source    *source
@@ -35,38 +36,54 @@ type SharedIndexInformer struct {
 	namespace string // of RequireNamespace
 	encoder   encoder
 	ownWrites *ownWrites
-	// transforming guards the transform and encoder, and indexing the index functions.
+
+	// transforming guards the transform and encoder, and indexing the index
+	// functions.
 	transforming, indexing *callbackLock
+
 	// values has the decoded objects. texts has the expanded bytes of those that
 	// are mostly text, each as the address of its first byte.
 	values, texts *decoded.Values
-	labelIndexes  selectors.Indexes
-	mutations     cache.MutationDetector
-	// These say what the log has reported.
+
+	labelIndexes selectors.Indexes
+	mutations    cache.MutationDetector
+
+	// These flags remember what has been logged, so that it is not repeated.
 	isStale, hasLoggedSync, hasLoggedHot atomic.Bool
-	// selection lacks the namespace and the selectors until a request has shown them. It is never nil.
+
+	// selection lacks the namespace and the selectors until a request has shown
+	// them. It is never nil.
 	selection atomic.Pointer[listwatch.Selection]
 
+	// mu guards all fields below.
 	mu        sync.Mutex
 	isStarted bool
 	log       klog.Logger
-	// transform, onWatchError and shardErr do not change once isStarted is set, so the goroutines of Run read them without mu.
+
+	// transform, onWatchError and shardErr do not change once isStarted is set,
+	// so the goroutines of Run read them without mu.
 	transform    cache.TransformFunc
 	onWatchError cache.WatchErrorHandlerWithContext
-	shardErr     error          // the result of SetShardSelector
-	indexers     cache.Indexers // replaced, never modified
-	bookmark     bookmark
+	shardErr     error // the result of SetShardSelector
+
+	indexers cache.Indexers // replaced, never modified
+	bookmark bookmark
+
 	// resyncCheckPeriod is how often runResyncs looks for handlers that are due.
 	// It does not change once isStarted is set.
 	resyncCheckPeriod time.Duration
+
 	// nextResyncs has the time from which each handler with resyncs is due.
 	nextResyncs map[*registration]time.Time
 }
 
 var _ cache.SharedIndexInformer = (*SharedIndexInformer)(nil)
 
-// New is like cache.NewSharedIndexInformer. The informer shows the writes of the process only if lw is a Direct.
-func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers) *SharedIndexInformer {
+// New is like cache.NewSharedIndexInformer. The informer shows the writes of
+// the process only if lw is a Direct.
+func New(
+	lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers,
+) *SharedIndexInformer {
 	i := &SharedIndexInformer{
 		example: example, resync: resync, log: klog.Background(), indexers: cache.Indexers{},
 		values:            decoded.NewValues(reflect.TypeOf(example)),
@@ -75,23 +92,30 @@ func New(lw cache.ListerWatcher, example runtime.Object, resync time.Duration, i
 		resyncCheckPeriod: resync,
 		nextResyncs:       map[*registration]time.Time{},
 	}
+
 	i.source = newSource(i, lw)
 	i.setSelection(writes.Collection{})
 	i.encoder = newEncoder(example)
 	i.transforming = newCallbackLock()
 	i.indexing = newCallbackLock()
 	i.ownWrites = newOwnWrites(i)
+
+	// client-go's contract applies: reads succeed while the watch fails, events
+	// are stored as they come, and the panic of a handler ends the process.
 	options := i.source.reflectorOptions()
 	options.OnStale = i.logStale
 	options.OnStatus = i.logStatus
 	i.core = informer.New(i.source, informer.Options{
 		Reflector: options, AllowStale: true, TrustsWatch: true, OnPanic: crash,
 	})
-	_ = i.AddIndexers(indexers) // no name is taken yet
+
+	// This cannot fail, because no name is taken yet.
+	_ = i.AddIndexers(indexers)
 	return i
 }
 
-// RequireNamespace treats an object of another namespace like one that cannot be decoded. "" allows all. Call it before Run.
+// RequireNamespace treats an object of another namespace like one that cannot
+// be decoded. "" allows all. Call it before Run.
 func (i *SharedIndexInformer) RequireNamespace(namespace string) { i.namespace = namespace }
 
 // Run implements cache.SharedInformer.
@@ -111,6 +135,7 @@ func (i *SharedIndexInformer) RunWithContext(ctx context.Context) {
 		log.Info("The informer was run before, so this call does nothing", "informer", i.Name())
 		return
 	}
+
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { i.runResyncs(ctx) })
@@ -119,7 +144,8 @@ func (i *SharedIndexInformer) RunWithContext(ctx context.Context) {
 	_ = i.core.Run(ctx) // only a second call fails
 }
 
-// beforeStart calls set under the lock, or returns an error if the informer has started.
+// beforeStart calls set under the lock, or returns an error if the informer has
+// started.
 func (i *SharedIndexInformer) beforeStart(set func()) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -135,13 +161,16 @@ func (i *SharedIndexInformer) SetTransform(transform cache.TransformFunc) error 
 	return i.beforeStart(func() { i.transform = transform })
 }
 
-// SetShardSelector implements cache.SharedInformer of client-go 0.38. It returns an error unless the selector is empty.
-// A factory ignores that error, so the informer then also refuses all objects: they may belong to other replicas.
+// SetShardSelector implements cache.SharedInformer of client-go 0.38. It
+// returns an error unless the selector is empty. A factory ignores that error,
+// so the informer then also refuses all objects: they may belong to other
+// replicas.
 func (i *SharedIndexInformer) SetShardSelector(selector sharding.Selector) error {
 	var unsupported error
 	if selector != nil && !selector.Empty() {
 		unsupported = errors.New("shard selectors are not supported: keep client-go's informer for this kind")
 	}
+
 	if err := i.beforeStart(func() { i.shardErr = unsupported }); err != nil {
 		return err
 	}
@@ -157,11 +186,15 @@ func (i *SharedIndexInformer) ShardError() error {
 
 // SetWatchErrorHandler implements cache.SharedInformer.
 func (i *SharedIndexInformer) SetWatchErrorHandler(handler cache.WatchErrorHandler) error {
-	return i.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) { handler(r, err) })
+	return i.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) {
+		handler(r, err)
+	})
 }
 
 // SetWatchErrorHandlerWithContext implements cache.SharedInformer.
-func (i *SharedIndexInformer) SetWatchErrorHandlerWithContext(handler cache.WatchErrorHandlerWithContext) error {
+func (i *SharedIndexInformer) SetWatchErrorHandlerWithContext(
+	handler cache.WatchErrorHandlerWithContext,
+) error {
 	return i.beforeStart(func() { i.onWatchError = handler })
 }
 
@@ -181,6 +214,7 @@ func (i *SharedIndexInformer) HasSyncedChecker() cache.DoneChecker {
 	return doneChecker{fmt.Sprintf("SharedIndexInformer %T", i.example), i.core.Synced()}
 }
 
+// doneChecker implements cache.DoneChecker.
 type doneChecker struct {
 	name string
 	done <-chan struct{}
@@ -204,7 +238,8 @@ type idleController struct{ *SharedIndexInformer }
 func (idleController) Run(<-chan struct{})            {}
 func (idleController) RunWithContext(context.Context) {}
 
-// Core returns the informer below, whose objects Share decodes. Do not run it.
+// Core returns the underlying informer, whose objects Share decodes. Do not run
+// it.
 func (i *SharedIndexInformer) Core() *informer.Informer { return i.core }
 
 // Selection returns what the informer watches, as far as that is known.
@@ -232,7 +267,8 @@ func (i *SharedIndexInformer) Name() string {
 	return i.Selection().Name()
 }
 
-// Status returns the current state. Objects of a kind or version that the server no longer has count as stale.
+// Status returns the current state. Objects of a kind or version that the
+// server no longer has count as stale.
 func (i *SharedIndexInformer) Status() watch.InformerStatus {
 	s := i.core.Status()
 	isMissing := s.Reflector.Reason != nil && s.Reflector.Reason.Type == watch.ErrorNotFound
@@ -242,6 +278,7 @@ func (i *SharedIndexInformer) Status() watch.InformerStatus {
 	return s
 }
 
+// logger returns the logger of Run's context, or the global one before Run.
 func (i *SharedIndexInformer) logger() klog.Logger {
 	i.mu.Lock()
 	log := i.log
@@ -264,7 +301,8 @@ func (i *SharedIndexInformer) logStatus(status watch.Status) {
 	i.logStale()
 }
 
-// logIfMostAreHot logs, once, that the reads of a program undo the compact store.
+// logIfMostAreHot logs, once, that the program reads most objects so often that
+// they stay decoded, which defeats the compact store.
 func (i *SharedIndexInformer) logIfMostAreHot() {
 	// Fewer objects take too little memory to be worth a change of the program.
 	const worthALine = 256
@@ -279,16 +317,18 @@ func (i *SharedIndexInformer) logIfMostAreHot() {
 	}
 }
 
-// logStale logs when the cache has become stale, or is no longer.
+// logStale logs when the cache becomes stale, and when it recovers.
 func (i *SharedIndexInformer) logStale() {
 	status := i.Status().Reflector
 	if wasStale := i.isStale.Swap(status.Stale); wasStale == status.Stale {
 		return
 	}
+
 	if !status.Stale {
 		i.logger().Info("The watch works again, so the cache is no longer stale")
 		return
 	}
-	i.logger().Error(nil, "The cache is stale, because its watch keeps failing; reads return the last known state", "reason", fmt.Sprint(status.Reason),
+	i.logger().Error(nil,
+		"The cache is stale, because its watch keeps failing; reads return the last known state", "reason", fmt.Sprint(status.Reason),
 		"hint", "fix the reason; no restart is needed")
 }

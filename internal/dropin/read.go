@@ -27,10 +27,13 @@ func (i *SharedIndexInformer) Get(k watch.Key) *watch.Object {
 	return object
 }
 
-// Select returns the objects that match all terms and a selector, in no particular order. The selector may be nil, and
-// the limit 0 means none. Select returns an error if the index of a term does not exist.
-// A reader calls AwaitWrites first.
-func (i *SharedIndexInformer) Select(terms []informer.Term, selector labels.Selector, limit int) ([]*watch.Object, error) {
+// Select returns the objects that match all terms and a selector, in no
+// particular order. The selector may be nil, and the limit 0 means none. Select
+// returns an error if the index of a term does not exist. A reader calls
+// AwaitWrites first.
+func (i *SharedIndexInformer) Select(
+	terms []informer.Term, selector labels.Selector, limit int,
+) ([]*watch.Object, error) {
 	for _, t := range terms {
 		if _, err := i.indexFunc(t.Index); err != nil {
 			return nil, err
@@ -40,6 +43,9 @@ func (i *SharedIndexInformer) Select(terms []informer.Term, selector labels.Sele
 	if selector == nil || selector.Empty() {
 		return i.core.Store().Select(terms, limit), nil
 	}
+
+	// The label indexes only narrow the search. Each candidate must still be
+	// checked, so the limit cannot be left to the store.
 	terms = i.labelIndexes.Narrow(i.core, "", slices.Clip(terms), "", selector)
 	candidates := i.core.Store().Select(terms, 0)
 	found := candidates[:0]
@@ -71,6 +77,7 @@ func (i *SharedIndexInformer) Share(object *watch.Object) any {
 	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
 		return value
 	}
+
 	value, _ := i.values.Share(object, i.decodeShared)
 	return value
 }
@@ -86,6 +93,8 @@ func (i *SharedIndexInformer) decodeShared(object *watch.Object) (any, error) {
 // made it something other than a runtime.Object.
 func (i *SharedIndexInformer) Copy(object *watch.Object, listLength int) any {
 	stored := (*wire.Object)(object)
+
+	// If a decoded value is at hand, copy that.
 	shared := flat.Unwrap(stored)
 	if shared == nil {
 		shared = i.values.Peek(object)
@@ -94,8 +103,9 @@ func (i *SharedIndexInformer) Copy(object *watch.Object, listLength int) any {
 		return copyable.DeepCopyObject()
 	}
 
-	// The peer's copies share their strings with the cache. Without that, eight
-	// workers that list large ConfigMaps would need eight times the peer's memory.
+	// Without Hark, deep copies share their strings with the cache, so these
+	// copies share theirs too. Otherwise eight workers that list large ConfigMaps
+	// would need eight times the memory.
 	if stored.IsText() {
 		first, _ := i.texts.Read(object, listLength, expand)
 		return i.encoder.codec.DecodeText(unsafe.Slice(first.(*byte), stored.Size()))

@@ -27,10 +27,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A list or watch is read in one of two ways. If the transport has lent its body, one object is decoded at a time.
-// Otherwise the ListerWatcher has decoded the objects.
+// A list or watch is read in one of two ways. If the transport has lent its
+// body to the informer (see transport.go), encodedItems or encodedEvents decode
+// one object at a time. Otherwise the ListerWatcher has decoded the objects,
+// and decodedItems or decodedEvents pass them on.
 
-// arrival is an object before its transform. It is valid until the next one is read.
+// arrival is an object before its transform. It is valid until the next one is
+// read.
 type arrival struct {
 	key     watch.Key
 	version string
@@ -39,19 +42,23 @@ type arrival struct {
 	isEvent bool  // of a watch, which may be a streaming list
 }
 
-// items are those of a list. next returns io.EOF after the last one.
+// items iterates over the objects of a list. next returns io.EOF after the last
+// one.
 type items interface {
 	next() (arrival, error)
 	Meta() (resourceVersion, continueToken string)
 	io.Closer
 }
 
-// events are those of a watch. next returns an event without its Object, or io.EOF at the regular end.
+// events iterates over the events of a watch. next returns the event and its
+// object separately, or io.EOF when the watch ends normally.
 type events interface {
 	next() (protocol.Event, arrival, error)
 	io.Closer
 }
 
+// openList sends a list request. It borrows the body if it can, unless the
+// previous list has broken off: see source.hasBrokenOff.
 func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, error) {
 	request := ctx
 	var lent <-chan *lentBody
@@ -60,6 +67,8 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 	}
 	s.hasBrokenOff = false
 
+	// If the body is lent, the ListerWatcher returns only when the request has
+	// ended, so it needs a goroutine of its own.
 	var list runtime.Object
 	failed := make(chan error, 1)
 	go func() { // it returns only after the end of a lent body
@@ -83,6 +92,7 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 	}
 }
 
+// openWatch sends a watch request, and borrows the body if it can.
 func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, error) {
 	request, lent := s.askForBody(abortOnHiddenError(ctx))
 	w, err := callListerWatcher(request, s.lw.WatchWithContext, o)
@@ -93,7 +103,8 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 		return nil, err
 	}
 
-	// Without a lender, this is all that client-go tells of those errors.
+	// client-go turns a timeout or reset into an empty watch. Without a lender,
+	// that is the only sign of such an error.
 	if reflect.TypeOf(w) == reflect.TypeOf(apiwatch.NewEmptyWatch()) {
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, io.ErrUnexpectedEOF)
 	}
@@ -101,13 +112,15 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 	s.informer.ownWrites.logIfUnseen()
 	select {
 	case body := <-lent:
-		return &encodedEvents{s, w, body, wire.NewWatchReader(body, body.encoding, s.watchReaderOptions())}, nil
+		return &encodedEvents{s,
+			w, body, wire.NewWatchReader(body, body.encoding, s.watchReaderOptions())}, nil
 	default:
 		return &decodedEvents{s, w, ctx.Done()}, nil
 	}
 }
 
-// askForBody returns the context of a request, and a channel that may get its body.
+// askForBody returns the context of a request, and a channel that may get its
+// body.
 func (s *source) askForBody(ctx context.Context) (context.Context, <-chan *lentBody) {
 	if !s.isDirect {
 		return s.run, nil
@@ -115,10 +128,17 @@ func (s *source) askForBody(ctx context.Context) (context.Context, <-chan *lentB
 	return borrowBody(writes.FindHub(ctx, s.informer.ownWrites.follow))
 }
 
-// readerOptions free idle buffers, which would be larger than the objects of a small kind.
-var readerOptions = wire.Options{KeepManagedFields: true, MaxObject: math.MaxInt32, FreeIdleBuffer: true}
+// readerOptions free idle buffers, which would be larger than the objects of a
+// small kind.
+var readerOptions = wire.Options{
+	KeepManagedFields: true,
+	MaxObject:         math.MaxInt32,
+	FreeIdleBuffer:    true,
+}
 
-// watchReaderOptions refuse the events of another kind. Only a built-in type is sure to have the name of its kind.
+// watchReaderOptions returns options that refuse events of another kind. That
+// works only for built-in types, because only they are sure to be named after
+// their kind.
 func (s *source) watchReaderOptions() wire.Options {
 	o := readerOptions
 	if t := reflect.TypeOf(s.informer.example).Elem(); strings.HasPrefix(t.PkgPath(), "k8s.io/api/") {
@@ -166,9 +186,12 @@ func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind
 	return a
 }
 
+// decodeTyped decodes an object into a Go struct, as a typed client does.
 func decodeTyped(object *wire.Object, into runtime.Object) error {
 	if object.Encoding() == wire.JSON {
-		return json.Unmarshal(object.AppendBytes(nil), into) // an UnmarshalJSON may keep parts of its input
+		// The bytes are copied, because an UnmarshalJSON may keep parts of its
+		// input.
+		return json.Unmarshal(object.AppendBytes(nil), into)
 	}
 
 	// Decode adds the kind, which an object in protobuf does not name.
@@ -177,6 +200,7 @@ func decodeTyped(object *wire.Object, into runtime.Object) error {
 	return err
 }
 
+// encodedItems reads the items of a list from a lent body.
 type encodedItems struct {
 	io.Closer
 	source *source
@@ -208,6 +232,7 @@ func (l *encodedItems) Meta() (resourceVersion, continueToken string) {
 	return l.reader.Meta().ResourceVersion, l.reader.Meta().Continue
 }
 
+// encodedEvents reads the events of a watch from a lent body.
 type encodedEvents struct {
 	source *source
 	idle   apiwatch.Interface // of the ListerWatcher, which gets no event
@@ -220,11 +245,18 @@ func (e *encodedEvents) next() (event protocol.Event, a arrival, err error) {
 	if err != nil {
 		return event, a, err
 	}
+
 	event = protocol.Event{
-		Type: watch.EventType(frame.Type), ResourceVersion: frame.ResourceVersion, InitialEventsEnd: frame.InitialEventsEnd, More: frame.More,
+		Type:             watch.EventType(frame.Type),
+		ResourceVersion:  frame.ResourceVersion,
+		InitialEventsEnd: frame.InitialEventsEnd,
+		More:             frame.More,
 	}
 	if event.Type == protocol.EventError {
-		event.Err = connection.Request{Verb: "watch", What: e.source.informer.Name()}.EventError(frame.Status)
+		event.Err = connection.Request{
+			Verb: "watch",
+			What: e.source.informer.Name(),
+		}.EventError(frame.Status)
 	}
 	if frame.Object != nil {
 		a = e.source.decode(frame.Object)
@@ -237,6 +269,7 @@ func (e *encodedEvents) Close() error {
 	return e.body.Close()
 }
 
+// decodedItems yields the items of a list that the ListerWatcher has decoded.
 type decodedItems struct {
 	version, continueToken string
 	left                   []runtime.Object
@@ -247,7 +280,10 @@ func newDecodedItems(list runtime.Object) (items, error) {
 	if err != nil {
 		return nil, err
 	}
-	values, err := meta.ExtractListWithAlloc(list) // otherwise one value would keep all in memory
+
+	// Each item gets its own allocation, or one of them would keep the whole list
+	// in memory.
+	values, err := meta.ExtractListWithAlloc(list)
 	return &decodedItems{metadata.GetResourceVersion(), metadata.GetContinue(), values}, err
 }
 
@@ -255,6 +291,8 @@ func (l *decodedItems) next() (arrival, error) {
 	if len(l.left) == 0 {
 		return arrival{}, io.EOF
 	}
+
+	// Clear the slot, so that the value can be freed before the list ends.
 	value := l.left[0]
 	l.left[0] = nil
 	l.left = l.left[1:]
@@ -264,6 +302,7 @@ func (l *decodedItems) next() (arrival, error) {
 func (l *decodedItems) Meta() (resourceVersion, continueToken string) {
 	return l.version, l.continueToken
 }
+
 func (l *decodedItems) Close() error { return nil }
 
 func arrivalOf(value runtime.Object) arrival {
@@ -271,9 +310,14 @@ func arrivalOf(value runtime.Object) arrival {
 	if err != nil {
 		return arrival{err: err}
 	}
-	return arrival{key: watch.Key{Namespace: m.GetNamespace(), Name: m.GetName()}, version: m.GetResourceVersion(), value: value}
+	return arrival{
+		key:     watch.Key{Namespace: m.GetNamespace(), Name: m.GetName()},
+		version: m.GetResourceVersion(),
+		value:   value,
+	}
 }
 
+// decodedEvents yields the events of a watch that the ListerWatcher decodes.
 type decodedEvents struct {
 	source *source
 	watch  apiwatch.Interface
@@ -295,6 +339,8 @@ func (e *decodedEvents) next() (protocol.Event, arrival, error) {
 
 var errOtherType = errors.New("the watch has sent another type")
 
+// translate converts an event of client-go. An object of an unexpected type or
+// kind becomes an arrival with errOtherType.
 func (e *decodedEvents) translate(received apiwatch.Event) (protocol.Event, arrival) {
 	event := protocol.Event{Type: watch.EventType(received.Type)}
 	a := arrivalOf(received.Object)
@@ -303,7 +349,9 @@ func (e *decodedEvents) translate(received apiwatch.Event) (protocol.Event, arri
 	case received.Type == apiwatch.Error:
 		event.Err = e.source.failure("watch", apierrors.FromObject(received.Object))
 	case example != nil && reflect.TypeOf(received.Object) != reflect.TypeOf(example):
-		a = arrival{err: fmt.Errorf("%w: a %T instead of a %T", errOtherType, received.Object, example)}
+		a = arrival{
+			err: fmt.Errorf("%w: a %T instead of a %T", errOtherType, received.Object, example),
+		}
 	case isOtherKind(received.Object, example):
 		a = arrival{err: fmt.Errorf("%w: the kind %q instead of %q", errOtherType,
 			guessKind(received.Object), guessKind(example))}

@@ -10,7 +10,7 @@ import (
 // As in client-go, the handlers of an informer share one clock for resyncs. So
 // a handler's period is rounded up to a multiple of resyncCheckPeriod.
 
-// minResyncPeriod is that of client-go.
+// minResyncPeriod is the shortest period that client-go allows.
 const minResyncPeriod = time.Second
 
 // scheduleResyncs plans the resyncs of a new handler. It returns the period that
@@ -23,6 +23,8 @@ func (i *SharedIndexInformer) scheduleResyncs(r *registration, wanted time.Durat
 
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
+	// The shared clock can be made faster only before it has started.
 	if !i.isStarted {
 		i.resyncCheckPeriod = min(i.resyncCheckPeriod, wanted)
 	}
@@ -42,6 +44,7 @@ func (i *SharedIndexInformer) runResyncs(ctx context.Context) {
 	if i.resyncCheckPeriod <= 0 {
 		return
 	}
+
 	select {
 	case <-i.core.Synced():
 	case <-ctx.Done():

@@ -32,10 +32,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Direct is a ListerWatcher that returns the response to one request, unchanged. So an informer may read that response
-// itself, and may add the responses to writes. Both need a client from WrapConfig.
+// Direct is a ListerWatcher that returns the response to one request,
+// unchanged. So an informer may read that response itself, and may add the
+// responses to writes. Both need a client from WrapConfig.
 type Direct struct {
 	cache.ListerWatcherWithContext
+
 	// Kind may be zero. Otherwise metadata gets this kind, as in controller-runtime.
 	Kind kube.Kind
 }
@@ -59,11 +61,16 @@ type source struct {
 	kind         kube.Kind               // as far as it is known without a request
 	isDirect     bool
 	canStream    bool
-	// hasBrokenOff is set from the failure of a lent list until the next list. The time of slow callbacks counts against
-	// the timeout of a lent list, so client-go reads that next one.
+
+	// hasBrokenOff is set when reading a lent list has failed, until the next
+	// list begins. Slow callbacks count against the timeout of a lent list, so
+	// that next one is left to client-go to read.
 	hasBrokenOff bool
-	// standIn is for the handler of watch errors, which may ask it for its name. It never runs.
+
+	// standIn is the Reflector that the watch error handler receives, and may ask
+	// for its name. It never runs.
 	standIn *cache.Reflector
+
 	// run is the context of RunWithContext, and is set before the first request.
 	// client-go gives it to the user's functions, which may keep it.
 	run context.Context
@@ -71,10 +78,18 @@ type source struct {
 
 func newSource(i *SharedIndexInformer, lw cache.ListerWatcher) *source {
 	direct, isDirect := lw.(Direct)
-	s := &source{informer: i, lw: cache.ToListerWatcherWithContext(lw), kind: direct.Kind, isDirect: isDirect}
+	s := &source{
+		informer: i,
+		lw:       cache.ToListerWatcherWithContext(lw),
+		kind:     direct.Kind,
+		isDirect: isDirect,
+	}
 	s.declaredKind = direct.Kind.GVK
-	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) && !watchlist.DoesClientNotSupportWatchListSemantics(lw)
-	s.standIn = cache.NewReflectorWithOptions(lw, i.example, nil, cache.ReflectorOptions{Name: "hark"})
+	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) &&
+		!watchlist.DoesClientNotSupportWatchListSemantics(lw)
+	s.standIn = cache.NewReflectorWithOptions(lw,
+		i.example, nil, cache.ReflectorOptions{Name: "hark"})
+
 	if s.kind.GVK.Empty() {
 		s.kind.GVK = guessKind(i.example)
 	}
@@ -87,10 +102,12 @@ func guessKind(example runtime.Object) schema.GroupVersionKind {
 	if !value.IsValid() {
 		return schema.GroupVersionKind{}
 	}
-	return cmp.Or(example.GetObjectKind().GroupVersionKind(), schema.GroupVersionKind{Kind: value.Type().Name()})
+	return cmp.Or(example.GetObjectKind().GroupVersionKind(),
+		schema.GroupVersionKind{Kind: value.Type().Name()})
 }
 
-// selectionOf returns the selection of a request, which is zero before the first one.
+// selectionOf returns what a request selects. c is zero before the first
+// request.
 func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 	kind := s.kind
 	if kind.GVR.Empty() && !c.Resource.Empty() {
@@ -98,7 +115,12 @@ func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 		kind.GVK = c.Resource.GroupVersion().WithKind(kind.GVK.Kind)
 		kind.Namespaced = c.Namespace != ""
 	}
-	o := kube.SourceOptions{Namespace: c.Namespace, LabelSelector: c.LabelSelector, FieldSelector: c.FieldSelector}
+
+	o := kube.SourceOptions{
+		Namespace:     c.Namespace,
+		LabelSelector: c.LabelSelector,
+		FieldSelector: c.FieldSelector,
+	}
 	if s.isDirect {
 		o = listwatch.OptionsFor(o, reflect.TypeOf(s.informer.example).Elem())
 		kind.Protobuf = !o.JSON
@@ -106,7 +128,8 @@ func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 	return listwatch.NewSelection(kind, o)
 }
 
-// minWatchTimeout is that of client-go.
+// minWatchTimeout is client-go's value. A watch asks for a random timeout of
+// between one and two times as much.
 const minWatchTimeout = 5 * time.Minute
 
 func (s *source) reflectorOptions() reflector.Options {
@@ -114,6 +137,7 @@ func (s *source) reflectorOptions() reflector.Options {
 		LikeClientGo: true,
 		CustomSource: !s.isDirect,
 		NoStreaming:  !s.canStream,
+
 		// client-go gets most kinds in one response, and each further page delays
 		// the start.
 		PageSize: 20_000,
@@ -180,14 +204,22 @@ func callListerWatcher[R any](
 // Watch implements protocol.Source.
 func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	timeout := min(o.Timeout, minWatchTimeout+rand.N(minWatchTimeout))
-	options := metav1.ListOptions{ResourceVersion: o.ResourceVersion, AllowWatchBookmarks: true, TimeoutSeconds: new(int64(timeout.Seconds()))}
+	options := metav1.ListOptions{
+		ResourceVersion:     o.ResourceVersion,
+		AllowWatchBookmarks: true,
+		TimeoutSeconds:      new(int64(timeout.Seconds())),
+	}
 	if o.SendInitialEvents {
 		options.SendInitialEvents = new(true)
 		options.ResourceVersionMatch = metav1.ResourceVersionMatchNotOlderThan
 	}
+
 	events, err := s.openWatch(ctx, options)
 	if err != nil {
-		isRetried := utilnet.IsConnectionRefused(err) || apierrors.IsTooManyRequests(err) || errors.Is(err, errNoAnswer)
+		// client-go retries these errors, and falls back from a streaming list,
+		// without calling the error handler.
+		isRetried := utilnet.IsConnectionRefused(err) || apierrors.IsTooManyRequests(err) ||
+			errors.Is(err, errNoAnswer)
 		if !o.SendInitialEvents && !isRetried {
 			s.reportError(ctx, err)
 		}
@@ -196,8 +228,8 @@ func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 	return &watchStream{source: s, events: events, isListing: o.SendInitialEvents}, nil
 }
 
-// reportError calls the handler of watch errors. Some handlers end the process, so it gets only the errors that
-// client-go would give it.
+// reportError calls the handler of watch errors. Some handlers end the process,
+// so it gets only the errors that client-go would give it.
 func (s *source) reportError(ctx context.Context, err error) {
 	defer utilruntime.HandleCrashWithContext(s.run)
 
@@ -214,7 +246,11 @@ func (s *source) reportError(ctx context.Context, err error) {
 func (s *source) failure(verb string, err error) *watch.Error {
 	request := connection.Request{Verb: verb, What: s.informer.Name()}
 	if errors.Is(err, errUnstorable) {
-		return &watch.Error{Type: watch.ErrorMalformed, Message: request.String() + ": " + err.Error(), Err: err}
+		return &watch.Error{
+			Type:    watch.ErrorMalformed,
+			Message: request.String() + ": " + err.Error(),
+			Err:     err,
+		}
 	}
 
 	var refusal apierrors.APIStatus
@@ -262,7 +298,8 @@ func (s *source) accept(a arrival) (*watch.Object, error) {
 	return nil, nil
 }
 
-// acceptListed is like accept, but returns the last known state if there is one, because a list deletes what it lacks.
+// acceptListed is like accept, but returns the last known state of a skipped
+// object, if there is one. Leaving it out of a list would delete it.
 func (s *source) acceptListed(a arrival) (*watch.Object, error) {
 	object, err := s.accept(a)
 	if object == nil && err == nil {
@@ -284,6 +321,7 @@ func (l *listStream) Next() (*watch.Object, error) {
 		if err == io.EOF {
 			return nil, err
 		}
+
 		var object *watch.Object
 		if err == nil {
 			object, err = l.source.acceptListed(a)
@@ -307,11 +345,13 @@ type watchStream struct {
 func (w *watchStream) Next() (protocol.Event, error) {
 	event, a, err := w.next()
 	a.isEvent = true
+
 	switch {
 	case err == io.EOF:
 		return event, err
 	case isBadEvent(err) && !w.isListing:
-		w.source.informer.logger().Error(err, "An event cannot be read, so the informer will list again",
+		w.source.informer.logger().Error(err,
+			"An event cannot be read, so the informer will list again",
 			"hint", "if this recurs, check any proxy in front of the API server")
 		return event, connection.Request{Verb: "watch", What: w.source.informer.Name()}.ReadError(err)
 	case err != nil:
@@ -325,16 +365,21 @@ func (w *watchStream) Next() (protocol.Event, error) {
 	default:
 		event.Object, err = w.source.accept(a)
 	}
+
 	if err != nil {
 		return event, w.source.failure("watch", err)
 	}
-	if event.Object == nil { // the watch must not bring it again
+
+	// The object was skipped. A bookmark moves the watch past it, so that it is
+	// not delivered again.
+	if event.Object == nil {
 		return protocol.Event{Type: protocol.EventBookmark, ResourceVersion: a.version}, nil
 	}
 	return event, nil
 }
 
-// isBadEvent reports whether a watch can be read on after an error.
+// isBadEvent reports whether an error concerns only one event, and not the
+// stream as a whole.
 func isBadEvent(err error) bool {
 	unreadable, ok := errors.AsType[*wire.Error](err)
 	return ok && unreadable.Object

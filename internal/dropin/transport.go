@@ -14,9 +14,10 @@ import (
 	"github.com/gocampus/hark/internal/informer/writes"
 )
 
-// WrapConfig returns a copy of a configuration whose clients pass their writes to a hub, and lend responses to
-// informers. The hub lies below the configuration's own wrappers, so it sees where a request really goes. The responses
-// are lent above them, as the client would get them.
+// WrapConfig returns a copy of a configuration whose clients pass their writes
+// to a hub, and lend responses to informers. The hub lies below the
+// configuration's own wrappers, so it sees where a request really goes. The
+// responses are lent above them, as the client would get them.
 func WrapConfig(config *rest.Config) (*rest.Config, *writes.Hub) {
 	wrapped := rest.CopyConfig(config)
 	hub := writes.Install(wrapped)
@@ -24,21 +25,30 @@ func WrapConfig(config *rest.Config) (*rest.Config, *writes.Hub) {
 	return wrapped, hub
 }
 
-// LendBodies returns a transport that lets an informer read the successful responses to its own requests. client-go would
-// hold a whole list in memory, twice. URLs, credentials, rate limits, retries and errors stay with client-go.
+// LendBodies returns a transport that lets an informer read the successful
+// responses to its own requests. client-go would hold a whole list in memory,
+// twice. URLs, credentials, rate limits, retries and errors stay with
+// client-go.
+//
+// The informer puts a channel into the context of a request (borrowBody), and
+// calls the ListerWatcher as usual. The transport sends the body of the
+// response on that channel, and gives client-go an emptyBody instead.
 func LendBodies(next http.RoundTripper) http.RoundTripper { return lender{next} }
 
+// lender is the transport of LendBodies.
 type lender struct{ next http.RoundTripper }
 
+// borrowerKey is the context key of borrowBody.
 type borrowerKey struct{}
 
-// borrowBody returns the context for a request, and a channel that gets the body if a lender has it. The context must end
-// after the request.
+// borrowBody returns the context for a request, and a channel that gets the
+// body if a lender has it. The context must end after the request.
 func borrowBody(ctx context.Context) (context.Context, <-chan *lentBody) {
 	borrower := make(chan *lentBody, 1)
 	return context.WithValue(ctx, borrowerKey{}, borrower), borrower
 }
 
+// abortKey is the context key of abortOnHiddenError.
 type abortKey struct{}
 
 // abortOnHiddenError returns the context for a watch, which a lender cancels with
@@ -62,6 +72,7 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	if !isWanted {
 		return l.next.RoundTrip(request)
 	}
+
 	// A second lender further down must leave the body alone.
 	response, err := l.next.RoundTrip(request.WithContext(context.WithValue(ctx, borrowerKey{}, nil)))
 	abort, isWatch := ctx.Value(abortKey{}).(context.CancelCauseFunc)
@@ -71,10 +82,13 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	if err != nil || response.StatusCode != http.StatusOK {
 		return response, err
 	}
+
+	// An unknown encoding is left to client-go, which may be able to read it.
 	encoding, err := wire.EncodingOf(response.Header.Get("Content-Type"))
 	if err != nil { // client-go may know it
 		return response, nil
 	}
+
 	select {
 	case borrower <- &lentBody{response.Body, encoding}:
 		response.Body = emptyBody{ctx.Done()}
@@ -83,13 +97,14 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
+// lentBody is the body of a response that the informer reads and closes itself.
 type lentBody struct {
 	io.ReadCloser
 	encoding wire.Encoding
 }
 
-// emptyBody takes the place of a lent one. It ends only with the request, because a client with a timeout cancels the
-// request at the end of its body.
+// emptyBody takes the place of a lent one. It ends only with the request,
+// because a client with a timeout cancels the request at the end of its body.
 type emptyBody struct{ ended <-chan struct{} }
 
 func (b emptyBody) Read([]byte) (int, error) {

@@ -28,6 +28,7 @@ type ownWrites struct {
 	stopped  chan struct{} // closed under mu, when no further write will be shown
 	logOnce  sync.Once
 	fullLog  rate.Sometimes
+
 	// stalledFor is the time that the last reader had counted when it returned.
 	// The next one goes on from there, or else readers with short deadlines would
 	// each fail before any of them gives up on a blocked callback.
@@ -48,9 +49,11 @@ func newOwnWrites(i *SharedIndexInformer) *ownWrites {
 	}
 }
 
+// queuedWrite is a write that waits to be shown. finish closes done.
 type queuedWrite struct {
 	*writes.Write
 	done chan struct{}
+
 	// isAwaited is set under ownWrites.mu when a reader waits for the write.
 	isAwaited bool
 }
@@ -59,9 +62,11 @@ type queuedWrite struct {
 // Further writes are left to the watch.
 const maxQueuedWrites = 4096
 
-// follow is the argument of writes.FindHub.
+// follow records what a request of the informer selects, and subscribes to the
+// first hub that such a request passes. It is the callback for writes.FindHub.
 func (o *ownWrites) follow(hub *writes.Hub, c writes.Collection) {
 	o.informer.setSelection(c)
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.hub == nil && !chans.IsClosed(o.stopped) {
@@ -70,11 +75,14 @@ func (o *ownWrites) follow(hub *writes.Hub, c writes.Collection) {
 	}
 }
 
-// logIfUnseen is called after a request has succeeded.
+// logIfUnseen logs, once, that the informer cannot see the writes of the
+// process because its client has no hub. That is known only after a request has
+// succeeded.
 func (o *ownWrites) logIfUnseen() {
 	o.mu.Lock()
 	isUnseen := o.hub == nil && !chans.IsClosed(o.stopped)
 	o.mu.Unlock()
+
 	if isUnseen && o.informer.source.isDirect {
 		o.logOnce.Do(func() {
 			o.informer.logger().Info("Reads show the writes of this process only when the watch brings them; " +
@@ -120,9 +128,12 @@ func (o *ownWrites) Apply(w *writes.Write, _ *watch.Object) {
 	}
 }
 
+// enqueue hands a write to run. It drops the write if the queue is full or run
+// has stopped.
 func (o *ownWrites) enqueue(w *writes.Write) (isFull bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if len(o.queue) == maxQueuedWrites {
 		return true
 	}
@@ -136,8 +147,9 @@ func (o *ownWrites) enqueue(w *writes.Write) (isFull bool) {
 
 func (o *ownWrites) logFull(hint string) {
 	o.fullLog.Do(func() {
-		o.informer.logger().Error(nil, "Too many writes are waiting, so read-your-writes is suspended: "+
-			"reads show further writes only when the watch delivers them", "hint", hint)
+		o.informer.logger().Error(nil,
+			"Too many writes are waiting, so read-your-writes is suspended: "+
+				"reads show further writes only when the watch delivers them", "hint", hint)
 	})
 }
 
@@ -162,6 +174,7 @@ func (o *ownWrites) run(ctx context.Context) {
 func (o *ownWrites) stop() (wasRunning bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if chans.IsClosed(o.stopped) {
 		return false
 	}
@@ -180,6 +193,7 @@ func (o *ownWrites) stop() (wasRunning bool) {
 func (o *ownWrites) next() *queuedWrite {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if len(o.queue) == 0 {
 		return nil
 	}
@@ -192,6 +206,7 @@ func (o *ownWrites) next() *queuedWrite {
 	return o.queue[0]
 }
 
+// finish removes a write from the queue, and releases its readers.
 func (o *ownWrites) finish(w *queuedWrite) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -207,12 +222,14 @@ func (o *ownWrites) show(w *writes.Write) {
 		return
 	}
 
-	known := uint64(0) // the version that readers have of the written object
+	// known is the version of the written object that readers see now, or 0.
+	known := uint64(0)
 	if current := o.Current(w.Key); current != nil && current.UID() == w.UID {
 		known = (*wire.Object)(current).Version().Number()
 	}
 	if w.Effect == writes.Removed {
-		i.core.AssumeRemoval(w.Key, w.UID, max(w.Version, known, 1)) // without a version, only the UID is hidden
+		// If no version is known, only the UID is hidden.
+		i.core.AssumeRemoval(w.Key, w.UID, max(w.Version, known, 1))
 		return
 	}
 	if known >= w.Version {
@@ -221,6 +238,7 @@ func (o *ownWrites) show(w *writes.Write) {
 
 	switch isSelected, isCertain := i.Selection().SelectsResponse(w, w.Object); {
 	case !isCertain:
+		// Only the watch can tell whether the object belongs in this cache.
 	case !isSelected:
 		i.core.AssumeAbsence(w.Key, w.Version)
 	case i.Selection().CanStore(w, w.Object):
@@ -228,7 +246,8 @@ func (o *ownWrites) show(w *writes.Write) {
 	}
 }
 
-// assume ignores errors, which are logged when the watch brings the same state.
+// assume transforms a written object and shows it to readers. It ignores
+// errors, which are logged when the watch brings the same state.
 func (o *ownWrites) assume(a arrival) {
 	if a.err != nil {
 		return
@@ -261,6 +280,8 @@ func (o *ownWrites) await(ctx context.Context, k watch.Key) error {
 	return nil
 }
 
+// awaitWrite waits until one write is shown. If a callback stalls for maxStall,
+// it turns read-your-writes off for the informer and returns nil.
 func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 	i := o.informer
 	for stalled := time.Duration(o.stalledFor.Load()); stalled < maxStall; {
@@ -292,8 +313,9 @@ func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 
 	// The next write would most likely block in the same way.
 	if wasRunning := o.stop(); wasRunning {
-		i.logger().Error(nil, "A transform or index function is blocked, so read-your-writes has ended for this informer: "+
-			"from now on, reads show a write only when the watch delivers it",
+		i.logger().Error(nil,
+			"A transform or index function is blocked, so read-your-writes has ended for this informer: "+
+				"from now on, reads show a write only when the watch delivers it",
 			"hint", "such a function must not read this cache, or wait for a lock that a reader holds")
 	}
 	return nil
