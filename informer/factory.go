@@ -15,27 +15,33 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Options of a Factory. The zero value is ready to use.
+// Options configures a Factory. The zero value is ready to use.
 type Options struct {
-	// Namespaces of the informers that For and Select return. The zero value means all.
+	// Namespaces limits the informers that For and Select return. The zero value
+	// means all namespaces.
 	Namespaces Namespaces
-	// Resync is the interval at which a Handler gets all objects again, as updates. It causes no
-	// requests. 0 means never.
+
+	// Resync is the interval at which a Handler gets all objects again, as
+	// updates. It causes no requests. 0 means never.
 	Resync time.Duration
-	// Logger for failures of watches and handlers; nil means slog.Default().
+
+	// Logger receives the failures of watches and handlers. If it is nil,
+	// slog.Default() is used.
 	Logger *slog.Logger
 }
 
-// Factory shares informers: it has one for each combination of kind, namespaces and selectors. It is safe for concurrent
-// use.
+// Factory shares informers: it has one for each combination of kind, namespaces
+// and selectors. It is safe for concurrent use.
 //
-// An informer runs as long as anything uses it. Factory.Run uses the informers that For and Select return, and a
-// hark.Controller uses those of the kinds that it watches.
+// An informer runs as long as anything uses it. Factory.Run uses the informers
+// that For and Select return, and a hark.Controller uses those of the kinds
+// that it watches.
 type Factory struct {
 	shared  *factory.Factory
 	options Options
 
-	// stopped is closed when the context of Run has ended. The fields below do not change after that.
+	// stopped is closed when the context of Run has ended. The fields below do
+	// not change after that.
 	stopped chan struct{}
 
 	mu        sync.Mutex
@@ -62,12 +68,12 @@ func NewFactory(client *kube.Client, o Options) *Factory {
 	}
 }
 
-// Run runs the informers of For and Select until ctx ends, also those that are added later. It logs
-// failed requests and retries them.
+// Run runs the informers of For and Select until ctx ends, also those that are
+// added later. It logs failed requests and retries them.
 //
-// When ctx ends, Run removes their handlers and indexes, and their reads fail with ErrStopped. Controllers
-// that share the factory go on. Run returns nil after the last call of a handler. A second call
-// returns an error.
+// When ctx ends, Run removes their handlers and indexes, and their reads fail
+// with ErrStopped. Controllers that share the factory go on. Run returns nil
+// after the last call of a handler. A second call returns an error.
 func (f *Factory) Run(ctx context.Context) error {
 	if err := f.start(); err != nil {
 		return err
@@ -77,12 +83,15 @@ func (f *Factory) Run(ctx context.Context) error {
 	return nil
 }
 
+// start starts the informers that were requested before Run.
 func (f *Factory) start() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.started {
 		return errors.New("informer: Factory.Run was called twice")
 	}
+
 	f.started = true
 	for _, i := range f.informers {
 		i.Start()
@@ -90,16 +99,22 @@ func (f *Factory) start() error {
 	return nil
 }
 
+// stop removes what the factory has added to the shared informers, and releases
+// them.
 func (f *Factory) stop() {
 	f.mu.Lock()
 	close(f.stopped)
 	f.mu.Unlock()
+
+	// The fields no longer change, so they need no lock. Holding it could
+	// deadlock with a running handler that calls Registration.Close.
 	for h := range f.handlers {
 		h.Close()
 	}
 	for h := range f.handlers {
 		<-h.Done()
 	}
+
 	for _, x := range f.indexes {
 		x.informer.Informer.RemoveIndex(x.name)
 	}
@@ -118,17 +133,23 @@ func (f *Factory) isStopped() bool {
 }
 
 // acquire returns a shared informer, which the factory uses until the end of Run.
-func (f *Factory) acquire(kind kube.Kind, o kube.SourceOptions, rule factory.Rule) (*factory.Shared, error) {
+func (f *Factory) acquire(
+	kind kube.Kind, o kube.SourceOptions, rule factory.Rule,
+) (*factory.Shared, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.isStopped() {
 		return nil, ErrStopped
 	}
+
+	// The factory counts as one user, however often the informer is requested.
 	i := f.shared.Acquire(kind, o, rule)
 	if slices.Contains(f.informers, i) {
 		i.Release() // the factory counts once
 		return i, nil
 	}
+
 	f.informers = append(f.informers, i)
 	if f.started {
 		i.Start()
@@ -136,7 +157,8 @@ func (f *Factory) acquire(kind kube.Kind, o kube.SourceOptions, rule factory.Rul
 	return i, nil
 }
 
-// rememberIndex makes Run remove an index. It returns false if that is too late.
+// rememberIndex records an index for removal at the end of Run. It returns
+// false if Run has ended already.
 func (f *Factory) rememberIndex(x addedIndex) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -147,14 +169,18 @@ func (f *Factory) rememberIndex(x addedIndex) bool {
 	return true
 }
 
-// WaitSync waits until the stores of all informers of For and Select have all objects. If ctx or Run ends
-// first, the error names each informer that is not synced and its reason, such as a missing permission.
+// WaitSync waits until the stores of all informers of For and Select have all
+// objects. If ctx or Run ends first, the error names each informer that is not
+// synced and its reason, such as a missing permission.
 func (f *Factory) WaitSync(ctx context.Context) error {
 	f.mu.Lock()
 	informers := f.informers
 	f.mu.Unlock()
+
 	var errs []error
 	for _, i := range informers {
+		// An informer cannot sync before its namespaces are known. If that is what
+		// it waits for, the informer of the Namespaces has the reason.
 		if namespaces := i.Namespaces(); namespaces != nil && namespaces.Informer.WaitSync(ctx) != nil {
 			i = namespaces // it has the reason
 		}

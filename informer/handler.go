@@ -10,39 +10,56 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Handler has the functions that an informer calls, one call at a time. Each may be nil. They may keep their
-// objects, but must not modify them, as in client-go. If T is a kube.View, they get only the updates that change it.
+// Handler has the functions that an informer calls, one call at a time. Each
+// may be nil. They may keep their objects, but must not modify them, as in
+// client-go. If T is a kube.View, they get only the updates that change it.
 type Handler[T any] struct {
 	OnAdd func(object *T)
-	// OnUpdate is also called for a resync. Both objects then have the same resourceVersion.
+
+	// OnUpdate is also called for a resync. Both objects then have the same
+	// resourceVersion.
 	OnUpdate func(old, new *T)
-	// OnDelete gets the last known state, also of an object that has left the selectors. That state may be
-	// out of date: see Event.FinalStateUnknown.
+
+	// OnDelete gets the last known state, also of an object that has left the
+	// selectors. That state may be out of date: see Event.FinalStateUnknown.
 	OnDelete func(last *T)
-	// OnLeave is called for each object of a namespace that is no longer watched: see LabeledNamespaces. The objects were
-	// not deleted, so OnDelete and the other functions are not called. If the namespace is watched again, its objects are
-	// added again.
+
+	// OnLeave is called for each object of a namespace that is no longer watched:
+	// see LabeledNamespaces. The objects were not deleted, so OnDelete and the
+	// other functions are not called. If the namespace is watched again, its
+	// objects are added again.
 	OnLeave func(last *T)
-	// OnKey is called for each addition, update and deletion, and decodes nothing. Set it to the Add of a work queue.
+
+	// OnKey is called for each addition, update and deletion, and decodes
+	// nothing. Set it to the Add of a work queue.
 	OnKey func(watch.Key)
+
 	// OnEvent is like OnKey, and also says what has happened.
 	OnEvent func(Event)
 
-	// Name of the handler in Informer.Status.
+	// Name identifies the handler in Informer.Status.
 	Name string
-	// Resync replaces Options.Resync for this handler unless it is 0. A negative value means never.
+
+	// Resync replaces Options.Resync for this handler unless it is 0. A negative
+	// value means never.
 	Resync time.Duration
-	// MaxPending limits the events that are buffered for a slow handler. 0 means 65,536. The first waiting event of each
-	// object does not count, so a relist of any size fits; a negative value buffers only these. The further events are also
-	// limited to 64 MiB, including their decoded views.
+
+	// MaxPending limits the events that are buffered for a slow handler. 0 means
+	// 65,536. The first waiting event of each object does not count, so a relist
+	// of any size fits; a negative value buffers only these. The further events
+	// are also limited to 64 MiB, including their decoded views.
 	//
-	// Below these limits the handler gets every event. At a limit, a change is merged into the last waiting event of its
-	// object. If a creation and a deletion are merged, the handler never sees the object.
+	// Below these limits the handler gets every event. At a limit, a change is
+	// merged into the last waiting event of its object. If a creation and a
+	// deletion are merged, the handler never sees the object.
 	MaxPending int
-	// OnMissedChanges is called when Get or List may have returned a state for which the handler gets no event, so that you
-	// can requeue everything that depends on the informer. That happens after events were merged (see MaxPending), when a
-	// relist has skipped many writes of this process to one object, and when an optional kind is installed or removed. It
-	// must not panic.
+
+	// OnMissedChanges is called when Get or List may have returned a state for
+	// which the handler gets no event, so that you can requeue everything that
+	// depends on the informer. That happens after events were merged (see
+	// MaxPending), when a relist has skipped many writes of this process to one
+	// object, and when an optional kind is installed or removed. It must not
+	// panic.
 	OnMissedChanges func()
 }
 
@@ -51,16 +68,20 @@ type Event struct {
 	// Type is watch.EventAdded, EventModified or EventDeleted.
 	Type watch.EventType
 	Key  watch.Key
+
 	// Cause says why the handler gets the event.
 	Cause watch.Cause
-	// FinalStateUnknown is set if the watch missed the deletion and a relist found it, so the last known state may be out of
-	// date. client-go passes a DeletedFinalStateUnknown then.
+
+	// FinalStateUnknown is set if the watch missed the deletion and a relist
+	// found it, so the last known state may be out of date. client-go passes a
+	// DeletedFinalStateUnknown then.
 	FinalStateUnknown bool
 }
 
-// AddHandler adds a handler, before or during Factory.Run. It gets each existing object as added, then
-// every change. A slow handler delays no other. A panic is logged. An object that cannot be decoded is
-// logged too, and reaches only OnKey and OnEvent. AddHandler returns ErrStopped after Run.
+// AddHandler adds a handler, before or during Factory.Run. It gets each
+// existing object as added, then every change. A slow handler delays no other.
+// A panic is logged. An object that cannot be decoded is logged too, and
+// reaches only OnKey and OnEvent. AddHandler returns ErrStopped after Run.
 func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 	f := i.factory
 	options := untyped.HandlerOptions{
@@ -69,12 +90,17 @@ func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 		OnMissedChanges: h.OnMissedChanges,
 		Resync:          max(0, cmp.Or(h.Resync, f.options.Resync)),
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.isStopped() {
 		return nil, ErrStopped
 	}
-	registration, err := i.shared.Informer.Handle(func(e untyped.Event) { i.dispatch(&h, e) }, options)
+
+	registration, err := i.shared.Informer.Handle(func(e untyped.Event) {
+		i.dispatch(&h, e)
+	}, options)
 	if err != nil {
 		return nil, err
 	}
@@ -87,13 +113,23 @@ func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
 	if factory.KeepsView(e) {
 		return
 	}
+
+	// An object whose namespace is no longer watched still exists, so only
+	// OnLeave hears of it.
 	hasLeft := e.Type == watch.EventDeleted && e.Cause == watch.CauseScope
 	if h.OnKey != nil && !hasLeft {
 		h.OnKey(e.Key)
 	}
 	if h.OnEvent != nil && !hasLeft {
-		h.OnEvent(Event{Type: e.Type, Key: e.Key, Cause: e.Cause, FinalStateUnknown: e.FinalStateUnknown})
+		h.OnEvent(Event{
+			Type:              e.Type,
+			Key:               e.Key,
+			Cause:             e.Cause,
+			FinalStateUnknown: e.FinalStateUnknown,
+		})
 	}
+
+	// Choose the function first, so that nothing is decoded if there is none.
 	var call func(*T)
 	switch {
 	case hasLeft:
@@ -103,43 +139,52 @@ func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
 	case e.Type == watch.EventDeleted:
 		call = h.OnDelete
 	case h.OnUpdate != nil:
-		old, _ := i.decode(e.Old) // the new state replaces an old one that cannot be decoded
+		// If the old state cannot be decoded, the new one stands in for it.
+		old, _ := i.decode(e.Old)
 		call = func(new *T) { h.OnUpdate(cmp.Or(old, new), new) }
 	}
 	if call == nil {
 		return
 	}
+
 	object, err := i.decode(e.Object())
 	if err != nil {
-		i.factory.options.Logger.Error("object cannot be decoded", "watch", i.shared.Source.Name(), "error", err,
+		i.factory.options.Logger.Error("object cannot be decoded",
+			"watch", i.shared.Source.Name(), "error", err,
 			"hint", "handlers of decoded objects have missed this change; fix the object or its Go type")
 		return
 	}
 	call(object)
 }
 
-// Registration is a handler that was added. Its methods are safe for concurrent use.
+// Registration is a handler that was added. Its methods are safe for concurrent
+// use.
 type Registration struct {
 	factory *Factory
 	untyped *untyped.Handler
 }
 
-// Close removes the handler and drops its waiting events. It does not wait for a running call: see Done.
-// It may be called more than once, also by the handler.
+// Close removes the handler and drops its waiting events. It does not wait for
+// a running call: see Done. It may be called more than once, also by the
+// handler.
 func (r *Registration) Close() {
 	r.untyped.Close()
+
 	f := r.factory
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
+	// Factory.stop reads the map without the lock, so it must not change then.
 	if !f.isStopped() {
 		delete(f.handlers, r.untyped)
 	}
 }
 
-// Done is closed after Close or the end of Factory.Run, when the last call of the handler has returned.
-// Do not wait for it in the handler.
+// Done is closed after Close or the end of Factory.Run, when the last call of
+// the handler has returned. Do not wait for it in the handler.
 func (r *Registration) Done() <-chan struct{} { return r.untyped.Done() }
 
-// WaitSync waits until the handler has handled all objects that existed when it was added. If ctx ends
-// first, the error says what is missing. WaitSync also fails when the handler is closed.
+// WaitSync waits until the handler has handled all objects that existed when it
+// was added. If ctx ends first, the error says what is missing. WaitSync also
+// fails when the handler is closed.
 func (r *Registration) WaitSync(ctx context.Context) error { return r.untyped.WaitSync(ctx) }

@@ -21,39 +21,51 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Get and List return these errors if the informer cannot answer. None of them means that the object is absent.
+// Get and List return these errors if the informer cannot answer. None of them
+// means that the object is absent.
 var (
-	// ErrNotSynced means that the informer cannot answer yet. The error wraps a *watch.NotYetError, which has the reason,
-	// and a channel that is closed when the read is worth repeating.
+	// ErrNotSynced means that the informer cannot answer yet. The error wraps a
+	// *watch.NotYetError, which has the reason, and a channel that is closed when
+	// the read is worth repeating.
 	ErrNotSynced = watch.ErrNotSynced
-	// ErrKindMissing means that the server does not have a kind that is watched with SourceOptions.Optional, as when its CRD
-	// is not installed.
+
+	// ErrKindMissing means that the server does not have a kind that is watched
+	// with SourceOptions.Optional, as when its CRD is not installed.
 	ErrKindMissing = untyped.ErrKindMissing
-	// ErrStopped means that the context of Factory.Run has ended, so the store is no longer updated.
+
+	// ErrStopped means that the context of Factory.Run has ended, so the store is
+	// no longer updated.
 	ErrStopped = untyped.ErrStopped
-	// ErrOutsideSelection means that the object may exist, but not in the namespaces or selectors that are watched.
+
+	// ErrOutsideSelection means that the object may exist, but not in the
+	// namespaces or selectors that are watched.
 	ErrOutsideSelection = untyped.ErrOutsideSelection
 )
 
-// Informer is a shared informer for objects of the Go type T. It is safe for concurrent use.
+// Informer is a shared informer for objects of the Go type T. It is safe for
+// concurrent use.
 type Informer[T any] struct {
 	shared  *factory.Shared
 	factory *Factory
 	decodes decoded.Cache
 }
 
-// For returns the informer of all objects of a type, such as corev1.Pod, in the namespaces of Options. It
-// waits and fails as Select does.
+// For returns the informer of all objects of a type, such as corev1.Pod, in the
+// namespaces of Options. It waits and fails as Select does.
 func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
 	return Select[T](ctx, f, schema.GroupVersionKind{}, kube.SourceOptions{})
 }
 
-// Select returns the informer of the objects that o selects. An empty o.Namespace means the
-// namespaces of Options. gvk may be empty for a type of the client's scheme.
+// Select returns the informer of the objects that o selects. An empty
+// o.Namespace means the namespaces of Options. gvk may be empty for a type of
+// the client's scheme.
 //
-// Without o.Optional, Select waits until the server has the kind, and logs why it waits. It fails if ctx ends first, if the
-// kind of T is unknown, or if the selection or the view is invalid. After Factory.Run it returns ErrStopped.
-func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions) (*Informer[T], error) {
+// Without o.Optional, Select waits until the server has the kind, and logs why
+// it waits. It fails if ctx ends first, if the kind of T is unknown, or if the
+// selection or the view is invalid. After Factory.Run it returns ErrStopped.
+func Select[T any](
+	ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions,
+) (*Informer[T], error) {
 	rule := f.options.Namespaces.rule
 	err := rule.Validate()
 	if err != nil {
@@ -62,16 +74,21 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 	if o.Namespace != "" {
 		rule = factory.Rule{}
 	}
+
 	o = listwatch.OptionsFor(o, reflect.TypeFor[T]())
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
+
 	if gvk.Empty() {
 		gvk, err = f.shared.Client().GVKFor(new(T))
 		if err != nil {
 			return nil, err
 		}
 	}
+
+	// The server may never have an optional kind, so start with a guess instead
+	// of waiting for it.
 	kind := listwatch.GuessKind(gvk)
 	if !o.Optional {
 		kind, err = f.shared.WaitKind(ctx, gvk, nil)
@@ -79,6 +96,7 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 			return nil, err
 		}
 	}
+
 	if err := f.shared.CheckView(ctx, kind, o); err != nil {
 		return nil, err
 	}
@@ -92,10 +110,13 @@ func Select[T any](ctx context.Context, f *Factory, gvk schema.GroupVersionKind,
 // Status returns the state of the watch, the store and the handlers of all users.
 func (i *Informer[T]) Status() watch.InformerStatus { return i.shared.Informer.Status() }
 
+// decode returns the view that the store keeps for an object, or else decodes
+// the object.
 func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
 	if kept := view.Kept[T](raw); kept != nil {
 		return kept, nil
 	}
+
 	object := new(T)
 	if err := i.shared.Source.Kind().Decode(raw, object); err != nil {
 		return nil, err
@@ -103,7 +124,8 @@ func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
 	return object, nil
 }
 
-// checkRunning returns an error after the end of the factory's Run. The shared informer may go on for others.
+// checkRunning returns an error after the end of the factory's Run. The shared
+// informer may go on for others.
 func (i *Informer[T]) checkRunning() error {
 	if i.factory.isStopped() {
 		return fmt.Errorf("%s: %w", i.shared.Source.Name(), ErrStopped)
@@ -116,18 +138,22 @@ func readOf(k watch.Key) untyped.Read {
 	return untyped.Read{Key: k, Timeout: factory.ReadTimeout, AsksServer: true, Partial: true}
 }
 
-// Get returns a copy of one object, which the caller may modify. It blocks only after a write of this process to that
-// object, if the response did not show the new state: for 10 s at most, or until ctx ends.
+// Get returns a copy of one object, which the caller may modify. It blocks only
+// after a write of this process to that object, if the response did not show
+// the new state: for 10 s at most, or until ctx ends.
 //
-// If the store has no such object, apierrors.IsNotFound reports true for the error, as for client-go's listers. If the
-// informer has a selector, the object may exist and not match, so the error then also wraps ErrOutsideSelection. For a
-// namespace or name that is not watched, the error wraps only ErrOutsideSelection. Other errors wrap ErrNotSynced,
-// ErrKindMissing or ErrStopped, or say that the object cannot be decoded.
+// If the store has no such object, apierrors.IsNotFound reports true for the
+// error, as for client-go's listers. If the informer has a selector, the object
+// may exist and not match, so the error then also wraps ErrOutsideSelection.
+// For a namespace or name that is not watched, the error wraps only
+// ErrOutsideSelection. Other errors wrap ErrNotSynced, ErrKindMissing or
+// ErrStopped, or say that the object cannot be decoded.
 func (i *Informer[T]) Get(ctx context.Context, k watch.Key) (*T, error) {
 	return i.get(ctx, k, decoded.ReadWrite)
 }
 
-// GetReadOnly is like Get, but readers share the result, so do not modify it. For a kube.View it decodes nothing.
+// GetReadOnly is like Get, but readers share the result, so do not modify it.
+// For a kube.View it decodes nothing.
 func (i *Informer[T]) GetReadOnly(ctx context.Context, k watch.Key) (*T, error) {
 	return i.get(ctx, k, decoded.ReadOnly)
 }
@@ -136,6 +162,7 @@ func (i *Informer[T]) get(ctx context.Context, k watch.Key, access decoded.Acces
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
+
 	raw, err := i.shared.Get(ctx, readOf(k))
 	if err != nil {
 		return nil, err
@@ -143,32 +170,45 @@ func (i *Informer[T]) get(ctx context.Context, k watch.Key, access decoded.Acces
 	return decoded.Read[T](&i.decodes, i.shared.Source.Kind(), raw, access, decoded.NoList)
 }
 
-// List returns copies of the objects of a namespace that match a selector, sorted by namespace and name. "" and nil
-// select all. A label is indexed automatically when a selector first uses it with = or in. List blocks as Get does.
+// List returns copies of the objects of a namespace that match a selector,
+// sorted by namespace and name. "" and nil select all. A label is indexed
+// automatically when a selector first uses it with = or in. List blocks as Get
+// does.
 //
-// The error wraps ErrNotSynced, ErrKindMissing, ErrStopped, or ErrOutsideSelection for a namespace that is not
-// watched. If an object cannot be decoded, or one of several namespaces is not listed yet, List returns the others
-// and an error.
-func (i *Informer[T]) List(ctx context.Context, namespace string, selector labels.Selector) ([]*T, error) {
+// The error wraps ErrNotSynced, ErrKindMissing, ErrStopped, or
+// ErrOutsideSelection for a namespace that is not watched. If an object cannot
+// be decoded, or one of several namespaces is not listed yet, List returns the
+// others and an error.
+func (i *Informer[T]) List(
+	ctx context.Context, namespace string, selector labels.Selector,
+) ([]*T, error) {
 	return i.list(ctx, namespace, selector, decoded.ReadWrite)
 }
 
-// ListReadOnly is like List, but readers share the objects, so do not modify them. For a kube.View it decodes nothing.
-func (i *Informer[T]) ListReadOnly(ctx context.Context, namespace string, selector labels.Selector) ([]*T, error) {
+// ListReadOnly is like List, but readers share the objects, so do not modify
+// them. For a kube.View it decodes nothing.
+func (i *Informer[T]) ListReadOnly(
+	ctx context.Context, namespace string, selector labels.Selector,
+) ([]*T, error) {
 	return i.list(ctx, namespace, selector, decoded.ReadOnly)
 }
 
-func (i *Informer[T]) list(ctx context.Context, namespace string, selector labels.Selector, access decoded.Access) ([]*T, error) {
+func (i *Informer[T]) list(
+	ctx context.Context, namespace string, selector labels.Selector, access decoded.Access,
+) ([]*T, error) {
 	source := i.shared.Source
 	if selector == nil {
 		selector = labels.Everything()
 	}
+
 	switch {
 	case namespace == "" || !source.Kind().Namespaced:
 		return i.listAll(ctx, i.shared.Candidates("", "", nil, selector), selector, access)
 	case !source.CoversNamespace(namespace):
-		return nil, fmt.Errorf("list %s in namespace %q: %w", source.Kind(), namespace, ErrOutsideSelection)
+		return nil, fmt.Errorf("list %s in namespace %q: %w",
+			source.Kind(), namespace, ErrOutsideSelection)
 	}
+
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
@@ -180,14 +220,21 @@ func (i *Informer[T]) list(ctx context.Context, namespace string, selector label
 		return nil, err
 	}
 	defer end()
+
 	return i.decodeMatching(i.shared.Candidates(namespace, "", nil, selector), selector, access)
 }
 
-// listAll is like decodeMatching for candidates of all namespaces.
-func (i *Informer[T]) listAll(ctx context.Context, candidates iter.Seq[*watch.Object], selector labels.Selector, access decoded.Access) ([]*T, error) {
+// listAll returns the matching candidates of all namespaces. If a namespace is
+// not listed yet, it returns the objects of the others along with an error.
+func (i *Informer[T]) listAll(
+	ctx context.Context, candidates iter.Seq[*watch.Object], selector labels.Selector, access decoded.Access,
+) ([]*T, error) {
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
+
+	// The first read checks that the listed namespaces are current, and waits for
+	// pending writes.
 	end, err := i.shared.BeginRead(ctx, readOf(watch.Key{}))
 	if i.shared.MeansNoObjects(err) {
 		return nil, nil
@@ -196,16 +243,25 @@ func (i *Informer[T]) listAll(ctx context.Context, candidates iter.Seq[*watch.Ob
 		return nil, err
 	}
 	end()
+
+	// The second read finds out whether any namespace is missing. If none is, it
+	// keeps them all in the store until the list is done.
 	end, incomplete := i.shared.BeginRead(ctx, untyped.Read{AsIs: true})
 	if incomplete == nil {
 		defer end()
 	}
+
 	objects, err := i.decodeMatching(candidates, selector, access)
 	return objects, cmp.Or(err, incomplete)
 }
 
-// decodeMatching returns the candidates that match, sorted by key.
-func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selector labels.Selector, access decoded.Access) ([]*T, error) {
+// decodeMatching returns the candidates that match, sorted by key. It skips
+// those that cannot be decoded, and returns the first such error with the
+// others.
+func (i *Informer[T]) decodeMatching(
+	candidates iter.Seq[*watch.Object], selector labels.Selector, access decoded.Access,
+) ([]*T, error) {
+	// Labels can be read without decoding, so filter first.
 	var matching []*watch.Object
 	selectsAll := selector == nil || selector.Empty()
 	for raw := range candidates {
@@ -226,7 +282,10 @@ func (i *Informer[T]) decodeMatching(candidates iter.Seq[*watch.Object], selecto
 		}
 		objects = append(objects, object)
 	}
-	if err := i.checkRunning(); err != nil { // the end of Run may have removed the index meanwhile
+
+	// The end of Run may have removed the index meanwhile, which would leave the
+	// result incomplete.
+	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
 	return objects, failure
@@ -238,9 +297,10 @@ type Index[T any] struct {
 	name     string
 }
 
-// AddIndex adds an index, before or during Factory.Run. values returns the values under which an object is
-// found. They must depend on the object alone. AddIndex fails if the shared informer has an index of
-// that name. After Run it returns ErrStopped.
+// AddIndex adds an index, before or during Factory.Run. values returns the
+// values under which an object is found. They must depend on the object alone.
+// AddIndex fails if the shared informer has an index of that name. After Run it
+// returns ErrStopped.
 func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T], error) {
 	err := i.shared.Informer.AddIndex(name, func(dst []string, raw *watch.Object) ([]string, error) {
 		object, err := i.decode(raw)
@@ -252,6 +312,9 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 	if err != nil {
 		return nil, err
 	}
+
+	// If Run has ended, nobody else would remove the index from the shared
+	// informer.
 	if !i.factory.rememberIndex(addedIndex{i.shared, name}) {
 		i.shared.Informer.RemoveIndex(name)
 		return nil, ErrStopped
@@ -259,8 +322,9 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 	return &Index[T]{informer: i, name: name}, nil
 }
 
-// List returns copies of the objects that have a value, sorted by namespace and name. The errors are those of Informer.List. List also
-// fails while an object is missing from the index: it cannot be decoded, or the index function has
+// List returns copies of the objects that have a value, sorted by namespace and
+// name. The errors are those of Informer.List. List also fails while an object
+// is missing from the index: it cannot be decoded, or the index function has
 // panicked.
 func (x *Index[T]) List(ctx context.Context, value string) ([]*T, error) {
 	return x.list(ctx, value, decoded.ReadWrite)
@@ -273,9 +337,14 @@ func (x *Index[T]) ListReadOnly(ctx context.Context, value string) ([]*T, error)
 
 func (x *Index[T]) list(ctx context.Context, value string, access decoded.Access) ([]*T, error) {
 	shared := x.informer.shared
-	objects, err := x.informer.listAll(ctx, shared.Informer.Store().Indexed(x.name, value), nil, access)
+	objects, err := x.informer.listAll(ctx,
+		shared.Informer.Store().Indexed(x.name, value), nil, access)
+
+	// An object that is missing from the index might belong in the result. One is
+	// enough to report that.
 	for raw := range shared.Informer.Store().Unindexed(x.name) {
-		return objects, fmt.Errorf("index %q lacks %s; the last failure was: %w", x.name, raw.Key(), shared.Informer.Status().LastIndexError)
+		return objects, fmt.Errorf("index %q lacks %s; the last failure was: %w",
+			x.name, raw.Key(), shared.Informer.Status().LastIndexError)
 	}
 	return objects, err
 }

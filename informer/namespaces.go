@@ -8,46 +8,56 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Namespaces says which namespaces informers and controllers watch. The zero value means all. Make other values with
-// NamedNamespaces, LabeledNamespaces or NamespaceSet.Namespaces. If RBAC forbids one namespace, the others are still
-// watched. If a namespace is no longer watched, its objects are not reported as deleted. See
+// Namespaces says which namespaces informers and controllers watch. The zero
+// value means all. Make other values with NamedNamespaces, LabeledNamespaces or
+// NamespaceSet.Namespaces. If RBAC forbids one namespace, the others are still
+// watched. If a namespace is no longer watched, its objects are not reported as
+// deleted. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
 type Namespaces struct{ rule factory.Rule }
 
-// Internal returns the rule for the namespaces. Unstable: it is for Hark's own packages.
+// Internal returns the rule for the namespaces. Unstable: it is for Hark's own
+// packages.
 func (n Namespaces) Internal() factory.Rule { return n.rule }
 
-// NamedNamespaces selects namespaces by their names. Each has its own watch, so a Role in each is enough, without a
-// ClusterRole. No name, or metav1.NamespaceAll among them, means all namespaces.
+// NamedNamespaces selects namespaces by their names. Each has its own watch, so
+// a Role in each is enough, without a ClusterRole. No name, or
+// metav1.NamespaceAll among them, means all namespaces.
 func NamedNamespaces(names ...string) Namespaces {
 	return Namespaces{factory.Rule{Names: factory.NamesOf(names...)}}
 }
 
-// LabeledNamespaces selects namespaces by a label selector, such as "team=shop", and follows changes of their labels.
-// That needs the permission to list and watch Namespaces, and a Role in each namespace or a ClusterRole. "" means all
-// namespaces.
+// LabeledNamespaces selects namespaces by a label selector, such as
+// "team=shop", and follows changes of their labels. That needs the permission
+// to list and watch Namespaces, and a Role in each namespace or a ClusterRole.
+// "" means all namespaces.
 func LabeledNamespaces(selector string) Namespaces {
 	return Namespaces{factory.Rule{Selector: selector}}
 }
 
-// NamespaceSet is a set of namespaces that the program changes while informers and controllers watch them. Make one
-// with NewNamespaceSet. It is safe for concurrent use.
+// NamespaceSet is a set of namespaces that the program changes while informers
+// and controllers watch them. Make one with NewNamespaceSet. It is safe for
+// concurrent use.
 type NamespaceSet struct{ set *untyped.NamespaceSet }
 
 // NewNamespaceSet returns an empty set.
 func NewNamespaceSet() *NamespaceSet {
 	s := untyped.NewNamespaceSet("set by the program")
+
+	// Informers wait until a set is known, so declare it known and empty.
 	s.Set(nil)
 	return &NamespaceSet{s}
 }
 
-// Namespaces returns the value for an option Namespaces. It follows later calls of Set.
+// Namespaces returns the value for an option Namespaces. It follows later calls
+// of Set.
 func (s *NamespaceSet) Namespaces() Namespaces {
 	return Namespaces{factory.Rule{Set: s.set}}
 }
 
-// Set replaces the namespaces. They need not exist. It returns at once: new namespaces are listed in the background.
-// If a name is invalid, Set changes nothing and returns an error.
+// Set replaces the namespaces. They need not exist. It returns at once: new
+// namespaces are listed in the background. If a name is invalid, Set changes
+// nothing and returns an error.
 func (s *NamespaceSet) Set(namespaces ...string) error {
 	for _, name := range namespaces {
 		if name == "" {
@@ -57,6 +67,7 @@ func (s *NamespaceSet) Set(namespaces ...string) error {
 			return err
 		}
 	}
+
 	s.set.Set(namespaces)
 	return nil
 }
