@@ -1,11 +1,12 @@
-// Package clientgo puts Hark's informer and queue into a program that is written for client-go. Handlers, listers,
-// indexers, transforms and tests with a fake clientset stay as they are. The listers then show the program's own writes
-// at once, and objects that nobody reads take a fraction of the memory.
+// Package clientgo puts Hark's informer and queue into a program that is
+// written for client-go. Handlers, listers, indexers, transforms and tests with
+// a fake clientset stay as they are. The listers then show the program's own
+// writes at once, and objects that nobody reads take a fraction of the memory.
 //
-// Make all clients from [WrapConfig]. With a generated factory, call [Use] once for
-// each kind. Without one, for example with a dynamic or metadata client, pass
-// [ListWatch] to [NewSharedIndexInformer]. Use [List] for lists by label selector,
-// because a lister would decode every object. The guide is
+// Make all clients from [WrapConfig]. With a generated factory, call [Use] once
+// for each kind. Without one, for example with a dynamic or metadata client,
+// pass [ListWatch] to [NewSharedIndexInformer]. Use [List] for lists by label
+// selector, because a lister would decode every object. The guide is
 // https://github.com/gocampus/hark/blob/main/docs/start/client-go.md.
 package clientgo
 
@@ -27,15 +28,16 @@ import (
 )
 
 // WrapConfig returns a copy of a configuration. The informers of [Use] and
-// [ListWatch] show the writes of all clients that are made from this copy, if their
-// own client is too. So call it once, after any call of config.Wrap. It changes no
-// request.
+// [ListWatch] show the writes of all clients that are made from this copy, if
+// their own client is too. So call it once, after any call of config.Wrap. It
+// changes no request.
 func WrapConfig(config *rest.Config) *rest.Config {
 	wrapped, _ := dropin.WrapConfig(config)
 	return wrapped
 }
 
-// Factory is the SharedInformerFactory of client-go, or a generated one. The compiler infers its parameters.
+// Factory is the SharedInformerFactory of client-go, or a generated one. The
+// compiler infers its parameters.
 type Factory[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInformer] interface {
 	InformerFor(runtime.Object, New) cache.SharedIndexInformer
 }
@@ -48,18 +50,23 @@ type Client[List runtime.Object] interface {
 	Watch(context.Context, metav1.ListOptions) (apiwatch.Interface, error)
 }
 
-// Use makes a factory use Hark's informer for the kind of a client. Call it before anything asks the factory for that
-// kind. The informer gets the factory's resync period and transform.
+// Use makes a factory use Hark's informer for the kind of a client. Call it
+// before anything asks the factory for that kind. The informer gets the
+// factory's resync period and transform.
 //
-// A factory does not pass on its namespace and its selectors. So the client must be for the namespace of WithNamespace,
-// and tweak must be the function of WithTweakListOptions, or nil if the factory has none.
+// A factory does not pass on its namespace and its selectors. So the client
+// must be for the namespace of WithNamespace, and tweak must be the function of
+// WithTweakListOptions, or nil if the factory has none.
 //
-// Use returns an error if the factory has an informer for the kind already, if the client names another namespace than
-// the factory, or if tweak lacks the factory's selectors. A client for all namespaces looks like one for a cluster-scoped
-// kind, so that mistake shows later: an object outside the factory's namespace is logged, and fails the first list. These
-// checks need the generated factory itself, and not a wrapper.
+// Use returns an error if the factory has an informer for the kind already, if
+// the client names another namespace than the factory, or if tweak lacks the
+// factory's selectors. A client for all namespaces looks like one for a
+// cluster-scoped kind, so that mistake shows later: an object outside the
+// factory's namespace is logged, and fails the first list. These checks need
+// the generated factory itself, and not a wrapper.
 //
-// Hark's informer does not support WithShardSelector, so Use also returns an error for a factory with that option.
+// Hark's informer does not support WithShardSelector, so Use also returns an
+// error for a factory with that option.
 func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInformer, List runtime.Object](
 	factory Factory[Clientset, New], client Client[List], tweak func(*metav1.ListOptions),
 ) error {
@@ -67,26 +74,35 @@ func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInf
 	if err != nil {
 		return err
 	}
+
 	wanted := selectionOf(factory)
 	if err := wanted.check(namespaceOf(client), tweak); err != nil {
 		return fmt.Errorf("clientgo: %T: %w", example, err)
 	}
+
+	// The factory calls this function only if it has no informer for the kind
+	// yet.
 	var informer *dropin.SharedIndexInformer
 	factory.InformerFor(example, func(clientset Clientset, resync time.Duration) cache.SharedIndexInformer {
-		informer = dropin.New(listerWatcherOf(clientset, client, tweak), example, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+		informer = dropin.New(listerWatcherOf(clientset, client, tweak),
+			example, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
 		informer.RequireNamespace(wanted.namespace)
 		return informer
 	})
 	if informer == nil {
-		return fmt.Errorf("clientgo: the factory has an informer for %T already: call Use once, before its Informer or Lister", example)
+		return fmt.Errorf("clientgo: the factory has an informer for %T already: call Use once, before its Informer or Lister",
+			example)
 	}
+
+	// The factory ignores the error of SetShardSelector, so ask for it here.
 	if err := informer.ShardError(); err != nil {
 		return fmt.Errorf("clientgo: %T: %w", example, err)
 	}
 	return nil
 }
 
-// itemOf returns an empty item for a pointer to a list.
+// itemOf returns an empty item of a list type: a *Pod for *PodList, for
+// example.
 func itemOf(list reflect.Type) (runtime.Object, error) {
 	if list.Kind() == reflect.Pointer && list.Elem().Kind() == reflect.Struct {
 		if items, exists := list.Elem().FieldByName("Items"); exists && items.Type.Kind() == reflect.Slice {
@@ -99,10 +115,13 @@ func itemOf(list reflect.Type) (runtime.Object, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("clientgo: %s has no Items that are objects: use NewSharedIndexInformer", list)
+	return nil, fmt.Errorf("clientgo: %s has no Items that are objects: use NewSharedIndexInformer",
+		list)
 }
 
-// namespaceOf returns the namespace of a generated client. It is "" for all, for none, and for another client.
+// namespaceOf returns the namespace of a generated client. It returns "" if the
+// client is for all namespaces or a cluster-scoped kind, or is not a generated
+// one.
 func namespaceOf(client any) string {
 	switch c := client.(type) {
 	case interface{ GetNamespace() string }:
@@ -120,29 +139,36 @@ type selection struct {
 	tweak     func(*metav1.ListOptions)
 }
 
-// selectionOf reads the private fields of a generated factory. They serve only to find mistakes, because another
-// factory may lack them.
+// selectionOf reads the private fields of a generated factory. They serve only
+// to find mistakes, because another factory may lack them.
 func selectionOf(factory any) (s selection) {
 	fields := reflect.Indirect(reflect.ValueOf(factory))
 	if fields.Kind() != reflect.Struct || !fields.CanAddr() {
 		return s
 	}
+
 	if field := fields.FieldByName("namespace"); field.Kind() == reflect.String {
 		s.isKnown = true
 		s.namespace = field.String()
 	}
+
+	// reflect does not hand out the value of a private field, so the function is
+	// read through its address.
 	if field := fields.FieldByName("tweakListOptions"); field.IsValid() && field.CanConvert(reflect.TypeOf(s.tweak)) {
 		s.tweak = *(*func(*metav1.ListOptions))(field.Addr().UnsafePointer())
 	}
 	return s
 }
 
-// check returns an error if the arguments of Use select other objects.
+// check returns an error if the arguments of Use select different objects than
+// the factory does.
 func (s selection) check(namespace string, tweak func(*metav1.ListOptions)) error {
 	isComparable := s.isKnown && namespace != ""
 	if isComparable && namespace != s.namespace {
-		return fmt.Errorf("the client is for the namespace %q, and the factory for %q: give both the same", namespace, s.namespace)
+		return fmt.Errorf("the client is for the namespace %q, and the factory for %q: give both the same",
+			namespace, s.namespace)
 	}
+
 	if s.tweak == nil {
 		return nil
 	}
@@ -152,6 +178,8 @@ func (s selection) check(namespace string, tweak func(*metav1.ListOptions)) erro
 	return nil
 }
 
+// selectorsOf returns the label and field selectors that tweak sets. Functions
+// cannot be compared, but these results can.
 func selectorsOf(tweak func(*metav1.ListOptions)) [2]string {
 	var o metav1.ListOptions
 	tweak(&o)

@@ -33,7 +33,8 @@ func List[T any](indexer cache.Indexer, namespace string, selector labels.Select
 	for at, value := range found {
 		object, ok := value.(*T)
 		if !ok {
-			return nil, fmt.Errorf("clientgo: the indexer has a %T, but List was called for a %T", value, object)
+			return nil, fmt.Errorf("clientgo: the indexer has a %T, but List was called for a %T",
+				value, object)
 		}
 		objects[at] = object
 	}

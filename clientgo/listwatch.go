@@ -35,6 +35,7 @@ func ListWatch[List runtime.Object](
 		lw.item = item
 		lw.isDirect = isDirect(client)
 	}
+
 	if !lw.isDirect {
 		logIndirect(client)
 	}
@@ -54,7 +55,8 @@ func NewSharedIndexInformer(
 	lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers,
 ) cache.SharedIndexInformer {
 	if known, ok := lw.(clientListWatch); ok && known.item != nil {
-		if example == nil { // client-go allows that.
+		// client-go allows a nil example.
+		if example == nil {
 			example = known.item
 		}
 		lw = known.sourceFor(example)
@@ -88,6 +90,8 @@ func (lw clientListWatch) sourceFor(example runtime.Object) cache.ListerWatcher 
 	return lw
 }
 
+// failingListWatch returns a ListWatch whose requests all fail with err. It is
+// how NewSharedIndexInformer, which returns no error, reports a mistake.
 func failingListWatch(err error) *cache.ListWatch {
 	return &cache.ListWatch{
 		ListWithContextFunc: func(context.Context, metav1.ListOptions) (runtime.Object, error) {
@@ -99,6 +103,8 @@ func failingListWatch(err error) *cache.ListWatch {
 	}
 }
 
+// listWatchOf returns a ListWatch that applies tweak to each request of a
+// client.
 func listWatchOf[List runtime.Object](
 	client Client[List], tweak func(*metav1.ListOptions),
 ) *cache.ListWatch {
@@ -131,6 +137,8 @@ func isDirect(client any) bool {
 	return reflect.TypeOf(client) == dynamicType || reflect.TypeOf(client) == metadataType
 }
 
+// logIndirect tells the user that the informer of a client lacks
+// read-your-writes.
 func logIndirect(client any) {
 	klog.Background().Info("Listers show the writes of this process only when the watch brings them; "+
 		"to see them at once, use a dynamic client, a metadata client or one of client-gen 0.31 or later, "+

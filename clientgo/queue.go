@@ -8,21 +8,33 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// NewQueue is like NewTypedRateLimitingQueue of client-go, but namespaces share the workers' time equally, measured from
-// Get to Done. So a backlog in one namespace does not hold up the others. Each namespace is first in, first out.
+// NewQueue is like NewTypedRateLimitingQueue of client-go, but namespaces share
+// the workers' time equally, measured from Get to Done. So a backlog in one
+// namespace does not hold up the others. Each namespace is first in, first out.
 //
-// Only the order is Hark's. Delays, retries and shutdown are client-go's own code, and so are the metrics workqueue_…,
-// which a queue has unless its name is "".
+// Only the order is Hark's. Delays, retries and shutdown are client-go's own
+// code, and so are the metrics workqueue_…, which a queue has unless its name
+// is "".
 //
-// An item has a namespace if it is a string "namespace/name", a cache.ObjectName or a types.NamespacedName. All other
-// items count as one namespace.
-func NewQueue[T comparable](name string, limiter clientqueue.TypedRateLimiter[T]) clientqueue.TypedRateLimitingInterface[T] {
+// An item has a namespace if it is a string "namespace/name", a
+// cache.ObjectName or a types.NamespacedName. All other items count as one
+// namespace.
+func NewQueue[T comparable](
+	name string, limiter clientqueue.TypedRateLimiter[T],
+) clientqueue.TypedRateLimitingInterface[T] {
 	order := fairOrder[T]{workqueue.New(workqueue.Options[T]{Lane: laneOf[T]})}
+
+	// Stack client-go's three queues on top of Hark's order.
 	plain := clientqueue.NewTypedWithConfig(clientqueue.TypedQueueConfig[T]{Name: name, Queue: order})
-	delaying := clientqueue.NewTypedDelayingQueueWithConfig(clientqueue.TypedDelayingQueueConfig[T]{Name: name, Queue: fairQueue[T]{plain, order}})
-	return clientqueue.NewTypedRateLimitingQueueWithConfig(limiter, clientqueue.TypedRateLimitingQueueConfig[T]{DelayingQueue: delaying})
+	delaying := clientqueue.NewTypedDelayingQueueWithConfig(clientqueue.TypedDelayingQueueConfig[T]{
+		Name:  name,
+		Queue: fairQueue[T]{plain, order},
+	})
+	return clientqueue.NewTypedRateLimitingQueueWithConfig(limiter,
+		clientqueue.TypedRateLimitingQueueConfig[T]{DelayingQueue: delaying})
 }
 
+// laneOf returns the namespace of an item, or "" if it has none.
 func laneOf[T comparable](item T) string {
 	switch item := any(item).(type) {
 	case string:
@@ -36,7 +48,8 @@ func laneOf[T comparable](item T) string {
 	return ""
 }
 
-// fairOrder holds the ready items of client-go's queue. It has no delays, so it needs no shutdown.
+// fairOrder holds the ready items of client-go's queue. It has no delays, so it
+// needs no shutdown.
 type fairOrder[T comparable] struct{ *workqueue.Queue[T] }
 
 func (o fairOrder[T]) Touch(T)     {}
@@ -55,6 +68,7 @@ type fairQueue[T comparable] struct {
 }
 
 func (q fairQueue[T]) Done(item T) {
-	q.order.Done(item) // first, because the next call may push the item again
+	// The order goes first, because client-go's Done may push the item again.
+	q.order.Done(item)
 	q.TypedInterface.Done(item)
 }
