@@ -11,18 +11,25 @@
 //
 // # The states of a part
 //
-//	Absent   It is not in the scope. Entering gives it a watch, and makes it Waiting.
-//	Waiting  Its watch ignores its events. The next list of that watch makes it Initial or Listing. If the
-//	         shared watch is already running, the part is Joining instead. If the watch has found its optional
-//	         kind unavailable, the part is Ready at once.
-//	Initial  The informer's first lists store its objects, and handlers get each at once. The end of the list
-//	         makes it Ready. If the informer is synced without it, it is dropped and Waiting again.
-//	Listing  A later list stores its objects, but nobody sees them. The end of the list makes it Ready.
-//	Joining  Its namespace is listed alone, while the shared watch keeps its events. That makes it Ready. After a
-//	         failure it is Waiting, with a watch of its own. A list of the shared watch replaces the join.
-//	Ready    It is readable, and reconciles may start. It stays so when its watch fails or lists again.
-//	Leaving  It is readable, but only for the reads and reconciles that have begun. When they have ended, it is
-//	         dropped and Absent. If it enters again before, it is Ready.
+//	Absent   It is not in the scope. Entering gives it a watch, and makes it
+//	         Waiting.
+//	Waiting  Its watch ignores its events. The next list of that watch makes it
+//	         Initial or Listing. If the shared watch is already running, the
+//	         part is Joining instead. If the watch has found its optional kind
+//	         unavailable, the part is Ready at once.
+//	Initial  The informer's first lists store its objects, and handlers get
+//	         each at once. The end of the list makes it Ready. If the informer
+//	         is synced without it, it is dropped and Waiting again.
+//	Listing  A later list stores its objects, but nobody sees them. The end of
+//	         the list makes it Ready.
+//	Joining  Its namespace is listed alone, while the shared watch keeps its
+//	         events. That makes it Ready. After a failure it is Waiting, with a
+//	         watch of its own. A list of the shared watch replaces the join.
+//	Ready    It is readable, and reconciles may start. It stays so when its
+//	         watch fails or lists again.
+//	Leaving  It is readable, but only for the reads and reconciles that have
+//	         begun. When they have ended, it is dropped and Absent. If it
+//	         enters again before that, it is Ready.
 //
 // Leaving the scope makes a Ready part Leaving, and drops any other one at once.
 //

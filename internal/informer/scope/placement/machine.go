@@ -386,7 +386,8 @@ func (m *Machine) settle(w *watch) {
 
 // stopIfIdle stops a watch that has no parts left, unless it is required.
 func (m *Machine) stopIfIdle(w *watch) {
-	if w.count(unreadable...)+w.count(readable...) == 0 && !m.IsRequired(w.name) {
+	isIdle := w.count(unreadable...)+w.count(readable...) == 0
+	if isIdle && !m.IsRequired(w.name) {
 		delete(m.watches, w.name)
 		m.emit(Stop, w)
 	}
