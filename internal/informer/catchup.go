@@ -141,7 +141,7 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 	var pending []string
 	s.step(func() []placement.Effect {
 		effects := s.followScope()
-		if s.machine.IsSynced() { // otherwise nobody can read
+		if s.machine.IsSynced() {
 			pending = s.machine.Pending()
 		}
 		return effects
@@ -228,7 +228,8 @@ func waitUnlessFailing(ctx context.Context, done <-chan struct{}, status func() 
 		}
 
 		s := status()
-		if keepsFailing(s) || min(time.Since(start), time.Since(s.LastEvent)) >= silenceLimit {
+		silence := min(time.Since(start), time.Since(s.LastEvent))
+		if keepsFailing(s) || silence >= silenceLimit {
 			return nil
 		}
 	}

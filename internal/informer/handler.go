@@ -93,8 +93,12 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error
 		panic("informer: a handler is missing")
 	}
 	h := &Handler{
-		informer: i, handle: handle, options: o,
-		closing: make(chan struct{}), done: make(chan struct{}), synced: make(chan struct{}),
+		informer: i,
+		handle:   handle,
+		options:  o,
+		closing:  make(chan struct{}),
+		done:     make(chan struct{}),
+		synced:   make(chan struct{}),
 	}
 
 	i.mu.Lock()
@@ -107,7 +111,8 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error
 	// No change is stored while mu is held, so the handler gets each one exactly
 	// once: either in this snapshot or as a later event.
 	i.handlers = append(i.handlers, h)
-	objects, synced := i.store.allStored(), chans.IsClosed(i.synced)
+	objects := i.store.allStored()
+	synced := chans.IsClosed(i.synced)
 	h.fifo = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
 
 	// Before Run, objects can only come from Overwrite, which causes no events.
@@ -345,12 +350,7 @@ func (h *Handler) pendingEvents() int {
 
 // Status returns the current state.
 func (h *Handler) Status() watch.HandlerStatus {
-	synced := false
-	select {
-	case <-h.synced:
-		synced = true
-	default:
-	}
+	synced := chans.IsClosed(h.synced)
 	pending := h.pendingEvents()
 
 	h.mu.Lock()

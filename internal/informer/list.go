@@ -42,11 +42,13 @@ func (w *watcher) Begin(newest bool) {
 		if newest {
 			clear(w.floors)
 		}
-		effects := m.ListBegan(w.name, len(w.floors) == 0)
+		isRecent := len(w.floors) == 0
+		effects := m.ListBegan(w.name, isRecent)
 
 		// A process that holds no shard keeps its watch, but needs no objects.
 		w.source = w.all
-		if m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts() {
+		isIdle := m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts()
+		if isIdle {
 			w.source = w.set.divisibleSource().Empty()
 		}
 

@@ -15,7 +15,7 @@ import (
 // There are three reasons why it may not be able to yet:
 //
 //	not synced     the kind or namespace is not listed yet
-//	stale          its requests have been failing, or it must catch up with the server: see stale.go
+//	stale          its watch keeps failing, or must catch up: see stale.go
 //	pending write  the Store lacks the result of a write: see writes_pending.go
 //
 // The first two return at once. For a pending write the read first blocks: see

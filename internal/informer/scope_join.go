@@ -82,8 +82,9 @@ func (w *watcher) storeJoined(namespace string, j *join, objects []*wire.Object)
 	w.informer.writing.Lock()
 	defer w.informer.writing.Unlock()
 	if w.joins[namespace] == j {
+		const listed = false
 		for _, object := range objects {
-			w.writer.Put(object, false)
+			w.writer.Put(object, listed)
 		}
 	}
 }
@@ -105,7 +106,8 @@ func (w *watcher) finishJoin(namespace string, j *join, isListed bool) {
 	for _, e := range j.backlog {
 		switch e.eventType {
 		case watch.EventAdded, watch.EventModified:
-			w.writer.Put(e.object, false)
+			const listed = false
+			w.writer.Put(e.object, listed)
 		case watch.EventDeleted:
 			w.writer.Delete(e.object.Key())
 		}

@@ -62,8 +62,12 @@ type partSet struct {
 
 func newPartSet(i *Informer, source protocol.Source, scope Scope) *partSet {
 	s := &partSet{
-		informer: i, source: source, scope: scope, scopeChanges: NewChanges(),
-		watchers: map[string]*watcher{}, pins: map[string]*pins{},
+		informer:     i,
+		source:       source,
+		scope:        scope,
+		scopeChanges: NewChanges(),
+		watchers:     map[string]*watcher{},
+		pins:         map[string]*pins{},
 	}
 
 	s.isDivided.Store(!scope.IsAll() && s.divisibleSource().Namespaced())
@@ -260,7 +264,7 @@ func (s *partSet) followShards() (parts []string) {
 // more. It is an input for step.
 func (s *partSet) releaseUnpinned() (effects []placement.Effect) {
 	for _, name := range s.machine.Leaving() {
-		if s.pins[name].awaitZero() {
+		if isZero := s.pins[name].wakeAtZero(); isZero {
 			effects = append(effects, s.machine.Release(name)...)
 		}
 	}
@@ -367,8 +371,8 @@ func (s *partSet) perform(e placement.Effect, w *watcher) {
 // first list.
 func (s *partSet) show(objects []*wire.Object) {
 	slices.SortFunc(objects, func(a, b *wire.Object) int {
-		return cmp.Or(cmp.Compare(b.Version().Number(), a.Version().Number()),
-			watch.Key(a.Key()).Compare(b.Key()))
+		newestFirst := cmp.Compare(b.Version().Number(), a.Version().Number())
+		return cmp.Or(newestFirst, watch.Key(a.Key()).Compare(b.Key()))
 	})
 
 	cause := watch.CauseInitial
@@ -396,8 +400,11 @@ func (s *partSet) stop(w *watcher) {
 	// that to the handlers.
 	isUnavailable := func(w *watcher) bool { return w.unavailable.Load() != nil }
 	isReplaced := w.name == placement.Shared || !s.isDivided.Load()
-	if isReplaced && isUnavailable(w) && !slices.ContainsFunc(slices.Collect(maps.Values(s.watchers)), isUnavailable) {
-		s.informer.markMissedChanges()
+	if isReplaced && isUnavailable(w) {
+		others := slices.Collect(maps.Values(s.watchers))
+		if !slices.ContainsFunc(others, isUnavailable) {
+			s.informer.markMissedChanges()
+		}
 	}
 }
 

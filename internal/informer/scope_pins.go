@@ -39,9 +39,9 @@ func (p *pins) add() (unpin func()) {
 	return p.unpin
 }
 
-// awaitZero arranges for the last unpin to wake partSet.run. It returns true
+// wakeAtZero arranges for the last unpin to wake partSet.run. It returns true
 // if there is no pin to wait for.
-func (p *pins) awaitZero() bool {
+func (p *pins) wakeAtZero() (isZero bool) {
 	// Set the flag first. Otherwise the last unpin could fall between the two
 	// statements, and nobody would release the part.
 	p.isAwaited.Store(true)

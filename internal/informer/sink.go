@@ -141,7 +141,11 @@ func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
 	defer i.mu.Unlock()
 
 	current := w.writer.GetStored(final.Key())
-	if current == nil || current.UID() != final.UID() && final.Version().Older(current.Version()) {
+	if current == nil {
+		return false
+	}
+	isOfEarlierObject := current.UID() != final.UID() && final.Version().Older(current.Version())
+	if isOfEarlierObject {
 		return false
 	}
 

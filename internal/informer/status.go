@@ -91,9 +91,8 @@ func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 	isSynced := chans.IsClosed(s.informer.synced)
 	switch {
 	case len(watches) > 0:
-		all = slices.MaxFunc(watches, func(a, b watch.PartStatus) int {
-			return cmp.Compare(severity(a), severity(b))
-		}).Status
+		bySeverity := func(a, b watch.PartStatus) int { return cmp.Compare(severity(a), severity(b)) }
+		all = slices.MaxFunc(watches, bySeverity).Status
 	case chans.IsClosed(s.informer.ended):
 		all.Phase = watch.PhaseStopped
 	case isSynced:

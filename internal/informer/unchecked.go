@@ -67,7 +67,10 @@ func (i *Informer) Overwrite(objects []*wire.Object, deleted []watch.Key) {
 	s := i.parts
 	if !i.isVisible(watch.Key{}) {
 		s.stepLocked(s.followScope)
-		s.stepLocked(func() []placement.Effect { return s.machine.ListBegan(placement.Shared, true) })
+		const isRecent = true
+		s.stepLocked(func() []placement.Effect {
+			return s.machine.ListBegan(placement.Shared, isRecent)
+		})
 	}
 
 	isStored := map[watch.Key]bool{}

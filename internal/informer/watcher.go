@@ -35,7 +35,9 @@ type watcher struct {
 	listsBegun, listsEnded atomic.Uint64
 
 	// These fields describe the running list.
-	isConsistent, hasReturned, hasOlder bool
+	isConsistent bool // it shows the server's newest state
+	hasReturned  bool // it has an object that this process has removed
+	hasOlder     bool // it has an older version of a stored object
 
 	// unavailable is why an optional kind cannot be listed. It is set from
 	// suspend until the end of the next list.
