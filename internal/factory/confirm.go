@@ -131,9 +131,8 @@ func (c *confirmations) take(id listID, earlier []*informer.PendingWrite) []*inf
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	waiting := slices.DeleteFunc(append(earlier, c.pending[id]...), func(p *informer.PendingWrite) bool {
-		return chans.IsClosed(p.Done())
-	})
+	isDone := func(p *informer.PendingWrite) bool { return chans.IsClosed(p.Done()) }
+	waiting := slices.DeleteFunc(append(earlier, c.pending[id]...), isDone)
 
 	// The entry stays while there is work, so that add starts no second sender.
 	c.pending[id] = nil

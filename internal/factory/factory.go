@@ -88,7 +88,7 @@ func identityOf(kind kube.Kind, o kube.SourceOptions, r Rule) identity {
 
 	// If the kind has only JSON, asking for JSON makes no difference.
 	if !kind.Protobuf && !o.Optional {
-		o.JSON = false // the kind has only JSON
+		o.JSON = false
 	}
 
 	// Parsing and printing a selector gives it a canonical order and spacing.
@@ -129,7 +129,7 @@ func (f *Factory) WaitKind(
 
 		// For the retries it is enough to ask for one API group instead of all.
 		if missing, ok := errors.AsType[*kube.NoKindError](err); ok && missing.Version != "" {
-			find = f.client.DiscoverKind // it asks for one group, and not for all
+			find = f.client.DiscoverKind
 		}
 
 		if ended := sleep.For(ctx, pauses.Delay(failures)); ended != nil {
@@ -169,8 +169,8 @@ func (l *failureLog) stale(reason error, isAllowed bool) {
 func (l *failureLog) failed(err error) {
 	if err.Error() != l.reason {
 		l.reason = err.Error()
-		l.log.Warn("watch failed, retrying",
-			append([]any{"watch", l.watch, "reason", l.reason}, hintFor(err)...)...)
+		attributes := append([]any{"watch", l.watch, "reason", l.reason}, hintFor(err)...)
+		l.log.Warn("watch failed, retrying", attributes...)
 	}
 }
 
@@ -187,8 +187,9 @@ func hintFor(err error) []any {
 	case reason.Type == watch.ErrorForbidden:
 		return []any{"hint", "grant the verbs list and watch on this resource by RBAC"}
 	case reason.Type == watch.ErrorUnauthorized:
-		return []any{"hint",
-			"the server does not accept the credentials; renew the token or the kubeconfig"}
+		return []any{
+			"hint", "the server does not accept the credentials; renew the token or the kubeconfig",
+		}
 	}
 	return nil
 }

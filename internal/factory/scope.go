@@ -41,8 +41,8 @@ func NamesOf(namespaces ...string) Names {
 	if slices.Contains(namespaces, metav1.NamespaceAll) {
 		return Names{}
 	}
-	return Names{strings.Join(slices.Compact(slices.Sorted(slices.Values(namespaces))),
-		nameSeparator)}
+	unique := slices.Compact(slices.Sorted(slices.Values(namespaces)))
+	return Names{strings.Join(unique, nameSeparator)}
 }
 
 // List returns the namespaces, or nil for all.
@@ -75,7 +75,8 @@ func (r Rule) MayOverlap(other Rule) bool {
 
 	names, isNamed := r.currentNames()
 	otherNames, isOtherNamed := other.currentNames()
-	if !isNamed || !isOtherNamed || r.Set != nil && r.Set == other.Set {
+	isSameSet := r.Set != nil && r.Set == other.Set
+	if !isNamed || !isOtherNamed || isSameSet {
 		return true
 	}
 	return slices.ContainsFunc(names, func(name string) bool {
@@ -128,8 +129,8 @@ func (f *Factory) newScope(r Rule) *sharedScope {
 		s.Namespaces = informer.NamedNamespaces(r.Names.List())
 	case r.Selector != "":
 		s.Namespaces = informer.NewNamespaceSet("with " + r.Selector)
-		s.selected = f.acquire(identityOf(listwatch.NamespaceKind,
-			listwatch.NamespaceOptions(r.Selector), Rule{}))
+		options := listwatch.NamespaceOptions(r.Selector)
+		s.selected = f.acquire(identityOf(listwatch.NamespaceKind, options, Rule{}))
 	}
 	return s
 }

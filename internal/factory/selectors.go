@@ -20,16 +20,15 @@ func (s *Shared) Candidates(
 	namespace, ownerUID string, terms []informer.Term, selectors ...labels.Selector,
 ) iter.Seq[*watch.Object] {
 	if namespace != "" {
-		terms = append(slices.Clip(terms), informer.Term{
-			Index:  informer.NamespaceIndex,
-			Values: []string{namespace},
-		})
+		inNamespace := informer.Term{Index: informer.NamespaceIndex, Values: []string{namespace}}
+		terms = append(slices.Clip(terms), inNamespace)
 	}
 
 	return func(yield func(*watch.Object) bool) {
-		narrow := s.selectorIndexes.Narrow(s.Informer,
-			namespace, slices.Clip(terms), ownerUID, selectors...)
-		slices.Values(new(s.Informer.Store().ForNamespace(namespace)).Select(narrow, 0))(yield)
+		narrow := s.selectorIndexes.Narrow(
+			s.Informer, namespace, slices.Clip(terms), ownerUID, selectors...)
+		store := s.Informer.Store().ForNamespace(namespace)
+		slices.Values(store.Select(narrow, 0))(yield)
 	}
 }
 

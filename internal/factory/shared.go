@@ -67,12 +67,13 @@ func newShared(f *Factory, id identity) *Shared {
 		Restores:   s.Source.Restores(),
 		Indexes:    map[string]informer.IndexFunc{informer.NamespaceIndex: informer.IndexByNamespace},
 		OnPanic: func(p *informer.PanicError) {
-			f.log.Error("handler panicked",
-				"error", p, "hint", "it gets later events, but not this one again", "stack", string(p.Stack))
+			f.log.Error("handler panicked", "error", p,
+				"hint", "it gets later events, but not this one again", "stack", string(p.Stack))
 		},
-		Reflector: reflector.Options{OnStatus: func(watch.Status) {
-			logStatus()
-		}, OnStale: logStatus},
+		Reflector: reflector.Options{
+			OnStatus: func(watch.Status) { logStatus() },
+			OnStale:  logStatus,
+		},
 	})
 	return s
 }
@@ -220,7 +221,7 @@ func (s *Shared) Get(ctx context.Context, r informer.Read) (*watch.Object, error
 	// missing namespace is reported only after BeginRead, because an optional
 	// kind may turn out to be cluster-scoped.
 	lacksNamespace := kind.Namespaced && r.Key.Namespace == ""
-	if lacksNamespace || !s.Source.Covers(r.Key) { // waiting would not change the answer
+	if lacksNamespace || !s.Source.Covers(r.Key) {
 		r = informer.Read{Key: r.Key, AsIs: true, Partial: true}
 	}
 
@@ -303,7 +304,8 @@ func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLo
 		} else if !isExpectedFailure(w.Status) {
 			log.failed(w.Reason)
 		}
-		if w.Stale && !(w.Unavailable && s.id.options.Optional) {
+		isDispensable := w.Unavailable && s.id.options.Optional
+		if w.Stale && !isDispensable {
 			log.stale(w.Reason, s.id.options.AllowStale)
 		}
 	}

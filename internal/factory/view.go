@@ -47,8 +47,9 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOp
 	// The view names a Go type, so only its kind is left to check. A view of the
 	// metadata fits every kind.
 	if !plan.NeedsSchema {
-		viewed, unknown := f.client.GVKFor(reflect.New(o.View).Interface())
-		if unknown == nil && viewed != kind.GVK && viewed.Kind != "PartialObjectMetadata" {
+		viewed, err := f.client.GVKFor(reflect.New(o.View).Interface())
+		fitsKind := viewed == kind.GVK || viewed.Kind == "PartialObjectMetadata"
+		if err == nil && !fitsKind {
 			return fmt.Errorf("%s is a view of %s, but is used for %s", o.View, viewed, kind.GVK)
 		}
 		return nil
@@ -81,8 +82,8 @@ func (f *Factory) fetchSchemas(ctx context.Context, kind kube.Kind) (*view.Docum
 	}
 
 	c := f.client.Internal()
-	request, err := http.NewRequestWithContext(ctx,
-		http.MethodGet, c.Base.JoinPath("openapi/v3", group, kind.GVK.Version).String(), nil)
+	address := c.Base.JoinPath("openapi/v3", group, kind.GVK.Version).String()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
 	}

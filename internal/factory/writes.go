@@ -18,9 +18,10 @@ import (
 // that works:
 //
 //   - The response shows the new state. The store gets it at once.
-//   - The watch is certain to bring it. Its readers wait for that, or for a small list if the watch fails
-//     or a reader asks for it.
-//   - Only the server knows it. Its readers wait for a small list (see confirm.go), or until the watch shows it.
+//   - The watch is certain to bring it. Its readers wait for that, or for a
+//     small list if the watch fails or a reader asks for it.
+//   - Only the server knows it. Its readers wait for a small list (see
+//     confirm.go), or until the watch shows it.
 type subscriber struct{ *Shared }
 
 // Resource implements writes.Subscriber.
@@ -88,7 +89,8 @@ func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandle
 	case !certain || !s.Source.CanStore(w, w.Object):
 		return s.awaitVersion(w, before, certain)
 	case s.id.options.DropManagedFields:
-		s.Informer.Assume(s.Source.ApplyView((*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())))
+		stripped := (*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())
+		s.Informer.Assume(s.Source.ApplyView(stripped))
 	default:
 		s.Informer.Assume(s.Source.ApplyView(w.Object))
 	}
@@ -116,7 +118,8 @@ func (s subscriber) warnIfOverlayIsFull(namespace string) (isFull bool) {
 
 	s.fullOverlayLog.Do(func() {
 		s.factory.log.Warn("too many writes are waiting for the watch, so reads wait for further ones",
-			"watch", s.Source.Name(), "hint", "find out why the watch is late; this ends when it has caught up")
+			"watch", s.Source.Name(),
+			"hint", "find out why the watch is late; this ends when it has caught up")
 	})
 	return true
 }
@@ -165,7 +168,7 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 		// If the namespace is not listed yet, the absence of the item proves
 		// nothing.
 		isListed := s.Informer.Check(informer.Read{Key: item.Key(), AsIs: true}) == nil
-		mayEnterLater := !isListed && s.covers(item.Key()) // the lack of the item would prove nothing
+		mayEnterLater := !isListed && s.covers(item.Key())
 
 		switch {
 		case version == 0, !certain, changesGracePeriod, mayEnterLater:
@@ -248,10 +251,8 @@ func (s subscriber) addPending(
 		})
 	case w.Sent != nil && len(w.Sent.Labels) > 0:
 		// The name of the new object is unknown, but its labels narrow the list.
-		s.confirmations.start(p, listID{
-			key:    k,
-			labels: labels.Set(w.Sent.Labels).String(),
-		}, forWatch, func(ctx context.Context) error {
+		id := listID{key: k, labels: labels.Set(w.Sent.Labels).String()}
+		s.confirmations.start(p, id, forWatch, func(ctx context.Context) error {
 			return s.Source.ReadCreated(ctx, s.Informer, k.Namespace, w.Sent.Labels)
 		})
 	case w.Effect == writes.Lost:
@@ -259,7 +260,8 @@ func (s subscriber) addPending(
 		// for a server that is already failing.
 		s.confirmations.leaveToWatch(p, watchGrace)
 	default:
-		s.confirmations.start(p, listID{key: k, collection: w}, forWatch, func(ctx context.Context) error {
+		id := listID{key: k, collection: w}
+		s.confirmations.start(p, id, forWatch, func(ctx context.Context) error {
 			var deleted []watch.Key
 			for _, item := range w.Items {
 				deleted = append(deleted, item.Key())
