@@ -5,8 +5,8 @@
 //
 // The path of a change:
 //
-//	source.go     the user's ListerWatcher sends the requests of Hark's reflector
-//	response.go   reads the response, or takes the objects that the ListerWatcher has decoded
+//	source.go     sends the reflector's requests through the user's ListerWatcher
+//	response.go   reads the response, or takes the ListerWatcher's decoded objects
 //	encoder.go    calls the transform, and writes its result as compact bytes
 //	(informer)    stores these, and queues an event for each handler
 //	handler.go    calls the user's handler with the decoded object

@@ -65,7 +65,7 @@ func (i *SharedIndexInformer) accept(value any) (object *watch.Object, err error
 	// If ReallyCrash is off, HandleCrash swallows a panic, and this error
 	// remains.
 	defer utilruntime.HandleCrash()
-	err = errPanicked // unless the next call returns
+	err = errPanicked
 	object, err = i.transformAndEncode(value)
 	return object, err
 }
@@ -82,7 +82,8 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, erro
 	}
 	isRestricted := i.namespace != "" && sent.GetNamespace() != ""
 	if isRestricted && sent.GetNamespace() != i.namespace {
-		return nil, fmt.Errorf("the factory is for the namespace %q: pass clientgo.Use a client for that namespace",
+		return nil, fmt.Errorf(
+			"the factory is for the namespace %q: pass clientgo.Use a client for that namespace",
 			i.namespace)
 	}
 
@@ -114,7 +115,8 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch
 	e := &i.encoder
 	encoded, isText := e.flatten(header, value)
 	if encoded == nil {
-		i.logDecoded("it has another type than the informer, or a part that cannot be copied, such as a private pointer")
+		i.logDecoded("it has another type than the informer, " +
+			"or a part that cannot be copied, such as a private pointer")
 		return (*watch.Object)(flat.Wrap(header, value))
 	}
 	if !e.copiesExactly(header, value, encoded) {
@@ -166,7 +168,7 @@ func (e *encoder) copiesExactly(header metav1.ObjectMeta, value any, encoded *wi
 func (i *SharedIndexInformer) logDecoded(reason string) {
 	if !i.encoder.hasLogged {
 		i.encoder.hasLogged = true
-		i.logger().Info("An object stays decoded as in client-go, so it saves no memory; further ones are not logged",
-			"reason", reason)
+		i.logger().Info("An object stays decoded as in client-go, so it saves no memory; "+
+			"further ones are not logged", "reason", reason)
 	}
 }

@@ -52,8 +52,8 @@ func (i *SharedIndexInformer) AddEventHandlerWithOptions(
 	// client-go never merges events, so the handler's queue must have no bound.
 	added, err := i.core.Handle(handle, informer.HandlerOptions{MaxPending: delta.Unbounded})
 	if err != nil {
-		return nil, fmt.Errorf("handler %v was not added to shared informer because it has stopped already",
-			h)
+		return nil, fmt.Errorf(
+			"handler %v was not added to shared informer because it has stopped already", h)
 	}
 
 	r := &registration{informer: i, handler: added}

@@ -75,7 +75,7 @@ type indexer struct{ informer *SharedIndexInformer }
 // awaitWrites is AwaitWrites for the methods of cache.Indexer, which have no
 // context. Without one, the wait cannot fail.
 func (x indexer) awaitWrites(k watch.Key) {
-	_ = x.informer.AwaitWrites(context.Background(), k) // only a context can fail it
+	_ = x.informer.AwaitWrites(context.Background(), k)
 }
 
 func (x indexer) GetIndexers() cache.Indexers {
@@ -111,15 +111,15 @@ func (x indexer) addIndex(name string, f cache.IndexFunc) error {
 		values, err := i.callIndexFunc(f, i.Share(object))
 		if err != nil {
 			i.logger().Error(err,
-				"An index function has failed, so that index lacks this object until it changes", "index", name, "object", object.Key(),
-				"hint", "fix the function")
+				"An index function has failed, so that index lacks this object until it changes",
+				"index", name, "object", object.Key(), "hint", "fix the function")
 		}
 		return append(dst, values...), err
 	}
 
 	// The namespace is part of the key, so this common index needs no decoding.
 	if indexesNamespaces(f) {
-		valuesOf = informer.IndexByNamespace // it needs no decoding
+		valuesOf = informer.IndexByNamespace
 	}
 
 	if err := i.core.AddIndex(name, valuesOf); err != nil {

@@ -85,7 +85,10 @@ func New(
 	lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers,
 ) *SharedIndexInformer {
 	i := &SharedIndexInformer{
-		example: example, resync: resync, log: klog.Background(), indexers: cache.Indexers{},
+		example:           example,
+		resync:            resync,
+		log:               klog.Background(),
+		indexers:          cache.Indexers{},
 		values:            decoded.NewValues(reflect.TypeOf(example)),
 		texts:             decoded.NewValues(reflect.TypeFor[*byte]()),
 		mutations:         cache.NewCacheMutationDetector(fmt.Sprintf("%T", example)),
@@ -312,8 +315,10 @@ func (i *SharedIndexInformer) logIfMostAreHot() {
 	}
 
 	if all := i.core.Store().Len(); hot > all/2 && !i.hasLoggedHot.Swap(true) {
-		i.logger().Info("Most objects stay decoded because they are read so often, so Hark saves little memory",
-			"decoded", hot, "objects", all, "hint", "replace a lister's List(selector) by clientgo.List")
+		i.logger().Info(
+			"Most objects stay decoded because they are read so often, so Hark saves little memory",
+			"decoded", hot, "objects", all,
+			"hint", "replace a lister's List(selector) by clientgo.List")
 	}
 }
 
@@ -329,6 +334,6 @@ func (i *SharedIndexInformer) logStale() {
 		return
 	}
 	i.logger().Error(nil,
-		"The cache is stale, because its watch keeps failing; reads return the last known state", "reason", fmt.Sprint(status.Reason),
-		"hint", "fix the reason; no restart is needed")
+		"The cache is stale, because its watch keeps failing; reads return the last known state",
+		"reason", fmt.Sprint(status.Reason), "hint", "fix the reason; no restart is needed")
 }

@@ -71,7 +71,7 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 	// ended, so it needs a goroutine of its own.
 	var list runtime.Object
 	failed := make(chan error, 1)
-	go func() { // it returns only after the end of a lent body
+	go func() {
 		var err error
 		list, err = callListerWatcher(request, s.lw.ListWithContext, o)
 		failed <- err
@@ -112,8 +112,8 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 	s.informer.ownWrites.logIfUnseen()
 	select {
 	case body := <-lent:
-		return &encodedEvents{s,
-			w, body, wire.NewWatchReader(body, body.encoding, s.watchReaderOptions())}, nil
+		reader := wire.NewWatchReader(body, body.encoding, s.watchReaderOptions())
+		return &encodedEvents{s, w, body, reader}, nil
 	default:
 		return &decodedEvents{s, w, ctx.Done()}, nil
 	}
@@ -170,7 +170,8 @@ func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind
 	case runtime.Unstructured:
 		value := new(unstructured.Unstructured) // also for a type that embeds it
 		a.value = value
-		a.err = kube.Kind{GVK: cmp.Or(s.declaredKind, implied)}.Decode((*watch.Object)(object), value)
+		kind := kube.Kind{GVK: cmp.Or(s.declaredKind, implied)}
+		a.err = kind.Decode((*watch.Object)(object), value)
 		if a.err == nil && s.declaredKind.Empty() && isOtherKind(value, example) {
 			a.err = fmt.Errorf("the example has the kind %q, but the client returns %q",
 				guessKind(example), guessKind(value))
@@ -253,10 +254,8 @@ func (e *encodedEvents) next() (event protocol.Event, a arrival, err error) {
 		More:             frame.More,
 	}
 	if event.Type == protocol.EventError {
-		event.Err = connection.Request{
-			Verb: "watch",
-			What: e.source.informer.Name(),
-		}.EventError(frame.Status)
+		request := connection.Request{Verb: "watch", What: e.source.informer.Name()}
+		event.Err = request.EventError(frame.Status)
 	}
 	if frame.Object != nil {
 		a = e.source.decode(frame.Object)

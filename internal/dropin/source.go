@@ -87,8 +87,8 @@ func newSource(i *SharedIndexInformer, lw cache.ListerWatcher) *source {
 	s.declaredKind = direct.Kind.GVK
 	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) &&
 		!watchlist.DoesClientNotSupportWatchListSemantics(lw)
-	s.standIn = cache.NewReflectorWithOptions(lw,
-		i.example, nil, cache.ReflectorOptions{Name: "hark"})
+	options := cache.ReflectorOptions{Name: "hark"}
+	s.standIn = cache.NewReflectorWithOptions(lw, i.example, nil, options)
 
 	if s.kind.GVK.Empty() {
 		s.kind.GVK = guessKind(i.example)
@@ -102,8 +102,8 @@ func guessKind(example runtime.Object) schema.GroupVersionKind {
 	if !value.IsValid() {
 		return schema.GroupVersionKind{}
 	}
-	return cmp.Or(example.GetObjectKind().GroupVersionKind(),
-		schema.GroupVersionKind{Kind: value.Type().Name()})
+	fromType := schema.GroupVersionKind{Kind: value.Type().Name()}
+	return cmp.Or(example.GetObjectKind().GroupVersionKind(), fromType)
 }
 
 // selectionOf returns what a request selects. c is zero before the first

@@ -74,7 +74,8 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 
 	// A second lender further down must leave the body alone.
-	response, err := l.next.RoundTrip(request.WithContext(context.WithValue(ctx, borrowerKey{}, nil)))
+	withoutBorrower := context.WithValue(ctx, borrowerKey{}, nil)
+	response, err := l.next.RoundTrip(request.WithContext(withoutBorrower))
 	abort, isWatch := ctx.Value(abortKey{}).(context.CancelCauseFunc)
 	if isWatch && (utilnet.IsProbableEOF(err) || utilnet.IsTimeout(err)) {
 		abort(fmt.Errorf("%w: %w", errNoAnswer, err))
@@ -85,7 +86,7 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 
 	// An unknown encoding is left to client-go, which may be able to read it.
 	encoding, err := wire.EncodingOf(response.Header.Get("Content-Type"))
-	if err != nil { // client-go may know it
+	if err != nil {
 		return response, nil
 	}
 

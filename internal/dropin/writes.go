@@ -85,8 +85,10 @@ func (o *ownWrites) logIfUnseen() {
 
 	if isUnseen && o.informer.source.isDirect {
 		o.logOnce.Do(func() {
-			o.informer.logger().Info("Reads show the writes of this process only when the watch brings them; " +
-				"to see them at once, make all clients from one result of clientgo.WrapConfig, or from the config of harkctrl.NewManager")
+			o.informer.logger().Info(
+				"Reads show the writes of this process only when the watch brings them; " +
+					"to see them at once, make all clients from one result of clientgo.WrapConfig, " +
+					"or from the config of harkctrl.NewManager")
 		})
 	}
 }
