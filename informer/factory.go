@@ -146,7 +146,7 @@ func (f *Factory) acquire(
 	// The factory counts as one user, however often the informer is requested.
 	i := f.shared.Acquire(kind, o, rule)
 	if slices.Contains(f.informers, i) {
-		i.Release() // the factory counts once
+		i.Release()
 		return i, nil
 	}
 
@@ -181,8 +181,9 @@ func (f *Factory) WaitSync(ctx context.Context) error {
 	for _, i := range informers {
 		// An informer cannot sync before its namespaces are known. If that is what
 		// it waits for, the informer of the Namespaces has the reason.
-		if namespaces := i.Namespaces(); namespaces != nil && namespaces.Informer.WaitSync(ctx) != nil {
-			i = namespaces // it has the reason
+		namespaces := i.Namespaces()
+		if namespaces != nil && namespaces.Informer.WaitSync(ctx) != nil {
+			i = namespaces
 		}
 		if err := i.Informer.WaitSync(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", i.Source.Name(), err))

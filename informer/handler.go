@@ -98,9 +98,8 @@ func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 		return nil, ErrStopped
 	}
 
-	registration, err := i.shared.Informer.Handle(func(e untyped.Event) {
-		i.dispatch(&h, e)
-	}, options)
+	dispatch := func(e untyped.Event) { i.dispatch(&h, e) }
+	registration, err := i.shared.Informer.Handle(dispatch, options)
 	if err != nil {
 		return nil, err
 	}

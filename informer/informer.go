@@ -227,7 +227,10 @@ func (i *Informer[T]) list(
 // listAll returns the matching candidates of all namespaces. If a namespace is
 // not listed yet, it returns the objects of the others along with an error.
 func (i *Informer[T]) listAll(
-	ctx context.Context, candidates iter.Seq[*watch.Object], selector labels.Selector, access decoded.Access,
+	ctx context.Context,
+	candidates iter.Seq[*watch.Object],
+	selector labels.Selector,
+	access decoded.Access,
 ) ([]*T, error) {
 	if err := i.checkRunning(); err != nil {
 		return nil, err
@@ -337,8 +340,8 @@ func (x *Index[T]) ListReadOnly(ctx context.Context, value string) ([]*T, error)
 
 func (x *Index[T]) list(ctx context.Context, value string, access decoded.Access) ([]*T, error) {
 	shared := x.informer.shared
-	objects, err := x.informer.listAll(ctx,
-		shared.Informer.Store().Indexed(x.name, value), nil, access)
+	candidates := shared.Informer.Store().Indexed(x.name, value)
+	objects, err := x.informer.listAll(ctx, candidates, nil, access)
 
 	// An object that is missing from the index might belong in the result. One is
 	// enough to report that.
