@@ -83,15 +83,16 @@ func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInf
 	// The factory calls this function only if it has no informer for the kind
 	// yet.
 	var informer *dropin.SharedIndexInformer
-	factory.InformerFor(example, func(clientset Clientset, resync time.Duration) cache.SharedIndexInformer {
-		informer = dropin.New(listerWatcherOf(clientset, client, tweak),
-			example, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+	create := func(clientset Clientset, resync time.Duration) cache.SharedIndexInformer {
+		indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
+		informer = dropin.New(listerWatcherOf(clientset, client, tweak), example, resync, indexers)
 		informer.RequireNamespace(wanted.namespace)
 		return informer
-	})
+	}
+	factory.InformerFor(example, create)
 	if informer == nil {
-		return fmt.Errorf("clientgo: the factory has an informer for %T already: call Use once, before its Informer or Lister",
-			example)
+		return fmt.Errorf("clientgo: the factory has an informer for %T already: "+
+			"call Use once, before its Informer or Lister", example)
 	}
 
 	// The factory ignores the error of SetShardSelector, so ask for it here.
@@ -105,7 +106,8 @@ func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInf
 // example.
 func itemOf(list reflect.Type) (runtime.Object, error) {
 	if list.Kind() == reflect.Pointer && list.Elem().Kind() == reflect.Struct {
-		if items, exists := list.Elem().FieldByName("Items"); exists && items.Type.Kind() == reflect.Slice {
+		items, exists := list.Elem().FieldByName("Items")
+		if exists && items.Type.Kind() == reflect.Slice {
 			item := items.Type.Elem()
 			if item.Kind() == reflect.Pointer {
 				item = item.Elem()
@@ -115,8 +117,8 @@ func itemOf(list reflect.Type) (runtime.Object, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("clientgo: %s has no Items that are objects: use NewSharedIndexInformer",
-		list)
+	return nil, fmt.Errorf(
+		"clientgo: %s has no Items that are objects: use NewSharedIndexInformer", list)
 }
 
 // namespaceOf returns the namespace of a generated client. It returns "" if the
@@ -154,7 +156,8 @@ func selectionOf(factory any) (s selection) {
 
 	// reflect does not hand out the value of a private field, so the function is
 	// read through its address.
-	if field := fields.FieldByName("tweakListOptions"); field.IsValid() && field.CanConvert(reflect.TypeOf(s.tweak)) {
+	field := fields.FieldByName("tweakListOptions")
+	if field.IsValid() && field.CanConvert(reflect.TypeOf(s.tweak)) {
 		s.tweak = *(*func(*metav1.ListOptions))(field.Addr().UnsafePointer())
 	}
 	return s

@@ -30,8 +30,8 @@ func NewQueue[T comparable](
 		Name:  name,
 		Queue: fairQueue[T]{plain, order},
 	})
-	return clientqueue.NewTypedRateLimitingQueueWithConfig(limiter,
-		clientqueue.TypedRateLimitingQueueConfig[T]{DelayingQueue: delaying})
+	config := clientqueue.TypedRateLimitingQueueConfig[T]{DelayingQueue: delaying}
+	return clientqueue.NewTypedRateLimitingQueueWithConfig(limiter, config)
 }
 
 // laneOf returns the namespace of an item, or "" if it has none.
