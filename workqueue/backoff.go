@@ -10,8 +10,8 @@ const (
 	defaultBackoffMax  = 1000 * time.Second
 )
 
-// Backoff is the pause after failures in a row: Base after the first one, doubled with
-// each further one, up to Max.
+// Backoff is the pause after failures in a row: Base after the first one,
+// doubled with each further one, up to Max.
 type Backoff struct {
 	// Base is the first pause; 0 or less means 10 ms.
 	Base time.Duration
@@ -19,12 +19,14 @@ type Backoff struct {
 	Max time.Duration
 }
 
-// Delay returns the pause after a number of failures in a row. Less than one failure
-// counts as one.
+// Delay returns the pause after a number of failures in a row. Less than one
+// failure counts as one.
 func (b Backoff) Delay(failures int) time.Duration {
 	delay := cmp.Or(max(b.Base, 0), defaultBackoffBase)
 	most := cmp.Or(max(b.Max, 0), defaultBackoffMax)
+
 	for range max(failures, 1) - 1 {
+		// Compare before doubling, which could overflow.
 		if delay > most/2 {
 			return most
 		}

@@ -1,33 +1,39 @@
-// Package workqueue is a work queue with deduplication, delays and backoff, and a pool of workers for it. An item is
-// usually the key of an object, and a "run" is one call of the worker's function for an item.
+// Package workqueue is a work queue with deduplication, delays and backoff, and
+// a pool of workers for it. An item is usually the key of an object, and a "run"
+// is one call of the worker's function for an item.
 //
-// A [Queue] has the methods of client-go's TypedRateLimitingInterface and works in the
-// same way. An item that is added many times before it is handed out is handed out
-// once. An item that is added while it is being processed is handed out again after
-// Done, and never to two workers at once.
+// A [Queue] has the methods of client-go's TypedRateLimitingInterface and works
+// in the same way. An item that is added many times before it is handed out is
+// handed out once. An item that is added while it is being processed is handed
+// out again after Done, and never to two workers at once.
 //
-// An item is in the queue at most once, either ready now or after a delay; this is its "pending delivery". If it is
-// added again, the two requests are merged: the higher [Class] wins, and so does the earlier time, unless
+// An item is in the queue at most once, either ready now or after a delay; this
+// is its "pending delivery". If it is added again, the two requests are merged:
+// the higher [Class] wins, and so does the earlier time, unless
 // [AddOptions].Replace is set. [Queue.Remove] takes the item out.
 //
-// With zero [Options] the queue is first in, first out, and its pauses are exact.
-// Under load a controller also needs [Options].Fair for the order below, and Jitter for the backoff.
+// With zero [Options] the queue is first in, first out, and its pauses are
+// exact. Under load a controller also needs [Options].Fair for the order below,
+// and Jitter for the backoff.
 //
 // # Order
 //
-// With [Options].Fair, a new change does not wait behind a backlog, and one tenant cannot starve the others. Each item
-// has a [Class], and belongs to a "lane", which is a group such as its namespace: see [Options].Lane. The queue shares
-// the workers' time, measured from Get to Done, and not the number of items:
+// With [Options].Fair, a new change does not wait behind a backlog, and one
+// tenant cannot starve the others. Each item has a [Class], and belongs to a
+// "lane", which is a group such as its namespace: see [Options].Lane. The queue
+// shares the workers' time, measured from Get to Done, and not the number of
+// items:
 //
-//   - Changes go before [Routine] work, such as the first list or a resync. If both keep waiting after changes have
-//     had 10 s of worker time, changes get three quarters of the time, and routine work one quarter. So neither
+//   - Changes go before [Routine] work, such as the first list or a resync. If
+//     both keep waiting after changes have had 10 s of worker time, changes get
+//     three quarters of the time, and routine work one quarter. So neither
 //     starves.
-//   - Within a class, the lanes that have items share the time equally. A lane does not save up time while it is
-//     empty. A lane is first in, first out.
+//   - Within a class, the lanes that have items share the time equally. A lane
+//     does not save up time while it is empty. A lane is first in, first out.
 //   - [Urgent] items go before all others.
 //
-// The queue interrupts no run, so an item always waits for one worker to become free. It learns from a lane's first
-// run whether the lane is slow.
+// The queue interrupts no run, so an item always waits for one worker to become
+// free. It learns from a lane's first run whether the lane is slow.
 //
 // # Backoff
 //
@@ -35,8 +41,9 @@
 // An item that is added again during its pause is handed out at once. If it fails
 // again, that failure does not count, and the retry keeps its time.
 //
-// [Queue.Forget] ends the count. The queue also forgets the oldest failure counts if it has more than 4096 for items
-// that are neither pending, being processed nor parked.
+// [Queue.Forget] ends the count. The queue also forgets the oldest failure
+// counts if it has more than 4096 for items that are neither pending, being
+// processed nor parked.
 //
 // # Workers
 //
@@ -53,41 +60,44 @@
 //	Permanent(err)              it is parked
 //	an error, MaxTries reached  it is parked
 //
-// The pool logs each failure, and each run that is stuck, with its stack. It calls Done after
-// each run, also after a panic or runtime.Goexit. An item never runs twice at the same time. A failing item
-// waits in the queue, and delays no other item.
+// The pool logs each failure, and each run that is stuck, with its stack. It
+// calls Done after each run, also after a panic or runtime.Goexit. An item never
+// runs twice at the same time. A failing item waits in the queue, and delays no
+// other item.
 //
 // A parked item is not retried. It runs again when it is added to the queue, for
 // example because its object has changed, or by [Pool.Requeue]. Until then
 // [Pool.Parked] lists it with its last error.
 //
-// When the context of [Pool.Run] ends, no new run starts. Current runs may finish
-// within [PoolOptions].DrainTimeout. After that their contexts end with the cause
-// [ErrDrainTimeout]. If runs then fail, their items are queued again, and Run returns a
-// [DrainError] with these items. Run waits for 1 s more at most. The error names the runs that have not returned.
+// When the context of [Pool.Run] ends, no new run starts. Current runs may
+// finish within [PoolOptions].DrainTimeout. After that their contexts end with
+// the cause [ErrDrainTimeout]. If runs then fail, their items are queued again,
+// and Run returns a [DrainError] with these items. Run waits for 1 s more at
+// most. The error names the runs that have not returned.
 //
 // # Resources
 //
 // The memory is bounded by the number of different items. The queue starts no
 // goroutine: one timer serves all delays, and ShutDown stops it.
 //
-// Reading the clock takes as long as the rest of Add and Get. So the queue keeps the times for [Queue.Snapshot]
-// and [Queue.Stats] only if it has a Pool, or one of the options Fair, Lane, Debounce and RetryLimit.
+// Reading the clock takes as long as the rest of Add and Get. So the queue keeps
+// the times for [Queue.Snapshot] and [Queue.Stats] only if it has a Pool, or one
+// of the options Fair, Lane, Debounce and RetryLimit.
 //
 // # Differences from client-go 0.37
 //
 // The counterpart is https://pkg.go.dev/k8s.io/client-go/util/workqueue.
 //
-//   - ShutDownWithDrain waits for queued items too, and any number of callers may wait
-//     at the same time.
-//   - Done of an item that is not being processed changes nothing and is counted. In
-//     client-go it queues a re-added item twice.
+//   - ShutDownWithDrain waits for queued items too, and any number of callers
+//     may wait at the same time.
+//   - Done of an item that is not being processed changes nothing and is
+//     counted. In client-go it queues a re-added item twice.
 //   - AddAfter followed by Add is one delivery, not two.
 //   - A delay can be postponed.
 //   - Each item has its own backoff: 10 ms, 20 ms, 40 ms … 1000 s. A limit for all
 //     items is an option, and a retry takes its token only when it is due.
 //   - Get hands out delayed items as soon as they are due. In client-go a goroutine
 //     queues them first, which can be later.
-//   - AddRateLimited counts one failure per pause. In client-go each call doubles the
-//     pause. After ShutDown it counts nothing.
+//   - AddRateLimited counts one failure per pause. In client-go each call
+//     doubles the pause. After ShutDown it counts nothing.
 package workqueue

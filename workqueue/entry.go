@@ -4,52 +4,80 @@ import (
 	"time"
 )
 
-// instant is a time on the monotonic clock, since Queue.start. 0 means none.
+// instant is a time on the monotonic clock, measured from Queue.start. The zero
+// value means that there is no such time.
 type instant = time.Duration
 
-// forever is the limit of delays. It prevents an overflow.
+// forever is the longest delay. Longer ones are cut to it, so that adding them
+// to an instant cannot overflow.
 const forever = 50 * 365 * 24 * time.Hour
 
 // entry is the state of one item. Queue.mu guards it.
 type entry[T comparable] struct {
 	item T
-	// next is the pending delivery. It is independent of processing.
+
+	// next is the pending delivery. An item can have one while it is being
+	// processed.
 	next delivery
+
 	// processing is set from Get to Done. Then the entry is in Queue.processing.
 	processing bool
-	// ownChange is the Author of the item's own changes since the last Get: the one that runs it soonest, and Other if
-	// there was none. While the item is being processed, they wait for Done.
+
+	// ownChange is the Author of the changes that the item has made itself since
+	// the last Get, or Other if there were none. Of several authors it keeps the
+	// one that runs the item soonest. While the item is being processed, such
+	// changes are only noted here, and Done acts on them.
 	ownChange Author
+
 	// previousOwnChange is what ownChange was at the last Get.
 	previousOwnChange Author
-	// isWaiting is set from a run with the outcome Waiting until its delivery is handed out or dropped. Only
-	// Queue.setWaiting changes it.
+
+	// isWaiting is set from a run with the outcome Waiting until its delivery is
+	// handed out or dropped. Only Queue.setWaiting changes it.
 	isWaiting bool
-	// index is the position in Queue.delayed. It is valid while next.state is delayed.
+
+	// index is the position in Queue.delayed. It is valid while next.state is
+	// delayed.
 	index int32
-	// link is the entry's place in a readyQueue's byAge, or in Queue.processing, resting or failed.
+
+	// link is the entry's place in a readyQueue's byAge, or in Queue.processing,
+	// resting or failed.
 	link link[entry[T]]
-	// failure is nil if the item has not failed since the last Forget. Only Queue.setFailure changes it.
+
+	// failure is nil if the item has not failed since the last Forget. Only
+	// Queue.setFailure changes it.
 	failure *failure[T]
+
 	// history is nil while the queue keeps no times.
 	history *history[T]
 }
 
-// delivery is the next time that Get will return an item. It merges all requests since the last time.
+// delivery is the next time that Get will return an item. It merges all requests
+// since the last time.
 type delivery struct {
 	state deliveryState
 	class Class
-	// wantedNow is set if a request had no delay. Only Debounce or Pace can then delay the delivery.
+
+	// wantedNow is set if a request had no delay. Only Debounce or Pace can then
+	// delay the delivery.
 	wantedNow bool
+
 	// isRetry is set if a request was a retry.
+	// cause is the highest cause among the merged requests.
 	isRetry bool
+
 	// cause is the highest of the requests.
 	cause cause
+
 	// at is when a delayed item is due, or when a due one became so.
 	at instant
-	// latest is the time beyond which Debounce does not move at. It is valid while state is delayed.
+
+	// latest is the time beyond which Debounce does not move at. It is valid
+	// while state is delayed.
 	latest instant
-	// arrival is Queue.arrivals when the item was delayed. It orders items that are due at the same time.
+
+	// arrival is Queue.arrivals when the item was delayed. It orders items that
+	// are due at the same time.
 	arrival uint64
 }
 
@@ -62,17 +90,19 @@ const (
 	otherChange              // any other change
 )
 
+// deliveryState says where a pending delivery waits.
 type deliveryState uint8
 
 const (
+	// There is no pending delivery.
 	none deliveryState = iota
-	// delayed: the entry is in Queue.delayed.
+	// The entry is in Queue.delayed.
 	delayed
-	// afterDone: the delivery is due, but the item is being processed.
+	// The delivery is due, but the item is still being processed.
 	afterDone
-	// limited: the entry is a retry that waits for a token in Queue.limited.
+	// The entry is a retry that waits for a token in Queue.limited.
 	limited
-	// queued: the entry is in Queue.queued.
+	// The entry is in Queue.queued, so Get may hand it out.
 	queued
 )
 
@@ -80,31 +110,44 @@ const (
 type history[T comparable] struct {
 	// laneName is the result of Options.Lane, or the last AddOptions.Lane.
 	laneName string
+
 	// batch is the AddOptions.Batch of the pending delivery, or "".
 	batch string
-	// lane is set while the entry is in a lane of a fair readyQueue, and from Get to Done. inLane is its place.
+
+	// lane is set while the entry is in a lane of a fair readyQueue, and from
+	// Get to Done. inLane is its place.
 	lane   *lane[T]
 	inLane link[entry[T]]
+
 	// charged is the worker time that Get has charged to lane in advance.
 	charged time.Duration
+
 	// leadResets is readyQueue.leadResets at that time.
 	leadResets uint64
 
-	// started is when the item was last handed out, waited how long it had been queued, and class why.
+	// started is when the item was last handed out. waited is how long it had
+	// been queued by then, and class is the class of that delivery.
 	started instant
 	waited  time.Duration
 	class   Class
-	// ended is when Done was last called. changed is when a change was last added, or when its run has ended.
+
+	// ended is when Done was last called. changed is when a change was last
+	// added, or when its run has ended.
 	ended, changed instant
-	// runsChange is set from Get to Done if a change has asked for the run, and not only a retry or a delay.
+
+	// runsChange is set from Get to Done if a change has asked for the run, and
+	// not only a retry or a delay.
 	runsChange bool
 
-	// cause is that of the current or the last run.
+	// cause is what has asked for the current run, or else for the last one.
 	cause cause
 
-	// nextIsQuick is set if an own change has requested the pending delivery within Pace.Rest after the last run.
+	// nextIsQuick is set if an own change has requested the pending delivery
+	// within Pace.Rest after the last run.
 	nextIsQuick bool
-	// loopRuns counts such runs in a row, with the current one. loopSince is the start of the first.
+
+	// loopRuns counts such runs in a row, with the current one. loopSince is the
+	// start of the first.
 	loopRuns  int
 	loopSince instant
 }
@@ -116,6 +159,7 @@ type list[V any] struct {
 	len         int
 }
 
+// link is the place of a value in a list. It is in at most one list at a time.
 type link[V any] struct {
 	value      *V
 	list       *list[V] // nil while the link is in no list
@@ -151,6 +195,7 @@ func (k *link[V]) remove() {
 	if l == nil {
 		return
 	}
+
 	if k.prev == nil {
 		l.first = k.next
 	} else {
@@ -161,6 +206,7 @@ func (k *link[V]) remove() {
 	} else {
 		k.next.prev = k.prev
 	}
+
 	l.len--
 	*k = link[V]{}
 }

@@ -8,9 +8,10 @@ import (
 )
 
 var (
-	// ErrTimeout says that PoolOptions.Timeout ended a run's context. The cause of that
-	// context wraps it, and the error of the run does too.
+	// ErrTimeout says that PoolOptions.Timeout ended a run's context. The cause
+	// of that context wraps it, and the error of the run does too.
 	ErrTimeout = errors.New("workqueue: the run exceeded its timeout")
+
 	// ErrDrainTimeout is the cause of a run's context that PoolOptions.DrainTimeout
 	// ended.
 	ErrDrainTimeout = errors.New("workqueue: the pool stopped and the drain timed out")
@@ -21,8 +22,9 @@ var (
 // permanentError marks an error that a retry cannot fix.
 type permanentError struct{ Err error }
 
-// Permanent marks err as an error that a retry cannot fix: the item is "parked", which means that it is not retried
-// until it is added again. Permanent(nil) is nil.
+// Permanent marks err as an error that a retry cannot fix: the item is "parked",
+// which means that it is not retried until it is added again. Permanent(nil) is
+// nil.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -42,9 +44,10 @@ type retryAfterError struct {
 	delay time.Duration
 }
 
-// RetryAfter marks err so that the item is retried after delay, such as the Retry-After of a response, and not after the
-// backoff. The failure is counted like any other, and the item runs at once if it is added meanwhile. For a nil error,
-// or a delay of 0 or less, RetryAfter returns err.
+// RetryAfter marks err so that the item is retried after delay, such as the
+// Retry-After of a response, and not after the backoff. The failure is counted
+// like any other, and the item runs at once if it is added meanwhile. For a nil
+// error, or a delay of 0 or less, RetryAfter returns err.
 func RetryAfter(err error, delay time.Duration) error {
 	if err == nil || delay <= 0 {
 		return err
@@ -57,14 +60,16 @@ func (e *retryAfterError) Unwrap() error { return e.error }
 
 // PanicError is the error of a run that panicked.
 type PanicError struct {
-	// Value given to panic.
+	// Value is the argument of panic.
 	Value any
-	// Stack of the goroutine, as debug.Stack returns it.
+	// Stack is the stack of the goroutine, as debug.Stack returns it.
 	Stack []byte
 }
 
 // Error implements error. It does not contain the stack.
-func (e *PanicError) Error() string { return fmt.Sprintf("workqueue: the run panicked: %v", e.Value) }
+func (e *PanicError) Error() string {
+	return fmt.Sprintf("workqueue: the run panicked: %v", e.Value)
+}
 
 // Unwrap returns the value given to panic if it was an error.
 func (e *PanicError) Unwrap() error {
@@ -88,6 +93,7 @@ const maxNamed = 10
 func (e *DrainError[T]) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "workqueue: stopped with %d undone:", len(e.Left))
+
 	for i, item := range e.Left {
 		if i == maxNamed {
 			fmt.Fprintf(&b, " and %d more", len(e.Left)-maxNamed)
@@ -98,6 +104,7 @@ func (e *DrainError[T]) Error() string {
 		}
 		fmt.Fprintf(&b, " %v", item)
 	}
+
 	if len(e.Stuck) > 0 {
 		fmt.Fprintf(&b, " (%d still running)", len(e.Stuck))
 	}

@@ -6,37 +6,52 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Options of a queue. With the zero value the queue is first in, first out, and its pauses are exact.
-// A controller should set Jitter, and Fair or Lane.
+// Options configure a Queue. With the zero value the queue is first in, first
+// out, and its pauses are exact. A controller should set Jitter, and Fair or
+// Lane.
 type Options[T comparable] struct {
 	// Backoff of AddRateLimited; the zero value is 10 ms, doubled up to 1000 s.
 	Backoff Backoff
-	// Fair lets changes go before a backlog, and gives each lane an equal share of the workers' time: see "Order" in the
-	// package's documentation. Without it the order ignores both.
+
+	// Fair lets changes go before a backlog, and gives each lane an equal share
+	// of the workers' time: see "Order" in the package's documentation. Without
+	// it the order ignores both.
 	Fair bool
-	// Lane assigns an item to a group, such as its namespace or its tenant. All groups ("lanes") get an equal share of the
-	// workers' time. Lane must return the same result for the same item. It is called without a lock. Nil means one lane. A
-	// Lane turns Fair on.
+
+	// Lane assigns an item to a group, such as its namespace or its tenant. All
+	// groups ("lanes") get an equal share of the workers' time. Lane must return
+	// the same result for the same item. It is called without a lock. Nil means
+	// one lane. A Lane turns Fair on.
 	Lane func(item T) string
-	// Jitter makes each pause of the Backoff longer by a random time of up to 10 %, and of 1 minute at most. An explicit
-	// delay, as of AddAfter, gets no jitter.
+
+	// Jitter makes each pause of the Backoff longer by a random time of up to
+	// 10 %, and of 1 minute at most. An explicit delay, as of AddAfter, gets no
+	// jitter.
 	Jitter bool
-	// Debounce delays a change until its item has had no further change for this time, but at most ten
-	// times as long. It delays neither retries nor routine work. 0 or less means no delay.
+
+	// Debounce delays a change until its item has had no further change for this
+	// time, but at most ten times as long. It delays neither retries nor routine
+	// work. 0 or less means no delay.
 	Debounce time.Duration
-	// RetryLimit limits the retries of all items together. A retry takes a token when its pause has passed. The classes and
-	// lanes take turns for the tokens. An item that is added because it has changed needs no token, even if it has failed
-	// before. Queues may share a limiter. Nil means no limit.
+
+	// RetryLimit limits the retries of all items together. A retry takes a token
+	// when its pause has passed. The classes and lanes take turns for the
+	// tokens. An item that is added because it has changed needs no token, even
+	// if it has failed before. Queues may share a limiter. Nil means no limit.
 	RetryLimit *rate.Limiter
 
-	// Pace slows down an item that keeps waking itself. It needs AddOptions.Author. The zero value slows down none.
+	// Pace slows down an item that keeps waking itself. It needs
+	// AddOptions.Author. The zero value slows down none.
 	Pace Pace
-	// timed records when items are queued and handed out. Reading the clock takes as long as the rest of Add and
-	// Get, so normalize sets it only for the options that need it.
+
+	// timed records when items are queued and handed out. Reading the clock
+	// takes as long as the rest of Add and Get, so normalize sets it only for
+	// the options that need it.
 	timed bool
 }
 
-// normalize turns on what other options imply. It panics for a limiter that would never allow a retry.
+// normalize turns on what other options imply. It panics for a limiter that
+// would never allow a retry.
 func (o Options[T]) normalize() Options[T] {
 	if limit := o.RetryLimit; limit != nil {
 		if limit.Burst() < 1 && limit.Limit() != rate.Inf {
@@ -44,9 +59,11 @@ func (o Options[T]) normalize() Options[T] {
 		}
 		o.timed = true
 	}
+
 	if o.Lane != nil {
 		o.Fair = true
 	}
+
 	if o.Pace.Burst <= 0 || o.Pace.Rest <= 0 {
 		o.Pace = Pace{}
 	}
@@ -54,39 +71,49 @@ func (o Options[T]) normalize() Options[T] {
 	if o.Fair || delaysChanges {
 		o.timed = true
 	}
+
+	// Bound the delays, so that the times computed from them cannot overflow.
 	o.Debounce = min(o.Debounce, forever/maxDebounces)
 	o.Pace.Rest = min(o.Pace.Rest, forever)
 	return o
 }
 
-// Pace slows down a hot loop, in which each run of an item makes a change that triggers its next run.
+// Pace slows down a hot loop, in which each run of an item makes a change that
+// triggers its next run.
 //
-// The queue counts the runs in a row that only the item's own changes have triggered, during the previous run or less
-// than Rest after it. After Burst such runs, each further one waits until Rest has passed since the previous run.
+// The queue counts the runs in a row that only the item's own changes have
+// triggered, during the previous run or less than Rest after it. After Burst
+// such runs, each further one waits until Rest has passed since the previous
+// run.
 //
-// A run that is requested in any other way is never delayed, and resets the count. So does a requeue with a delay that
-// is shorter than Rest, because the item has then asked for that speed. A Pace has no effect unless both fields are
-// positive.
+// A run that is requested in any other way is never delayed, and resets the
+// count. So does a requeue with a delay that is shorter than Rest, because the
+// item has then asked for that speed. A Pace has no effect unless both fields
+// are positive.
 type Pace struct {
 	Burst int
 	Rest  time.Duration
 }
 
-// DefaultPace returns a Burst of 1,000 and a Rest of 1 s. So even a reconciler that takes 500 steps in a row, with two
-// writes each, is not slowed down.
+// DefaultPace returns a Burst of 1,000 and a Rest of 1 s. So even a reconciler
+// that takes 500 steps in a row, with two writes each, is not slowed down.
 func DefaultPace() Pace { return Pace{Burst: 1000, Rest: time.Second} }
 
-// Class is the priority of an item, which follows from why it needs work. If an item is added twice, the higher class
-// wins.
+// Class is the priority of an item, which follows from why it needs work. If an
+// item is added twice, the higher class wins.
 type Class int8
 
 const (
-	// Routine is work that no change has caused: the first list, a resync, or polling.
+	// Routine is work that no change has caused: the first list, a resync, or
+	// polling.
 	Routine Class = iota - 1
+
 	// Change is the default. Changes go before routine work.
 	Change
-	// Urgent goes before all other work, and Debounce does not delay it. It is meant for a person who
-	// asks for a run: a program that keeps adding urgent items starves the others.
+
+	// Urgent goes before all other work, and Debounce does not delay it. It is
+	// meant for a person who asks for a run: a program that keeps adding urgent
+	// items starves the others.
 	Urgent
 )
 
@@ -104,47 +131,68 @@ func (c Class) String() string {
 // MarshalText implements encoding.TextMarshaler. It never fails.
 func (c Class) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
-// AddOptions are the options of AddWith. With the zero value AddWith is the same as Add.
+// AddOptions are the options of AddWith. With the zero value AddWith is the same
+// as Add.
 type AddOptions struct {
-	// Class is the priority. A retry or a delayed item keeps the class Change only if it is due within 10 s of the run for
-	// the item's last change. A later one counts as polling, and gets the class Routine.
+	// Class is the priority. A retry or a delayed item keeps the class Change
+	// only if it is due within 10 s of the run for the item's last change. A
+	// later one counts as polling, and gets the class Routine.
 	Class Class
-	// Lane overrides Options.Lane, unless it is "". It applies from the next time the item is queued.
+
+	// Lane overrides Options.Lane, unless it is "". It applies from the next
+	// time the item is queued.
 	Lane string
+
 	// After is the delay; 0 or less means now.
 	After time.Duration
-	// Spread adds a delay of up to this time, which is always the same for one item. Use it for a resync, so that each item
-	// keeps the interval but not all are due at once.
+
+	// Spread adds a delay of up to this time, which is always the same for one
+	// item. Use it for a resync, so that each item keeps the interval but not
+	// all are due at once.
 	Spread time.Duration
+
 	// RateLimited counts a failure and delays the item by the backoff, as
 	// AddRateLimited does. If After is positive and shorter, After is the delay.
 	RateLimited bool
-	// Replace lets this delay replace that of an item that is already pending, even if it is longer. Without it the earlier
-	// time wins.
+
+	// Replace lets this delay replace that of an item that is already pending,
+	// even if it is longer. Without it the earlier time wins.
 	Replace bool
 
-	// Author says who has made the change. Unless it is Other, the request has no delay, and of the other options only
-	// Lane and Batch count. Unstable: it is for Hark's controller.
+	// Author says who has made the change. Unless it is Other, the request has
+	// no delay, and of the other options only Lane and Batch count. Unstable: it
+	// is for Hark's controller.
 	Author Author
-	// Batch names a lane for this delivery alone. The many items that one event concerns share a batch, so that they do not
-	// fill their own lanes. A change without a Batch moves the item back. Unstable: it is for Hark's controller.
+
+	// Batch names a lane for this delivery alone. The many items that one event
+	// concerns share a batch, so that they do not fill their own lanes. A change
+	// without a Batch moves the item back. Unstable: it is for Hark's
+	// controller.
 	Batch string
 }
 
-// Author says whether an item's own run has made the change that asks for a further one. After a success every change
-// runs the item again, and only the Pace tells them apart. After a failure they differ.
+// Author says whether an item's own run has made the change that asks for a
+// further one. After a success every change runs the item again, and only the
+// Pace tells them apart. After a failure they differ.
 type Author int8
 
 const (
 	// Other is the default. Its change ends a backoff, and wakes a parked item.
 	Other Author = iota
-	// PerhapsSelf is for a change that may also be another writer's, so it is never dropped. It runs a failed item
-	// at once, unless the run before had such a change too. Then the item waits for its backoff. A parked item
-	// waits for at least a minute, and twice as long each further time, up to 1000 s.
+
+	// PerhapsSelf is for a change that may also be another writer's, so it is
+	// never dropped. It runs a failed item at once, unless the run before had
+	// such a change too. Then the item waits for its backoff. A parked item
+	// waits for at least a minute, and twice as long each further time, up to
+	// 1000 s.
 	PerhapsSelf
-	// Self is for a change that is certain to be the item's own. It ends no backoff, and wakes no parked item.
+
+	// Self is for a change that is certain to be the item's own. It ends no
+	// backoff, and wakes no parked item.
 	Self
-	// SelfOnChild is for the item's own change of another object, such as a child. That is progress, so it ends a backoff
-	// as Other does. But the Pace counts it, and for a parked item it is like PerhapsSelf.
+
+	// SelfOnChild is for the item's own change of another object, such as a
+	// child. That is progress, so it ends a backoff as Other does. But the Pace
+	// counts it, and for a parked item it is like PerhapsSelf.
 	SelfOnChild
 )

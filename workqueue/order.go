@@ -5,50 +5,82 @@ import (
 	"time"
 )
 
-// This file decides which due item is next. It is start-time fair queueing (Goyal, Vin and Cheng, 1996). The
-// duration of a run is unknown at its start. So pop charges a guess, and settle corrects it, as the API
-// server's Priority and Fairness does (KEP-1040).
+// This file decides which due item is next. It uses start-time fair queueing
+// (Goyal, Vin and Cheng, 1996): each lane is charged for the worker time that it
+// uses, and the lane that has used the least goes next.
+//
+// For example, with one worker, a lane A whose runs take 5 s, and a lane B whose
+// runs take 2 s:
+//
+//	used by A   used by B   next
+//	0 s         0 s         A, which came first
+//	5 s         0 s         B
+//	5 s         2 s         B
+//	5 s         4 s         B
+//	5 s         6 s         A
+//
+// The duration of a run is unknown at its start. So pop charges a guess, and
+// settle corrects it, as the API server's Priority and Fairness does (KEP-1040).
+// A lane that has used more than classQueue.virtualTime is said to have a debt.
 
 const (
-	// changeWeight is how much more worker time changes get than routine work, while both wait.
+	// changeWeight is how much more worker time changes get than routine work,
+	// while both wait.
 	changeWeight = 3
-	// changeBurst is the worker time that changes may take at once, before routine work gets its share.
+
+	// changeBurst is the worker time that changes may take at once, before
+	// routine work gets its share.
 	changeBurst = 10 * time.Second
-	// minCharge is the least that a run costs. So lanes whose runs take no time still take turns.
+
+	// minCharge is the least that a run costs. So lanes whose runs take no time
+	// still take turns.
 	minCharge = 100 * time.Microsecond
 )
 
-// readyQueue has entries that are due. Without fair it is one first-in, first-out list.
+// readyQueue has entries that are due. Without fair it is one first-in,
+// first-out list.
 type readyQueue[T comparable] struct {
 	fair bool
+
 	// byAge has all entries, the oldest first.
 	byAge list[entry[T]]
 
 	// With fair, each entry is also in a lane of its class.
 	routine, changes, urgent classQueue[T]
-	// changeLead is the worker time that changes have taken beyond their share. Routine work is next once it has
-	// reached changeBurst. It is at least 0 when a change comes to an empty class, and at most 0 for routine work.
+
+	// changeLead is the worker time that changes have taken beyond their share.
+	// Routine work is next once it has reached changeBurst. It is at least 0
+	// when a change comes to an empty class, and at most 0 for routine work.
 	changeLead time.Duration
-	// leadResets counts the times that changeLead was set to 0 for that reason. A run that has begun before a
-	// reset changes it no more: the reset has dropped the run's guess, or what the other class has got meanwhile.
+
+	// leadResets counts the times that changeLead was set to 0 for that reason.
+	// A run that began before a reset does not correct changeLead when it ends,
+	// because the reset has already discarded what was charged for it.
 	leadResets uint64
+
 	// meanDuration is the moving average of all runs. Only estimates use it.
 	meanDuration time.Duration
 }
 
 // classQueue has the lanes of one class.
 type classQueue[T comparable] struct {
-	// len is the number of entries in its lanes, and waitingLanes the number of lanes that have some.
+	// len is the number of entries in its lanes, and waitingLanes the number of
+	// lanes that have some.
 	len, waitingLanes int
+
 	// lanes has each lane that is in byUsage, or has running items.
 	lanes map[laneID]*lane[T]
-	// byUsage has each lane with entries. A lane that has become empty stays until it would be next, because
-	// it must not escape its debt.
+
+	// byUsage has each lane with entries. A lane that has become empty stays
+	// until it would be next, because it must not escape its debt.
 	byUsage laneHeap[T]
-	// virtualTime is at least the usage at which the last lane was chosen. It decreases only while there are no
-	// lanes. A lane that returns starts from there, so it earns no credit while it is empty.
+
+	// virtualTime is at least the usage at which the last lane was chosen. It
+	// decreases only while there are no lanes. A lane that returns starts from
+	// there, so it earns no credit while it is empty.
 	virtualTime time.Duration
-	// turns counts the changes of usage, for usage.turn.
+
+	// turns counts the calls of setUsage. It is the source of lane.turn.
 	turns uint64
 }
 
@@ -56,33 +88,47 @@ type classQueue[T comparable] struct {
 type laneID struct {
 	name    string // history.laneName, or history.batch
 	isBatch bool
-	// followUps is set for the later retries and requeues of items that have changed. They are routine work, but a
-	// new object that polls must not wait for a whole first list.
+
+	// followUps is set for the later retries and requeues of items that have
+	// changed. They are routine work, but a new object that polls must not wait
+	// for a whole first list.
 	followUps bool
 }
 
+// laneID returns the lane in which the pending delivery belongs.
 func (e *entry[T]) laneID() laneID {
 	if e.history.batch != "" {
 		return laneID{name: e.history.batch, isBatch: true}
 	}
+
 	isFollowUp := e.history.changed > 0 && !e.next.wantedNow
 	return laneID{name: e.history.laneName, followUps: isFollowUp && e.next.class == Routine}
 }
 
-// lane is a first-in, first-out list of the entries that have one class and one laneID.
+// lane is a first-in, first-out list of the entries that have one class and one
+// laneID.
 type lane[T comparable] struct {
 	id      laneID
 	class   Class
 	entries list[entry[T]]
+
 	// index is the position in classQueue.byUsage, or -1.
 	index int
-	// used is the worker time that the lane has been charged, on the scale of classQueue.virtualTime.
+
+	// used is the worker time that the lane has been charged, on the scale of
+	// classQueue.virtualTime.
 	used time.Duration
-	// turn orders lanes that have used the same time: the one that has waited longest is first.
+
+	// turn orders lanes that have used the same time: the one that has waited
+	// longest is first.
 	turn uint64
-	// meanDuration is the moving average of its runs, or 0 before the first one has ended.
+
+	// meanDuration is the moving average of its runs, or 0 before the first one
+	// has ended.
 	meanDuration time.Duration
-	// running counts its items between pop and settle. None of them has ended since busySince.
+
+	// running counts its items between pop and settle. None of them has ended
+	// since busySince.
 	running   int
 	busySince instant
 }
@@ -99,6 +145,7 @@ func (r *readyQueue[T]) classQueue(class Class) *classQueue[T] {
 	return &r.changes
 }
 
+// push adds an entry behind all others of its lane.
 func (r *readyQueue[T]) push(e *entry[T]) {
 	r.byAge.push(&e.link, e)
 	if r.fair {
@@ -106,6 +153,7 @@ func (r *readyQueue[T]) push(e *entry[T]) {
 	}
 }
 
+// remove takes an entry out without charging its lane.
 func (r *readyQueue[T]) remove(e *entry[T]) {
 	e.link.remove()
 	if r.fair {
@@ -114,34 +162,45 @@ func (r *readyQueue[T]) remove(e *entry[T]) {
 	}
 }
 
-// setClass moves an entry to the end of its lane in another class. It keeps its age.
+// setClass moves an entry to the end of its lane in another class. It keeps its
+// age.
 func (r *readyQueue[T]) setClass(e *entry[T], class Class) {
 	if !r.fair {
 		e.next.class = class
 		return
 	}
+
 	r.leaveLane(e)
 	e.next.class = class
 	r.joinLane(e)
 }
 
+// joinLane appends an entry to its lane, which it creates if necessary.
 func (r *readyQueue[T]) joinLane(e *entry[T]) {
 	class := e.next.class
 	c := r.classQueue(class)
-	if c.len == 0 && r.hasCredit(class) { // the class earns nothing while it is empty
+
+	// A class does not save up time while it is empty.
+	if c.len == 0 && r.hasCredit(class) {
 		r.changeLead = 0
 		r.leadResets++
 	}
+
 	l := c.lanes[e.laneID()]
 	if l == nil {
 		l = c.newLane(e.laneID(), class)
 	}
+
 	switch {
 	case l.entries.len == 0 && l.used <= c.virtualTime:
-		c.setUsage(l, c.virtualTime-1) // before the busy lanes that are next
+		// An idle lane without a debt starts just ahead of the busy lanes,
+		// however long it has been idle.
+		c.setUsage(l, c.virtualTime-1)
 	case l.index < 0:
+		// The lane has left the heap during a run, and returns with its debt.
 		c.setUsage(l, l.used)
 	}
+
 	if l.entries.len == 0 {
 		c.waitingLanes++
 	}
@@ -161,30 +220,40 @@ func (r *readyQueue[T]) hasCredit(class Class) bool {
 	return false
 }
 
+// leaveLane takes an entry out of its lane. It leaves history.lane set, because
+// settle needs that after a pop.
 func (r *readyQueue[T]) leaveLane(e *entry[T]) {
 	e.history.inLane.remove()
+
 	c := r.classQueue(e.next.class)
 	c.len--
 	if e.history.lane.entries.len == 0 {
 		c.waitingLanes--
 	}
-	if c.len == 0 { // nothing competes, so no debt matters
+
+	// Debts no longer matter when no lane competes for the workers.
+	if c.len == 0 {
 		c.dropEmptyLanes()
 	}
 }
 
-// pop removes and returns the entry whose turn it is. There must be one. The caller must call settle for it.
+// pop removes and returns the entry whose turn it is. There must be one. The
+// caller must call settle for it.
 func (r *readyQueue[T]) pop(now instant) *entry[T] {
 	if !r.fair {
 		e := r.byAge.first.value
 		e.link.remove()
 		return e
 	}
+
+	// Choose the class, and in it the lane that has used the least time.
 	c := r.classQueue(nextClass(r.urgent.len, r.changes.len, r.routine.len, r.changeLead))
 	c.dropEmptyLanes()
 	l := c.byUsage[0]
 	c.virtualTime = max(c.virtualTime, l.used)
 
+	// Charge the lane in advance, or it would get every worker until its first
+	// run has ended. Runs that hang raise the guess for the next one.
 	if l.running == 0 {
 		l.busySince = now
 	}
@@ -201,7 +270,8 @@ func (r *readyQueue[T]) pop(now instant) *entry[T] {
 	return e
 }
 
-// nextClass returns the class whose turn it is, by the numbers of entries. There must be one.
+// nextClass returns the class whose turn it is, by the numbers of entries. There
+// must be one.
 func nextClass(urgent, changes, routine int, changeLead time.Duration) Class {
 	switch {
 	case urgent > 0:
@@ -214,7 +284,8 @@ func nextClass(urgent, changes, routine int, changeLead time.Duration) Class {
 	return Change
 }
 
-// leadOf returns how worker time of a class changes readyQueue.changeLead.
+// leadOf returns the amount by which readyQueue.changeLead moves when a class
+// uses the worker time d.
 func leadOf(class Class, d time.Duration) time.Duration {
 	if class == Routine {
 		return -changeWeight * d
@@ -226,34 +297,44 @@ func leadOf(class Class, d time.Duration) time.Duration {
 func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instant) {
 	duration = max(duration, minCharge)
 	r.meanDuration = movingAverage(r.meanDuration, duration)
+
 	l := h.lane
 	if l == nil {
 		return
 	}
+
 	h.lane = nil
 	l.running--
 	l.busySince = now
 	isNewLane := l.meanDuration == 0
 	l.meanDuration = movingAverage(l.meanDuration, duration)
 
+	// Correct the charge of the class, and then that of the lane.
 	correction := duration - h.charged
 	if h.leadResets == r.leadResets {
 		r.changeLead += leadOf(l.class, correction)
 	}
 	c := r.classQueue(l.class)
 	if correction != 0 || l.index < 0 {
-		leastUsage := min(l.used, c.virtualTime) // a refund earns no credit
+		// A refund for too high a guess can cancel a debt, but earns no credit.
+		leastUsage := min(l.used, c.virtualTime)
 		c.setUsage(l, max(l.used+correction, leastUsage))
 	}
-	if c.len == 0 { // nothing competes, so the lane keeps no debt
+
+	// If no lane competes for the workers, this one keeps no debt.
+	if c.len == 0 {
 		c.virtualTime = max(c.virtualTime, l.used)
 	}
-	if isNewLane { // a stream of new lanes must not keep virtualTime still, and starve the lanes with a debt
+
+	// New lanes start at virtualTime. If a stream of them kept it from
+	// advancing, the lanes with a debt would starve.
+	if isNewLane {
 		c.virtualTime += duration / time.Duration(c.waitingLanes+1)
 	}
 }
 
-// movingAverage returns an average in which the newest value has a weight of a quarter. 0 stands for no value.
+// movingAverage returns an average in which the newest value has a weight of a
+// quarter. 0 stands for no value.
 func movingAverage(average, newest time.Duration) time.Duration {
 	if average == 0 {
 		return newest
@@ -262,12 +343,14 @@ func movingAverage(average, newest time.Duration) time.Duration {
 }
 
 func (c *classQueue[T]) newLane(id laneID, class Class) *lane[T] {
+	// Start the scale again when no lane depends on it, so that it cannot overflow.
 	if len(c.lanes) == 0 {
 		c.virtualTime = 0 // so it cannot overflow
 	}
 	if c.lanes == nil {
 		c.lanes = map[laneID]*lane[T]{}
 	}
+
 	l := &lane[T]{id: id, class: class, index: -1}
 	c.lanes[id] = l
 	return l
@@ -278,6 +361,7 @@ func (c *classQueue[T]) setUsage(l *lane[T], used time.Duration) {
 	c.turns++
 	l.used = used
 	l.turn = c.turns
+
 	if l.index < 0 {
 		heap.Push(&c.byUsage, l)
 	} else {
@@ -295,7 +379,8 @@ func (c *classQueue[T]) dropEmptyLanes() {
 	}
 }
 
-// laneHeap is a heap of lanes, for container/heap. The lane that has used the least time is first.
+// laneHeap is a heap of lanes, for container/heap. The lane that has used the
+// least time is first.
 type laneHeap[T comparable] []*lane[T]
 
 func (h laneHeap[T]) Len() int { return len(h) }

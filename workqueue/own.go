@@ -4,10 +4,21 @@ import (
 	"time"
 )
 
-// This file decides when an item runs for a change that it has made itself: see Author and Pace.
+// This file decides when an item runs for a change that it has made itself: see
+// Author and Pace.
+//
+// For example, a reconcile fails and writes the error, with a timestamp, into
+// the status of its object. If that change ended the backoff as others do, the
+// next run would fail and write again at once, without end. So:
+//
+//	author of the change       the failed item runs
+//	Self                       after its backoff
+//	PerhapsSelf                at once, since it may be another writer's
+//	PerhapsSelf, once more     after its backoff
 
-// parkedPauses lie between the runs of a parked item that keeps waking itself. Such a run is needed only in the rare case
-// that the change was another writer's. So the pauses are long from the start, whatever Options.Backoff is.
+// parkedPauses lie between the runs of a parked item that keeps waking itself.
+// Such a run is needed only in the rare case that the change was another
+// writer's. So the pauses are long from the start, whatever Options.Backoff is.
 var parkedPauses = Backoff{Base: time.Minute}
 
 // mayWake reports whether an own change can run an item that has failed.
@@ -15,54 +26,78 @@ func (a Author) mayWake() bool { return a == PerhapsSelf || a == SelfOnChild }
 
 // addOwnChange handles a request whose Author is not Other.
 func (q *Queue[T]) addOwnChange(e *entry[T], author Author, now instant) {
+	// Keep the author that runs the item soonest.
 	if !e.ownChange.mayWake() || author == SelfOnChild {
 		e.ownChange = author
 	}
-	if !e.processing { // otherwise Done follows, and knows whether the run has failed
+
+	// What the change leads to depends on whether the run fails. So during a run
+	// the decision is left to Done.
+	if !e.processing {
 		q.requestOwnChange(e, author, now)
 	}
 }
 
-// requestOwnChange asks for the run that an own change needs, if any. The item's last run has ended.
+// requestOwnChange asks for the run that an own change needs, if any. The item's
+// last run has ended.
 func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 	r := request{class: Change, isOwn: true}
 	switch {
 	case e.isWaiting:
+		// The item waits for a cache, and is added again when that can answer.
 		return
 	case !e.awaitsRetryOrChange(), author == SelfOnChild && !e.isParked():
+		// There is no backoff to protect, or the item has made progress on a
+		// child. Only the Pace can delay it.
 		r.restEnd = q.applyPace(e, now)
 	case author == Self:
+		// The change is certainly a result of the failed run.
 		return
 	case !e.previousOwnChange.mayWake():
-	case e.next.state != none: // the retry will see the change
+		// The change may be another writer's, and the run before had no such
+		// change. The item runs at once.
+	case e.next.state != none:
+		// The pending retry will see the change.
 		return
-	default: // the item is parked
+	default:
+		// The item is parked, so no retry would see the change. The first
+		// parking is not counted, because the item usually runs at once after
+		// it.
 		pause := parkedPauses.Delay(e.failure.parkings - 1) // after the first parking the item usually runs at once
 		r.due = max(e.failure.pauseEnd, now+q.addJitter(pause))
 		r.isRetry = true
 	}
+
 	q.request(e, r, now)
 }
 
-// applyPace records whether an own change continues a hot loop. If Options.Pace throttles the item, it returns the time
-// at which the item may run, and otherwise 0.
+// applyPace records whether an own change continues a hot loop. If Options.Pace
+// throttles the item, it returns the time at which the item may run, and
+// otherwise 0.
 func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
 	h := e.history
 	if h == nil || !q.isResting(h, now) {
 		return 0
 	}
 	restEnd := h.ended + q.options.Pace.Rest
+
+	// A run that the item has asked for by a short requeue, or that another
+	// writer has caused, is never delayed.
 	hasShortDelay := e.next.state != none && e.next.cause == noChange && e.next.at < restEnd
 	asksForSpeed := hasShortDelay && !e.next.isRetry
 	if asksForSpeed || e.next.cause == otherChange {
 		return 0
 	}
+
+	// Only the first change for a delivery decides whether it continues the loop.
 	if e.next.cause == noChange {
 		h.nextIsQuick = true
 	}
 	if !h.nextIsQuick || h.loopRuns < q.options.Pace.Burst {
 		return 0
 	}
+
+	// The item is throttled, but a delivery that is due earlier keeps its time.
 	if e.next.state == delayed {
 		return min(restEnd, e.next.at)
 	}
@@ -74,7 +109,8 @@ func (q *Queue[T]) isResting(h *history[T], at instant) bool {
 	return h.ended > 0 && q.options.Pace.Rest > 0 && at < h.ended+q.options.Pace.Rest
 }
 
-// nextContinuesLoop reports whether the Pace counts the pending delivery. The entry must have a history.
+// nextContinuesLoop reports whether the Pace counts the pending delivery. The
+// entry must have a history.
 func (e *entry[T]) nextContinuesLoop() bool {
 	return e.history.nextIsQuick && e.next.cause == ownChange
 }
@@ -86,6 +122,7 @@ func (e *entry[T]) countRun(now instant) {
 		h.loopRuns = 0
 		return
 	}
+
 	if h.loopRuns == 0 {
 		h.loopSince = now
 	}

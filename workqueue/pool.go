@@ -13,36 +13,51 @@ import (
 	"github.com/gocampus/hark/internal/stuck"
 )
 
-// PoolOptions of a pool. The zero value is ready to use.
+// PoolOptions configure a Pool. The zero value is ready to use.
 type PoolOptions[T comparable] struct {
 	// Workers is the number of concurrent runs; 0 or less means 2.
 	Workers int
-	// Timeout ends the context of a run; 0 or less, the default, means none. A run
-	// that ignores its context keeps its worker and its item until it returns. It is logged as stuck.
+
+	// Timeout ends the context of a run; 0 or less, the default, means none. A
+	// run that ignores its context keeps its worker and its item until it
+	// returns. It is logged as stuck.
 	Timeout time.Duration
-	// MaxTries is the number of failures in a row after which an item is parked, and so no longer retried; 0 or less, the
-	// default, means no limit. If the item is added and fails again during its backoff, that failure is not counted.
+
+	// MaxTries is the number of failures in a row after which an item is parked,
+	// and so no longer retried; 0 or less, the default, means no limit. If the
+	// item is added and fails again during its backoff, that failure is not
+	// counted.
 	MaxTries int
-	// DrainTimeout is how long runs may continue after the context of Pool.Run has
-	// ended. 0 means 30 s; a negative value interrupts them at once. Run returns at most StuckGrace later.
+
+	// DrainTimeout is how long runs may continue after the context of Pool.Run
+	// has ended. 0 means 30 s; a negative value interrupts them at once. Run
+	// returns at most StuckGrace later.
 	DrainTimeout time.Duration
-	// StuckGrace is how long a run may take to return after its context has ended. Then it is stuck.
-	// 0 or less means 1 s.
+
+	// StuckGrace is how long a run may take to return after its context has
+	// ended. Then it is stuck. 0 or less means 1 s.
 	StuckGrace time.Duration
+
 	// Logger gets a line for each failure and stuck run; nil means slog.Default().
 	Logger *slog.Logger
+
 	// OnEnd is called by the worker after each run, before the item can run again.
 	// It must be safe for concurrent use and not panic. It may be nil.
 	OnEnd func(Attempt[T])
-	// OnStuck is called once for a run that has become stuck, on another goroutine. It may be nil.
+
+	// OnStuck is called once for a run that has become stuck, on another
+	// goroutine. It may be nil.
 	OnStuck func(Running[T])
-	// OnAllBusy is called on another goroutine if all workers are busy and none has finished for 30 s, at most every 10 minutes. It gets
-	// the runs with their stacks, the oldest first. If they all become stuck at once, it is called in place of OnStuck. It may be nil.
+
+	// OnAllBusy is called on another goroutine if all workers are busy and none
+	// has finished for 30 s, at most every 10 minutes. It gets the runs with
+	// their stacks, the oldest first. If they all become stuck at once, it is
+	// called in place of OnStuck. It may be nil.
 	OnAllBusy func([]Running[T])
 }
 
-// Pool runs a function for the items of a queue. Use NewPool. All methods are safe for
-// concurrent use.
+// Pool runs a function for the items of a queue. Use NewPool. All methods are
+// safe for concurrent use.
 type Pool[T comparable] struct {
 	queue   *Queue[T]
 	fn      func(context.Context, T) (Result, error)
@@ -57,9 +72,12 @@ type Pool[T comparable] struct {
 	counts      Counts
 }
 
-// NewPool returns a pool. It starts nothing. fn does the work for one item. It should return soon
-// after its context has ended. The cause of that context is ErrTimeout or ErrDrainTimeout.
-func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result, error), o PoolOptions[T]) *Pool[T] {
+// NewPool returns a pool. It starts nothing. fn does the work for one item. It
+// should return soon after its context has ended. The cause of that context is
+// ErrTimeout or ErrDrainTimeout.
+func NewPool[T comparable](
+	queue *Queue[T], fn func(context.Context, T) (Result, error), o PoolOptions[T],
+) *Pool[T] {
 	if o.Workers <= 0 {
 		o.Workers = 2
 	}
@@ -70,6 +88,7 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 		o.StuckGrace = time.Second
 	}
 	o.Logger = logs.Adapt(o.Logger)
+
 	queue.keepTimes()
 	return &Pool[T]{
 		queue:   queue,
@@ -81,29 +100,39 @@ func NewPool[T comparable](queue *Queue[T], fn func(context.Context, T) (Result,
 	}
 }
 
-// Run starts the workers. It returns when ctx has ended or the queue is shut down, and all runs have returned.
-// After ctx has ended, it waits at most for DrainTimeout and StuckGrace. The error is nil, or a *DrainError[T] with the
+// Run starts the workers. It returns when ctx has ended or the queue is shut
+// down, and all runs have returned. After ctx has ended, it waits at most for
+// DrainTimeout and StuckGrace. The error is nil, or a *DrainError[T] with the
 // items whose runs were interrupted. A second call returns an error.
 func (p *Pool[T]) Run(ctx context.Context) error {
 	if !p.beginRun() {
 		return errors.New("workqueue: Pool.Run was called twice")
 	}
+
+	// The runs get a context that outlives ctx, so that they can finish during
+	// the drain.
 	runs, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer interrupt(nil)
+
 	var workers sync.WaitGroup
 	for i := range p.options.Workers {
 		w := worker[T]{pool: p, name: fmt.Sprintf("%p/%d", p, i), group: &workers}
 		workers.Go(func() { w.run(ctx, runs) })
 	}
+
 	ended := make(chan struct{})
 	go func() {
 		workers.Wait()
 		close(ended)
 	}()
+
 	select {
 	case <-ended:
 	case <-ctx.Done():
 	}
+
+	// Let the current runs finish, then interrupt them, and at last give up on
+	// those that ignore their context.
 	if !isClosedWithin(ended, p.options.DrainTimeout) {
 		interrupt(ErrDrainTimeout)
 		if !isClosedWithin(ended, p.options.StuckGrace) {
@@ -125,9 +154,11 @@ func isClosedWithin(c <-chan struct{}, limit time.Duration) bool {
 	}
 }
 
+// beginRun marks the pool as started. It returns false if it already was.
 func (p *Pool[T]) beginRun() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.started {
 		return false
 	}
@@ -135,13 +166,16 @@ func (p *Pool[T]) beginRun() bool {
 	return true
 }
 
+// endRun returns the error of Run, which names the items that are left undone.
 func (p *Pool[T]) endRun() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	var running []T
 	for _, run := range p.runs.Stats().Running {
 		running = append(running, run.Item)
 	}
+
 	if len(p.interrupted)+len(running) == 0 {
 		return nil
 	}
@@ -161,8 +195,8 @@ func (p *Pool[T]) IsParked(item T) bool {
 	return last.Outcome == Parked
 }
 
-// Requeue adds an item to the queue if it is parked, and reports whether it is. The item
-// stays parked until its run has ended.
+// Requeue adds an item to the queue if it is parked, and reports whether it is.
+// The item stays parked until its run has ended.
 func (p *Pool[T]) Requeue(item T) bool {
 	parked := p.IsParked(item)
 	if parked {
@@ -171,8 +205,8 @@ func (p *Pool[T]) Requeue(item T) bool {
 	return parked
 }
 
-// Failure returns the last run of an item that is retried or parked, and false for other items. Queue.Forget
-// drops it.
+// Failure returns the last run of an item that is retried or parked, and false
+// for other items. Queue.Forget drops it.
 func (p *Pool[T]) Failure(item T) (Attempt[T], bool) { return p.queue.lastFailure(item) }
 
 // Queue returns the queue of the pool.
@@ -182,20 +216,28 @@ func (p *Pool[T]) Queue() *Queue[T] { return p.queue }
 type Counts struct {
 	// Runs that have ended, by outcome.
 	Runs, Succeeded, Requeued, Retried, Parked, Interrupted uint64
-	// Failures are the runs that ended with an error. Panics are those that panicked.
+
+	// Failures are the runs that ended with an error. Panics are those that
+	// panicked.
 	Failures, Panics uint64
-	// Timeouts are the runs that were still running after PoolOptions.Timeout, also stuck ones that have not ended.
+
+	// Timeouts are the runs that were still running after PoolOptions.Timeout,
+	// also stuck ones that have not ended.
 	Timeouts uint64
 }
 
 // PoolStats are the counts, and the current numbers and runs.
 type PoolStats[T comparable] struct {
 	Counts
+
 	// Workers is the number of runs at a time.
 	Workers int
+
 	// Running has the runs that have not ended, the oldest first.
 	Running []Running[T]
-	// AllBusySince is set if all workers are busy and none has finished for 30 s. It is the start of the newest run.
+
+	// AllBusySince is set if all workers are busy and none has finished for
+	// 30 s. It is the start of the newest run.
 	AllBusySince time.Time
 }
 
@@ -203,8 +245,14 @@ type PoolStats[T comparable] struct {
 func (p *Pool[T]) Stats() PoolStats[T] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	runs := p.runs.Stats()
-	stats := PoolStats[T]{Counts: p.counts, Workers: runs.Workers, Running: asRunning(runs.Running), AllBusySince: runs.AllBusySince}
+	stats := PoolStats[T]{
+		Counts:       p.counts,
+		Workers:      runs.Workers,
+		Running:      asRunning(runs.Running),
+		AllBusySince: runs.AllBusySince,
+	}
 	stats.Timeouts = runs.Timeouts
 	return stats
 }

@@ -19,48 +19,71 @@ var ErrShutDown = errors.New("workqueue: the queue is shut down")
 // concurrent use. Only Get, GetContext, ShutDownWithDrain and Drain block.
 type Queue[T comparable] struct {
 	options Options[T]
-	start   time.Time    // instant 0, which is before any other
-	seed    maphash.Seed // for AddOptions.Spread
+
+	// start is instant 0. It lies just before the call of New, so that no real
+	// instant is 0.
+	start time.Time
+	seed  maphash.Seed // for AddOptions.Spread
 
 	mu sync.Mutex // guards the fields below, and all entries
-	// timed is set by Options.timed or by a Pool, and stays set. Then each entry has a history.
+
+	// timed is set by Options.timed or by a Pool, and stays set. Then each entry
+	// has a history.
 	timed bool
-	// entries has each item that is pending, being processed, resting, failed or parked.
+
+	// entries has each item that is pending, being processed, resting, failed or
+	// parked.
 	entries map[T]*entry[T]
+
 	// peak is the largest length of entries since that map was made.
 	peak int
-	// delayed has the entries whose delivery is delayed, also those that are being processed.
-	// It is empty once closed is set.
+
+	// delayed has the entries whose delivery is delayed, also those that are
+	// being processed. It is empty once closed is set.
 	delayed delayHeap[T]
+
 	// arrivals counts the insertions into delayed.
 	arrivals uint64
-	// limited has the retries that are due, and wait for Options.RetryLimit. It is empty once closed is set.
+
+	// limited has the retries that are due, and wait for Options.RetryLimit. It
+	// is empty once closed is set.
 	limited readyQueue[T]
+
 	// token is the state of the request to Options.RetryLimit.
 	token token
+
 	// queued has the entries that Get may hand out.
 	queued readyQueue[T]
+
 	// processing has the entries from Get to Done, the oldest first.
 	processing list[entry[T]]
-	// resting and failed have the entries that are neither pending, nor being processed, nor parked, the oldest
-	// first. Those in resting are kept for Pace.Rest. Those in failed have a failure, and are at most maxFailed.
+
+	// resting and failed have the entries that are neither pending, nor being
+	// processed, nor parked, the oldest first. Those in resting are kept for
+	// Pace.Rest. Those in failed have a failure, and are at most maxFailed.
 	resting, failed list[entry[T]]
 
-	// closed is set by the first shutdown, and stays set. No delivery is added after that.
+	// closed is set by the first shutdown, and stays set. No delivery is added
+	// after that.
 	closed bool
+
 	// shutdowns counts the calls of ShutDown. A Drain ends when the count changes.
 	shutdowns int
-	// stats has the counters, Failing, Parked and Waiting. statsLocked computes the other fields.
+
+	// stats has the counters, Failing, Parked and Waiting. statsLocked computes
+	// the other fields.
 	stats   Stats
 	ready   sync.Cond // signalled for each item that is queued
 	drained sync.Cond // signalled when a Drain may have ended
-	// timer calls onTimer at timerDue, which is not after nextTimerDue. timerDue is 0 while the timer is not
-	// set. timer is nil before it is first needed.
+
+	// timer calls onTimer at timerDue, which is not after nextTimerDue. timerDue
+	// is 0 while the timer is not set. timer is nil before it is first needed.
 	timer    *time.Timer
 	timerDue instant
 }
 
-// New returns a queue. It starts nothing. It panics if Options.RetryLimit has a burst of 0.
+// New returns a queue. It starts nothing. It panics if Options.RetryLimit has a
+// burst of 0.
 func New[T comparable](o Options[T]) *Queue[T] {
 	o = o.normalize()
 	q := &Queue[T]{
@@ -70,6 +93,7 @@ func New[T comparable](o Options[T]) *Queue[T] {
 		timed:   o.timed,
 		entries: map[T]*entry[T]{},
 	}
+
 	q.queued.fair = o.Fair
 	q.limited.fair = o.Fair
 	q.ready.L = &q.mu
@@ -77,13 +101,15 @@ func New[T comparable](o Options[T]) *Queue[T] {
 	return q
 }
 
-// keepTimes sets timed.
+// keepTimes makes the queue record times from now on, as a Pool requires. The
+// items that are already queued count as queued now.
 func (q *Queue[T]) keepTimes() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.timed {
 		return
 	}
+
 	q.timed = true
 	for _, e := range q.entries {
 		e.history = &history[T]{}
@@ -109,23 +135,27 @@ func (q *Queue[T]) AddRateLimited(item T) { q.AddWith(item, AddOptions{RateLimit
 
 // AddWith queues an item as the options say.
 func (q *Queue[T]) AddWith(item T, o AddOptions) {
+	// Options.Lane is the user's code, so it must run outside the lock.
 	laneName := q.laneOf(item)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
 		return
 	}
+
 	now := q.advance()
 	e := q.entries[item]
 	if e == nil {
 		e = q.newEntry(item, laneName)
 	}
+
 	if o.Lane != "" && q.options.Fair {
 		e.history.laneName = o.Lane
 	}
 	if o.Author.mayWake() && o.Batch != "" && q.options.Fair {
 		q.chooseBatch(e, o.Batch)
 	}
+
 	if o.Author != Other {
 		q.addOwnChange(e, o.Author, now)
 		return
@@ -152,27 +182,33 @@ func (q *Queue[T]) newEntry(item T, laneName string) *entry[T] {
 	return e
 }
 
-// Remove takes an item out of the queue, whether it is ready, delayed, or to be queued again after Done. It also clears
-// the item's failures, as Forget does. For an item that is being processed, Done must still be called. Unknown items are
-// ignored.
+// Remove takes an item out of the queue, whether it is ready, delayed, or to be
+// queued again after Done. It also clears the item's failures, as Forget does.
+// For an item that is being processed, Done must still be called. Unknown items
+// are ignored.
 func (q *Queue[T]) Remove(item T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	e := q.entries[item]
 	if e == nil {
 		return
 	}
+
 	q.dropDelivery(e)
 	q.setFailure(e, nil)
 	if !e.processing {
 		q.dropEntry(e)
 	}
+
+	// A Drain may have been waiting for this item.
 	if q.closed {
 		q.drained.Broadcast()
 	}
 }
 
-// withdraw takes an entry from the place that its delivery has.
+// withdraw takes an entry out of the heap or queue in which its delivery waits.
+// The rest of the delivery is kept, so that the caller can place it elsewhere.
 func (q *Queue[T]) withdraw(e *entry[T]) {
 	switch e.next.state {
 	case delayed:
@@ -202,7 +238,7 @@ func (q *Queue[T]) clearDelivery(e *entry[T]) {
 	}
 }
 
-// setWaiting keeps Stats.Waiting true.
+// setWaiting sets entry.isWaiting, and keeps Stats.Waiting up to date.
 func (q *Queue[T]) setWaiting(e *entry[T], isWaiting bool) {
 	if e.isWaiting {
 		q.stats.Waiting--
@@ -226,7 +262,9 @@ func (q *Queue[T]) dropEntry(e *entry[T]) {
 // shrinkFrom is the length from which a map of entries is worth replacing.
 const shrinkFrom = 4096
 
-// shrinkEntries copies the entries, because a Go map never becomes smaller. A controller's first list has all keys.
+// shrinkEntries moves the entries to a new map, because a Go map never becomes
+// smaller. Otherwise the queue would keep the room for a controller's first
+// list, which has all keys.
 func (q *Queue[T]) shrinkEntries() {
 	smaller := make(map[T]*entry[T], len(q.entries))
 	maps.Copy(smaller, q.entries)
@@ -246,17 +284,22 @@ func (q *Queue[T]) Get() (item T, shutdown bool) {
 func (q *Queue[T]) GetContext(ctx context.Context) (item T, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	now := q.advance()
 	if q.getMustWait() {
 		now = q.waitForItem(ctx)
 	}
 	if ctx.Err() != nil {
-		q.ready.Signal() // another call must take the item that woke this one
+		// This call may have been woken for an item that it will not take, so it
+		// passes the signal on.
+		q.ready.Signal()
 		return item, context.Cause(ctx)
 	}
 	if q.queued.len() == 0 {
 		return item, ErrShutDown
 	}
+
+	// Keep what the run needs to know about its delivery, which is cleared below.
 	e := q.queued.pop(now)
 	if h := e.history; h != nil {
 		h.started = now
@@ -266,6 +309,7 @@ func (q *Queue[T]) GetContext(ctx context.Context) (item T, err error) {
 		h.cause = e.next.cause
 		e.countRun(now)
 	}
+
 	e.previousOwnChange = e.ownChange
 	q.clearDelivery(e)
 	e.processing = true
@@ -277,7 +321,8 @@ func (q *Queue[T]) GetContext(ctx context.Context) (item T, err error) {
 // getMustWait reports whether no item is queued, but one may still come.
 func (q *Queue[T]) getMustWait() bool { return q.queued.len() == 0 && !q.closed }
 
-// waitForItem blocks until an item is queued, the queue is shut down, or ctx ends. It returns what advance does.
+// waitForItem blocks until an item is queued, the queue is shut down, or ctx
+// ends. It returns what advance does.
 func (q *Queue[T]) waitForItem(ctx context.Context) (now instant) {
 	stop := context.AfterFunc(ctx, func() { q.broadcast(&q.ready) })
 	defer stop()
@@ -288,32 +333,43 @@ func (q *Queue[T]) waitForItem(ctx context.Context) (now instant) {
 	return now
 }
 
+// broadcast wakes all that wait for c. It takes the lock, so that a caller which
+// has checked its context but is not waiting yet cannot miss the signal.
 func (q *Queue[T]) broadcast(c *sync.Cond) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	c.Broadcast()
 }
 
-// Done ends the processing of an item. It must be called once for each item that was
-// handed out. For an item that is not being processed it only counts Stats.Misused.
+// Done ends the processing of an item. It must be called once for each item that
+// was handed out. For an item that is not being processed it only counts
+// Stats.Misused.
 func (q *Queue[T]) Done(item T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	now := q.advance() // items that are due already go first
+
+	// Delayed items that are already due go ahead of this one, if it is queued
+	// again.
+	now := q.advance()
 	e := q.entries[item]
 	if e == nil || !e.processing {
 		q.stats.Misused++
 		return
 	}
+
 	if h := e.history; h != nil {
 		q.queued.settle(h, now-h.started, now)
 		h.ended = now
 		h.changed = h.followUpStart(now)
 		h.runsChange = false
 	}
+
+	// Only now is it known whether the run has failed, which decides what its
+	// own changes lead to.
 	if e.ownChange != Other {
 		q.requestOwnChange(e, e.ownChange, now)
 	}
+
 	e.processing = false
 	e.link.remove()
 	switch e.next.state {
@@ -322,6 +378,8 @@ func (q *Queue[T]) Done(item T) {
 	case none:
 		q.retire(e)
 	}
+
+	// A Drain may have been waiting for this item.
 	if q.closed {
 		q.drained.Broadcast()
 	}
@@ -330,17 +388,20 @@ func (q *Queue[T]) Done(item T) {
 // maxFailed bounds the items that are kept for their failures only.
 const maxFailed = 4096
 
-// retire handles an entry that is no longer pending or being processed. An item that has failed is kept,
-// because AddRateLimited may be called after Done.
+// retire handles an entry that is no longer pending or being processed. An item
+// that has failed is kept, because AddRateLimited may be called after Done.
 func (q *Queue[T]) retire(e *entry[T]) {
 	switch {
 	case e.isParked():
+		// The entry is in no list, so that no limit drops it.
 	case e.failure != nil:
 		q.failed.push(&e.link, e)
 		if q.failed.len > maxFailed {
 			q.dropEntry(q.failed.first.value)
 		}
 	case q.options.Pace.Burst > 0 && !q.closed:
+		// The event of the item's own write may still come, and the Pace needs
+		// the history to count it.
 		q.resting.push(&e.link, e)
 		q.setTimer()
 	default:
@@ -356,8 +417,9 @@ func (q *Queue[T]) Len() int {
 	return q.queued.len()
 }
 
-// ShutDown refuses new items, and drops those that were added with a delay. Get hands out the
-// others, and then returns at once. ShutDown also ends each running Drain.
+// ShutDown refuses new items, and drops those that were added with a delay. Get
+// hands out the others, and then returns at once. ShutDown also ends each
+// running Drain.
 func (q *Queue[T]) ShutDown() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -372,8 +434,8 @@ func (q *Queue[T]) ShuttingDown() bool {
 	return q.closed
 }
 
-// ShutDownWithDrain shuts the queue down. It blocks until no item is queued or being
-// processed, or until ShutDown is called.
+// ShutDownWithDrain shuts the queue down. It blocks until no item is queued or
+// being processed, or until ShutDown is called.
 func (q *Queue[T]) ShutDownWithDrain() {
 	_, _ = q.Drain(context.Background()) // only ShutDown ends it early
 }
@@ -384,8 +446,10 @@ func (q *Queue[T]) ShutDownWithDrain() {
 func (q *Queue[T]) Drain(ctx context.Context) (left []T, err error) {
 	stop := context.AfterFunc(ctx, func() { q.broadcast(&q.drained) })
 	defer stop()
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.close()
 	shutdowns := q.shutdowns
 	for q.queued.len()+q.processing.len > 0 {
@@ -402,8 +466,12 @@ func (q *Queue[T]) Drain(ctx context.Context) (left []T, err error) {
 
 // close refuses new items, ends all delays and wakes all blocked calls.
 func (q *Queue[T]) close() {
-	now := q.advance() // items that are due are not dropped
+	// Queue the items that are already due, so that they are not dropped below.
+	now := q.advance()
 	q.closed = true
+
+	// An item that only Debounce or Pace holds back was added without a delay,
+	// so it is still handed out. The other delayed items are dropped.
 	for len(q.delayed) > 0 {
 		e := q.delayed[0]
 		if e.next.wantedNow { // only Debounce or Pace has delayed it
@@ -419,6 +487,7 @@ func (q *Queue[T]) close() {
 	for e := range q.resting.all {
 		q.dropEntry(e)
 	}
+
 	if q.timer != nil {
 		q.timer.Stop()
 	}
@@ -434,7 +503,8 @@ func (q *Queue[T]) cancel(e *entry[T]) {
 	}
 }
 
-// unfinishedItems returns the items that are being processed, and then the queued ones.
+// unfinishedItems returns the items that are being processed, and then the
+// queued ones.
 func (q *Queue[T]) unfinishedItems() []T {
 	var items []T
 	for _, e := range slices.AppendSeq(slices.Collect(q.processing.all), q.queued.byAge.all) {

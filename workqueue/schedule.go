@@ -11,26 +11,48 @@ import (
 // This file decides when an item is due. order.go decides which due item is next.
 //
 //	request → (delayed) → makeDue → (limited) → queued
+//
+// All requests for an item are merged into one delivery. For example, with a
+// Debounce of 1 s:
+//
+//	time    request          due at   at the latest
+//	0 s     AddAfter(30 s)   30 s     30 s
+//	2 s     Add              3 s      12 s
+//	2.5 s   Add              3.5 s    12 s
+//
+// The queue's methods in this file need Queue.mu, except for onTimer.
 
 const (
-	// maxDebounces is the longest delay of a change, in multiples of Options.Debounce.
+	// maxDebounces is the longest delay of a change, in multiples of
+	// Options.Debounce.
 	maxDebounces = 10
-	// followUpWindow is how long after the run of a change the retries and requeues of its item count as changes
-	// too. So an item that polls does not stay ahead of others because it has changed once.
+
+	// followUpWindow is how long after the run of a change the retries and
+	// requeues of its item count as changes too. So an item that polls does not
+	// stay ahead of others because it has changed once.
 	followUpWindow = 10 * time.Second
-	maxJitter      = time.Minute
+
+	// maxJitter is the most that Options.Jitter adds to a pause.
+	maxJitter = time.Minute
 )
 
 // request asks for a delivery.
 type request struct {
 	class Class
+
 	// due is when the item is to be queued; 0 means now.
 	due     instant
 	isRetry bool
+
+	// replace and batch are AddOptions.Replace and AddOptions.Batch.
 	replace bool
 	batch   string
-	isOwn   bool
-	// restEnd is set if the Pace delays a request that has no due.
+
+	// isOwn is set for a change that the item has made itself.
+	isOwn bool
+
+	// restEnd is the time until which the Pace holds back a request without a
+	// delay, or 0.
 	restEnd instant
 }
 
@@ -44,16 +66,27 @@ func (r *request) cause() cause {
 	return noChange
 }
 
-// newRequest returns the request for a call of AddWith. It counts the failure of a retry.
+// newRequest returns the request for a call of AddWith. It counts the failure of
+// a retry.
 func (q *Queue[T]) newRequest(e *entry[T], o *AddOptions) request {
-	r := request{class: max(Routine, min(o.Class, Urgent)), isRetry: o.RateLimited, replace: o.Replace, batch: o.Batch}
+	r := request{
+		class:   max(Routine, min(o.Class, Urgent)),
+		isRetry: o.RateLimited,
+		replace: o.Replace,
+		batch:   o.Batch,
+	}
+
+	// A plain Add does not pay for reading the clock.
 	if o.After <= 0 && o.Spread <= 0 && !o.RateLimited {
 		return r
 	}
+
 	now := q.now()
 	if delay := limitDelay(o.After) + q.spreadDelay(e.item, o.Spread); delay > 0 {
 		r.due = now + delay
 	}
+
+	// If there is both a delay and a backoff, the earlier one wins.
 	if o.RateLimited {
 		retry := q.countFailure(e, now).pauseEnd
 		if r.due == 0 || retry < r.due {
@@ -66,7 +99,8 @@ func (q *Queue[T]) newRequest(e *entry[T], o *AddOptions) request {
 // limitDelay returns a delay between 0 and forever.
 func limitDelay(delay time.Duration) time.Duration { return max(0, min(delay, forever)) }
 
-// addJitter returns a pause of the backoff with Options.Jitter. The result is between 0 and forever plus maxJitter.
+// addJitter returns a pause of the backoff with Options.Jitter. The result is
+// between 0 and forever plus maxJitter.
 func (q *Queue[T]) addJitter(delay time.Duration) time.Duration {
 	delay = limitDelay(delay)
 	if !q.options.Jitter {
@@ -88,14 +122,18 @@ func (q *Queue[T]) request(e *entry[T], r request, now instant) {
 	if r.isRetry {
 		q.stats.Retries++
 	}
+
 	r.class = q.classify(e, r, now)
 	if e.next.state == none {
 		q.stats.Added++
 		e.next = delivery{class: r.class}
 		if !e.processing {
-			e.link.remove() // from resting or failed
+			// An idle entry may be in Queue.resting or Queue.failed.
+			e.link.remove()
 		}
 	}
+
+	// Merge the request. The higher class and the higher cause win.
 	if r.cause() == otherChange && q.options.Fair {
 		q.chooseBatch(e, r.batch)
 	}
@@ -106,6 +144,7 @@ func (q *Queue[T]) request(e *entry[T], r request, now instant) {
 	if r.isRetry {
 		e.next.isRetry = true
 	}
+
 	if r.due > 0 {
 		q.requestLater(e, r)
 	} else {
@@ -121,6 +160,7 @@ func (q *Queue[T]) classify(e *entry[T], r request, now instant) Class {
 	case r.due == 0:
 		h.changed = now
 	case r.class == Change:
+		// A retry or requeue that comes long after the last change is polling.
 		if start := h.followUpStart(now); start == 0 || r.due >= start+followUpWindow {
 			return Routine
 		}
@@ -128,8 +168,8 @@ func (q *Queue[T]) classify(e *entry[T], r request, now instant) Class {
 	return r.class
 }
 
-// followUpStart returns the start of an item's followUpWindow, or 0. The time in which a change waits and
-// runs does not count.
+// followUpStart returns the start of an item's followUpWindow, or 0. The time in
+// which a change waits and runs does not count.
 func (h *history[T]) followUpStart(now instant) instant {
 	if h.runsChange {
 		return now
@@ -137,19 +177,21 @@ func (h *history[T]) followUpStart(now instant) instant {
 	return h.changed
 }
 
-// chooseBatch sets or clears the batch of the pending delivery. A change that is already due joins no batch, because it
-// would lose its place in the queue.
+// chooseBatch sets or clears the batch of the pending delivery. A change that is
+// already due joins no batch, because it would lose its place in the queue.
 func (q *Queue[T]) chooseBatch(e *entry[T], batch string) {
 	isDue := e.next.wantedNow || e.next.state == queued
 	keepsItsPlace := batch != "" && isDue && e.next.class != Routine
 	if keepsItsPlace || batch == e.history.batch {
 		return
 	}
+
 	e.history.batch = batch
 	q.lift(e, e.next.class)
 }
 
-// lift sets the class of a pending delivery. A due one moves to the end of the lane that it now has.
+// lift sets the class of a pending delivery. A due one moves to the end of the
+// lane that it now has.
 func (q *Queue[T]) lift(e *entry[T], class Class) {
 	switch e.next.state {
 	case queued:
@@ -161,7 +203,8 @@ func (q *Queue[T]) lift(e *entry[T], class Class) {
 	}
 }
 
-// requestLater handles a request with a delay.
+// requestLater handles a request with a delay. Unless the request replaces the
+// pending delivery, it can only bring that forward.
 func (q *Queue[T]) requestLater(e *entry[T], r request) {
 	switch {
 	case e.next.state == none, r.replace:
@@ -175,17 +218,24 @@ func (q *Queue[T]) requestLater(e *entry[T], r request) {
 // requestNow handles a request without a delay.
 func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
 	isOnItsWay := e.next.state == queued || e.next.state == afterDone
-	if r.class == Routine && e.next.wantedNow { // only Debounce or Pace delays the earlier request
+	if r.class == Routine && e.next.wantedNow {
+		// Routine work must not cut short the Debounce or Pace of an earlier
+		// request.
 		isOnItsWay = true
 	}
 	e.next.wantedNow = true
 	if isOnItsWay {
 		return
 	}
+
+	// The Pace holds back an item that is in a hot loop.
 	if r.restEnd > now {
 		q.delay(e, r.restEnd, r.restEnd)
 		return
 	}
+
+	// Each change starts the Debounce again, but only up to a limit, so that an
+	// item which changes all the time still runs.
 	debounce := q.options.Debounce
 	isChange := r.class == Change && e.next.class == Change
 	mayDelay := debounce > 0 && !q.closed
@@ -201,12 +251,14 @@ func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
 	q.makeDue(e, now)
 }
 
-// delay sets the time of a delivery.
+// delay makes a delivery wait until due. Debounce may later postpone it, but not
+// beyond latest.
 func (q *Queue[T]) delay(e *entry[T], due, latest instant) {
 	e.next.latest = latest
 	if e.next.state == delayed && e.next.at == due {
 		return
 	}
+
 	q.withdraw(e)
 	q.arrivals++
 	e.next.state = delayed
@@ -216,13 +268,18 @@ func (q *Queue[T]) delay(e *entry[T], due, latest instant) {
 	q.setTimer()
 }
 
-// makeDue passes on a delivery whose time has come. The entry must be in no readyQueue, and not in delayed.
+// makeDue passes on a delivery whose time has come. The entry must be in no
+// readyQueue, and not in delayed.
 func (q *Queue[T]) makeDue(e *entry[T], since instant) {
 	e.next.at = since
+
+	// Two workers must never have the same item, so this one waits for Done.
 	if e.processing {
 		e.next.state = afterDone
 		return
 	}
+
+	// A retry needs no token if the item was also added without a delay.
 	isOnlyRetry := e.next.isRetry && !e.next.wantedNow
 	if isOnlyRetry && q.options.RetryLimit != nil && !q.closed {
 		e.next.state = limited
@@ -233,24 +290,28 @@ func (q *Queue[T]) makeDue(e *entry[T], since instant) {
 	q.enqueue(e)
 }
 
+// enqueue makes an entry available to Get, and wakes one waiting call.
 func (q *Queue[T]) enqueue(e *entry[T]) {
 	e.next.state = queued
 	q.queued.push(e)
 	q.ready.Signal()
 }
 
-// advance queues the delayed items and retries that are due, drops idle entries after Pace.Rest, and returns the
-// current time. If the queue keeps no times and has no delayed item, it returns 0 without reading the clock.
+// advance queues the delayed items and retries that are due, drops idle entries
+// after Pace.Rest, and returns the current time. If the queue keeps no times and
+// has no delayed item, it returns 0 without reading the clock.
 func (q *Queue[T]) advance() instant {
 	if !q.timed && len(q.delayed) == 0 {
 		return 0
 	}
+
 	now := q.now()
 	for len(q.delayed) > 0 && q.delayed[0].next.at <= now {
 		e := q.delayed[0]
 		q.withdraw(e)
 		q.makeDue(e, e.next.at)
 	}
+
 	q.admitRetries(now)
 	for q.resting.first != nil && !q.isResting(q.resting.first.value.history, now) {
 		q.dropEntry(q.resting.first.value)
@@ -258,8 +319,9 @@ func (q *Queue[T]) advance() instant {
 	return now
 }
 
-// token is the state of the one request that a queue has made to Options.RetryLimit. client-go reserves a token
-// for each failure instead. There one conflict waits for minutes behind items that keep failing.
+// token is the state of the one request that a queue has made to
+// Options.RetryLimit. client-go reserves a token for each failure instead. There
+// one conflict waits for minutes behind items that keep failing.
 type token struct {
 	// reserved is set if the queue has a token, which it may use from due on.
 	reserved bool
@@ -274,15 +336,20 @@ func (q *Queue[T]) admitRetries(now instant) {
 			q.reserveToken(now)
 			continue
 		}
+
 		q.token = token{}
 		e := q.limited.pop(now)
-		q.limited.settle(e.history, time.Second, now) // each token costs the same
+
+		// The lanes share tokens here, and not time, so each retry is charged
+		// the same.
+		q.limited.settle(e.history, time.Second, now)
 		e.next.at = now
 		q.enqueue(e)
 	}
 }
 
-// reserveToken asks Options.RetryLimit for a token. It reserves none far ahead, because the limit may change.
+// reserveToken asks Options.RetryLimit for a token. It reserves none far ahead,
+// because the limit may change.
 func (q *Queue[T]) reserveToken(now instant) {
 	at := q.start.Add(now)
 	reservation := q.options.RetryLimit.ReserveN(at, 1)
@@ -301,16 +368,20 @@ func (q *Queue[T]) now() instant { return time.Since(q.start) }
 // nextTimerDue returns when advance must be called next, or 0.
 func (q *Queue[T]) nextTimerDue() instant {
 	const never = 4 * forever
+
 	due := instant(never)
 	if len(q.delayed) > 0 {
 		due = q.delayed[0].next.at
 	}
 	if q.limited.len() > 0 {
+		// The token's time may be 0, which as a result would mean no timer.
 		due = min(due, max(q.token.due, 1))
 	}
-	if first := q.resting.first; first != nil { // twice the rest, so that one call drops many
+	if first := q.resting.first; first != nil {
+		// Waiting for twice the rest lets one call drop many entries.
 		due = min(due, first.value.history.ended+2*q.options.Pace.Rest)
 	}
+
 	if due == never {
 		return 0
 	}
@@ -324,6 +395,7 @@ func (q *Queue[T]) setTimer() {
 	if due == 0 || firesInTime {
 		return
 	}
+
 	q.timerDue = due
 	if q.timer == nil {
 		q.timer = time.AfterFunc(due-q.now(), q.onTimer)
@@ -335,6 +407,7 @@ func (q *Queue[T]) setTimer() {
 func (q *Queue[T]) onTimer() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.timerDue = 0
 	q.advance()
 	q.setTimer()

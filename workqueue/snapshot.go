@@ -8,67 +8,99 @@ import (
 
 // Stats are the counts since New, and the numbers of items at this moment.
 type Stats struct {
-	// Added counts the times that an item was added. Adding an item that is already pending does not count.
+	// Added counts the times that an item was added. Adding an item that is
+	// already pending does not count.
 	Added uint64
+
 	// Delivered counts items that were handed out.
 	Delivered uint64
+
 	// Retries counts calls of AddRateLimited, and the retries of a Pool.
 	Retries uint64
+
 	// Misused counts calls of Done for items that were not being processed.
 	Misused uint64
 
-	// Queued, Delayed and Processing are numbers of items. An item may be delayed and
-	// processing at the same time. A retry that waits for Options.RetryLimit is delayed.
+	// Queued, Delayed and Processing are numbers of items. An item may be
+	// delayed and processing at the same time. A retry that waits for
+	// Options.RetryLimit is delayed.
 	Queued, Delayed, Processing int
-	// QueuedRoutine is the number of queued items of the class Routine. It is 0 without Options.Fair.
+
+	// QueuedRoutine is the number of queued items of the class Routine. It is 0
+	// without Options.Fair.
 	QueuedRoutine int
-	// Failing is the number of items that have failed since their last success, and are not parked. They may be
-	// delayed, queued or being processed.
+
+	// Failing is the number of items that have failed since their last success,
+	// and are not parked. They may be delayed, queued or being processed.
 	Failing int
-	// Parked is the number of items that a Pool has parked. An item stays parked until its next run has ended.
+
+	// Parked is the number of items that a Pool has parked. An item stays parked
+	// until its next run has ended.
 	Parked int
-	// Waiting is the number of items of a controller that wait for its cache. They are also delayed or queued.
+
+	// Waiting is the number of items of a controller that wait for its cache.
+	// They are also delayed or queued.
 	Waiting int
-	// OldestQueued is when the item that has waited longest was queued. It is zero if no item
-	// is queued, or the queue keeps no times.
+
+	// OldestQueued is when the item that has waited longest was queued. It is
+	// zero if no item is queued, or the queue keeps no times.
 	OldestQueued time.Time
 }
 
-// Loop describes a hot loop: the runs in a row that an item has triggered by its own writes. It is zero without a Pace.
+// Loop describes a hot loop: the runs in a row that an item has triggered by its
+// own writes. It is zero without a Pace.
 type Loop struct {
 	// Runs is their number, and Since the start of the first.
 	Runs  int
 	Since time.Time
-	// Rest is Pace.Rest if there were more than Pace.Burst runs, so the item is slowed down. Otherwise it is 0.
+
+	// Rest is Pace.Rest if there were more than Pace.Burst runs, so the item is
+	// slowed down. Otherwise it is 0.
 	Rest time.Duration
 }
 
 // Entry is the state of one item in the queue.
 type Entry[T comparable] struct {
 	Item T
+
 	// Class is that of the pending delivery, or else of the current run.
 	Class Class
+
 	// Lane is the result of Options.Lane, or the last AddOptions.Lane.
 	Lane string
-	// Queued is when the item was queued. It is zero if the item is not queued, or the queue keeps no times.
+
+	// Queued is when the item was queued. It is zero if the item is not queued,
+	// or the queue keeps no times.
 	Queued time.Time
-	// WorkAhead is the worker time that the items before a queued one are expected to take, by the durations of
-	// recent runs. Divide it by the number of workers to get the wait. It is 0 until a run has ended.
+
+	// WorkAhead is the worker time that the items before a queued one are
+	// expected to take, by the durations of recent runs. Divide it by the number
+	// of workers to get the wait. It is 0 until a run has ended.
 	WorkAhead time.Duration
-	// Due is when a delayed item will be queued. It is zero if the item is not delayed.
+
+	// Due is when a delayed item will be queued. It is zero if the item is not
+	// delayed.
 	Due time.Time
-	// Limited: Due has passed, and the retry waits for Options.RetryLimit.
+
+	// Limited is set if Due has passed, and the retry waits for Options.RetryLimit.
 	Limited bool
-	// Waiting: the item waits for a controller's cache.
+
+	// Waiting is set if the item waits for a controller's cache.
 	Waiting bool
+
 	// Started is when the item was handed out. It is zero if the item is not being
 	// processed, or the queue keeps no times.
 	Started time.Time
-	// Again: the item is being processed, and is due after Done.
+
+	// Again is set if the item is being processed, and is due after Done.
 	Again bool
-	// Failures since the last Forget. Those within one pause count once.
+
+	// Failures counts the failures since the last Forget. Those within one pause
+	// count once.
 	Failures int
-	// Failed is the last run of a Pool if that has not succeeded, or nil. Do not modify it.
+
+	// Failed is the last run of a Pool if that has not succeeded, or nil. Do not
+	// modify it.
 	Failed *Attempt[T]
 	Loop   Loop
 
@@ -80,12 +112,17 @@ type Snapshot[T comparable] struct {
 	Time         time.Time
 	ShuttingDown bool
 	Stats        Stats
-	// Queued items, in the order in which they are expected to run if nothing is added.
+
+	// Queued items, in the order in which they are expected to run if nothing is
+	// added.
 	Queued []Entry[T]
+
 	// Delayed items, the earliest first. Items that are being processed are only in
 	// Processing.
 	Delayed []Entry[T]
-	// Processing items, the oldest first. Due is set for items that are also delayed.
+
+	// Processing items, the oldest first. Due is set for items that are also
+	// delayed.
 	Processing []Entry[T]
 }
 
@@ -109,23 +146,33 @@ func (q *Queue[T]) statsLocked() Stats {
 	return s
 }
 
-// Snapshot copies the content of the queue, and blocks the queue meanwhile. Stats is cheap.
+// Snapshot copies the content of the queue, and blocks the queue meanwhile.
+// Stats is cheap.
 func (q *Queue[T]) Snapshot() Snapshot[T] {
 	s, order := q.unsortedSnapshot()
-	slices.SortFunc(s.Delayed, func(a, b Entry[T]) int { return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.arrival, b.arrival)) })
+
+	// Sort outside the lock, so that the workers do not have to wait for it.
+	slices.SortFunc(s.Delayed, func(a, b Entry[T]) int {
+		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.arrival, b.arrival))
+	})
 	s.Queued = order.sort(s.Queued)
 	return s
 }
 
+// unsortedSnapshot is the part of Snapshot that needs the lock. It also returns
+// the forecast by which the queued items can be sorted.
 func (q *Queue[T]) unsortedSnapshot() (Snapshot[T], *forecast[T]) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.advance()
 	s := Snapshot[T]{Time: q.start.Add(q.now()), ShuttingDown: q.closed, Stats: q.statsLocked()}
 	s.Queued = slices.Grow(s.Queued, s.Stats.Queued)
 	s.Delayed = slices.Grow(s.Delayed, s.Stats.Delayed)
+
 	order := q.queued.forecast(func(e *entry[T]) { s.Queued = append(s.Queued, q.snapshotEntry(e)) })
 	for _, e := range q.delayed {
+		// An item that is also being processed is listed only under Processing.
 		if !e.processing {
 			s.Delayed = append(s.Delayed, q.snapshotEntry(e))
 		}
@@ -140,17 +187,25 @@ func (q *Queue[T]) unsortedSnapshot() (Snapshot[T], *forecast[T]) {
 }
 
 func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
-	s := Entry[T]{Item: e.item, Class: e.next.class, Again: e.next.state == afterDone, Limited: e.next.state == limited, Waiting: e.isWaiting}
+	s := Entry[T]{
+		Item:    e.item,
+		Class:   e.next.class,
+		Again:   e.next.state == afterDone,
+		Limited: e.next.state == limited,
+		Waiting: e.isWaiting,
+	}
 	if e.next.state == delayed || s.Limited {
 		s.Due = q.toTime(e.next.at)
 		s.arrival = e.next.arrival
 	}
+
 	if f := e.failure; f != nil {
 		s.Failures = f.count
 		if f.last.Outcome != 0 {
 			s.Failed = &f.last
 		}
 	}
+
 	h := e.history
 	if h == nil {
 		return s
@@ -177,6 +232,7 @@ func (q *Queue[T]) loopOf(e *entry[T]) Loop {
 	if h.loopRuns == 0 || !continues {
 		return Loop{}
 	}
+
 	loop := Loop{Runs: h.loopRuns, Since: q.toTime(h.loopSince)}
 	if loop.Runs > pace.Burst {
 		loop.Rest = pace.Rest
@@ -192,7 +248,13 @@ func (q *Queue[T]) toTime(t instant) time.Time {
 	return q.start.Add(t)
 }
 
-// forecast has what is needed to predict the order of the queued items without the queue's lock.
+// forecast has what is needed to predict the order of the queued items without
+// the queue's lock.
+//
+// It assumes that each run takes the mean duration of its lane. For example, if
+// lane A has used 0 s and its runs take 5 s, its items start at a usage of 0 s
+// and 5 s. If B has used 1 s and takes 3 s, its items start at 1 s and 4 s.
+// Sorting by usage gives A, B, B, A.
 type forecast[T comparable] struct {
 	routine, changes, urgent []expectedRun
 	changeLead               time.Duration
@@ -212,6 +274,8 @@ type expectedRun struct {
 func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 	f := &forecast[T]{changeLead: r.changeLead}
 	position := 0
+
+	// runsOf predicts the runs of one lane, given its first.
 	runsOf := func(entries *list[entry[T]], first expectedRun) (runs []expectedRun) {
 		for e := range entries.all {
 			visit(e)
@@ -222,13 +286,19 @@ func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 		}
 		return runs
 	}
+
 	runsOfClass := func(c *classQueue[T]) (runs []expectedRun) {
 		for _, l := range c.byUsage {
-			first := expectedRun{used: l.used, turn: l.turn, duration: cmp.Or(l.meanDuration, r.meanDuration)}
+			first := expectedRun{
+				used:     l.used,
+				turn:     l.turn,
+				duration: cmp.Or(l.meanDuration, r.meanDuration),
+			}
 			runs = append(runs, runsOf(&l.entries, first)...)
 		}
 		return runs
 	}
+
 	if !r.fair {
 		f.changes = runsOf(&r.byAge, expectedRun{duration: r.meanDuration})
 		return f
@@ -243,10 +313,15 @@ func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 func (f *forecast[T]) sort(entries []Entry[T]) []Entry[T] {
 	byClass := map[Class]*[]expectedRun{Routine: &f.routine, Change: &f.changes, Urgent: &f.urgent}
 	for _, runs := range byClass {
-		slices.SortFunc(*runs, func(a, b expectedRun) int { return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.turn, b.turn)) })
+		slices.SortFunc(*runs, func(a, b expectedRun) int {
+			return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.turn, b.turn))
+		})
 	}
+
 	sorted := slices.Grow([]Entry[T](nil), len(entries))
 	ahead := time.Duration(0)
+
+	// Merge the classes by the rule that pop follows.
 	for range entries {
 		class := nextClass(len(f.urgent), len(f.changes), len(f.routine), f.changeLead)
 		runs := byClass[class]
