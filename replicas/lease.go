@@ -30,10 +30,14 @@ var leaseKind = kube.Kind{
 
 // Annotations of a Lease.
 const (
-	wantedBy = "hark.gocampus.github.io/wanted-by" // the identity of a process that asks the holder for the Lease
-	layout   = "hark.gocampus.github.io/shards"    // how the keys are divided; only on the first Lease
-	// holderState is a lease.State and the renewTime that it belongs to. client-go keeps
-	// annotations when it takes a Lease, but changes that time.
+	// wantedBy is the identity of a process that asks the holder for the Lease.
+	wantedBy = "hark.gocampus.github.io/wanted-by"
+
+	// layout says how the keys are divided. Only the first Lease has it.
+	layout = "hark.gocampus.github.io/shards"
+
+	// holderState is a lease.State and the renewTime that it belongs to.
+	// client-go keeps annotations when it takes a Lease, but changes that time.
 	holderState = "hark.gocampus.github.io/holder-state"
 )
 
@@ -44,15 +48,20 @@ type leaseClient struct {
 	rest      rest.Interface
 }
 
-// newLeaseClient returns a client that uses the transport of client, without its rate limit.
+// newLeaseClient returns a client that uses the transport of client, without its
+// rate limit.
 func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error) {
 	config := client.Config()
 	config.QPS = -1
 	config.RateLimiter = nil
-	config.WarningHandlerWithContext = rest.NoWarnings{} // a blocked log must not delay a renewal
+
+	// Warnings would be logged, and a blocked log must not delay a renewal.
+	config.WarningHandlerWithContext = rest.NoWarnings{}
+
 	config.APIPath = "/apis"
 	config.GroupVersion = &coordinationv1.SchemeGroupVersion
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
+
 	requests, err := rest.RESTClientForConfigAndClient(config, client.HTTP())
 	if err != nil {
 		return nil, fmt.Errorf("replicas: connection for leases: %w", err)
@@ -73,7 +82,9 @@ func (c *leaseClient) newInformer(name string) *informer.Informer {
 // do sends a request for a Lease. It returns the resulting Lease, or nil if the
 // Lease does not exist. A write sends a copy of newest with the values of the
 // request's record.
-func (c *leaseClient) do(ctx context.Context, name string, request lease.Request, newest *coordinationv1.Lease) (*coordinationv1.Lease, error) {
+func (c *leaseClient) do(
+	ctx context.Context, name string, request lease.Request, newest *coordinationv1.Lease,
+) (*coordinationv1.Lease, error) {
 	if request.Action == lease.Read {
 		answer := &coordinationv1.Lease{}
 		err := c.send(ctx, c.rest.Get().Name(name), answer)
@@ -82,14 +93,21 @@ func (c *leaseClient) do(ctx context.Context, name string, request lease.Request
 		}
 		return answer, err
 	}
+
+	// The copy keeps the fields of other clients. It also has the
+	// resourceVersion, so the server refuses the write if the Lease has changed.
 	object := newest.DeepCopy()
 	call := c.rest.Put().Name(name)
 	if request.Record.Missing || newest == nil {
-		object = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: name}}
+		object = &coordinationv1.Lease{
+			ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: name},
+		}
 		call = c.rest.Post()
 	}
 	setAnnotation(object, wantedBy, request.Record.Wanted)
 	setAnnotation(object, layout, request.Record.Layout)
+
+	// A process that only asks for the Lease leaves the holder's fields alone.
 	if request.Action != lease.Ask {
 		setRecord(&object.Spec, request.Record)
 		delete(object.Annotations, holderState)
@@ -97,12 +115,18 @@ func (c *leaseClient) do(ctx context.Context, name string, request lease.Request
 			setAnnotation(object, holderState, string(state)+stateSuffix(request.Record))
 		}
 	}
+
 	answer := &coordinationv1.Lease{}
 	return answer, c.send(ctx, call.Body(object), answer)
 }
 
-func stateSuffix(r lease.Record) string { return " at " + r.Renewed.UTC().Format(metav1.RFC3339Micro) }
+// stateSuffix returns the end of the annotation holderState, which ties the
+// state to one renewal.
+func stateSuffix(r lease.Record) string {
+	return " at " + r.Renewed.UTC().Format(metav1.RFC3339Micro)
+}
 
+// setAnnotation sets an annotation, or removes it if value is empty.
 func setAnnotation(object *coordinationv1.Lease, name, value string) {
 	if value == "" {
 		delete(object.Annotations, name)
@@ -111,11 +135,15 @@ func setAnnotation(object *coordinationv1.Lease, name, value string) {
 	metav1.SetMetaDataAnnotation(&object.ObjectMeta, name, value)
 }
 
-func (c *leaseClient) send(ctx context.Context, r *rest.Request, answer *coordinationv1.Lease) error {
+// send sends a request once. The machine decides when to repeat it.
+func (c *leaseClient) send(
+	ctx context.Context, r *rest.Request, answer *coordinationv1.Lease,
+) error {
 	return r.Namespace(c.namespace).Resource(leaseKind.GVR.Resource).MaxRetries(0).Do(ctx).Into(answer)
 }
 
-// isGone reports whether a write was refused because the Lease does not exist any more.
+// isGone reports whether a write was refused because the Lease does not exist
+// any more.
 func isGone(err error) bool { return apierrors.ReasonForError(err) == metav1.StatusReasonNotFound }
 
 // recordOf returns the content of a Lease. nil means that the Lease does not exist.
@@ -123,8 +151,14 @@ func recordOf(object *coordinationv1.Lease) lease.Record {
 	if object == nil {
 		return lease.Record{Missing: true}
 	}
+
 	version, _ := strconv.ParseUint(object.ResourceVersion, 10, 64) // the API promises a number
-	r := lease.Record{Version: version, Wanted: object.Annotations[wantedBy], Layout: object.Annotations[layout]}
+	r := lease.Record{
+		Version: version,
+		Wanted:  object.Annotations[wantedBy],
+		Layout:  object.Annotations[layout],
+	}
+
 	spec := object.Spec
 	if spec.HolderIdentity != nil {
 		r.Holder = *spec.HolderIdentity
@@ -141,6 +175,8 @@ func recordOf(object *coordinationv1.Lease) lease.Record {
 	if spec.LeaseTransitions != nil {
 		r.Transitions = *spec.LeaseTransitions
 	}
+
+	// A state that was written for another renewal no longer applies.
 	if state, ok := strings.CutSuffix(object.Annotations[holderState], stateSuffix(r)); ok {
 		r.State = lease.State(state)
 	}

@@ -23,30 +23,47 @@ type shard struct {
 	*Elector
 	index int
 	name  string
-	wake  chan struct{} // run asks the machine again
+
+	// wake makes run ask the machine for its next request.
+	wake chan struct{}
 
 	// The fields below are guarded by Elector.mu.
 
 	machine lease.Machine
-	// object is the Lease of the machine's newest record, or nil before the first one. A write
-	// sends a changed copy, so the fields of other clients are kept.
+
+	// object is the Lease of the machine's newest record, or nil before the
+	// first one. A write sends a changed copy, so the fields of other clients
+	// are kept.
 	object *coordinationv1.Lease
-	// term is set while this process may work on the shard. Only updateTerm and reset change it.
+
+	// term is set while this process may work on the shard. Only updateTerm and
+	// reset change it.
 	term *sharedTerm
+
 	// previous is the last term that has ended, or nil.
 	previous *sharedTerm
-	// unfinished counts the calls of Term.LetExpire whose work still runs. It outlasts an election.
+
+	// unfinished counts the calls of Term.LetExpire whose work still runs. It
+	// outlasts an election.
 	unfinished int
-	// answered is when the last successful request was sent. The failure of an earlier read is ignored.
+
+	// answered is when the last successful request was sent. The failure of an
+	// earlier read is ignored.
 	answered time.Time
+
 	// err is the failure of the last request that counts. Each success clears it.
 	err error
+
 	// lastStatus is what Status returns. updateTerm keeps it current.
 	lastStatus LeaseStatus
 	history    holderHistory
-	// logged is the last failure in the log. It is "" once the status has no Reason.
+
+	// logged is the last failure in the log. It is "" once the status has no
+	// Reason.
 	logged string
-	// loggedOffer is set while this process leads with caches that are not synced, once the log has said so.
+
+	// loggedOffer is set while this process leads with caches that are not
+	// synced, once the log has said so.
 	loggedOffer bool
 }
 
@@ -60,16 +77,20 @@ func newShard(e *Elector, index int) *shard {
 	return s
 }
 
-// reset forgets the Lease. No request and no lead call may be running. Only the first Lease has the layout.
+// reset forgets the Lease. No request and no lead call may be running. Only the
+// first Lease has the layout.
 func (s *shard) reset() {
 	layout := ""
 	if s.index == 0 {
 		layout = s.options.shardLayout()
 	}
 	s.machine = lease.New(s.options.Identity, layout, s.times)
-	if s.term != nil { // its Lease was not released
+
+	if s.term != nil {
+		// The last election has ended without releasing the Lease.
 		s.term.cancel(ErrLeaseLost)
 	}
+
 	s.term = nil
 	s.previous = nil
 	s.object = nil
@@ -84,17 +105,26 @@ func (e *Elector) ShardOf(k watch.Key) int {
 	if len(e.shards) == 1 {
 		return 0
 	}
+
+	// Hash only the namespace. A cluster-scoped object is hashed like a
+	// namespace of its name, so that a Namespace is in the same shard as its
+	// objects.
 	if e.options.ByNamespace && k.Namespace != "" {
 		k.Name = "" // a Namespace itself belongs to its objects
 	} else if e.options.ByNamespace {
 		k = watch.Key{Namespace: k.Name}
 	}
+
 	hash := fnv.New64a()
 	_, _ = hash.Write([]byte(k.Namespace + "\x00" + k.Name + "\x00"))
 	h := hash.Sum64()
-	// The end of a text changes only the low bits of FNV. These steps of MurmurHash3 spread them.
+
+	// The end of a text changes only the low bits of FNV. These steps of
+	// MurmurHash3 spread them.
 	h = (h ^ h>>33) * 0xff51afd7ed558ccd
 	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
+
+	// The high word of the product scales the hash to the number of shards.
 	i, _ := bits.Mul64(h^h>>33, uint64(len(e.shards)))
 	return int(i)
 }
@@ -102,15 +132,18 @@ func (e *Elector) ShardOf(k watch.Key) int {
 // String returns namespace and name of the Lease.
 func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
 
-// watchLease watches the Lease and passes its changes to the machine. The watch makes
-// a hand-over quick. If it fails, the machine reads the Lease every RetryPeriod.
+// watchLease watches the Lease and passes its changes to the machine. The watch
+// makes a hand-over quick. If it fails, the machine reads the Lease every
+// RetryPeriod.
 func (s *shard) watchLease(ctx context.Context) {
 	i := s.client.newInformer(s.name)
 	_, err := i.Handle(func(e informer.Event) {
 		object, err := kube.As[coordinationv1.Lease](e.Object())
 		if err != nil {
-			return // requests for the Lease fail, too, and say why
+			// The requests for the Lease fail too, and they report the reason.
+			return
 		}
+
 		record := recordOf(object)
 		record.Missing = e.New == nil
 		s.updateMachine(func(now time.Time) {
@@ -123,7 +156,8 @@ func (s *shard) watchLease(ctx context.Context) {
 	}
 }
 
-// setBaseLease sets the object that the next write is based on. The caller holds mu.
+// setBaseLease makes object the base of the next write, provided that the
+// machine has adopted it as its newest record. The caller holds mu.
 func (s *shard) setBaseLease(object *coordinationv1.Lease) {
 	newest := s.machine.Record()
 	if object == nil || newest.Missing {
@@ -139,29 +173,44 @@ func (s *shard) setBaseLease(object *coordinationv1.Lease) {
 func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)) error {
 	timer := time.NewTimer(s.times.Retry) // the loop resets it
 	defer timer.Stop()
-	var ended time.Time // since when only the release is left
+
+	// ended is when the last work of a stopping process ended, or zero. From
+	// then on, only the release is left to do.
+	var ended time.Time
 	for {
 		s.mu.Lock()
 		now := time.Now()
 		s.updateTerm(now)
+
+		// A release would let another process start while stuck work still runs
+		// here. Letting the Lease expire gives this process time to exit.
 		workHasEnded := s.stopping && s.machine.ActiveWork() == 0
 		expires := s.unfinished > 0 && s.machine.IsRecordedHolder()
 		if workHasEnded && expires {
 			s.mu.Unlock()
-			return fmt.Errorf("replicas: the lease %s is not released, because work is still running: others can take it when it expires after %v", s, s.times.Duration)
+			return fmt.Errorf("replicas: the lease %s is not released, because work is still running: others can take it when it expires after %v",
+				s, s.times.Duration)
 		}
+
 		request, next := s.machine.NextRequest(now)
 		s.updateTerm(now) // a Release ends the term
 		if s.term != nil {
+			// The term ends by time alone, so wake up at its deadline.
 			next = earliest(next, s.machine.HoldsUntil(), s.shards[0].machine.LayoutAgreedUntil())
 		}
+
+		// Decide whether the loop is over.
 		if workHasEnded && ended.IsZero() {
 			ended = now
 		}
-		// The first shard keeps reading its Lease while other shards are active.
+		// The other shards may work only while the layout is confirmed, so the
+		// first one keeps reading its Lease until they have ended.
 		othersNeedIt := s.index == 0 && s.active > 1
 		ends := !ended.IsZero() && !othersNeedIt
-		giveUp := ended.Add(2 * s.times.Deadline) // a slow renewal, then a slow release
+
+		// Allow for a slow renewal and then a slow release, or for only two
+		// tries if requests are already failing.
+		giveUp := ended.Add(2 * s.times.Deadline)
 		if s.err != nil {
 			giveUp = ended.Add(2 * s.times.Retry) // enough for two tries
 		}
@@ -178,6 +227,7 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 		case ends:
 			next = earliest(next, giveUp)
 		}
+
 		if !next.IsZero() {
 			timer.Reset(time.Until(next))
 		}
@@ -188,7 +238,7 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 	}
 }
 
-// earliest returns the first of some times; zero ones do not count.
+// earliest returns the earliest of the times that are not zero, or else zero.
 func earliest(times ...time.Time) (first time.Time) {
 	for _, t := range times {
 		if t.IsZero() {
@@ -225,8 +275,10 @@ func (s *shard) checkReleased() error {
 func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *coordinationv1.Lease) {
 	ctx, cancel := context.WithTimeout(ctx, s.times.Deadline)
 	defer cancel()
+
 	sent := time.Now()
 	object, err := s.client.do(ctx, s.name, request, base)
+
 	s.updateMachine(func(now time.Time) {
 		if err == nil {
 			s.machine.SetLatency(now.Sub(sent))
@@ -236,12 +288,19 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 			s.answered = request.Sent
 			return
 		}
-		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) { // another write came first
+
+		// A conflict is no failure: another write has come first.
+		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 			s.machine.HandleConflict(request)
 			return
 		}
+
 		s.machine.SetLatency(0)
 		awaitedWrite := s.machine.HandleFailure(request)
+
+		// Report the error only if nothing has superseded the request. "Not
+		// found" is harmless for an update, since the Lease can be created
+		// again. For a creation it means that the namespace does not exist.
 		recentRead := request.Action == lease.Read && !request.Sent.Before(s.answered)
 		current := awaitedWrite || recentRead
 		deleted := isGone(err) && !request.Record.Missing // else the namespace does not exist
@@ -252,20 +311,27 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 	})
 }
 
-// updateMachine calls f, which updates the machine. Then it updates the terms and the
-// balance, and wakes run.
+// updateMachine calls f, which updates the machine. Then it updates the terms
+// and the balance, and wakes run.
 func (s *shard) updateMachine(f func(now time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// A term whose deadline has passed must end before f can renew the Lease, or
+	// the interruption would go unnoticed.
 	now := time.Now()
 	s.updateTerm(now)
 	f(now)
 	s.updateTerm(now)
-	if s == s.shards[0] { // it decides whether the others may work
+
+	// The first Lease has the layout, which decides whether the other shards may
+	// work.
+	if s == s.shards[0] {
 		for _, other := range s.shards[1:] {
 			other.updateTerm(now)
 		}
 	}
+
 	s.balance(now)
 	s.wakeUp()
 }
@@ -274,14 +340,17 @@ func (s *shard) updateMachine(f func(now time.Time)) {
 func (s *shard) claim(now time.Time) lease.Claim {
 	record := s.machine.Record()
 	mine := s.machine.IsRecordedHolder()
-	// If a Lease names this process but is not its own, another client has written the name.
+	// If a Lease names this process but is not its own, another client has
+	// written the name.
 	nobodyRenews := record.Holder == s.options.Identity || s.machine.Expired(now)
+
 	c := lease.Claim{Holder: record.Holder, Wanted: record.Wanted}
 	switch {
 	case record.Missing, !mine && nobodyRenews:
 		c.Holder = ""
 	case mine && s.machine.Draining():
-		c.Holder = record.Wanted // this process gives the Lease to that one
+		// Count the Lease for the process that is about to get it.
+		c.Holder = record.Wanted
 	}
 	return c
 }

@@ -9,18 +9,24 @@ import (
 	"github.com/gocampus/hark/internal/membership"
 )
 
-// sharedTerm is one uninterrupted right of the process to work on one shard. Elector.mu guards it.
+// sharedTerm is one uninterrupted right of the process to work on one shard.
+// Elector.mu guards it.
 type sharedTerm struct {
 	ctx      context.Context // of the lead calls
 	cancel   context.CancelCauseFunc
 	acquired time.Time // of the Lease when the term began; it changes with each new holder
 	resumed  bool      // it continues shard.previous
 
-	handsOver   bool  // no further member gets the term
-	transitions int32 // of the first Lease, when the term was last valid
+	// handsOver is set once a hand-over has begun. No further member gets the
+	// term after that.
+	handsOver bool
+
+	// transitions is the count of the first Lease when the term was last valid.
+	transitions int32
 }
 
-// memberTerm is the part that one member has in a sharedTerm. It implements membership.Lease.
+// memberTerm is the part that one member has in a sharedTerm. It implements
+// membership.Lease.
 type memberTerm struct {
 	shard  *shard
 	shared *sharedTerm
@@ -42,6 +48,9 @@ func (t *memberTerm) Valid() bool {
 	s := t.shard
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// Do not rely on the shard's timer, which may not have fired yet if the
+	// process was paused.
 	if now := time.Now(); s.term == t.shared && !s.mayWork(now) {
 		s.updateTerm(now)
 	}
@@ -53,6 +62,7 @@ func (t *memberTerm) LetExpire() (finished func()) {
 	s := t.shard
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.unfinished++
 	return sync.OnceFunc(func() {
 		s.mu.Lock()
@@ -61,12 +71,15 @@ func (t *memberTerm) LetExpire() (finished func()) {
 	})
 }
 
+// mayWork reports whether this process holds the shard's Lease, and agrees with
+// the others on the layout. The caller holds mu.
 func (s *shard) mayWork(now time.Time) bool {
 	return s.machine.HoldsLease(now) && s.shards[0].machine.LayoutAgreed(now)
 }
 
-// mayBeginTerm reports whether a term may begin. The lead calls of the previous one must have returned.
-// A process without a ready member may only continue its previous term.
+// mayBeginTerm reports whether a term may begin. The lead calls of the previous
+// one must have returned. A process without a ready member may only continue its
+// previous term.
 func (s *shard) mayBeginTerm(now time.Time) bool {
 	if !s.mayWork(now) {
 		return false
@@ -77,7 +90,8 @@ func (s *shard) mayBeginTerm(now time.Time) bool {
 	return s.hasReadyMember() || s.continuesPreviousTerm()
 }
 
-// updateTerm begins, hands over or ends the term, and updates the status. The caller holds mu.
+// updateTerm begins, hands over or ends the term, and updates the status. The
+// caller holds mu.
 func (s *shard) updateTerm(now time.Time) {
 	t := s.term
 	switch {
@@ -90,6 +104,7 @@ func (s *shard) updateTerm(now time.Time) {
 		s.term = nil
 		s.previous = t
 	case s.machine.Draining() && !t.handsOver:
+		// The members are asked to finish. The term stays valid meanwhile.
 		t.handsOver = true
 		for _, m := range s.members {
 			if s.gave(t, m) {
@@ -97,9 +112,11 @@ func (s *shard) updateTerm(now time.Time) {
 			}
 		}
 	}
+
 	if s.term != nil {
 		s.term.transitions = s.shards[0].machine.Record().Transitions
 	}
+
 	if move := s.noteMove(now); move != nil {
 		s.logMove(move)
 	}
@@ -111,7 +128,8 @@ func (s *shard) updateTerm(now time.Time) {
 	}
 }
 
-// continuesPreviousTerm reports whether no other process can have worked since the previous term.
+// continuesPreviousTerm reports whether no other process can have worked since
+// the previous term.
 func (s *shard) continuesPreviousTerm() bool {
 	t := s.previous
 	if t == nil || t.handsOver {
@@ -121,38 +139,52 @@ func (s *shard) continuesPreviousTerm() bool {
 	if !keptLease {
 		return false
 	}
-	// A process with another layout does not need this Lease. But a change to that layout
-	// and back takes two new holders of the first Lease.
+
+	// A process with another layout does not need this Lease. But a change to
+	// that layout and back takes two new holders of the first Lease.
 	holders := s.shards[0].machine.Record().Transitions - t.transitions
 	return holders == 0 || holders == 1
 }
 
+// beginTerm begins a term, and gives it to the members. The caller holds mu.
 func (s *shard) beginTerm(now time.Time) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	s.term = &sharedTerm{ctx: ctx, cancel: cancel, acquired: s.machine.Record().Acquired, resumed: s.continuesPreviousTerm()}
+	s.term = &sharedTerm{
+		ctx:      ctx,
+		cancel:   cancel,
+		acquired: s.machine.Record().Acquired,
+		resumed:  s.continuesPreviousTerm(),
+	}
 	if s.term.resumed {
 		s.addMove(Move{Time: now, Lease: s.String(), To: s.options.Identity, Reason: MoveResumed})
 	}
+
 	s.shareTerm(now)
-	s.wakeUp() // run ends the term at its deadline
+
+	// run must set its timer to the deadline of the new term.
+	s.wakeUp()
 }
 
-// shareTerm calls lead of the ready members that do not have the term yet. A member that is not ready may only
-// continue its previous term. The machine counts each call as active work. The caller holds mu.
+// shareTerm calls lead of the ready members that do not have the term yet. A
+// member that is not ready may only continue its previous term. The machine
+// counts each call as active work. The caller holds mu.
 func (s *shard) shareTerm(now time.Time) {
 	shared := s.term
 	if shared == nil {
 		return
 	}
+
 	for _, m := range s.members {
 		resumed := shared.resumed && s.gave(s.previous, m)
 		mayLead := m.problem == nil || resumed
 		if !mayLead || s.gave(shared, m) {
 			continue
 		}
-		if allowed := s.machine.BeginWork(now); !allowed { // the hand-over has begun
+		if allowed := s.machine.BeginWork(now); !allowed {
+			// The hand-over has begun.
 			return
 		}
+
 		t := &memberTerm{shard: s, shared: shared, ending: make(chan struct{})}
 		m.terms[s.index] = t
 		m.leads.Go(func() {

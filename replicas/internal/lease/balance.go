@@ -13,13 +13,21 @@ type Claim struct {
 // them. ask is a Lease that me should request from its holder, or -1.
 //
 // A Lease moves only if its holder has at least two Leases more than the other
-// process. Each move makes the shares more equal. In the end they differ by one at
-// most.
+// process. So each move makes the shares more equal, and in the end they differ
+// by one at most. For example, if A holds five Leases when B starts:
+//
+//	A   B
+//	5   0   B asks for one, and A gives it
+//	4   1   B asks for another, and A gives it
+//	3   2   B does not ask, because a move would only swap the shares
 func Balance(me string, leases []Claim) (give []int, ask int) {
 	held := map[string]int{}
 	for _, l := range leases {
 		held[l.Holder]++
 	}
+
+	// Grant requests. Each counts at once, so that several together do not take
+	// too much.
 	for i, l := range leases {
 		if l.Holder == me && l.Wanted != "" && held[me] >= held[l.Wanted]+2 {
 			give = append(give, i)
@@ -27,18 +35,26 @@ func Balance(me string, leases []Claim) (give []int, ask int) {
 			held[l.Wanted]++
 		}
 	}
+
+	// Ask for nothing while there are free Leases to take.
 	ask = -1
 	if held[""] > 0 { // take free Leases first
 		return give, ask
 	}
+
+	// Choose a Lease of the process that holds the most.
 	for i, l := range leases {
 		switch {
 		case l.Holder == me || held[l.Holder] < held[me]+2:
+			// Moving this Lease would not make the shares more equal.
 		case l.Wanted == me:
-			return give, -1 // one request at a time
+			// A process makes one request at a time.
+			return give, -1
 		case l.Wanted != "":
+			// Another process has asked first.
 		case ask < 0 || held[l.Holder] > held[leases[ask].Holder] ||
-			held[l.Holder] == held[leases[ask].Holder] && preferenceRank(me, i) > preferenceRank(me, ask):
+			held[l.Holder] == held[leases[ask].Holder] &&
+				preferenceRank(me, i) > preferenceRank(me, ask):
 			ask = i
 		}
 	}

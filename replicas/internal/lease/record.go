@@ -11,26 +11,37 @@ type Record struct {
 	Acquired    time.Time
 	Renewed     time.Time
 	Transitions int32
-	Wanted      string // the process that asks the holder for the Lease; "" if there is none
-	Layout      string // how the keys are divided among Leases; "" is not at all
-	State       State  // of the holder, when it renewed or released the Lease
+
+	// Wanted is the process that asks the holder for the Lease, or "".
+	Wanted string
+
+	// Layout says how the keys are divided among Leases. It is "" if they are
+	// not divided.
+	Layout string
+
+	// State is the holder's state when it renewed or released the Lease.
+	State State
 }
 
-// State says why a holder does not work as usual. It is "" if the holder does.
+// State says why a holder does not work as usual. It is "" in normal operation.
 type State string
 
 const (
-	// HandingOver: the holder releases the Lease when its runs have ended.
+	// HandingOver means that the holder releases the Lease when its runs have
+	// ended.
 	HandingOver State = "handing-over"
-	// NotReady: the holder gives the Lease to any process that asks.
+
+	// NotReady means that the holder gives the Lease to any process that asks.
 	NotReady State = "not-ready"
 )
 
-// released is the Duration of a Lease that its holder has released, as client-go writes it.
+// released is the Duration of a Lease that its holder has released, as client-go
+// writes it.
 const released = time.Second
 
-// Released reports whether the last holder has released the Lease. A release sets both
-// times to one value, as in client-go. An edit that only removes the holder does not.
+// Released reports whether the last holder has released the Lease. A release
+// sets both times to one value, as in client-go. An edit that only removes the
+// holder does not.
 func (r Record) Released() bool {
 	free := !r.Missing && r.Holder == ""
 	timesEqual := !r.Renewed.IsZero() && r.Renewed.Equal(r.Acquired)
@@ -45,9 +56,12 @@ const Changing = "changing"
 // truncateTime returns a time with the precision that a Lease stores.
 func truncateTime(t time.Time) time.Time { return t.UTC().Truncate(time.Microsecond) }
 
-// renewalTime returns the Renewed of an Acquire. It differs from Acquired: see Record.Released.
+// renewalTime returns the Renewed that an Acquire writes at t. It is a
+// microsecond later than Acquired would be, because equal times mark a release:
+// see Record.Released.
 func renewalTime(t time.Time) time.Time { return truncateTime(t).Add(time.Microsecond) }
 
+// wholeSeconds rounds d up to the seconds that a Lease can store.
 func wholeSeconds(d time.Duration) time.Duration {
 	return (d + time.Second - 1).Truncate(time.Second)
 }

@@ -5,29 +5,35 @@ import (
 	"time"
 )
 
-// Times of the protocol. All processes that share a Lease should have the same.
+// Times are the durations of the protocol. All processes that share a Lease
+// should use the same ones.
 type Times struct {
 	// Duration is how long a record must stay unchanged before another process may
 	// take the Lease. It is written to the Lease in whole seconds.
 	Duration time.Duration
+
 	// Deadline is how long the holder may work after it sent its last acknowledged
 	// write. It is less than Duration. The difference allows for clocks that run at
 	// different rates, and for runs that end slowly.
 	Deadline time.Duration
-	// Retry is the time between two attempts. An attempt may take up to Deadline, so
-	// several can be in flight.
+
+	// Retry is the time between two attempts. An attempt may take up to
+	// Deadline, so several can be in flight.
 	Retry time.Duration
 }
 
-// Check returns an error unless the times fit together. It uses the names of replicas.Options.
+// Check returns an error unless the times fit together. It uses the names of
+// replicas.Options.
 func (t Times) Check() error {
 	switch {
 	case t.Retry <= 0:
 		return fmt.Errorf("RetryPeriod must be positive, not %v", t.Retry)
 	case t.Deadline < 3*t.Retry:
-		return fmt.Errorf("RenewDeadline must be at least three times RetryPeriod, which is %v: it is %v", t.Retry, t.Deadline)
+		return fmt.Errorf("RenewDeadline must be at least three times RetryPeriod, which is %v: it is %v",
+			t.Retry, t.Deadline)
 	case t.Duration < t.Deadline+t.Retry:
-		return fmt.Errorf("LeaseDuration must be at least RenewDeadline and RetryPeriod together, which are %v: it is %v", t.Deadline+t.Retry, t.Duration)
+		return fmt.Errorf("LeaseDuration must be at least RenewDeadline and RetryPeriod together, which are %v: it is %v",
+			t.Deadline+t.Retry, t.Duration)
 	}
 	return nil
 }
