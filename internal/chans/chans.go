@@ -1,7 +1,8 @@
 // Package chans has the operations on signal channels that never block.
 package chans
 
-// IsClosed reports whether a channel is closed. Nobody may send on it. It is false for nil.
+// IsClosed reports whether c is closed. It is only for channels on which nothing
+// is sent, because it would consume a value. It returns false for nil.
 func IsClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

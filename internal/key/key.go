@@ -1,5 +1,5 @@
-// Package key identifies an object within its kind by namespace and name. The text form is
-// "namespace/name", or "name" for a cluster-scoped object.
+// Package key identifies an object within its kind by namespace and name. The
+// text form is "namespace/name", or "name" for a cluster-scoped object.
 package key
 
 import (
@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Key is the namespace and name of an object. Namespace is "" for cluster-scoped objects.
+// Key is the namespace and name of an object. Namespace is "" for cluster-scoped
+// objects.
 type Key struct {
 	Namespace string
 	Name      string
@@ -24,11 +25,13 @@ func Parse(text string) (Key, error) {
 	case !namespaced:
 		return Key{Name: text}, nil
 	case namespace == "":
-		return Key{}, fmt.Errorf("invalid key %q: the namespace before the slash is empty; a cluster-scoped object has no slash", text)
+		return Key{}, fmt.Errorf("invalid key %q: the namespace before the slash is empty; a cluster-scoped object has no slash",
+			text)
 	case name == "":
 		return Key{}, fmt.Errorf("invalid key %q: the name after the slash is empty", text)
 	case strings.Contains(name, "/"):
-		return Key{}, fmt.Errorf("invalid key %q: it has more than one slash; want NAMESPACE/NAME or NAME", text)
+		return Key{}, fmt.Errorf("invalid key %q: it has more than one slash; want NAMESPACE/NAME or NAME",
+			text)
 	}
 	return Key{Namespace: namespace, Name: name}, nil
 }
@@ -41,10 +44,12 @@ func (k Key) String() string {
 	return k.Namespace + "/" + k.Name
 }
 
-// Clone returns a copy of the key with strings of its own. The strings of an object's key
-// may be part of the object's bytes, and keep these in memory.
+// Clone returns a copy of the key with strings of its own. The strings of an
+// object's key may be part of the object's bytes, and keep these in memory.
 func (k Key) Clone() Key {
-	joined := k.Namespace + k.Name + " " // the blank forces a copy when one part is empty
+	// Both parts share one allocation. The blank forces a copy even if one of
+	// them is empty, in which case Go would return the other as it is.
+	joined := k.Namespace + k.Name + " "
 	return Key{Namespace: joined[:len(k.Namespace)], Name: joined[len(k.Namespace) : len(joined)-1]}
 }
 

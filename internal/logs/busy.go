@@ -22,8 +22,9 @@ const (
 	maxBusyStacks = 3
 )
 
-// AllBusy logs that no worker has finished for some time. runs has the oldest first, and one at least. The line is an error only if
-// all are stuck, because the work may just be slow.
+// AllBusy logs that no worker has finished for some time. runs must not be
+// empty, and has the oldest first. The line is an error only if all runs are
+// stuck, because the work may just be slow.
 func AllBusy(log *slog.Logger, runs []Run) {
 	var keys, stacks []string
 	allStuck := true
@@ -36,8 +37,11 @@ func AllBusy(log *slog.Logger, runs []Run) {
 		}
 		allStuck = allStuck && run.IsStuck
 	}
-	log = log.With("workers", len(runs), "for", time.Since(runs[len(runs)-1].Started).Round(time.Second),
+
+	log = log.With("workers", len(runs),
+		"for", time.Since(runs[len(runs)-1].Started).Round(time.Second),
 		"keys", strings.Join(keys, ", "), "stacks", strings.Join(stacks, "\n"))
+
 	if allStuck {
 		log.Error("all workers wait for a mutex, and none has finished; look for a deadlock in the stacks")
 		return
@@ -47,8 +51,9 @@ func AllBusy(log *slog.Logger, runs []Run) {
 
 type failureReportKey struct{}
 
-// WithFailureReport returns a context for a controller's Run. The controller calls report for each failed reconcile,
-// whichever logger it has. It is for harktest.Check.
+// WithFailureReport returns a context for a controller's Run. The controller
+// calls report for each failed reconcile, whichever logger it has. It is for
+// harktest.Check.
 func WithFailureReport(ctx context.Context, report func(error)) context.Context {
 	return context.WithValue(ctx, failureReportKey{}, report)
 }

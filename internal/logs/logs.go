@@ -1,4 +1,5 @@
-// Package logs joins Hark's slog loggers to logr, which client-go and controller-runtime use.
+// Package logs joins Hark's slog loggers to logr, which client-go and
+// controller-runtime use.
 package logs
 
 import (
@@ -11,13 +12,20 @@ import (
 	"github.com/go-logr/logr"
 )
 
-// Adapt returns the logger for an option of the user, which may be nil. If that comes from logr.ToSlogHandler, failures
-// reach its sink as errors. logr has no warnings, so it would show them as information.
+// Adapt returns the logger to use for one that the user has passed. Nil means
+// slog.Default().
+//
+// logr has no warnings, and would show them as information. So a logger that
+// comes from logr.ToSlogHandler gets a handler that passes failures on as
+// errors.
 func Adapt(logger *slog.Logger) *slog.Logger {
 	logger = cmp.Or(logger, slog.Default())
 	if _, isAdapted := logger.Handler().(handler); isAdapted {
 		return logger
 	}
+
+	// The conversion unwraps a handler that comes from logr, and wraps any other
+	// in an Underlier. Those others need no adapting.
 	converted := logr.FromSlogHandler(logger.Handler())
 	if _, wrapsHandler := converted.GetSink().(logr.Underlier); wrapsHandler {
 		return logger
@@ -25,19 +33,22 @@ func Adapt(logger *slog.Logger) *slog.Logger {
 	return slog.New(handler{logger: converted})
 }
 
-// FromContext returns the logr logger of a context as Adapt would, or nil if there is none.
+// FromContext returns the logr logger of a context as Adapt would, or nil if
+// there is none.
 func FromContext(ctx context.Context) *slog.Logger {
 	logger, err := logr.FromContext(ctx)
 	if err != nil {
 		return nil
 	}
+
 	if _, wrapsHandler := logger.GetSink().(logr.Underlier); wrapsHandler {
 		return slog.New(logr.ToSlogHandler(logger))
 	}
 	return slog.New(handler{logger: logger})
 }
 
-// NewContext returns a context in which logr.FromContext and klog.FromContext find a logger.
+// NewContext returns a context in which logr.FromContext and klog.FromContext
+// find a logger.
 func NewContext(ctx context.Context, logger *slog.Logger) context.Context {
 	if h, isLogr := logger.Handler().(handler); isLogr {
 		return logr.NewContext(ctx, h.logger)
@@ -59,13 +70,18 @@ func (h handler) Enabled(_ context.Context, level slog.Level) bool {
 // callDepth is the number of calls from the line that logs to Handle.
 const callDepth = 3
 
-// Handle implements slog.Handler. A warning is an error if it has the attribute "error" or "reason".
+// Handle implements slog.Handler. A warning is an error if it has the attribute
+// "error" or "reason".
 func (h handler) Handle(_ context.Context, r slog.Record) error {
 	attrs := slices.Collect(r.Attrs)
-	at := slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "error" || a.Key == "reason" })
+	at := slices.IndexFunc(attrs, func(a slog.Attr) bool {
+		return a.Key == "error" || a.Key == "reason"
+	})
+
 	logger := h.logger.WithCallDepth(callDepth)
 	switch {
 	case r.Level >= slog.LevelWarn && at >= 0:
+		// logr takes the error as an argument of its own.
 		err := errorOf(attrs[at].Value)
 		logger.Error(err, r.Message, h.keysAndValues(slices.Delete(attrs, at, at+1))...)
 	case r.Level >= slog.LevelError:
@@ -97,6 +113,8 @@ func (h handler) WithGroup(name string) slog.Handler {
 	return h
 }
 
+// keysAndValues converts attributes to logr's form. logr has no groups, so their
+// names become prefixes of the keys.
 func (h handler) keysAndValues(attrs []slog.Attr) []any {
 	var all []any
 	for _, a := range attrs {

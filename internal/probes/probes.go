@@ -10,7 +10,9 @@ import (
 // reason until unready returns "".
 func Handler(unready func() (reason string)) http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintln(w, "ok")
+	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if reason := unready(); reason != "" {
 			http.Error(w, reason, http.StatusServiceUnavailable)

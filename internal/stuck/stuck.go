@@ -1,4 +1,13 @@
-// Package stuck finds the runs of workers that do not return, and their stacks. workqueue.Running has the rules.
+// Package stuck finds the runs of workers that do not return, and their stacks.
+// workqueue.Running has the rules.
+//
+// Each run has a timer. For example, two workers without a timeout begin their
+// first runs at the same time, and neither returns:
+//
+//   - After 30 s, the detector takes their stacks from a goroutine profile, and
+//     reports that all workers are busy. If both wait for a mutex, they count as
+//     stuck at once.
+//   - Otherwise each is reported as stuck after 5 minutes.
 package stuck
 
 import (
@@ -17,17 +26,25 @@ import (
 )
 
 const (
-	// stuckWithoutTimeout is how long a run without a timeout may always take before it is reported.
+	// stuckWithoutTimeout is how long a run without a timeout may always take
+	// before it is reported.
 	stuckWithoutTimeout = 5 * time.Minute
-	// maxUsualDuration bounds Detector.longestSuccess, because one call that has hung for hours says nothing about the others.
+
+	// maxUsualDuration bounds Detector.longestSuccess, because one call that has
+	// hung for hours says nothing about the others.
 	maxUsualDuration = 30 * time.Minute
-	// allBusyAfter is how long all workers must be busy with the same runs before the detector looks at their stacks.
+
+	// allBusyAfter is how long all workers must be busy with the same runs
+	// before the detector looks at their stacks.
 	allBusyAfter = 30 * time.Second
-	// allBusyPause is the time between two reports of that, because it is usual for a pool with slow work.
+
+	// allBusyPause is the time between two reports of that, because it is usual
+	// for a pool with slow work.
 	allBusyPause = 10 * time.Minute
 )
 
-// Run is a workqueue.Running.
+// Run is a run that has not ended. It is converted to workqueue.Running, so the
+// two must have the same fields.
 type Run[T comparable] struct {
 	Item    T
 	Started time.Time
@@ -41,14 +58,17 @@ type Options[T comparable] struct {
 	Logger              *slog.Logger
 	OnStuck             func(Run[T])
 	OnAllBusy           func([]Run[T])
-	// Caller is a suffix of the name of the function that calls user code. It identifies the worker's stack, since
-	// goroutines that a run starts inherit the worker's profiler label.
+
+	// Caller is a suffix of the name of the function that calls user code. It
+	// identifies the worker's stack, since goroutines that a run starts inherit
+	// the worker's profiler label.
 	Caller string
 }
 
 // Detector watches the runs of one set of workers. It is safe for concurrent use.
 type Detector[T comparable] struct {
-	// AllBusyAfter may be lowered by a test before the first run: a deadlock of mutexes stops virtual time.
+	// AllBusyAfter may be lowered by a test before the first run: a deadlock of
+	// mutexes stops virtual time.
 	AllBusyAfter time.Duration
 	options      Options[T]
 
@@ -56,10 +76,13 @@ type Detector[T comparable] struct {
 	workers  int // 0 while the number is not known
 	running  map[T]*activeRun[T]
 	timeouts uint64
+
 	// longestSuccess is the duration of the longest run that has returned no error.
 	longestSuccess time.Duration
-	// stacksTaken is when the stacks of all busy workers were last collected, and allBusyReported when they were last
-	// reported. Both are zero before the first time.
+
+	// stacksTaken is when the stacks of all busy workers were last collected,
+	// and allBusyReported when they were last reported. Both are zero before the
+	// first time.
 	stacksTaken, allBusyReported time.Time
 }
 
@@ -68,20 +91,24 @@ func New[T comparable](o Options[T]) *Detector[T] {
 	return &Detector[T]{AllBusyAfter: allBusyAfter, options: o, running: map[T]*activeRun[T]{}}
 }
 
-// SetWorkers sets the number of workers. Before the call, the detector never reports that all are busy.
+// SetWorkers sets the number of workers. Before the call, the detector never
+// reports that all are busy.
 func (d *Detector[T]) SetWorkers(n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.workers = n
 }
 
-// Begin notes that a worker of LabelWorker begins a run. It returns false, and does nothing, if the item is running.
+// Begin notes that a worker of LabelWorker begins a run. It returns false, and
+// does nothing, if the item is running.
 func (d *Detector[T]) Begin(item T, worker string, started time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if d.running[item] != nil {
 		return false
 	}
+
 	run := &activeRun[T]{Run: Run[T]{Item: item, Started: started}, worker: worker}
 	d.running[item] = run
 	run.watchdog = time.AfterFunc(min(d.stuckAfter(), d.AllBusyAfter), func() { d.inspect(run) })
@@ -92,9 +119,11 @@ func (d *Detector[T]) Begin(item T, worker string, started time.Time) bool {
 func (d *Detector[T]) End(item T, duration time.Duration, hasSucceeded bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	run := d.running[item]
 	delete(d.running, item)
 	run.watchdog.Stop()
+
 	d.countTimeout(run, duration)
 	if hasSucceeded {
 		d.longestSuccess = min(max(d.longestSuccess, duration), maxUsualDuration)
@@ -131,7 +160,9 @@ func (d *Detector[T]) ReportAll() {
 	d.mu.Lock()
 	runs := slices.Collect(maps.Values(d.running))
 	d.mu.Unlock()
-	profile := goroutineProfile() // one for each run would take seconds
+
+	// The runs share one profile, because one for each would take seconds.
+	profile := goroutineProfile()
 	for _, run := range runs {
 		d.reportStuck(run, profile)
 	}
@@ -160,6 +191,7 @@ func (d *Detector[T]) allBusySince() (since time.Time) {
 			since = run.Started
 		}
 	}
+
 	areAllBusy := d.workers > 0 && len(d.running) >= d.workers
 	if !areAllBusy || time.Since(since) < d.AllBusyAfter {
 		return time.Time{}
@@ -167,22 +199,29 @@ func (d *Detector[T]) allBusySince() (since time.Time) {
 	return since
 }
 
-// inspect looks at a run that takes long. Its watchdog calls it until the run has ended, or has reached stuckAfter.
+// inspect looks at a run that takes long. Its watchdog calls it until the run
+// has ended, or has reached stuckAfter.
 func (d *Detector[T]) inspect(run *activeRun[T]) {
 	d.mu.Lock()
 	if d.running[run.Item] != run {
+		// The run has ended since the timer fired.
 		d.mu.Unlock()
 		return
 	}
+
 	left := d.stuckAfter() - time.Since(run.Started)
 	if left > 0 {
 		run.watchdog.Reset(min(left, d.AllBusyAfter))
 	}
+
+	// Every run has a watchdog, but only one of them collects the stacks of all.
 	needsStacks := !d.allBusySince().IsZero() && time.Since(d.stacksTaken) >= d.AllBusyAfter
 	if needsStacks {
 		d.stacksTaken = time.Now()
 	}
 	d.mu.Unlock()
+
+	// A profile is slow, so it is taken only if needed, and outside the lock.
 	if left > 0 && !needsStacks {
 		return
 	}
@@ -195,9 +234,11 @@ func (d *Detector[T]) inspect(run *activeRun[T]) {
 	}
 }
 
-// reportStuck marks and reports a run, unless that has ended or is marked already. profile is from goroutineProfile.
+// reportStuck marks and reports a run, unless that has ended or is marked
+// already. profile is from goroutineProfile.
 func (d *Detector[T]) reportStuck(run *activeRun[T], profile []string) {
 	stack := d.workerStack(profile, run.worker)
+
 	d.mu.Lock()
 	isRunning := d.running[run.Item] == run
 	becameStuck := isRunning && !run.Stuck
@@ -206,14 +247,17 @@ func (d *Detector[T]) reportStuck(run *activeRun[T], profile []string) {
 		run.Stack = stack
 	}
 	if isRunning {
-		d.countTimeout(run, time.Since(run.Started)) // the run may never end
+		// Count the timeout now, because the run may never end.
+		d.countTimeout(run, time.Since(run.Started))
 	}
 	stuck := run.Run
 	d.mu.Unlock()
+
 	if !becameStuck {
 		return
 	}
-	d.options.Logger.Error("work is stuck", "item", stuck.Item, "running", time.Since(stuck.Started).Round(time.Second),
+	d.options.Logger.Error("work is stuck", "item", stuck.Item,
+		"running", time.Since(stuck.Started).Round(time.Second),
 		"hint", logs.StuckHint, "stack", stuck.Stack)
 	if d.options.OnStuck != nil {
 		d.options.OnStuck(stuck)
@@ -226,21 +270,31 @@ func (d *Detector[T]) reportAllBusy(profile []string) {
 	if runs == nil {
 		return
 	}
+
 	busy := make([]logs.Run, len(runs))
 	for i, run := range runs {
-		busy[i] = logs.Run{Key: fmt.Sprint(run.Item), Started: run.Started, IsStuck: run.Stuck, Stack: run.Stack}
+		busy[i] = logs.Run{
+			Key:     fmt.Sprint(run.Item),
+			Started: run.Started,
+			IsStuck: run.Stuck,
+			Stack:   run.Stack,
+		}
 	}
+
 	logs.AllBusy(d.options.Logger, busy)
 	if d.options.OnAllBusy != nil {
 		d.options.OnAllBusy(runs)
 	}
 }
 
-// noteStacks gives each run its stack, and marks all as stuck if all wait for a mutex. It returns the runs if a report is due.
+// noteStacks gives each run its stack, and marks all as stuck if all wait for a
+// mutex. It returns the runs if a report is due.
 func (d *Detector[T]) noteStacks(profile []string) []Run[T] {
 	d.mu.Lock()
 	runs := slices.Collect(maps.Values(d.running))
 	d.mu.Unlock()
+
+	// Search the profile outside the lock.
 	stacks := make([]string, len(runs))
 	allWait := true
 	for i, run := range runs {
@@ -250,11 +304,16 @@ func (d *Detector[T]) noteStacks(profile []string) []Run[T] {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	since := d.allBusySince()
 	isUnreported := func(run *activeRun[T]) bool { return !run.Stuck }
 	if since.IsZero() || !slices.ContainsFunc(runs, isUnreported) {
 		return nil
 	}
+
+	// Workers may also wait for a mutex that slow work holds. So this counts as
+	// a deadlock only if it lasts much longer than successful runs do. If there
+	// is a timeout, that alone decides.
 	isLong := time.Since(since) >= 2*d.longestSuccess
 	isDeadlock := allWait && isLong && d.options.Timeout <= 0
 	for i, run := range runs {
@@ -263,6 +322,7 @@ func (d *Detector[T]) noteStacks(profile []string) []Run[T] {
 			run.Stuck = isDeadlock
 		}
 	}
+
 	if !isDeadlock && time.Since(d.allBusyReported) < allBusyPause {
 		return nil
 	}
@@ -270,13 +330,15 @@ func (d *Detector[T]) noteStacks(profile []string) []Run[T] {
 	return d.runningLocked()
 }
 
-// waitsForMutex reports whether the innermost call of a stack waits for a sync.Mutex or a sync.RWMutex.
+// waitsForMutex reports whether the innermost call of a stack waits for a
+// sync.Mutex or a sync.RWMutex.
 func waitsForMutex(stack string) bool {
 	innermost, _, _ := strings.Cut(stack, "\n")
 	return strings.Contains(innermost, "runtime_Semacquire") && strings.Contains(innermost, "Mutex")
 }
 
-// countTimeout counts a run once if it has reached Options.Timeout. The caller holds mu.
+// countTimeout counts a run once if it has reached Options.Timeout. The caller
+// holds mu.
 func (d *Detector[T]) countTimeout(run *activeRun[T], duration time.Duration) {
 	isOverdue := d.options.Timeout > 0 && duration >= d.options.Timeout
 	if isOverdue && !run.timedOut {
@@ -285,7 +347,8 @@ func (d *Detector[T]) countTimeout(run *activeRun[T], duration time.Duration) {
 	}
 }
 
-// workerLabel is the name of the profiler's label that identifies a worker's goroutine.
+// workerLabel is the name of the profiler's label that identifies a worker's
+// goroutine.
 const workerLabel = "workqueue_worker"
 
 // LabelWorker gives the calling goroutine a label, and returns a context with it.
@@ -295,7 +358,8 @@ func LabelWorker(ctx context.Context, worker string) context.Context {
 	return ctx
 }
 
-// goroutineProfile returns the records of the profile of all goroutines. It takes milliseconds.
+// goroutineProfile returns the records of the profile of all goroutines. It
+// takes milliseconds.
 func goroutineProfile() []string {
 	var profile strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder never fails
@@ -307,7 +371,8 @@ func (d *Detector[T]) workerStack(profile []string, worker string) string {
 	label := fmt.Sprintf("%q:%q", workerLabel, worker)
 	var stack string
 	for _, record := range profile {
-		// Goroutines that a run has started have the label too.
+		// Goroutines that a run has started inherit the label, so prefer the
+		// record that has Options.Caller.
 		if strings.Contains(record, label) && (stack == "" || strings.Contains(record, d.options.Caller+"+0x")) {
 			stack = formatCalls(record)
 		}
@@ -315,7 +380,11 @@ func (d *Detector[T]) workerStack(profile []string, worker string) string {
 	return cmp.Or(stack, "unknown: the run has replaced the profiler's labels")
 }
 
-// formatCalls returns the calls in a record of the profile. Each is a line "#	ADDRESS	FUNCTION	FILE:LINE".
+// formatCalls returns the calls in a record of the profile, with two lines for
+// each, as in a panic. In the record, a call is a line with four columns that
+// are separated by tabs:
+//
+//	#   ADDRESS   FUNCTION+OFFSET   FILE:LINE
 func formatCalls(record string) string {
 	var calls strings.Builder
 	for line := range strings.SplitSeq(record, "\n") {
