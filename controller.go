@@ -29,107 +29,153 @@ import (
 // Key is the namespace and name of an object: see watch.Key.
 type Key = watch.Key
 
-// Result is what a successful reconcile returns. Set RequeueAfter to reconcile the object again after that time.
+// Result is what a successful reconcile returns. Set RequeueAfter to reconcile
+// the object again after that time.
 type Result = workqueue.Result
 
-// Permanent marks an error that a retry cannot fix, like controller-runtime's TerminalError. The object is then
-// "parked": it is not retried until another writer changes it or a related object, or until Unpark is called.
+// Permanent marks an error that a retry cannot fix, like controller-runtime's
+// TerminalError. The object is then "parked": it is not retried until another
+// writer changes it or a related object, or until Unpark is called.
 //
-// There is one exception: if each failing reconcile patches something new into an object, such as a timestamp, it is
-// still repeated after a minute or more. See https://github.com/gocampus/hark/blob/main/docs/guide/order.md#parked-objects.
+// There is one exception: if each failing reconcile patches something new into
+// an object, such as a timestamp, it is still repeated after a minute or more.
+// See
+// https://github.com/gocampus/hark/blob/main/docs/guide/order.md#parked-objects.
 func Permanent(err error) error { return workqueue.Permanent(err) }
 
-// RetryAfter marks an error so that the object is retried after the given pause, and not after QueueOptions.Backoff. If
-// the object changes meanwhile, it is reconciled at once.
+// RetryAfter marks an error so that the object is retried after the given pause,
+// and not after QueueOptions.Backoff. If the object changes meanwhile, it is
+// reconciled at once.
 func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAfter(err, pause) }
 
-// Reconcile brings the cluster to the state that an object describes. It must be idempotent, because it may be called
-// again for the same state.
+// Reconcile brings the cluster to the state that an object describes. It must be
+// idempotent, because it may be called again for the same state.
 //
-// object is a copy of the newest version, which Reconcile may modify. It is nil if the cache has no such object: the object
-// is deleted, does not match the selectors, or never existed. Work that must follow a deletion needs Options.Finalizer.
-// Without a finalizer the object may also be terminating: check its deletionTimestamp before you create its children.
+// object is a copy of the newest version, which Reconcile may modify. It is nil
+// if the cache has no such object: the object is deleted, does not match the
+// selectors, or never existed. Work that must follow a deletion needs
+// Options.Finalizer. Without a finalizer the object may also be terminating:
+// check its deletionTimestamp before you create its children.
 //
-// c has the objects of all kinds that the controller watches. Two reconciles of one object never run at the same time.
-// After an error or a panic the object is retried with exponential backoff.
+// c has the objects of all kinds that the controller watches. Two reconciles of
+// one object never run at the same time. After an error or a panic the object is
+// retried with exponential backoff.
 //
-// Write with clients that are made from kube.Client.Config, and pass ctx to them. The cache then shows your writes at
-// once, and writing the status after an error does not bypass the backoff. Return the errors of Get and List:
-// ErrNotSynced is not counted as a failure, and the object is requeued as soon as the cache can answer. See
+// Write with clients that are made from kube.Client.Config, and pass ctx to
+// them. The cache then shows your writes at once, and writing the status after
+// an error does not bypass the backoff. Return the errors of Get and List:
+// ErrNotSynced is not counted as a failure, and the object is requeued as soon
+// as the cache can answer. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Result, error)
 
-// Options of a Controller for objects of the Go type T, such as appsv1.Deployment. Reconcile is required. What all
-// controllers of a process have in common is in ManagerOptions.
+// Options configure a Controller for objects of the Go type T, such as
+// appsv1.Deployment. Reconcile is required. What all controllers of a process
+// have in common is in ManagerOptions.
 type Options[T any] struct {
-	// Name for logs, errors and metrics; "" means the kind in lower case, such as "deployment", as in controller-runtime.
+	// Name identifies the controller in logs, errors and metrics; "" means the
+	// kind in lower case, such as "deployment", as in controller-runtime.
 	Name string
-	// Reconcile is called for each existing object at the start, and then for each object that has changed.
+
+	// Reconcile is called for each existing object at the start, and then for
+	// each object that has changed.
 	Reconcile Reconcile[T]
-	// Finalizer runs your cleanup before an object is deleted. The zero value adds no finalizer.
+
+	// Finalizer runs your cleanup before an object is deleted. The zero value
+	// adds no finalizer.
 	Finalizer Finalizer[T]
 
-	// GVK is needed for types that the client's scheme does not have, such as unstructured.Unstructured.
+	// GVK is needed for types that the client's scheme does not have, such as
+	// unstructured.Unstructured.
 	GVK schema.GroupVersionKind
-	// LabelSelector and FieldSelector limit the watched objects, in kubectl's syntax, such as "app=web"; "" selects all.
-	// When an object stops matching, Reconcile is called once more with a nil object, unless there is a Finalizer.
+
+	// LabelSelector and FieldSelector limit the watched objects, in kubectl's
+	// syntax, such as "app=web"; "" selects all. When an object stops matching,
+	// Reconcile is called once more with a nil object, unless there is a
+	// Finalizer.
 	LabelSelector string
 	FieldSelector string
-	// Filter reports whether an update triggers a reconcile, like a predicate in controller-runtime: see GenerationChanged.
-	// Nil means that every update does. A creation, a deletion and the update that sets deletionTimestamp always do. Filter
-	// must neither modify nor keep the objects, because Reconcile may get the new one.
+
+	// Filter reports whether an update triggers a reconcile, like a predicate in
+	// controller-runtime: see GenerationChanged. Nil means that every update
+	// does. A creation, a deletion and the update that sets deletionTimestamp
+	// always do. Filter must neither modify nor keep the objects, because
+	// Reconcile may get the new one.
 	Filter func(old, new *T) bool
-	// Resync is the interval at which every object is reconciled again from the cache, without a request to the server. 0
-	// means never. Failing objects are left out. To spread the load, the first resync of each object is delayed by up to
-	// half the interval, and by 10 minutes at most.
+
+	// Resync is the interval at which every object is reconciled again from the
+	// cache, without a request to the server. 0 means never. Failing objects are
+	// left out. To spread the load, the first resync of each object is delayed
+	// by up to half the interval, and by 10 minutes at most.
 	Resync time.Duration
 
-	// Watches are the other kinds that trigger reconciles and that Reconcile can read: see Owns, Reads and Watches.
+	// Watches are the other kinds that trigger reconciles and that Reconcile can
+	// read: see Owns, Reads and Watches.
 	Watches []Watch
+
 	// Indexes find objects of any watched kind by a value: see IndexField.
 	Indexes []Index
 
 	// Workers is the number of concurrent reconciles; 0 means 2.
 	Workers int
+
 	// Timeout cancels the context of a reconcile that takes longer; 0 means never.
 	Timeout time.Duration
+
 	// Queue configures the work queue: backoff, retry limits and debouncing.
 	Queue QueueOptions
-	// EveryReplica runs the controller in each process, whether or not that is the leader of ManagerOptions.Replicas. It is
-	// for work that concerns only the process, such as loading a configuration.
+
+	// EveryReplica runs the controller in each process, whether or not that is
+	// the leader of ManagerOptions.Replicas. It is for work that concerns only
+	// the process, such as loading a configuration.
 	EveryReplica bool
 }
 
-// QueueOptions are the options of a controller's work queue. The zero value is ready to use. See
+// QueueOptions are the options of a controller's work queue. The zero value is
+// ready to use. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/order.md.
 type QueueOptions struct {
-	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s. Jitter makes each pause longer by
-	// up to 10 %, and by 1 minute at most.
+	// Backoff after failures; the zero value is 10 ms, doubled up to 1000 s.
+	// Jitter makes each pause longer by up to 10 %, and by 1 minute at most.
 	Backoff workqueue.Backoff
-	// MaxTries is the number of failures in a row after which an object is no longer retried, as after a Permanent error. 0
-	// means no limit.
+
+	// MaxTries is the number of failures in a row after which an object is no
+	// longer retried, as after a Permanent error. 0 means no limit.
 	MaxTries int
-	// RetryLimit is a rate limit for the retries of all objects together, such as rate.NewLimiter(10, 100). It never delays
-	// the reconcile of a change. Controllers may share it. Nil means no limit.
+
+	// RetryLimit is a rate limit for the retries of all objects together, such
+	// as rate.NewLimiter(10, 100). It never delays the reconcile of a change.
+	// Controllers may share it. Nil means no limit.
 	RetryLimit *rate.Limiter
-	// Debounce merges a burst of changes into one reconcile: an object waits until it has not changed for this time, but for
-	// ten times this time at most. 0 means no delay.
+
+	// Debounce merges a burst of changes into one reconcile: an object waits
+	// until it has not changed for this time, but for ten times this time at
+	// most. 0 means no delay.
 	Debounce time.Duration
-	// Pace slows down a hot loop, in which each reconcile of an object triggers the next one by its own writes. Nil means
-	// that after 1,000 such reconciles in a row, the object waits for 1 s after each further one. &workqueue.Pace{} turns
-	// that off. Another writer's change and a RequeueAfter are never delayed.
+
+	// Pace slows down a hot loop, in which each reconcile of an object triggers
+	// the next one by its own writes. Nil means that after 1,000 such reconciles
+	// in a row, the object waits for 1 s after each further one.
+	// &workqueue.Pace{} turns that off. Another writer's change and a
+	// RequeueAfter are never delayed.
 	Pace *workqueue.Pace
-	// Lane assigns an object to a group, such as its tenant. All groups ("lanes") get an equal share of the workers' time,
-	// so that a busy one cannot starve the others. Nil, or the result "", means the object's namespace. Lane is called for
-	// each change, so it must be quick. It may read the cache, and must be safe for concurrent use.
+
+	// Lane assigns an object to a group, such as its tenant. All groups
+	// ("lanes") get an equal share of the workers' time, so that a busy one
+	// cannot starve the others. Nil, or the result "", means the object's
+	// namespace. Lane is called for each change, so it must be quick. It may
+	// read the cache, and must be safe for concurrent use.
 	Lane func(ctx context.Context, c *Cache, k Key) string
 }
 
+// forCore returns the default options of a controller's queue, overridden by o.
+// It panics if only one field of Pace is set.
 func (o *QueueOptions) forCore() workqueue.Options[controller.Key] {
 	q := controller.QueueOptions()
 	q.Backoff = o.Backoff
 	q.RetryLimit = o.RetryLimit
 	q.Debounce = o.Debounce
+
 	if o.Pace != nil {
 		if (o.Pace.Burst > 0) != (o.Pace.Rest > 0) {
 			panic("hark: QueueOptions.Pace needs both Burst and Rest, or neither")
@@ -139,23 +185,27 @@ func (o *QueueOptions) forCore() workqueue.Options[controller.Key] {
 	return q
 }
 
-// Controller watches objects of type T and calls Reconcile for each one that has changed. Its methods are safe for
-// concurrent use. Only Run blocks.
+// Controller watches objects of type T and calls Reconcile for each one that has
+// changed. Its methods are safe for concurrent use. Only Run blocks.
 type Controller[T any] struct {
 	runner    untypedController
 	reconcile Reconcile[T]
 }
 
-// New adds a controller to a Manager. It does nothing before Manager.Run, or its own Run.
+// New adds a controller to a Manager. It does nothing before Manager.Run, or its
+// own Run.
 //
-// New panics if Reconcile is missing, if only one of Finalizer.Name and Finalizer.Cleanup is set, if an index is given twice
-// or for a type that is not watched, if one Go type is watched both with and without a GVK, if RetryLimit has a burst
-// of 0, if Pace has only one of its fields, or in the cases of Watch.OnDemand and Watch.AnyOwner.
+// New panics if Reconcile is missing, if only one of Finalizer.Name and
+// Finalizer.Cleanup is set, if an index is given twice or for a type that is not
+// watched, if one Go type is watched both with and without a GVK, if RetryLimit
+// has a burst of 0, if Pace has only one of its fields, or in the cases of
+// Watch.OnDemand and Watch.AnyOwner.
 func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	if o.Reconcile == nil {
 		panic("hark: Options.Reconcile is missing")
 	}
 	o.Finalizer.check()
+
 	c := &Controller[T]{reconcile: o.Reconcile}
 	r := &c.runner
 	r.name = nameOf(&o, m.client)
@@ -165,16 +215,22 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	if !o.EveryReplica {
 		r.elector = m.options.Replicas
 	}
+
 	r.cache = newCache(&o, m.options.Cache)
 	r.cache.rule = m.options.Namespaces.Internal()
 	r.cache.rule.Shards = controller.ShardsOf(r.elector)
 	r.setLogger(m.options.Logger)
 
+	// The core calls the user's function through its layers: first the tracking
+	// of own writes, and then the finalizer, if there is one.
 	reconcile := controller.Func(c.callReconcile)
 	if o.Finalizer.Name != "" {
 		reconcile = r.reconcileWithFinalizer
 	}
+
 	r.authorship = authorship.New(r.enqueueChange)
+
+	// The API server takes the default field manager from the user agent.
 	fieldManager, _, _ := strings.Cut(m.client.Config().UserAgent, "/")
 	options := controller.Options{
 		Name:         r.name,
@@ -194,6 +250,9 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	}
 	logReports(&options, r.log)
 	r.core = controller.New(options)
+
+	// The finalizer, the tracker and the observers need the core, so they come
+	// last.
 	if o.Finalizer.Name != "" {
 		c.addFinalizer(&o)
 	}
@@ -202,6 +261,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 		r.core.Listen(r.tracker)
 		r.core.ListenToScope(r.tracker)
 	}
+
 	for _, observer := range m.options.Observers {
 		r.core.Observe(observer.Attach(observedController{r}))
 	}
@@ -209,12 +269,13 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	return c
 }
 
-// nameOf returns Options.Name, or else the kind in lower case. The name of the Go type stands in for an unknown kind, which
-// Run reports.
+// nameOf returns Options.Name, or else the kind in lower case. The name of the
+// Go type stands in for an unknown kind, which Run reports.
 func nameOf[T any](o *Options[T], client *kube.Client) string {
 	if o.Name != "" {
 		return o.Name
 	}
+
 	gvk := o.GVK
 	if gvk.Empty() {
 		gvk, _ = client.GVKFor(new(T))
@@ -226,40 +287,61 @@ func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconci
 	return c.call(ctx, c.reconcile, r, r.Object)
 }
 
-// call decodes an object, which may be nil, and passes it to a function of the user.
-func (c *Controller[T]) call(ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object) (Result, error) {
+// call decodes an object, which may be nil, and passes it to a function of the
+// user.
+func (c *Controller[T]) call(
+	ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object,
+) (Result, error) {
 	if r.NotYet != nil {
 		return Result{}, r.NotYet
 	}
+
 	var run reads.Run
 	if tracker := c.runner.tracker; tracker != nil {
 		run = tracker.Begin(r.Key)
 	}
-	cache := &Cache{stores: c.runner.cache.stores, reader: cached.ReaderFor(r, run), secrets: &r.Secrets, reconcile: r, key: &r.Item}
+
+	// Each reconcile gets a Cache of its own, which attributes the reads to it.
+	cache := &Cache{
+		stores:    c.runner.cache.stores,
+		reader:    cached.ReaderFor(r, run),
+		secrets:   &r.Secrets,
+		reconcile: r,
+		key:       &r.Item,
+	}
+
 	var object *T
 	if raw != nil {
 		var err error
 		object, err = decode[T](cache, cache.kinds[0], raw, decoded.ReadWrite, decoded.NoList)
 		if err != nil {
-			return Result{}, Permanent(err) // a change of the object wakes the key
+			// A retry would decode the same bytes. A change of the object wakes
+			// the key.
+			return Result{}, Permanent(err)
 		}
 	}
+
+	// The function may put new values into a Secret, which must be redacted like
+	// those that it has read.
 	if raw != nil && redact.Applies(r.Kind.GVK.Group, r.Kind.GVK.Kind) {
 		defer func() {
 			modified, _ := kube.Encode(object) // nil after an error
 			r.Secrets.Add(r.Kind, modified)
 		}()
 	}
+
 	result, err := f(c.runner.withKeyLogger(ctx, r.Item), cache, r.Item, object)
 	return result, c.runner.core.WaitIfOutage(ctx, r, err)
 }
 
-// Run is like Manager.Run for this controller alone. It may be called at any time, so controllers can come and go while
-// others run: they share informers and Leases all the same. The last Run to end releases the Leases, so it also waits
-// for the reconciles of other controllers that are still stopping. Controllers that are started by different calls of
-// Run may have the same name.
+// Run is like Manager.Run for this controller alone. It may be called at any
+// time, so controllers can come and go while others run: they share informers
+// and Leases all the same. The last Run to end releases the Leases, so it also
+// waits for the reconciles of other controllers that are still stopping.
+// Controllers that are started by different calls of Run may have the same name.
 //
-// Run returns the errors of Manager.Run, and an error if the controller has been run before.
+// Run returns the errors of Manager.Run, and an error if the controller has been
+// run before.
 func (c *Controller[T]) Run(ctx context.Context) error {
 	r := &c.runner
 	if wasStarted := r.started.Swap(true); wasStarted {
@@ -271,22 +353,27 @@ func (c *Controller[T]) Run(ctx context.Context) error {
 // Name returns Options.Name, or else the kind in lower case.
 func (c *Controller[T]) Name() string { return c.runner.name }
 
-// Cache returns the objects of all kinds that the controller watches, for use outside of Reconcile.
+// Cache returns the objects of all kinds that the controller watches, for use
+// outside of Reconcile.
 func (c *Controller[T]) Cache() *Cache { return c.runner.cache }
 
-// Synced returns a channel that is closed when the first list of each watched kind is in the cache, except for a kind of
-// Reads or Watch.Optional whose requests keep failing.
+// Synced returns a channel that is closed when the first list of each watched
+// kind is in the cache, except for a kind of Reads or Watch.Optional whose
+// requests keep failing.
 func (c *Controller[T]) Synced() <-chan struct{} { return c.runner.core.Synced() }
 
-// ErrNotWorking is wrapped by the error of Enqueue if this process is not the leader for the object, or is stopping.
+// ErrNotWorking is wrapped by the error of Enqueue if this process is not the
+// leader for the object, or is stopping.
 var ErrNotWorking = controller.ErrNotWorking
 
-// Enqueue requests a reconcile of an object, for example after an event outside of the cluster. If after is positive,
-// the request is delayed by that time, and is dropped if the object is reconciled earlier. Enqueue does not forward the
-// request to another replica. If the object does not match the selectors, Reconcile gets nil, or is not called if the
-// controller has a Finalizer.
+// Enqueue requests a reconcile of an object, for example after an event outside
+// of the cluster. If after is positive, the request is delayed by that time, and
+// is dropped if the object is reconciled earlier. Enqueue does not forward the
+// request to another replica. If the object does not match the selectors,
+// Reconcile gets nil, or is not called if the controller has a Finalizer.
 //
-// The error wraps ErrNotWorking, ErrOutsideSelection, or ErrNotSynced before the namespace of the key is listed.
+// The error wraps ErrNotWorking, ErrOutsideSelection, or ErrNotSynced before the
+// namespace of the key is listed.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
 	if err := c.runner.enqueue(k, workqueue.AddOptions{After: after}); err != nil {
 		return fmt.Errorf("hark: enqueue %s: %w", k, err)
@@ -294,11 +381,13 @@ func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
 	return nil
 }
 
-// Parked returns the last reconcile of each object that is no longer retried (see Permanent), the oldest first. Of those
-// whose objects do not exist, the controller remembers only the newest 1,000.
+// Parked returns the last reconcile of each object that is no longer retried
+// (see Permanent), the oldest first. Of those whose objects do not exist, the
+// controller remembers only the newest 1,000.
 func (c *Controller[T]) Parked() []workqueue.Attempt[Key] { return c.runner.core.Parked() }
 
-// Unpark retries an object that is parked (see Permanent), and reports whether it was parked.
+// Unpark retries an object that is parked (see Permanent), and reports whether
+// it was parked.
 func (c *Controller[T]) Unpark(k Key) bool {
 	r := &c.runner
 	if !chans.IsClosed(r.core.Synced()) {

@@ -15,27 +15,32 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Reads watches a kind that Reconcile reads, and requeues an object when something that its reconcile has read changes.
-// For example, if Reconcile gets a Secret, a change of that Secret reconciles the object again, without an index or a
-// mapping function. The kind may be the controller's own.
+// Reads watches a kind that Reconcile reads, and requeues an object when
+// something that its reconcile has read changes. For example, if Reconcile gets
+// a Secret, a change of that Secret reconciles the object again, without an
+// index or a mapping function. The kind may be the controller's own.
 //
-// Hark records each Get and List of the kind in Reconcile and Cleanup. It requeues the object when an object that was
-// read changes or is deleted, when one that was not found is created, and when one enters or leaves the result of a
-// List. An update does so only if all filters return true: see Options.Filter.
+// Hark records each Get and List of the kind in Reconcile and Cleanup. It
+// requeues the object when an object that was read changes or is deleted, when
+// one that was not found is created, and when one enters or leaves the result of
+// a List. An update does so only if all filters return true: see Options.Filter.
 //
-// The reads that count are those of the last successful reconcile, and of the failed ones since. See
+// The reads that count are those of the last successful reconcile, and of the
+// failed ones since. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 func Reads[T any](filters ...func(old, new *T) bool) Watch {
 	return Watch{goType: reflect.TypeFor[T](), reads: true, filter: combineFilters(filters...)}
 }
 
-// ReadsObject is like Reads for a type that is known only at run time: see OwnsObject, and the method Cache.Get.
+// ReadsObject is like Reads for a type that is known only at run time: see
+// OwnsObject, and the method Cache.Get.
 func ReadsObject(example runtime.Object) Watch {
 	w := watchOf(example)
 	w.reads = true
 	return w
 }
 
+// isTracked reports whether the reads of the kind are recorded for each key.
 func (k *cachedKind) isTracked() bool {
 	return k.onDemand || slices.ContainsFunc(k.watches, func(w Watch) bool { return w.reads })
 }
@@ -47,11 +52,15 @@ func (r *untypedController) endReconcile(ended *controller.Reconcile) {
 	}
 }
 
-// connectReads lets the changes in all informers of a kind reconcile their readers. own has the informer of each Watch.
+// connectReads makes a change in any informer of a kind requeue the keys that
+// have read the object. own has the informer of each Watch.
 func (r *untypedController) connectReads(k *cachedKind, own []*factory.Shared) *reads.Kind {
 	metadataOnly := listwatch.OptionsFor(kube.SourceOptions{}, k.goType).MetadataOnly
 	tracked := r.tracker.AddKind(reads.OptionsFor(&k.kind, k.informers, metadataOnly))
+
 	for _, shared := range k.informers {
+		// An informer's events go through the filters of the Reads that use it.
+		// If it serves only other Watches, they go through those of all Reads.
 		var all, selecting []Watch
 		for i, w := range k.watches {
 			if !w.reads {
@@ -65,23 +74,30 @@ func (r *untypedController) connectReads(k *cachedKind, own []*factory.Shared) *
 		if len(selecting) == 0 {
 			selecting = all
 		}
-		passes := func(kind *kube.Kind, e informer.Event) bool { // a kind that is only owned on demand has no Watch here
-			return slices.ContainsFunc(selecting, func(w Watch) bool { return r.passesFilter(w, kind, e) })
+
+		// A kind that is only owned on demand has no Reads, so nothing passes.
+		passes := func(kind *kube.Kind, e informer.Event) bool {
+			return slices.ContainsFunc(selecting, func(w Watch) bool {
+				return r.passesFilter(w, kind, e)
+			})
 		}
 		r.core.AddSource(tracked.Source(shared, passes))
 	}
 	return tracked
 }
 
-// OnDemand returns a Watch that caches the content only of the objects that are read, which saves memory for Secrets and
-// ConfigMaps. Use it with Reads or Owns.
+// OnDemand returns a Watch that caches the content only of the objects that are
+// read, which saves memory for Secrets and ConfigMaps. Use it with Reads or
+// Owns.
 //
-// The watch then receives only metadata, and Get and List fetch an object from the server when it is first read. So they
-// may block, and may return the error of that request. The content is kept until the object changes, or no reconciled
-// object depends on it any more. See https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
+// The watch then receives only metadata, and Get and List fetch an object from
+// the server when it is first read. So they may block, and may return the error
+// of that request. The content is kept until the object changes, or no
+// reconciled object depends on it any more. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 //
-// New panics if the type has an index, or a Watch with a filter or a mapping function, because these need the content of
-// every object.
+// New panics if the type has an index, or a Watch with a filter or a mapping
+// function, because these need the content of every object.
 func (w Watch) OnDemand() Watch {
 	w.onDemand = true
 	return w
@@ -92,9 +108,12 @@ func (k *cachedKind) checkOnDemand() {
 	if !k.onDemand {
 		return
 	}
+
 	refuse := func(what, instead string) {
-		panic(fmt.Sprintf("hark: %s is watched on demand, but %s needs whole objects: remove OnDemand, or %s", k.goType, what, instead))
+		panic(fmt.Sprintf("hark: %s is watched on demand, but %s needs whole objects: remove OnDemand, or %s",
+			k.goType, what, instead))
 	}
+
 	if len(k.indexes) > 0 {
 		refuse(fmt.Sprintf("the index %q", k.indexes[0].Name), "list by labels or by the owner")
 	}

@@ -41,12 +41,20 @@ type untypedController struct {
 	tracker        *reads.Tracker       // nil if no kind is tracked
 	finalizer      *finalizer.Finalizer // nil without Options.Finalizer
 	finalizerNames []string             // with the former ones
-	// finalizerSelectors has the selectors of the controller with Finalizer.SelectedOnly, and is "" otherwise.
+
+	// finalizerSelectors has the selectors of the controller with
+	// Finalizer.SelectedOnly, and is "" otherwise.
 	finalizerSelectors string
 
-	mu      sync.Mutex
-	missing []observe.Informer // by the index in Cache.kinds; shown until the kinds have their informers
-	lost    []controller.Key   // the first keys whose clean-ups were given up
+	// mu guards the fields below.
+	mu sync.Mutex
+
+	// missing stands in for the informers in the status until they exist. It has
+	// the order of Cache.kinds.
+	missing []observe.Informer
+
+	// lost has the first maxLost keys whose cleanups were given up.
+	lost []controller.Key
 }
 
 // prefixName adds the name of the controller to an error, which may be nil.
@@ -57,13 +65,15 @@ func (r *untypedController) prefixName(err error) error {
 	return fmt.Errorf("hark: controller %s: %w", r.name, err)
 }
 
-// checkOptions makes the checks that need no server.
+// checkOptions makes the checks that need no server. It also fills in the GVK of
+// each kind, and adds the kind to the status.
 func (r *untypedController) checkOptions() error {
 	for _, name := range r.finalizerNames {
 		if err := finalizer.ValidateName(name); err != nil {
 			return err
 		}
 	}
+
 	for _, k := range r.cache.kinds {
 		for _, w := range k.watches {
 			names := factory.Rule{Names: factory.NamesOf(w.namespaces...)}
@@ -71,6 +81,7 @@ func (r *untypedController) checkOptions() error {
 				return fmt.Errorf("%s: %w", k.goType, err)
 			}
 		}
+
 		if k.gvk.Empty() {
 			gvk, err := r.client.GVKFor(reflect.New(k.goType).Interface())
 			if err != nil {
@@ -83,14 +94,20 @@ func (r *untypedController) checkOptions() error {
 	return nil
 }
 
+// run runs the controller until ctx ends, and then releases its finalizer and
+// its informers.
 func (r *untypedController) run(ctx context.Context) error {
 	defer r.cache.disconnect()
 	defer r.releaseFinalizer()
+
+	// The deferred calls run in reverse: cancel ends the goroutine below before
+	// Wait waits for it.
 	var logging sync.WaitGroup
 	defer logging.Wait()
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r.cache.running = running
+
 	logging.Go(func() {
 		select {
 		case <-r.core.Synced():
@@ -103,6 +120,7 @@ func (r *untypedController) run(ctx context.Context) error {
 	if ctx.Err() != nil && !chans.IsClosed(r.cache.connected) {
 		return fmt.Errorf("%w while %s", context.Cause(ctx), r.status().Waiting)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return errors.Join(err, controller.Unfinished("without a clean-up", r.lost))
@@ -111,6 +129,9 @@ func (r *untypedController) run(ctx context.Context) error {
 // connect waits until the server has all kinds, and gives the core its sources.
 func (r *untypedController) connect(ctx context.Context) error {
 	defer close(r.cache.connecting)
+
+	// Look for all kinds at once, so that the status names every missing one. An
+	// optional kind may never appear, so it is not waited for.
 	errs := make([]error, len(r.cache.kinds))
 	var finding sync.WaitGroup
 	for i, k := range r.cache.kinds {
@@ -119,7 +140,9 @@ func (r *untypedController) connect(ctx context.Context) error {
 			continue
 		}
 		finding.Go(func() {
-			k.kind, errs[i] = r.factory.WaitKind(ctx, k.gvk, func(reason error) { r.reportMissingKind(k, reason) })
+			k.kind, errs[i] = r.factory.WaitKind(ctx, k.gvk, func(reason error) {
+				r.reportMissingKind(k, reason)
+			})
 			if errs[i] == nil {
 				r.reportMissingKind(k, nil)
 			}
@@ -129,6 +152,8 @@ func (r *untypedController) connect(ctx context.Context) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+
+	// Make the remaining checks before any informer starts.
 	for _, k := range r.cache.kinds {
 		if err := r.factory.CheckView(ctx, k.kind, listwatch.OptionsFor(kube.SourceOptions{}, k.goType)); err != nil {
 			return err
@@ -137,6 +162,7 @@ func (r *untypedController) connect(ctx context.Context) error {
 	if err := r.claimFinalizer(ctx); err != nil {
 		return err
 	}
+
 	for _, k := range r.cache.kinds {
 		if err := r.connectKind(k); err != nil {
 			return err
@@ -147,14 +173,18 @@ func (r *untypedController) connect(ctx context.Context) error {
 	return nil
 }
 
+// enqueue adds a key at the request of the program or of an observer. See
+// Controller.Enqueue for the errors.
 func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 	if !chans.IsClosed(r.core.Synced()) {
 		return ErrNotSynced
 	}
+
 	key := r.cache.queueKey(k)
 	isCovered := r.core.Covers(key)
 	switch {
 	case r.cache.rule.Shards != nil && !isCovered && !r.core.WorksOn(key):
+		// The cache is divided, and this process does not hold the key's shard.
 		return ErrNotWorking
 	case !isCovered:
 		return ErrOutsideSelection
@@ -164,8 +194,12 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 	return r.core.Enqueue(key, controller.CauseWithoutObject(observe.ReasonProgram), o)
 }
 
-// authorOf is controller.Options.AuthorOf. The finalizer's next step waits for no backoff.
-func (r *untypedController) authorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
+// authorOf implements controller.Options.AuthorOf. Progress of the finalizer
+// counts as another writer's change, so that the next step does not wait for a
+// backoff.
+func (r *untypedController) authorOf(
+	k controller.Key, cause observe.Cause,
+) (author workqueue.Author, isDecided bool) {
 	isOfTheKey := r.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
 	if isOfTheKey && r.finalizer.IsProgress(informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}) {
 		return workqueue.Other, true
@@ -173,15 +207,21 @@ func (r *untypedController) authorOf(k controller.Key, cause observe.Cause) (aut
 	return r.authorship.AuthorOf(k, cause)
 }
 
-func (r *untypedController) enqueueChange(k controller.Key, cause observe.Cause, author workqueue.Author) {
+func (r *untypedController) enqueueChange(
+	k controller.Key, cause observe.Cause, author workqueue.Author,
+) {
 	r.core.EnqueueChange(k, cause, author, "")
 }
 
-// protectLane returns QueueOptions.Lane for the core, or nil. A key whose function panics keeps its namespace as lane.
-func (r *untypedController) protectLane(lane func(context.Context, *Cache, Key) string) func(controller.Key) string {
+// protectLane returns QueueOptions.Lane for the core, or nil. A key whose
+// function panics keeps its namespace as lane.
+func (r *untypedController) protectLane(
+	lane func(context.Context, *Cache, Key) string,
+) func(controller.Key) string {
 	if lane == nil {
 		return nil
 	}
+
 	return func(k controller.Key) (name string) {
 		err := controller.Protect(&r.cache.kinds[0].kind, k.Key, func() error {
 			name = lane(r.cache.running, r.cache.forHandlers(), k.Key)
@@ -198,7 +238,8 @@ func (r *untypedController) protectLane(lane func(context.Context, *Cache, Key) 
 // maxLost bounds the keys that the error of Run counts.
 const maxLost = 1000
 
-// reportLostCleanups logs objects that are gone without their clean-up, and keeps them for the error of Run.
+// reportLostCleanups logs objects that are gone without their clean-up, and
+// keeps them for the error of Run.
 func (r *untypedController) reportLostCleanups(keys []controller.Key, reason error) {
 	if reason == nil {
 		reason = errors.New("this process has stopped working on the key")
@@ -207,6 +248,7 @@ func (r *untypedController) reportLostCleanups(keys []controller.Key, reason err
 		r.log().Error("object is gone, and its clean-up is given up", "key", k.Key, "reason", reason,
 			"hint", "delete what the controller has created for it by hand")
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lost = append(r.lost, keys...)
@@ -219,23 +261,27 @@ func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 		return
 	}
 	logs.ReportFailure(r.cache.running, ended.Err)
+
 	log := r.log().With("key", ended.Item)
 	details := []any{"tries", ended.Tries, "outcome", ended.Outcome, "error", ended.Err}
 	if ended.Outcome == workqueue.Parked {
 		details = append(details, "hint", "it is retried when the object changes")
 	}
+
 	if p, ok := errors.AsType[*workqueue.PanicError](ended.Err); ok {
 		log.Error("reconcile panicked", append(details, "stack", string(p.Stack))...)
 		return
 	}
 	if errors.Is(ended.Err, replicas.ErrHandedOver) {
-		log.Info("reconcile interrupted by a planned failover; the next leader repeats it", details...)
+		log.Info("reconcile interrupted by a planned failover; the next leader repeats it",
+			details...)
 		return
 	}
 	log.Error("reconcile failed", details...)
 }
 
-// logBypass says that a reconcile has written with a client whose writes the caches do not see.
+// logBypass says that a reconcile has written with a client whose writes the
+// caches do not see.
 func (r *untypedController) logBypass(k controller.Key) {
 	r.log().Warn("Reconcile writes with a client that is not made from kube.Client.Config, so its next reads may not show these writes; "+
 		"make the client from that configuration", "key", k.Key)

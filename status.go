@@ -16,11 +16,14 @@ import (
 
 // status returns the status of the core, with the kinds that have no informer yet.
 func (r *untypedController) status() observe.Status {
+	// Look at the channel first. If it is closed, the status that follows is
+	// sure to have all informers.
 	connected := chans.IsClosed(r.cache.connected)
 	s := r.core.Status()
 	if connected {
 		return s
 	}
+
 	r.mu.Lock()
 	s.Informers = slices.Clone(r.missing)
 	r.mu.Unlock()
@@ -31,13 +34,16 @@ func (r *untypedController) status() observe.Status {
 	return s
 }
 
-// reportMissingKind shows a kind that has no informer yet in the status. reason says why the server has not
-// confirmed the kind, and may be nil. The first calls must follow the order of Cache.kinds.
+// reportMissingKind shows a kind that has no informer yet in the status. reason
+// says why the server has not confirmed the kind, and may be nil. The first
+// calls must follow the order of Cache.kinds.
 func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	at := slices.Index(r.cache.kinds, k)
 	if at == len(r.missing) {
+		// This is the first report for the kind.
 		options := k.watches[0].sourceOptions()
 		if names := r.ruleFor(k.watches[0]).Names.List(); len(names) == 1 {
 			options.Namespace = names[0]
@@ -48,11 +54,14 @@ func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
 			Options: options,
 		})
 	}
+
 	status := &r.missing[at].Reflector
 	if reason == nil {
 		*status = watch.Status{}
 		return
 	}
+
+	// Failing keeps the time of the first failure in a row.
 	if status.Reason == nil {
 		status.Phase = watch.PhaseWaiting
 		status.Failing = time.Now()
@@ -60,10 +69,13 @@ func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
 	status.Reason = asWatchError(reason)
 }
 
+// asWatchError converts the error of looking up a kind, so that the status can
+// show it like the failure of a watch.
 func asWatchError(err error) *watch.Error {
 	if known, ok := errors.AsType[*watch.Error](err); ok {
 		return known
 	}
+
 	converted := &watch.Error{Message: err.Error(), Err: err}
 	if _, missing := errors.AsType[*kube.NoKindError](err); missing {
 		converted.Type = watch.ErrorNotFound
