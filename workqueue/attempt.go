@@ -73,8 +73,10 @@ const (
 )
 
 // outcomeNames is indexed by Outcome. The last two belong to package outcome.
-var outcomeNames = [...]string{"unknown", "succeeded", "requeued", "retried", "parked",
-	"interrupted", "skipped", "waiting"}
+var outcomeNames = [...]string{
+	"unknown", "succeeded", "requeued", "retried", "parked", "interrupted",
+	"skipped", "waiting",
+}
 
 // String returns the outcome in one lower-case word.
 func (o Outcome) String() string {
@@ -150,7 +152,8 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 	case outcome.Skipped, outcome.Waiting:
 		// These runs are not counted. Passing no duration keeps them out of the
 		// count of timeouts too.
-		p.runs.End(r.Item, 0, false)
+		const hasSucceeded = false
+		p.runs.End(r.Item, 0, hasSucceeded)
 		return again
 	case Succeeded:
 		s.Succeeded++

@@ -107,7 +107,8 @@ func (q *Queue[T]) nextFailure(e *entry[T], now instant, counts bool) failure[T]
 
 // countFailure counts a call of AddRateLimited.
 func (q *Queue[T]) countFailure(e *entry[T], now instant) *failure[T] {
-	q.setFailure(e, new(q.nextFailure(e, now, true)))
+	const counts = true
+	q.setFailure(e, new(q.nextFailure(e, now, counts)))
 	return e.failure
 }
 

@@ -258,7 +258,7 @@ func (r *readyQueue[T]) pop(now instant) *entry[T] {
 		l.busySince = now
 	}
 	l.running++
-	guess := max(minCharge, l.meanDuration, now-l.busySince) // runs that hang raise the price of the next one
+	guess := max(minCharge, l.meanDuration, now-l.busySince)
 	c.setUsage(l, l.used+guess)
 	r.changeLead += leadOf(l.class, guess)
 
@@ -345,7 +345,7 @@ func movingAverage(average, newest time.Duration) time.Duration {
 func (c *classQueue[T]) newLane(id laneID, class Class) *lane[T] {
 	// Start the scale again when no lane depends on it, so that it cannot overflow.
 	if len(c.lanes) == 0 {
-		c.virtualTime = 0 // so it cannot overflow
+		c.virtualTime = 0
 	}
 	if c.lanes == nil {
 		c.lanes = map[laneID]*lane[T]{}

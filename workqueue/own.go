@@ -63,7 +63,7 @@ func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 		// The item is parked, so no retry would see the change. The first
 		// parking is not counted, because the item usually runs at once after
 		// it.
-		pause := parkedPauses.Delay(e.failure.parkings - 1) // after the first parking the item usually runs at once
+		pause := parkedPauses.Delay(e.failure.parkings - 1)
 		r.due = max(e.failure.pauseEnd, now+q.addJitter(pause))
 		r.isRetry = true
 	}

@@ -133,17 +133,17 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 
 	// Let the current runs finish, then interrupt them, and at last give up on
 	// those that ignore their context.
-	if !isClosedWithin(ended, p.options.DrainTimeout) {
+	if !waitForClose(ended, p.options.DrainTimeout) {
 		interrupt(ErrDrainTimeout)
-		if !isClosedWithin(ended, p.options.StuckGrace) {
+		if !waitForClose(ended, p.options.StuckGrace) {
 			p.runs.ReportAll()
 		}
 	}
 	return p.endRun()
 }
 
-// isClosedWithin waits until a channel is closed, or a time has passed.
-func isClosedWithin(c <-chan struct{}, limit time.Duration) bool {
+// waitForClose waits until c is closed. It returns false if limit passes first.
+func waitForClose(c <-chan struct{}, limit time.Duration) bool {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {

@@ -474,7 +474,7 @@ func (q *Queue[T]) close() {
 	// so it is still handed out. The other delayed items are dropped.
 	for len(q.delayed) > 0 {
 		e := q.delayed[0]
-		if e.next.wantedNow { // only Debounce or Pace has delayed it
+		if e.next.wantedNow {
 			q.withdraw(e)
 			q.makeDue(e, now)
 		} else {

@@ -138,7 +138,7 @@ func (q *Queue[T]) request(e *entry[T], r request, now instant) {
 		q.chooseBatch(e, r.batch)
 	}
 	if r.class > e.next.class {
-		q.lift(e, r.class)
+		q.setClass(e, r.class)
 	}
 	e.next.cause = max(e.next.cause, r.cause())
 	if r.isRetry {
@@ -187,12 +187,12 @@ func (q *Queue[T]) chooseBatch(e *entry[T], batch string) {
 	}
 
 	e.history.batch = batch
-	q.lift(e, e.next.class)
+	q.setClass(e, e.next.class)
 }
 
-// lift sets the class of a pending delivery. A due one moves to the end of the
-// lane that it now has.
-func (q *Queue[T]) lift(e *entry[T], class Class) {
+// setClass sets the class of a pending delivery. If the delivery is due, it
+// moves to the end of the lane in which it now belongs.
+func (q *Queue[T]) setClass(e *entry[T], class Class) {
 	switch e.next.state {
 	case queued:
 		q.queued.setClass(e, class)
