@@ -71,12 +71,14 @@ func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error)
 
 // newInformer returns an informer for one Lease.
 func (c *leaseClient) newInformer(name string) *informer.Informer {
-	return informer.New(listwatch.NewUnlimited(c.client, leaseKind, kube.SourceOptions{
+	source := listwatch.NewUnlimited(c.client, leaseKind, kube.SourceOptions{
 		Namespace:     c.namespace,
 		FieldSelector: "metadata.name=" + name,
-	}),
+	})
 
-		informer.Options{Reflector: reflector.Options{NoStreaming: true}}) // without permission each try is one request
+	// Without streaming, each attempt costs only one request if RBAC forbids it.
+	options := reflector.Options{NoStreaming: true}
+	return informer.New(source, informer.Options{Reflector: options})
 }
 
 // do sends a request for a Lease. It returns the resulting Lease, or nil if the

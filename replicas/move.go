@@ -104,7 +104,8 @@ func (s *shard) noteMove(now time.Time) *Move {
 	// A hand-over takes two records: the release, and then the new holder. Only
 	// the first shows the reason, so remember it for the second.
 	h.record = next
-	h.gaveWay = next.Wanted != "" && (h.gaveWay || next.State == lease.NotReady || old.State == lease.NotReady)
+	wasNotReady := next.State == lease.NotReady || old.State == lease.NotReady
+	h.gaveWay = next.Wanted != "" && (h.gaveWay || wasNotReady)
 	if next.Released() && !old.Released() {
 		h.release = s.releaseReason(next)
 	}

@@ -110,7 +110,7 @@ func (e *Elector) ShardOf(k watch.Key) int {
 	// namespace of its name, so that a Namespace is in the same shard as its
 	// objects.
 	if e.options.ByNamespace && k.Namespace != "" {
-		k.Name = "" // a Namespace itself belongs to its objects
+		k.Name = ""
 	} else if e.options.ByNamespace {
 		k = watch.Key{Namespace: k.Name}
 	}
@@ -212,7 +212,7 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 		// tries if requests are already failing.
 		giveUp := ended.Add(2 * s.times.Deadline)
 		if s.err != nil {
-			giveUp = ended.Add(2 * s.times.Retry) // enough for two tries
+			giveUp = ended.Add(2 * s.times.Retry)
 		}
 		finished := s.machine.Drained() || !now.Before(giveUp)
 		base := s.object
@@ -303,7 +303,7 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 		// again. For a creation it means that the namespace does not exist.
 		recentRead := request.Action == lease.Read && !request.Sent.Before(s.answered)
 		current := awaitedWrite || recentRead
-		deleted := isGone(err) && !request.Record.Missing // else the namespace does not exist
+		deleted := isGone(err) && !request.Record.Missing
 		harmless := deleted || ctx.Err() == context.Canceled
 		if current && !harmless {
 			s.err = err

@@ -89,7 +89,7 @@ func (e *Elector) Status() Status {
 	// The Error method is foreign code, so it is called outside the lock.
 	for i, l := range status.Leases {
 		if l.Message == notSynced {
-			status.Leases[i].Message += ": " + problem.Error() // foreign code, so not under the lock
+			status.Leases[i].Message += ": " + problem.Error()
 		}
 	}
 	return status

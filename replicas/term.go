@@ -107,7 +107,7 @@ func (s *shard) updateTerm(now time.Time) {
 		// The members are asked to finish. The term stays valid meanwhile.
 		t.handsOver = true
 		for _, m := range s.members {
-			if s.gave(t, m) {
+			if s.isLastTermOf(t, m) {
 				m.terms[s.index].end()
 			}
 		}
@@ -175,9 +175,9 @@ func (s *shard) shareTerm(now time.Time) {
 	}
 
 	for _, m := range s.members {
-		resumed := shared.resumed && s.gave(s.previous, m)
+		resumed := shared.resumed && s.isLastTermOf(s.previous, m)
 		mayLead := m.problem == nil || resumed
-		if !mayLead || s.gave(shared, m) {
+		if !mayLead || s.isLastTermOf(shared, m) {
 			continue
 		}
 		if allowed := s.machine.BeginWork(now); !allowed {
@@ -194,8 +194,8 @@ func (s *shard) shareTerm(now time.Time) {
 	}
 }
 
-// gave reports whether a term is the last one that a member got from the shard.
-func (s *shard) gave(t *sharedTerm, m *member) bool {
+// isLastTermOf reports whether t is the last term that m got from the shard.
+func (s *shard) isLastTermOf(t *sharedTerm, m *member) bool {
 	last := m.terms[s.index]
 	return last != nil && last.shared == t
 }

@@ -38,11 +38,17 @@ func Balance(me string, leases []Claim) (give []int, ask int) {
 
 	// Ask for nothing while there are free Leases to take.
 	ask = -1
-	if held[""] > 0 { // take free Leases first
+	if held[""] > 0 {
 		return give, ask
 	}
 
 	// Choose a Lease of the process that holds the most.
+	isBetter := func(i, j int) bool {
+		if a, b := held[leases[i].Holder], held[leases[j].Holder]; a != b {
+			return a > b
+		}
+		return preferenceRank(me, i) > preferenceRank(me, j)
+	}
 	for i, l := range leases {
 		switch {
 		case l.Holder == me || held[l.Holder] < held[me]+2:
@@ -52,9 +58,7 @@ func Balance(me string, leases []Claim) (give []int, ask int) {
 			return give, -1
 		case l.Wanted != "":
 			// Another process has asked first.
-		case ask < 0 || held[l.Holder] > held[leases[ask].Holder] ||
-			held[l.Holder] == held[leases[ask].Holder] &&
-				preferenceRank(me, i) > preferenceRank(me, ask):
+		case ask < 0, isBetter(i, ask):
 			ask = i
 		}
 	}

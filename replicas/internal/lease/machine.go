@@ -110,7 +110,7 @@ type Machine struct {
 	notReady bool          // see SetReady
 	partly   bool          // see SetPartlyReady
 	draining bool          // see Drain
-	runs     int
+	runs     int           // see BeginWork
 }
 
 // New returns a machine that has no record of the Lease yet. The identity must
