@@ -373,7 +373,10 @@ func (d *Detector[T]) workerStack(profile []string, worker string) string {
 	for _, record := range profile {
 		// Goroutines that a run has started inherit the label, so prefer the
 		// record that has Options.Caller.
-		if strings.Contains(record, label) && (stack == "" || strings.Contains(record, d.options.Caller+"+0x")) {
+		if !strings.Contains(record, label) {
+			continue
+		}
+		if stack == "" || strings.Contains(record, d.options.Caller+"+0x") {
 			stack = formatCalls(record)
 		}
 	}
