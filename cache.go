@@ -67,15 +67,32 @@ type Cache struct {
 
 // stores is the part that all Caches of a controller share.
 type stores struct {
-	kinds      []*cachedKind   // the controller's own kind is the first
-	connected  chan struct{}   // closed when the kinds have their informers
-	connecting chan struct{}   // closed after connected, or when connect has failed
-	stopped    chan struct{}   // closed when the controller has stopped using them
-	undo       []func()        // releases the informers and indexes; only Run uses it
-	decodes    *decoded.Cache  // the decoded objects that readers share
-	running    context.Context // of Run, for mappings and lanes; set before connected is closed
-	rule       factory.Rule    // for the namespaces of the Watches that name none
-	loggers    atomic.Pointer[loggers]
+	// kinds has the watched kinds. The controller's own is the first.
+	kinds []*cachedKind
+
+	// connected is closed when the kinds have their informers. connecting is
+	// closed after that, or when connect has failed.
+	connected  chan struct{}
+	connecting chan struct{}
+
+	// stopped is closed when the controller no longer uses the informers.
+	stopped chan struct{}
+
+	// undo releases the informers and indexes. Only Run uses it.
+	undo []func()
+
+	// decodes has the decoded objects that readers share.
+	decodes *decoded.Cache
+
+	// running is the context of Run, for mappings and lanes. It is set before
+	// connected is closed.
+	running context.Context
+
+	// rule selects the namespaces of the Watches that name none.
+	rule factory.Rule
+
+	loggers atomic.Pointer[loggers]
+
 	// given is set by NewCache, which sets no other field but decodes.
 	given *givenObjects
 }

@@ -186,9 +186,8 @@ func (r *untypedController) tryClaimFinalizer() *untypedController {
 func (r *untypedController) releaseFinalizer() {
 	finalizerUsers.mu.Lock()
 	defer finalizerUsers.mu.Unlock()
-	finalizerUsers.running = slices.DeleteFunc(finalizerUsers.running, func(other *untypedController) bool {
-		return other == r
-	})
+	isThis := func(other *untypedController) bool { return other == r }
+	finalizerUsers.running = slices.DeleteFunc(finalizerUsers.running, isThis)
 }
 
 // sharesFinalizer reports whether two controllers would remove each other's

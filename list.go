@@ -209,15 +209,19 @@ type Index struct {
 // depend on the object alone. values must neither modify nor keep the object. If
 // it panics, a List that uses the index returns an error.
 func IndexField[T any](name string, values func(object *T) []string) Index {
-	return Index{name: name, goType: reflect.TypeFor[T](), values: func(decodes *decoded.Cache, kind *kube.Kind, raw *watch.Object) (result []string, err error) {
+	valuesOf := func(
+		decodes *decoded.Cache, kind *kube.Kind, raw *watch.Object,
+	) (result []string, err error) {
 		err = borrow(decodes, kind, raw, func(object *T) {
-			result = slices.Clone(values(object)) // it may be a part of the object
+			// The slice may be a part of the object, which is only borrowed.
+			result = slices.Clone(values(object))
 		})
 		if err != nil {
 			return nil, fmt.Errorf("hark: index %q: %w", name, err)
 		}
 		return result, nil
-	}}
+	}
+	return Index{name: name, goType: reflect.TypeFor[T](), values: valuesOf}
 }
 
 // forKind returns the index for one kind of a cache. Its ID includes the address

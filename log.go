@@ -77,8 +77,8 @@ func logReports(o *controller.Options, log func() *slog.Logger) {
 	}
 
 	o.OnLoop = func(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
-		line := withChange(log().With("key", k.Key, "reconciles", loop.Runs,
-			"rest", loop.Rest), cause)
+		line := log().With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest)
+		line = withChange(line, cause)
 		line.Warn("hot loop: each reconcile causes the next one, slowing the key down; write only what differs")
 	}
 

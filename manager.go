@@ -197,7 +197,8 @@ func (m *Manager) run(ctx context.Context, controllers []*untypedController) err
 			errs[i] = r.prefixName(r.run(ctx))
 		})
 	}
-	if slices.ContainsFunc(controllers, func(r *untypedController) bool { return r.elector != nil }) {
+	usesElector := func(r *untypedController) bool { return r.elector != nil }
+	if slices.ContainsFunc(controllers, usesElector) {
 		running.Go(func() {
 			defer stopAll()
 			errs[len(controllers)] = m.options.Replicas.Run(logs.NewContext(ctx, logs.Adapt(logger)))

@@ -118,9 +118,8 @@ func (g *givenObjects) kindOf(
 	}
 
 	factory.SortByKey(found.objects)
-	found.resource = listwatch.GuessKind(cmp.Or(gvk, schema.GroupVersionKind{
-		Kind: wholeType.Name(),
-	})).GVR
+	named := cmp.Or(gvk, schema.GroupVersionKind{Kind: wholeType.Name()})
+	found.resource = listwatch.GuessKind(named).GVR
 
 	k := &cachedKind{goType: t, kind: kube.Kind{GVK: gvk, GVR: found.resource}, objects: found}
 	for _, index := range g.indexes {

@@ -155,7 +155,8 @@ func (r *untypedController) connect(ctx context.Context) error {
 
 	// Make the remaining checks before any informer starts.
 	for _, k := range r.cache.kinds {
-		if err := r.factory.CheckView(ctx, k.kind, listwatch.OptionsFor(kube.SourceOptions{}, k.goType)); err != nil {
+		options := listwatch.OptionsFor(kube.SourceOptions{}, k.goType)
+		if err := r.factory.CheckView(ctx, k.kind, options); err != nil {
 			return err
 		}
 	}
@@ -201,7 +202,8 @@ func (r *untypedController) authorOf(
 	k controller.Key, cause observe.Cause,
 ) (author workqueue.Author, isDecided bool) {
 	isOfTheKey := r.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
-	if isOfTheKey && r.finalizer.IsProgress(informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}) {
+	event := informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}
+	if isOfTheKey && r.finalizer.IsProgress(event) {
 		return workqueue.Other, true
 	}
 	return r.authorship.AuthorOf(k, cause)

@@ -236,10 +236,11 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 // connectFinalizer gives the finalizer the controller's own selection, and a way
 // to acquire a second informer for the objects outside of it.
 func (r *untypedController) connectFinalizer(kind kube.Kind, primary *factory.Shared) error {
-	return r.finalizer.AddSource(primary.Source, func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
+	acquire := func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
 		shared := r.cache.acquire(r.factory, kind, o, primary.Rule())
 		return shared.Source, shared.Informer
-	})
+	}
+	return r.finalizer.AddSource(primary.Source, acquire)
 }
 
 // acquire returns a running informer, which the controller uses until disconnect.
@@ -458,7 +459,8 @@ func (c *Cache) appendOwner(keys []Key, owned *watch.Object, owner metav1.OwnerR
 
 	// An owner outside of the selection may well exist. Reconcile would get nil
 	// for it, and take it for deleted.
-	if _, err := cached.Newest(c.running, main.informers, informer.Read{Key: k, AsIs: true}); errors.Is(err, ErrOutsideSelection) {
+	_, err := cached.Newest(c.running, main.informers, informer.Read{Key: k, AsIs: true})
+	if errors.Is(err, ErrOutsideSelection) {
 		return keys
 	}
 	return append(keys, k)
