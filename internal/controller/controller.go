@@ -28,26 +28,38 @@ type Key struct {
 // String returns pods/default/web, or nodes/node-1.
 func (k Key) String() string { return k.Resource + "/" + k.Key.String() }
 
-// Options of a Controller. Reconcile, AfterEnd, OnProblem, OnLoop, OnFight, OnStuck and OnAllBusy are required.
+// Options configure a Controller. Reconcile, AfterEnd, OnProblem, OnLoop,
+// OnFight, OnStuck and OnAllBusy are required.
 type Options struct {
 	// Name and FieldManager describe the controller to observers.
 	Name         string
 	FieldManager string
+
 	// Reconcile does the work for one key.
 	Reconcile Func
-	// AuthorOf returns who has made a change that concerns a key. If it returns false, it does not know that yet, and
-	// calls EnqueueChange itself before the key's running reconcile ends. Nil means that all are changes of others.
+
+	// AuthorOf returns who has made a change that concerns a key. If it cannot
+	// tell yet, it returns false, and must then call EnqueueChange itself before
+	// the key's running reconcile ends. If AuthorOf is nil, every change counts
+	// as another writer's.
 	AuthorOf func(Key, observe.Cause) (author workqueue.Author, isDecided bool)
-	// OnEnd is called after each call of Reconcile, before the key can run again and its term can end.
+
+	// OnEnd is called after each call of Reconcile, before the key can run again
+	// and its term can end.
 	OnEnd func(*Reconcile)
-	// AfterEnd follows OnEnd. The term does not wait for it, so a blocked log delays no release of a Lease.
+
+	// AfterEnd is called after OnEnd. The term does not wait for it, so a blocked
+	// log cannot delay the release of a Lease.
 	AfterEnd func(*Reconcile)
-	// OnProblem is called with failures outside of Reconcile: what has failed, and why.
+
+	// OnProblem is called with failures outside of Reconcile: what has failed,
+	// and why.
 	OnProblem func(what string, err error)
-	// OnLoop is called once for a hot loop, when the queue begins to slow its key down. The cause is that of the
-	// reconcile which is about to start.
+	// OnLoop is called once for a hot loop, when the queue begins to slow its key
+	// down. The cause is that of the reconcile which is about to start.
 	OnLoop func(Key, workqueue.Loop, observe.Cause)
-	// OnFight is called once for a key that keeps making the same change, because another writer keeps undoing it.
+	// OnFight is called once for a key that keeps making the same change, because
+	// another writer keeps undoing it.
 	OnFight func(Key, Fight)
 	// OnStuck and OnAllBusy are those of workqueue.PoolOptions.
 	OnStuck   func(workqueue.Running[Key])
@@ -55,17 +67,21 @@ type Options struct {
 
 	// Queue has the options of the work queue: see QueueOptions.
 	Queue workqueue.Options[Key]
-	// Lane returns the lane of a key, or "" for that of Queue.Lane. Unlike that, it is called without a lock.
-	// It may be nil.
+
+	// Lane returns the lane of a key, or "" to leave the choice to Queue.Lane.
+	// Unlike Queue.Lane, it is called without a lock. It may be nil.
 	Lane func(Key) string
-	// Workers, Timeout, StuckGrace and MaxTries are those of workqueue.PoolOptions.
+
+	// Workers, Timeout, StuckGrace and MaxTries are passed on to
+	// workqueue.PoolOptions.
 	Workers    int
 	Timeout    time.Duration
 	StuckGrace time.Duration
 	MaxTries   int
 	// DrainTimeout limits the work after the context of Run has ended.
 	DrainTimeout time.Duration
-	// MaxPending is that of informer.HandlerOptions.
+
+	// MaxPending is passed on to informer.HandlerOptions.
 	MaxPending int
 	// Replicas says which keys this process works on; nil means all.
 	Replicas *replicas.Elector
@@ -74,7 +90,12 @@ type Options struct {
 // QueueOptions returns the default of Options.Queue. Each namespace is a lane.
 func QueueOptions() workqueue.Options[Key] {
 	namespaceOf := func(k Key) string { return k.Namespace }
-	return workqueue.Options[Key]{Lane: namespaceOf, Jitter: true, Fair: true, Pace: workqueue.DefaultPace()}
+	return workqueue.Options[Key]{
+		Lane:   namespaceOf,
+		Jitter: true,
+		Fair:   true,
+		Pace:   workqueue.DefaultPace(),
+	}
 }
 
 // Controller reconciles the keys of its sources. It is safe for concurrent use.
@@ -90,11 +111,13 @@ type Controller struct {
 	requeueAll     requeueAll
 	loops          loops
 	fights         fights
-	// waited counts the reconciles in a row of each key that had the outcome Waiting.
+	// waited counts the reconciles in a row of each key that had the outcome
+	// Waiting.
 	waited expiring.Map[Key, int]
 
-	// stopping is Done of the context of Run. If the Elector has that context too, stopping is closed before
-	// a stop ends any term. Otherwise a term may end first, and the last status lacks its keys.
+	// stopping is closed when the context of Run ends. If the Elector has the
+	// same context, that happens before the shutdown ends any term. Otherwise a
+	// term may end first, and the last status then lacks its keys.
 	stopping <-chan struct{}
 
 	synced     chan struct{} // closed when the caches are complete, and Enqueue works
@@ -107,7 +130,9 @@ type Controller struct {
 	running  map[Key]*Reconcile // from the choice of a worker until endReconcile
 	catchUps catchUpTimes
 	waits    waits
-	// expected has the events that the next reconcile of each key must see: see forms.go.
+
+	// expected has the events that the next reconcile of each key must see: see
+	// forms.go.
 	expected map[Key]map[formObject]informer.PendingWrite
 	// refusedSince has the keys whose last reconcile had a read refused by a
 	// pending write, and the end of the first such reconcile in a row.
@@ -116,11 +141,16 @@ type Controller struct {
 	requestsFailReported time.Time
 	// termChanged is when each element of terms was last set or cleared.
 	termChanged []time.Time
-	// unfinishedAbsent has the keys without an object whose last reconcile has left them delayed, parked or waiting.
+	// unfinishedAbsent has the keys without an object whose last reconcile has
+	// left them delayed, parked or waiting.
 	unfinishedAbsent KeyMap[struct{}]
-	// dropped has the keys whose objects have left their store with a part that is still in the scope, until it opens.
+
+	// dropped has the keys whose objects have left the store although their part
+	// is still in the scope. They stay until the part opens again: see
+	// handleDroppedObject.
 	dropped KeyMap[struct{}]
-	// parkedAbsent has the keys that were parked without an object, the oldest first.
+	// parkedAbsent has the keys that were parked without an object, the oldest
+	// first.
 	parkedAbsent []Key
 }
 
@@ -137,6 +167,7 @@ func New(o Options) *Controller {
 	}
 	c.observers.init()
 	c.requeueAll.init()
+
 	c.queue = workqueue.New(o.Queue)
 	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
 		Workers:      o.Workers,
@@ -149,6 +180,7 @@ func New(o Options) *Controller {
 		OnStuck:      o.OnStuck,
 		OnAllBusy:    o.OnAllBusy,
 	})
+
 	shards := 1
 	if o.Replicas != nil {
 		shards = len(o.Replicas.Status().Leases)
@@ -164,7 +196,8 @@ func New(o Options) *Controller {
 // ErrUnfinished is wrapped by errors about work that was not done.
 var ErrUnfinished = errors.New("work is unfinished")
 
-// Unfinished returns an error that wraps ErrUnfinished, and names up to ten keys. Without keys it returns nil.
+// Unfinished returns an error that wraps ErrUnfinished, and names up to ten
+// keys. Without keys it returns nil.
 func Unfinished(what string, keys []Key) error {
 	if len(keys) == 0 {
 		return nil
@@ -172,15 +205,20 @@ func Unfinished(what string, keys []Key) error {
 	return fmt.Errorf("%w: %d %s: %v", ErrUnfinished, len(keys), what, keys[:min(len(keys), 10)])
 }
 
-// Run works until ctx ends, and then for at most DrainTimeout and StuckGrace. Call it once. The caller runs
-// Options.Replicas with the same ctx, and the informers until Run has returned. The controller is a member
-// of the Elector until ctx ends.
+// Run works until ctx ends, and then for at most DrainTimeout and StuckGrace.
+// Call it once. The caller runs Options.Replicas with the same ctx, and the
+// informers until Run has returned. The controller is a member of the Elector
+// until ctx ends.
 //
-// connect adds the sources. Work begins when it has returned, and these sources are synced.
-// Run returns the error of connect, or says that ctx ended before the sync. If it has interrupted
-// reconciles, the error wraps ErrUnfinished. A reconcile that is stuck goes on after Run.
+// connect adds the sources. Work begins when it has returned, and these sources
+// are synced. Run returns the error of connect, or says that ctx ended before
+// the sync. If it has interrupted reconciles, the error wraps ErrUnfinished. A
+// reconcile that is stuck goes on after Run.
 func (c *Controller) Run(ctx context.Context, connect func(context.Context) error) error {
 	c.stopping = ctx.Done()
+
+	// Reconciles go on for a while after ctx has ended, so the goroutines that
+	// serve them need a context that lasts until Run returns.
 	background, endBackground := context.WithCancel(context.WithoutCancel(ctx))
 	c.observers.start(background)
 	c.waits.init(background)
@@ -204,25 +242,32 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 			member.Leave()
 		})
 	}
+
 	if err := c.start(ctx, connect); err != nil {
 		return err
 	}
 	for _, s := range c.allSources() {
 		c.requeueAtLateSync(background, s)
 	}
+
 	c.noteOpenParts()
 	c.background.Go(func() { c.followScope(background) })
 	c.background.Go(func() { c.runRequeueAll(background) })
 	c.background.Go(func() { c.forgetRecentKeys(background) })
+
+	// Without an Elector, the only term maps its keys and closes synced itself.
+	// With one, the process may stand by and never have a term.
 	if c.options.Replicas != nil {
 		close(c.synced)
 		c.background.Go(func() { c.enqueueMappedKeysOfNewTerms(background) })
 		c.background.Go(func() { c.reportReadiness(background, member) })
 	}
+
 	return c.work(ctx, background)
 }
 
-// Discard tells the observers that the controller has ended. Call it instead of Run.
+// Discard tells the observers that the controller has ended. Call it instead of
+// Run.
 func (c *Controller) Discard() {
 	ended, end := context.WithCancel(context.Background())
 	end()
@@ -230,8 +275,8 @@ func (c *Controller) Discard() {
 	c.observers.wait()
 }
 
-// start waits for the sources and their first lists. Then it adds the handlers, because a mapping may read
-// all stores.
+// start waits for the sources and their first lists. Then it adds the handlers,
+// because a mapping may read all stores.
 func (c *Controller) start(ctx context.Context, connect func(context.Context) error) error {
 	err := connect(ctx)
 	sources := c.allSources()
@@ -241,6 +286,7 @@ func (c *Controller) start(ctx context.Context, connect func(context.Context) er
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w while %s", context.Cause(ctx), c.Status().Waiting)
 	}
+
 	for _, s := range sources {
 		s.otherForms = c.otherFormsOf(s)
 		if err == nil {
@@ -250,7 +296,8 @@ func (c *Controller) start(ctx context.Context, connect func(context.Context) er
 	return err
 }
 
-// waitForFirstLists waits until the sources are synced, except for dispensable ones that keep failing.
+// waitForFirstLists waits until the sources are synced, except for dispensable
+// ones that keep failing.
 func waitForFirstLists(ctx context.Context, sources []*Source) error {
 	for _, s := range sources {
 		if s.IsDispensable {
@@ -260,16 +307,23 @@ func waitForFirstLists(ctx context.Context, sources []*Source) error {
 			return err
 		}
 	}
-	return forEachSource(sources, func(s *Source) error { return s.Informer.WaitSyncUnlessFailing(ctx) })
+
+	// The required sources are synced by now, so this waits only for the others.
+	return forEachSource(sources, func(s *Source) error {
+		return s.Informer.WaitSyncUnlessFailing(ctx)
+	})
 }
 
-// requeueAtLateSync queues all keys when a source is synced that the controller has started without, because its initial
-// events queue none. The keys that only read it are waiting anyway.
+// requeueAtLateSync handles a source that was not synced when the controller
+// started. Its initial events will queue no keys, so all keys are queued once it
+// has synced. A source that is only read needs no such help, because its readers
+// are already waiting for it.
 func (c *Controller) requeueAtLateSync(ctx context.Context, s *Source) {
 	mapsObjects := s.Map != nil && !s.Read
 	if !mapsObjects || chans.IsClosed(s.Informer.Synced()) {
 		return
 	}
+
 	c.background.Go(func() {
 		if s.Informer.WaitSync(ctx) == nil {
 			c.RequeueAll()
@@ -293,6 +347,9 @@ func (c *Controller) work(ctx, background context.Context) error {
 		shards.Go(func() { c.runShard(background, shard) })
 	}
 	<-ctx.Done()
+
+	// The terms are closing now, and wait for their running reconciles. Those
+	// that have not ended after DrainTimeout are interrupted.
 	deadline := time.AfterFunc(c.options.DrainTimeout, interrupt)
 	defer deadline.Stop()
 	shards.Wait()
@@ -302,9 +359,14 @@ func (c *Controller) work(ctx, background context.Context) error {
 	if !ok {
 		return nil
 	}
-	interrupted := slices.DeleteFunc(drain.Left, func(k Key) bool { return slices.Contains(drain.Stuck, k) })
-	return errors.Join(Unfinished("interrupted", interrupted), Unfinished("stuck and still running", drain.Stuck))
+	interrupted := slices.DeleteFunc(drain.Left, func(k Key) bool {
+		return slices.Contains(drain.Stuck, k)
+	})
+	return errors.Join(
+		Unfinished("interrupted", interrupted),
+		Unfinished("stuck and still running", drain.Stuck),
+	)
 }
 
-// Synced is closed when the caches are complete.
+// Synced returns a channel that is closed when the caches are complete.
 func (c *Controller) Synced() <-chan struct{} { return c.synced }

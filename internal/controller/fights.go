@@ -14,12 +14,24 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// A fight is a key that makes the very same change to an object again and again, so another writer must be undoing it.
-// Controllers that take turns differ from that, because each of their steps writes something new. A fight is only
-// reported: the other writer's changes are never slowed down.
+// A fight is a key that makes the very same change to an object again and again,
+// so another writer must be undoing it. Controllers that merely take turns are
+// not fighting, because each of their steps writes something new. A fight is
+// only reported: the other writer's changes are never slowed down.
+//
+// Suppose that a reconcile keeps setting spec.replicas to 3, and an autoscaler
+// keeps setting it to 5. Only the reconcile's changes are counted:
+//
+//	1 to 30    are not looked at
+//	31         is hashed, as "spec.replicas 3"
+//	32 to 50   have the same hash, so the 50th is reported
+//
+// A change with another hash resets the count to zero.
 
 const (
-	// uncheckedChanges is the number of own changes of an object after which they are compared. It bounds the cost.
+	// uncheckedChanges is how often a key may change an object before its changes
+	// are compared. A comparison decodes the object twice, which is too costly to
+	// do for every write.
 	uncheckedChanges = 30
 	// fightRepeats is the number of equal changes in a row that make a fight.
 	fightRepeats = 20
@@ -27,10 +39,12 @@ const (
 
 // Fight describes a fight to Options.OnFight.
 type Fight struct {
-	// Change is the newest change that the key has made, and Repeats how often it has made it in a row.
+	// Change is the newest change that the key has made, and Repeats how often it
+	// has made it in a row.
 	Change  observe.Cause
 	Repeats int
-	// Writer is the field manager of the last other writer, or "" if that is not known.
+	// Writer is the field manager of the last other writer, or "" if that is not
+	// known.
 	Writer string
 }
 
@@ -43,16 +57,19 @@ type fights struct {
 
 // contest is what is known of the changes that a key makes to one object.
 type contest struct {
-	// changes counts the key's own changes to the object. It is reset when one differs from the previous one.
+	// changes counts the key's own changes to the object. It is reset when one
+	// differs from the previous one.
 	changes int
-	// last is the hash of the newest own change, and writer is Fight.Writer. Both are set only after uncheckedChanges.
+	// last is the hash of the newest own change, and writer is Fight.Writer. Both
+	// are set only after uncheckedChanges.
 	last   uint64
 	writer string
 }
 
 var fightSeed = maphash.MakeSeed()
 
-// DetectFight looks at a change that concerns a key, and may call Options.OnFight. The caller must hold no lock.
+// DetectFight looks at a change that concerns a key, and may call
+// Options.OnFight. The caller must hold no lock.
 func (c *Controller) DetectFight(k Key, cause observe.Cause, author workqueue.Author) {
 	if cause.Reason != observe.ReasonWatch || cause.Kind == nil {
 		return
@@ -63,13 +80,19 @@ func (c *Controller) DetectFight(k Key, cause observe.Cause, author workqueue.Au
 }
 
 // note records a change. isNew is true for the one that makes a fight certain.
-func (f *fights) note(k Key, cause *observe.Cause, author workqueue.Author) (fight Fight, isNew bool) {
+func (f *fights) note(
+	k Key, cause *observe.Cause, author workqueue.Author,
+) (fight Fight, isNew bool) {
 	id := maphash.Comparable(fightSeed, [2]Key{k, {cause.Kind.GVR.Resource, cause.Key}})
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	state, _ := f.objects.Get(id)
 	const reported = uncheckedChanges + fightRepeats
 	isChecked := state.changes >= uncheckedChanges
+
+	// Another writer's change leaves the count alone. It only tells who the
+	// opponent is.
 	if author == workqueue.Other {
 		if isChecked {
 			state.writer = writerOf(cause)
@@ -77,9 +100,12 @@ func (f *fights) note(k Key, cause *observe.Cause, author workqueue.Author) (fig
 		}
 		return Fight{}, false
 	}
+
 	state.changes++
 	if isChecked {
 		hash := hashOfChange(cause)
+
+		// The first checked change has no predecessor to differ from.
 		differs := state.changes > uncheckedChanges+1 && hash != state.last
 		state.last = hash
 		if hash == 0 || differs {
@@ -87,6 +113,7 @@ func (f *fights) note(k Key, cause *observe.Cause, author workqueue.Author) (fig
 			f.current.end(id)
 		}
 	}
+
 	if state.changes >= reported {
 		f.current.note(id, observe.Fight{Key: k.Key, Change: *cause, Writer: state.writer})
 	}
@@ -94,6 +121,8 @@ func (f *fights) note(k Key, cause *observe.Cause, author workqueue.Author) (fig
 	return Fight{Change: *cause, Repeats: fightRepeats, Writer: state.writer}, state.changes == reported
 }
 
+// writerOf returns the field manager that has made a change, or "" unless there
+// is exactly one.
 func writerOf(cause *observe.Cause) string {
 	writers, _ := cause.Writers()
 	if len(writers) != 1 {
@@ -102,16 +131,20 @@ func writerOf(cause *observe.Cause) string {
 	return writers[0].Manager
 }
 
-// hashOfChange returns the same number for changes that give the same fields the same values. It returns 0 if the event
-// does not show what has changed.
+// hashOfChange returns the same number for changes that give the same fields the
+// same values. It returns 0 if the event does not show what has changed.
 func hashOfChange(cause *observe.Cause) uint64 {
 	if cause.Type != watch.EventModified {
 		return maphash.String(fightSeed, string(cause.Type))
 	}
+
 	var before, after unstructured.Unstructured
 	if cause.Kind.Decode(cause.Old, &before) != nil || cause.Kind.Decode(cause.New, &after) != nil {
 		return 0
 	}
+
+	// The generation is left out, because it grows with each change of the spec,
+	// and would make equal changes look different.
 	var text []byte
 	for _, change := range diff.Compare(before.Object, after.Object) {
 		if change.Path != "metadata.generation" {

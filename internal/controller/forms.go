@@ -8,9 +8,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A kind may be cached in several forms, such as metadata and whole objects, each with a watch of its own. A reconcile
-// must not read an older state from one form than the event from another that has caused it. So for the forms that are
-// behind, that event is a pending write.
+// A kind may be cached in several forms, such as metadata and whole objects,
+// each with a watch of its own. A reconcile must not read a state that is older
+// than the event which has caused it, whichever form it reads.
+//
+// Suppose that the metadata watch delivers version 7 of a Secret while the cache
+// of whole Secrets still has version 6. A reconcile that read version 6 would
+// miss the change, and might not be triggered again. So the cache that is behind
+// treats the event as a pending write, and the read waits for version 7.
 
 // formObject is an object in the informer of one form.
 type formObject struct {
@@ -40,11 +45,13 @@ func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key
 	if len(keys) == 0 || e.Object() == nil || leavesScope {
 		return
 	}
+
 	for _, other := range s.otherForms {
 		write := pendingWriteFor(other, s, e)
 		if !other.Informer.Lacks(&write) {
 			continue
 		}
+
 		c.mu.Lock()
 		for _, k := range keys {
 			if c.termOf(k) == nil {
@@ -59,17 +66,24 @@ func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key
 	}
 }
 
-// pendingWriteFor returns the evidence that a source has an event of another form. Unless the source is certain to
-// select the object, no event may come, so it is enough that it shows no older state.
+// pendingWriteFor turns an event of the source from into a pending write for s,
+// which has the same kind in another form.
 func pendingWriteFor(s, from *Source, e informer.Event) informer.PendingWrite {
 	version := (*wire.Object)(e.Object()).Version().Number()
 	oldestCurrent := version
-	if e.FinalStateUnknown { // the version is that of a state before the deletion
+
+	// If the deletion itself was missed, the event has the version of an earlier
+	// state, which is therefore out of date too.
+	if e.FinalStateUnknown {
 		oldestCurrent++
 	}
 	write := informer.PendingWrite{Key: e.Key.Clone(), IsShownBy: func(o *watch.Object) bool {
 		return o == nil || version == 0 || (*wire.Object)(o).Version().Number() >= oldestCurrent
 	}}
+
+	// Wait for the version itself only if s is sure to select the object.
+	// Otherwise no event may ever come, and it is enough that s shows no older
+	// state.
 	isSelected, isCertain := s.Selection.SelectsByMetadata(e.Object())
 	hasSameFields := s.Selection.Options().FieldSelector == from.Selection.Options().FieldSelector
 	if isSelected && (isCertain || hasSameFields) {
@@ -78,12 +92,14 @@ func pendingWriteFor(s, from *Source, e informer.Event) informer.PendingWrite {
 	return write
 }
 
-// awaitOtherForms makes the reads of a reconcile wait for the events that have caused it.
+// awaitOtherForms makes the reads of a reconcile wait for the events that have
+// caused it.
 func (c *Controller) awaitOtherForms(r *Reconcile) {
 	c.mu.Lock()
 	expected := c.expected[r.Key]
 	delete(c.expected, r.Key)
 	c.mu.Unlock()
+
 	for object, write := range expected {
 		write.Writer = r.ID
 		object.source.Expect(write)

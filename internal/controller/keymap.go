@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// KeyMap is a map that finds the keys of a Part without a look at the others. The zero value is empty. It is not safe
-// for concurrent use.
+// KeyMap is a map that groups its keys by namespace, so that it finds those of
+// one namespace without scanning the others. The zero value is an empty map. It
+// is not safe for concurrent use.
 type KeyMap[V any] struct {
 	byNamespace map[string]map[Key]V // no inner map is empty
 	size        int
@@ -31,8 +32,12 @@ func (m *KeyMap[V]) Set(k Key, value V) {
 	values := m.byNamespace[k.Namespace]
 	if values == nil {
 		values = map[Key]V{}
-		m.byNamespace[strings.Clone(k.Namespace)] = values // the key may be a part of an object
+
+		// The string may point into the bytes of an object, which the map must not
+		// keep alive.
+		m.byNamespace[strings.Clone(k.Namespace)] = values
 	}
+
 	before := len(values)
 	values[k] = value
 	m.size += len(values) - before
@@ -44,6 +49,7 @@ func (m *KeyMap[V]) Delete(k Key) {
 	before := len(values)
 	delete(values, k)
 	m.size -= before - len(values)
+
 	if len(values) == 0 {
 		delete(m.byNamespace, k.Namespace)
 	}
@@ -70,10 +76,12 @@ func (m *KeyMap[V]) In(p Part) (keys []Key) {
 	if p.isNamespace() {
 		keys = slices.Collect(maps.Keys(m.byNamespace[p.name]))
 	} else {
+		// A shard spans many namespaces, so every key is a candidate.
 		for k := range m.All() {
 			keys = append(keys, k)
 		}
 	}
+
 	keys = slices.DeleteFunc(keys, func(k Key) bool { return !p.Has(k) })
 	slices.SortFunc(keys, CompareKeys)
 	return keys

@@ -16,12 +16,18 @@ import (
 )
 
 const (
-	maxCauses     = 8        // of a key; further ones are merged into the last
-	maxCauseBytes = 16 << 20 // of old versions in all notes; further causes have no versions
+	// maxCauses limits the causes that are kept for a key. Further ones are
+	// merged into the last.
+	maxCauses = 8
+
+	// maxCauseBytes limits the size of the old objects that all notes keep alive.
+	// Beyond it, causes are noted without their objects.
+	maxCauseBytes = 16 << 20
 )
 
-// observers calls the hooks of the observers, and keeps notes for them. Without an observer it keeps nothing.
-// It takes no other lock under mu, and calls no hook under it.
+// observers calls the hooks of the observers, and keeps notes for them. Without
+// an observer it keeps nothing. While it holds mu, it takes no other lock and
+// calls no hook.
 type observers struct {
 	goroutines sync.WaitGroup
 
@@ -39,7 +45,8 @@ type note struct {
 	err     error           // of the last reconcile, from Secrets.Hide
 }
 
-// observation is the state that observers.started stores in a Reconcile for observers.ended.
+// observation is the state that observers.started stores in a Reconcile for
+// observers.ended.
 type observation struct {
 	hooks []observe.Hooks
 	ctx   context.Context // the result of their Started
@@ -70,6 +77,8 @@ func (o *observers) start(ctx context.Context) {
 	}
 }
 
+// wait waits for the goroutines of the observers. An observer that is added
+// later gets none.
 func (o *observers) wait() {
 	o.mu.Lock()
 	o.launch = nil
@@ -91,7 +100,7 @@ func (o *observers) connected(client *kube.Client) {
 	}
 }
 
-// ReportChange calls the hooks Changed, unless the cause is no change.
+// ReportChange calls the observers' Changed hooks if the cause is a change.
 func (c *Controller) ReportChange(cause observe.Cause) {
 	if !cause.IsChange() {
 		return
@@ -103,7 +112,7 @@ func (c *Controller) ReportChange(cause observe.Cause) {
 	}
 }
 
-// ReportFiltered calls the hooks Filtered.
+// ReportFiltered calls the observers' Filtered hooks.
 func (c *Controller) ReportFiltered(cause observe.Cause) {
 	for _, hooks := range c.observers.all() {
 		if hooks.Filtered != nil {
@@ -115,24 +124,30 @@ func (c *Controller) ReportFiltered(cause observe.Cause) {
 // CauseOf returns the cause for an event.
 func CauseOf(kind *kube.Kind, e informer.Event) observe.Cause {
 	return observe.Cause{
-		Reason: observe.Reason(e.Cause.String()), Received: e.Received, Queued: time.Now(), Merged: e.Merged,
-		Kind: kind, Key: e.Key, Type: e.Type, Old: e.Old, New: e.New,
+		Reason:   observe.Reason(e.Cause.String()),
+		Received: e.Received,
+		Queued:   time.Now(),
+		Merged:   e.Merged,
+		Kind:     kind, Key: e.Key, Type: e.Type, Old: e.Old, New: e.New,
 	}
 }
 
-// CauseWithoutObject returns a cause that is no change of an object.
+// CauseWithoutObject returns a cause that does not refer to an object.
 func CauseWithoutObject(reason observe.Reason) observe.Cause {
 	now := time.Now()
 	return observe.Cause{Reason: reason, Received: now, Queued: now}
 }
 
-// AppendCauses appends causes. From maxCauses on it merges them into the last one.
+// AppendCauses appends more to causes. Once there are maxCauses, it merges each
+// further one into the last. For example, updates of one object from version 8
+// to 9 and from 9 to 10 become one update from 8 to 10.
 func AppendCauses(causes []observe.Cause, more ...observe.Cause) []observe.Cause {
 	for _, next := range more {
 		if len(causes) < maxCauses {
 			causes = append(causes, next)
 			continue
 		}
+
 		last := &causes[maxCauses-1]
 		next.Merged += 1 + last.Merged
 		if continues(&next, last) {
@@ -153,7 +168,8 @@ func continues(next, earlier *observe.Cause) bool {
 	return sameObject && next.Type == watch.EventModified
 }
 
-// MarkTried returns a copy of causes that says that a reconcile has failed for them.
+// MarkTried returns a copy of causes that says that a reconcile has failed for
+// them.
 func MarkTried(causes []observe.Cause) []observe.Cause {
 	tried := slices.Clone(causes) // observers may keep the original
 	for i := range tried {
@@ -162,6 +178,7 @@ func MarkTried(causes []observe.Cause) []observe.Cause {
 	return tried
 }
 
+// causeBytes returns the total size of the old objects in causes.
 func causeBytes(causes []observe.Cause) int {
 	bytes := 0
 	for i := range causes {
@@ -182,7 +199,7 @@ func (o *observers) noteOf(k Key) *note {
 	return n
 }
 
-// takeCauses removes the causes from a note. The caller holds mu, as for addCauses.
+// takeCauses removes the causes from a note and returns them. The caller holds mu.
 func (o *observers) takeCauses(n *note) []observe.Cause {
 	causes := n.causes
 	n.causes = nil
@@ -190,6 +207,7 @@ func (o *observers) takeCauses(n *note) []observe.Cause {
 	return causes
 }
 
+// addCauses appends causes to a note. The caller holds mu.
 func (o *observers) addCauses(n *note, causes ...observe.Cause) {
 	n.causes = AppendCauses(o.takeCauses(n), causes...)
 	o.causeBytes += causeBytes(n.causes)
@@ -202,6 +220,7 @@ func (o *observers) noteCause(k Key, cause observe.Cause) {
 	if len(o.hooks) == 0 || cause.Reason == "" {
 		return
 	}
+
 	if o.causeBytes > maxCauseBytes {
 		cause.Old = nil
 		cause.New = nil
@@ -222,6 +241,8 @@ func (o *observers) forgetAll(matches func(Key) bool) {
 	o.mu.Lock()
 	keys := slices.Collect(maps.Keys(o.notes))
 	o.mu.Unlock()
+
+	// matches is called without the lock, because it is the caller's code.
 	for _, k := range keys {
 		if matches(k) {
 			o.forget(k)
@@ -229,12 +250,13 @@ func (o *observers) forgetAll(matches func(Key) bool) {
 	}
 }
 
-// started gives a reconcile its causes, and calls the hooks Started.
+// started gives a reconcile its causes, and calls the Started hooks.
 func (o *observers) started(ctx context.Context, r *Reconcile) context.Context {
 	hooks := o.all()
 	if len(hooks) == 0 {
 		return ctx
 	}
+
 	o.mu.Lock()
 	n := o.noteOf(r.Key)
 	r.Causes = o.takeCauses(n)
@@ -250,15 +272,20 @@ func (o *observers) started(ctx context.Context, r *Reconcile) context.Context {
 			ctx = h.Started(ctx, &r.Reconcile)
 		}
 	}
+
+	// Remember the hooks, so that an observer that is added meanwhile gets no
+	// Ended without a Started.
 	r.observation = observation{hooks: hooks, ctx: ctx}
 	return ctx
 }
 
-// ended updates the note of a key after a reconcile, and calls the hooks Ended.
+// ended updates the note of a key after a reconcile, and calls the Ended hooks.
 func (o *observers) ended(r *Reconcile) {
 	if len(r.observation.hooks) == 0 {
 		return
 	}
+
+	// Observers get a copy, whose error does not reveal the values of Secrets.
 	shown := r.Reconcile
 	shown.Err = r.hiddenError()
 	if r.Absence == observe.NotFound && r.followsDeletion() {
@@ -269,7 +296,10 @@ func (o *observers) ended(r *Reconcile) {
 	n := o.noteOf(r.Key)
 	n.current = nil
 	n.err = nil
-	var again []observe.Cause // the causes that the next reconcile has too
+
+	// Causes that this reconcile has not dealt with carry over to the next one,
+	// ahead of those that have arrived meanwhile.
+	var again []observe.Cause
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
 		again = MarkTried(r.Causes)
@@ -281,6 +311,7 @@ func (o *observers) ended(r *Reconcile) {
 		}
 	}
 	o.addCauses(n, slices.Concat(again, o.takeCauses(n))...)
+
 	if r.Outcome != observe.OutcomeSkipped {
 		n.err = shown.Err
 	}
@@ -296,8 +327,8 @@ func (o *observers) ended(r *Reconcile) {
 	}
 }
 
-// followsDeletion reports whether the causes prove that the object was deleted. Under a selector it may only
-// have left the selection.
+// followsDeletion reports whether the causes prove that the object was deleted.
+// Under a selector it may only have left the selection.
 func (r *Reconcile) followsDeletion() bool {
 	if r.source == nil || r.source.Selection.SelectsByContent() {
 		return false
@@ -319,6 +350,9 @@ func (o *observers) describe(k Key, s *observe.KeyStatus) {
 		}
 	}
 	o.mu.Unlock()
+
+	// Error may decode Secrets and search for their values, so it is called
+	// without the lock.
 	if err != nil {
 		s.Error = err.Error() // it may search for Secrets
 	}

@@ -14,8 +14,9 @@ const (
 	maxOngoing = 1000
 )
 
-// ongoing has the troubles of one sort that have been seen lately, for Status. The zero value is ready to use, and is safe for
-// concurrent use.
+// ongoing remembers the recent troubles of one sort, such as fights or hot
+// loops, for Status. The zero value is ready to use. It is safe for concurrent
+// use.
 type ongoing[K comparable, V any] struct {
 	mu       sync.Mutex
 	troubles map[K]trouble[V]
@@ -30,6 +31,7 @@ type trouble[V any] struct {
 func (o *ongoing[K, V]) note(k K, value V) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	now := time.Now()
 	t, isKnown := o.troubles[k]
 	if !isKnown {
@@ -39,6 +41,7 @@ func (o *ongoing[K, V]) note(k K, value V) {
 		}
 		t.first = now
 	}
+
 	if o.troubles == nil {
 		o.troubles = map[K]trouble[V]{}
 	}
@@ -57,9 +60,15 @@ func (o *ongoing[K, V]) all() []trouble[V] {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.dropOld()
-	return slices.SortedFunc(maps.Values(o.troubles), func(a, b trouble[V]) int { return a.first.Compare(b.first) })
+	return slices.SortedFunc(maps.Values(o.troubles), func(a, b trouble[V]) int {
+		return a.first.Compare(b.first)
+	})
 }
 
+// dropOld removes the troubles that have not been seen for ongoingLimit. The
+// caller holds mu.
 func (o *ongoing[K, V]) dropOld() {
-	maps.DeleteFunc(o.troubles, func(_ K, t trouble[V]) bool { return time.Since(t.last) >= ongoingLimit })
+	maps.DeleteFunc(o.troubles, func(_ K, t trouble[V]) bool {
+		return time.Since(t.last) >= ongoingLimit
+	})
 }

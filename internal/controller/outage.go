@@ -13,23 +13,28 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// A layer may send requests that the user has not written, such as the patch for a finalizer. If the server cannot
-// serve one, the user's code has not failed. So the key waits, and no try is counted.
+// A layer may send requests that the user has not written, such as the patch for
+// a finalizer. If the server cannot serve one, the user's code has not failed.
+// So the key waits, and no try is counted.
 
-// RequestsFail is the first argument of Options.OnProblem if such requests keep failing.
+// RequestsFail is the first argument of Options.OnProblem if such requests keep
+// failing.
 const RequestsFail = "keys wait, because a request to the server keeps failing"
 
 const (
-	// quietFailures is the number of failed requests of a key that are not reported. Healthy servers refuse single ones.
+	// quietFailures is how many requests of a key may fail in a row before that
+	// is reported. Even a healthy server refuses a request now and then.
 	quietFailures = 2
-	// outageReportInterval is the least time between two reports of RequestsFail, because an outage concerns all keys.
+	// outageReportInterval is the least time between two reports of RequestsFail,
+	// because an outage concerns all keys.
 	outageReportInterval = 10 * time.Minute
 )
 
-// OutageBackoff has the pauses after failed requests. The user's backoff could delay a key long after an outage.
+// OutageBackoff determines the pauses after failed requests. The user's backoff
+// is not used, because it could delay a key until long after the outage.
 var OutageBackoff = workqueue.Backoff{Base: 250 * time.Millisecond, Max: 30 * time.Second}
 
-// RequestError marks the failure of such a request.
+// RequestError marks the failure of a request that a layer has sent.
 type RequestError struct{ Err error }
 
 // Error implements error.
@@ -38,22 +43,28 @@ func (e *RequestError) Error() string { return e.Err.Error() }
 // Unwrap returns Err.
 func (e *RequestError) Unwrap() error { return e.Err }
 
-// WaitForServer queues a key for another try of a layer's request, which has failed with err. It returns the error of
-// the reconcile.
+// WaitForServer queues a key for another try of a layer's request, which has
+// failed with err. It returns the error of the reconcile.
 func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error) error {
+	// A request that was cancelled by a shutdown or a lost Lease says nothing
+	// about the server, whereas one that has run out of time does.
 	isInterrupted := ctx.Err() != nil && !errors.Is(context.Cause(ctx), workqueue.ErrTimeout)
 	if isInterrupted {
 		return err
 	}
+
 	failures := r.Waits + 1
 	if failures > quietFailures && c.mayReportOutage() {
 		c.options.OnProblem(RequestsFail, err)
 	}
+
 	pause := max(OutageBackoff.Delay(failures), retryAfterOf(err))
 	c.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: pause})
 	return waitingError{err}
 }
 
+// mayReportOutage returns true if a report of RequestsFail is due, and then
+// records that it has been made.
 func (c *Controller) mayReportOutage() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,20 +84,23 @@ func retryAfterOf(err error) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// IsOutage reports whether a request has failed because the server is overloaded or down. A patch that the server or
-// a webhook rejects is a failure of the object.
+// IsOutage reports whether a request has failed because the server is overloaded
+// or down. A patch that the server or a webhook rejects is a failure of the
+// object.
 func IsOutage(err error) bool {
 	if failure, ok := errors.AsType[*watch.Error](err); ok {
 		return failure.Type == watch.ErrorTooManyRequests || failure.Type == watch.ErrorUnavailable
 	}
 	if unanswered, ok := errors.AsType[*url.Error](err); ok {
-		return !unanswered.Timeout() // a slow webhook may concern this object alone
+		// A timeout may come from a slow webhook that concerns only this object.
+		return !unanswered.Timeout()
 	}
 	return apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
 }
 
-// WaitIfOutage calls WaitForServer if the error of a reconcile is nothing but a RequestError for which IsOutage reports true. It returns
-// the error of the reconcile, which may be nil.
+// WaitIfOutage calls WaitForServer if a reconcile has failed only because of an
+// outage, that is, with RequestErrors that satisfy IsOutage. It returns the
+// error that the reconcile should return. err may be nil.
 func (c *Controller) WaitIfOutage(ctx context.Context, r *Reconcile, err error) error {
 	isNoFailure := func(part error) bool {
 		_, isRequest := part.(*RequestError) //nolint:errorlint // consistsOf unwraps

@@ -17,10 +17,11 @@ import (
 )
 
 const (
-	// failingLimit is how long a holder's watch may fail, or its lists may stall, before it offers its
-	// Leases to others.
+	// failingLimit is how long a holder's watch may fail, or its lists may stall,
+	// before it offers its Leases to others.
 	failingLimit = 15 * time.Second
-	// shutOutMemory is how long a process stays unready after it has given up the namespaces that it cannot list.
+	// shutOutMemory is how long a process stays unready after it has given up the
+	// namespaces that it cannot list.
 	shutOutMemory = time.Minute
 )
 
@@ -28,28 +29,38 @@ const (
 type catchUpTimes struct {
 	starts []time.Time   // of the running calls, the oldest first
 	last   time.Duration // of the last one that has ended
-	// completed is when a call last had its stores current or stale. It then still waits for the handlers.
+
+	// completed is when a call last finished its work on the informers. At that
+	// time it has yet to wait for the handlers.
 	completed time.Time
 }
 
-// catchUp calls catchUpSources for all sources, and then closes the channel. It goes on until the stale ones have caught
-// up too, even if its term ends, so that a process whose requests hang stays unready.
+// catchUp brings all sources up to date in the background, and returns a channel
+// that is closed when a term may begin. The call counts as running until the
+// stale sources have caught up too, even if the term ends, so that a process
+// whose requests hang stays unready.
 func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 	start := time.Now()
 	c.mu.Lock()
 	c.catchUps.starts = append(c.catchUps.starts, start)
 	c.mu.Unlock()
+
 	listed := make(chan struct{})
 	c.background.Go(func() {
 		catchUp := (*informer.Informer).CatchUp
-		if len(c.terms) > 1 { // further shards may follow, and share the proof or list
+
+		// Further shards may follow in a moment, and can share the same requests.
+		if len(c.terms) > 1 {
 			catchUp = (*informer.Informer).CatchUpTogether
 		}
 		err := c.catchUpSources(ctx, c.distinctSources(), catchUp)
 		c.mu.Lock()
 		c.catchUps.completed = time.Now()
 		c.mu.Unlock()
-		if err == nil { // so that the missed changes cause no second reconcile
+
+		// Let the handlers queue the missed changes before the term opens. Later
+		// they would cause a second reconcile.
+		if err == nil {
 			c.flushParts(ctx)
 			err = flushHandlers(ctx, c.primarySources())
 		}
@@ -58,6 +69,7 @@ func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 			close(listed)
 			_ = waitCaughtUp(ctx, c.distinctSources()) // it fails only at a stop
 		}
+
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		at := slices.Index(c.catchUps.starts, start)
@@ -67,9 +79,12 @@ func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 	return listed
 }
 
-// catchUpSources makes the informers of some sources current. One that keeps failing becomes stale instead, so that only
-// its readers wait. But every key needs its primary source.
-func (c *Controller) catchUpSources(ctx context.Context, sources []*Source, catchUp func(*informer.Informer, context.Context) error) error {
+// catchUpSources brings the informers of some sources up to date. An informer
+// that keeps failing is marked as stale instead, so that only its readers wait.
+// The primary sources are always waited for, because every key needs one.
+func (c *Controller) catchUpSources(
+	ctx context.Context, sources []*Source, catchUp func(*informer.Informer, context.Context) error,
+) error {
 	if err := forEachSource(sources, func(s *Source) error { return catchUp(s.Informer, ctx) }); err != nil {
 		return err
 	}
@@ -91,7 +106,8 @@ func forEachSource(sources []*Source, f func(*Source) error) error {
 	return errors.Join(errs...)
 }
 
-// startRefresh calls catchUpSources in the background. The channel is closed after its success.
+// startRefresh calls catchUpSources in the background. The channel is closed
+// after its success.
 func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
 	listed := make(chan struct{})
 	c.background.Go(func() {
@@ -113,17 +129,23 @@ func (c *Controller) distinctSources() []*Source {
 	return distinct
 }
 
-// reportReadiness tells the Elector each second whether the caches follow the server, until ctx ends.
+// reportReadiness tells the Elector each second whether the caches follow the
+// server, until ctx ends.
 func (c *Controller) reportReadiness(ctx context.Context, member membership.Member) {
 	var (
 		wasBlocked bool
-		listed     <-chan struct{} // set while a Lease is vacant; closed when the sources have caught up since
-		shutOut    shutOut
+
+		// listed is set while a Lease is vacant. It is closed once the failing
+		// sources have been refreshed.
+		listed  <-chan struct{}
+		shutOut shutOut
 	)
 	for {
 		failing, problem := shutOut.prolong(c.failingSources())
 		if len(failing) > 0 && chans.IsClosed(listed) {
-			problem = nil // no healthy process has taken the Lease, and some work is better than none
+			// No healthy process has taken the Lease, and some work is better than
+			// none.
+			problem = nil
 		}
 		member.SetReady(problem)
 
@@ -131,7 +153,10 @@ func (c *Controller) reportReadiness(ctx context.Context, member membership.Memb
 		if len(failing) > 0 {
 			blocked, vacant = c.leasesNeedingReadiness()
 		}
-		if blocked && !wasBlocked && !vacant { // the server answers for the Lease, so the pause of a watch may be too long
+
+		// The server answers requests for the Lease, so the watches may work again
+		// too. Do not wait for the end of their backoff.
+		if blocked && !wasBlocked && !vacant {
 			for _, s := range failing {
 				s.Informer.RetryNow()
 			}
@@ -143,26 +168,35 @@ func (c *Controller) reportReadiness(ctx context.Context, member membership.Memb
 		} else if listed == nil {
 			listed = c.startRefresh(ctx, failing)
 		}
+
 		if sleep.For(ctx, time.Second) != nil {
 			return
 		}
 	}
 }
 
-// shutOut is the last time at which a source could list none of its namespaces. With a divided cache, these leave
-// with their shards. The process would be ready at once, and two such processes would pass a shard back and forth.
+// shutOut remembers when a source was last unable to list any of its namespaces.
+//
+// If the cache is divided by shards, the failing namespaces leave it when the
+// process gives up their shards. Without this memory the process would be ready
+// again at once, and two such processes would pass a shard back and forth.
 type shutOut struct {
 	source  *Source // nil if there was none
 	problem error
 	at      time.Time
 }
 
-// prolong returns the result of failingSources, or the last one while its source has nothing to list.
+// prolong takes the result of failingSources, and usually returns it. But if a
+// recent failure has ended only because its source has nothing left to list, it
+// returns that failure again.
 func (s *shutOut) prolong(failing []*Source, problem error) ([]*Source, error) {
-	isShutOut := func(s *Source) bool { return s.Informer.Scope().Shards != nil && s.Informer.CannotListAnyPart() }
+	isShutOut := func(s *Source) bool {
+		return s.Informer.Scope().Shards != nil && s.Informer.CannotListAnyPart()
+	}
 	if at := slices.IndexFunc(failing, isShutOut); at >= 0 {
 		*s = shutOut{failing[at], problem, time.Now()}
 	}
+
 	isRecent := s.source != nil && time.Since(s.at) < shutOutMemory
 	if problem == nil && isRecent && len(s.source.Informer.Watches()) == 0 {
 		return []*Source{s.source}, s.problem
@@ -170,14 +204,17 @@ func (s *shutOut) prolong(failing []*Source, problem error) ([]*Source, error) {
 	return failing, problem
 }
 
-// leasesNeedingReadiness reports whether only its caches keep this controller from a Lease, and whether no
-// process does its work for a Lease.
+// leasesNeedingReadiness reports what follows from this controller being
+// unready. blocked means that only its caches keep it from a Lease. vacant means
+// that there is a Lease for which no process does this controller's work.
 func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 	leases := c.options.Replicas.Status().Leases
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for shard, l := range leases {
-		if l.Working && c.terms[shard] == nil { // only other members work
+		// The process holds the Lease, but only its other controllers work.
+		if l.Working && c.terms[shard] == nil {
 			return true, true
 		}
 		if l.Reason == replicas.ReasonNotSynced && !l.Working {
@@ -190,18 +227,24 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 	return blocked, vacant
 }
 
-// failingSources returns the sources that keep this process from working, and a reason. A catchUp that
-// stalls is a reason too. A watch that the other keys can do without is none, unless no namespace can be listed.
+// failingSources returns the sources that keep this process from working, and
+// the reason. A catchUp that stalls counts too. A failing watch does not count
+// if other keys can do without it, unless no namespace can be listed at all.
 func (c *Controller) failingSources() (failing []*Source, problem error) {
+	// A leader keeps its Leases through a short failure, but a standby whose
+	// watch fails should not take one.
 	tolerance := time.Duration(0)
 	if c.holdsLease() {
 		tolerance = failingLimit
 	}
+
 	stalled := c.catchUpIsOverdue()
 	for _, s := range c.distinctSources() {
 		watches := s.Informer.Watches()
 		isShutOut := s.Informer.CannotListAnyPart()
-		anyWorks := slices.ContainsFunc(watches, func(w watch.PartStatus) bool { return !failsFor(w, tolerance) })
+		anyWorks := slices.ContainsFunc(watches, func(w watch.PartStatus) bool {
+			return !failsFor(w, tolerance)
+		})
 		blocks := func(w watch.PartStatus) bool {
 			isDispensable := w.Unavailable || w.Namespace != "" && anyWorks
 			return failsFor(w, tolerance) && (isShutOut || !isDispensable)
@@ -210,10 +253,13 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 			failing = append(failing, s)
 			problem = fmt.Errorf("%s: %w", s.Selection, watches[at].Reason)
 		}
+
+		// A list that still delivers objects is slow, but has not stalled.
 		if slices.ContainsFunc(watches, isMakingProgress) {
 			stalled = false
 		}
 	}
+
 	if problem == nil && stalled {
 		return c.stalledSources()
 	}
@@ -232,8 +278,9 @@ func (c *Controller) stalledSources() (stalled []*Source, problem error) {
 	return stalled, problem
 }
 
-// failsFor reports whether a watch has failed for some time in a way that keeps this process from working. An
-// unreadable object is no such reason: the other processes cannot read it either.
+// failsFor reports whether a watch has failed for some time in a way that keeps
+// this process from working. An unreadable object is no such reason: the other
+// processes cannot read it either.
 func failsFor(w watch.PartStatus, tolerance time.Duration) bool {
 	if w.Reason == nil {
 		return false
@@ -241,7 +288,8 @@ func failsFor(w watch.PartStatus, tolerance time.Duration) bool {
 	return w.Reason.Type != watch.ErrorBadObject && time.Since(w.Failing) >= tolerance
 }
 
-// isMakingProgress reports whether a list is running, and has delivered objects lately.
+// isMakingProgress reports whether a list is running, and has delivered objects
+// lately.
 func isMakingProgress(w watch.PartStatus) bool {
 	lists := w.Phase == watch.PhaseStreaming || w.Phase == watch.PhaseListing
 	return lists && time.Since(w.LastEvent) < failingLimit
@@ -250,17 +298,23 @@ func isMakingProgress(w watch.PartStatus) bool {
 func (c *Controller) holdsLease() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.ContainsFunc(c.terms, func(t *Term) bool { return t != nil && t.state != suspended })
+	return slices.ContainsFunc(c.terms, func(t *Term) bool {
+		return t != nil && t.state != suspended
+	})
 }
 
-// catchUpIsOverdue reports whether a call of catchUp takes too long. The limit is at least twice the duration
-// of the last call, so that a slow list can still complete.
+// catchUpIsOverdue reports whether a call of catchUp takes too long. The limit
+// is at least twice the duration of the last call, so that a slow list can still
+// complete.
 func (c *Controller) catchUpIsOverdue() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.catchUps.completed) < failingLimit { // the handlers need time too after a long list
+
+	// After a long list, the handlers need some time too.
+	if time.Since(c.catchUps.completed) < failingLimit {
 		return false
 	}
+
 	limit := max(failingLimit, 2*c.catchUps.last)
 	return len(c.catchUps.starts) > 0 && time.Since(c.catchUps.starts[0]) >= limit
 }

@@ -16,37 +16,49 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Func reconciles one key. Its errors are those of the packages workqueue and outcome.
+// Func reconciles one key. Its errors are those of the packages workqueue and
+// outcome.
 type Func func(context.Context, *Reconcile) (workqueue.Result, error)
 
-// Reconcile is one call of Options.Reconcile. Object is the newest object, or nil. A layer may change
-// what observers are told: Object, Absence, Last and Causes.
+// Reconcile is one call of Options.Reconcile. Object is the newest object, or
+// nil. A layer may change what observers are told: Object, Absence, Last and
+// Causes.
 type Reconcile struct {
 	observe.Reconcile
 	Key Key
-	// Secrets has the Secrets that the reconcile has read. Observers do not get their values.
+	// Secrets has the Secrets that the reconcile has read. Observers do not get
+	// their values.
 	Secrets Secrets
-	// ID is equal for the reconciles of one key in one controller. It is their informer.Read.Reader.
+
+	// ID is the same for all reconciles of one key in one controller. Their reads
+	// pass it as informer.Read.Reader.
 	ID any
-	// NotYet is a *watch.NotYetError if Object may be out of date. A layer returns it instead of calling the user's code.
+	// NotYet is a *watch.NotYetError if Object may be out of date. A layer
+	// returns it instead of calling the user's code.
 	NotYet error
-	// Waits counts the reconciles in a row before this one that had the outcome Waiting.
+	// Waits counts the reconciles in a row before this one that had the outcome
+	// Waiting.
 	Waits int
 
-	// awaited has the channels of the reads that had no answer. Controller.mu guards it.
+	// awaited has the channels of the reads that had no answer. Controller.mu
+	// guards it.
 	awaited []<-chan struct{}
-	// wasRefused is set if a pending write has refused a read. Controller.mu guards it.
+	// wasRefused is set if a pending write has refused a read. Controller.mu
+	// guards it.
 	wasRefused bool
 
-	source *Source // that has or would have the object
+	// source is the primary source that has the object, or would have it.
+	source *Source
 	// unpin lets the namespace of the key leave the stores. endReconcile calls it.
 	unpin func()
-	// term is set when the gate has let the reconcile pass. The term waits for it until leaveTerm is called.
-	// Both are set under Controller.mu. leaveTerm may be called several times.
+	// term is set when the gate has let the reconcile pass. The term waits for it
+	// until leaveTerm is called. Both are set under Controller.mu. leaveTerm may
+	// be called several times.
 	term      *Term
 	leaveTerm func()
-	// allowRelease is the result of membership.Term.LetExpire. It is set under Controller.mu if the reconcile is
-	// still in Controller.running when its term has stopped waiting.
+	// allowRelease is the result of membership.Term.LetExpire. It is set under
+	// Controller.mu if the reconcile is still in Controller.running when its term
+	// has stopped waiting.
 	allowRelease func()
 	observation  observation
 }
@@ -64,12 +76,17 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	r.readObject(ctx)
 
 	c.followLoop(r)
-	ctx = c.observers.started(ctx, r) // before the gate: a blocked observer must not keep the Lease
+
+	// Observers are called before the reconcile enters the term. The term would
+	// otherwise wait for a blocked observer, and keep its Lease.
+	ctx = c.observers.started(ctx, r)
 	g := t.enter(r)
 	if g == nil {
 		return workqueue.Result{}, outcome.ErrSkipped
 	}
 
+	// Cancel the reconcile when the grant ends. If it ignores the end of its
+	// context, the term stops waiting for it after stuckLimit.
 	if g.lease != nil {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
@@ -79,7 +96,11 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 		stopLimit := context.AfterFunc(ctx, func() { time.AfterFunc(stuckLimit, r.leaveTerm) })
 		defer stopLimit()
 	}
+
 	result, err := c.options.Reconcile(ctx, r)
+
+	// The end of the grant may be what has caused the error, so it counts as an
+	// interruption and not as a failure of the key.
 	if err != nil && !g.valid() {
 		if why := g.whyEnded(); !errors.Is(err, why) {
 			err = fmt.Errorf("%w: %w", why, err)
@@ -89,16 +110,19 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	return result, c.awaitReads(r, err)
 }
 
-// MayRunElsewhere reports whether a reconcile was interrupted because another process may take over its key.
+// MayRunElsewhere reports whether a reconcile was interrupted because another
+// process may take over its key.
 func (r *Reconcile) MayRunElsewhere() bool {
 	return errors.Is(r.Err, replicas.ErrLeaseLost) || errors.Is(r.Err, replicas.ErrHandedOver)
 }
 
-// stuckLimit is how long a term waits for a reconcile whose context has ended. Without a limit, one stuck
-// reconcile would stop all keys of its shard at the next hand-over or late renewal.
+// stuckLimit is how long a term waits for a reconcile whose context has ended.
+// Without a limit, one stuck reconcile would stop all keys of its shard at the
+// next hand-over or late renewal.
 const stuckLimit = 15 * time.Second
 
-// stopWaitingForReconciles lets the terms end although some of their reconciles are stuck.
+// stopWaitingForReconciles lets the terms end although some of their reconciles
+// are stuck.
 func (c *Controller) stopWaitingForReconciles() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,12 +133,15 @@ func (c *Controller) stopWaitingForReconciles() {
 	}
 }
 
-// newReconcile prepares the reconcile of a key. It returns nil if the gate is closed, or the stores lack its namespace.
+// newReconcile prepares the reconcile of a key, and records it as running. It
+// returns nil if the key has no term that admits it, or if the stores lack its
+// namespace.
 func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *Term) {
 	k := attempt.Item
 	r := &Reconcile{Key: k, ID: [2]any{c, k}}
 	r.Attempt = withPlainKey(attempt)
 	r.Waits, _ = c.waited.Get(k)
+
 	r.source = c.primarySourceOf(k)
 	unpin, ok := c.pinNamespace(r.source, k)
 	if !ok {
@@ -122,6 +149,7 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 		return nil, nil
 	}
 	r.unpin = unpin
+
 	c.mu.Lock()
 	t := c.termOf(k)
 	if t == nil || !t.admits(r) {
@@ -129,13 +157,15 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 		unpin()
 		return nil, nil
 	}
+
 	c.running[k] = r
 	c.waits.forget(k)
 	c.mu.Unlock()
 	return r, t
 }
 
-// readObject sets the object of a reconcile. It blocks only in a repetition.
+// readObject reads the object of a reconcile from its store. It blocks only if
+// the previous reconcile was refused a read: see markRepetition.
 func (r *Reconcile) readObject(ctx context.Context) {
 	if s := r.source; s != nil {
 		r.Kind = new(s.Selection.Kind())
@@ -154,7 +184,8 @@ func (r *Reconcile) readObject(ctx context.Context) {
 	}
 }
 
-// ResetTries makes a running reconcile the first try of its key. A layer calls it when other work begins.
+// ResetTries makes a running reconcile the first try of its key. A layer calls
+// it when other work begins.
 func (c *Controller) ResetTries(r *Reconcile) {
 	c.queue.Forget(r.Key)
 	r.Tries = 1
@@ -170,7 +201,8 @@ func (c *Controller) IsRunning(k Key) bool {
 	return c.running[k] != nil
 }
 
-// keysWithState returns the keys that the queue, the pool or a wait has. It may have a key twice.
+// keysWithState returns the keys that the queue, the pool or a wait has. It may
+// have a key twice.
 func (c *Controller) keysWithState() []Key {
 	var keys []Key
 	waiting := c.queue.Snapshot()
@@ -180,6 +212,7 @@ func (c *Controller) keysWithState() []Key {
 	for _, attempt := range c.pool.Parked() {
 		keys = append(keys, attempt.Item)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	keys = slices.AppendSeq(keys, maps.Keys(c.expected))
@@ -194,10 +227,12 @@ func (c *Controller) Forget(k Key) {
 	c.forgetLocked(k)
 }
 
+// forgetLocked is Forget for a caller that holds mu.
 func (c *Controller) forgetLocked(k Key) {
 	if t := c.termOf(k); t != nil {
 		delete(t.deferred, k)
 	}
+
 	c.unfinishedAbsent.Delete(k)
 	c.dropped.Delete(k)
 	delete(c.expected, k)
@@ -207,11 +242,15 @@ func (c *Controller) forgetLocked(k Key) {
 	c.waits.forget(k)
 }
 
-// endReconcile reports a reconcile. The pool has decided what happens to the key.
+// endReconcile cleans up after a reconcile, and reports it. The pool calls it
+// once it has decided what happens to the key.
 func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	k := attempt.Item
 	isFinished := attempt.Outcome == observe.OutcomeSkipped || attempt.Err == nil && attempt.Result.RequeueAfter <= 0
 	isUnfinishedAbsent := !isFinished && c.Object(k) == nil
+
+	// The key becomes recent before it stops running, so that RequeueAll always
+	// finds it in one of the two places.
 	c.mu.Lock()
 	r := c.running[k]
 	if r != nil {
@@ -225,12 +264,15 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	}
 	c.mu.Unlock()
 	if r == nil {
+		// newReconcile has turned the key away, so there is nothing to report.
 		return
 	}
+
 	defer r.unpin()
 	if r.allowRelease != nil {
 		r.allowRelease()
 	}
+
 	r.Attempt = withPlainKey(attempt)
 	if attempt.Outcome == observe.OutcomeWaiting {
 		c.waited.Set(k, r.Waits+1)
@@ -240,6 +282,9 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	if attempt.Outcome == workqueue.Parked && isUnfinishedAbsent {
 		c.limitParkedAbsent(k)
 	}
+
+	// The term waits for OnEnd, but neither for AfterEnd nor for the observers,
+	// which may block.
 	if r.term != nil {
 		if c.options.OnEnd != nil {
 			c.options.OnEnd(r)
@@ -251,10 +296,12 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	c.observers.ended(r)
 }
 
-// maxParkedAbsent bounds the parked keys without an object. No change may ever wake them.
+// maxParkedAbsent limits the parked keys without an object. They would otherwise
+// pile up, because a change that wakes them may never come.
 const maxParkedAbsent = 1000
 
-// limitParkedAbsent notes that a key without an object is parked, and forgets the oldest such key.
+// limitParkedAbsent notes that a key without an object is parked. If there are
+// too many such keys, it forgets the oldest.
 func (c *Controller) limitParkedAbsent(k Key) {
 	c.mu.Lock()
 	c.parkedAbsent = slices.DeleteFunc(c.parkedAbsent, func(other Key) bool { return other == k })
@@ -267,6 +314,7 @@ func (c *Controller) limitParkedAbsent(k Key) {
 	c.parkedAbsent = c.parkedAbsent[1:]
 	c.mu.Unlock()
 
+	// The key may have been woken, or have got an object, since it was noted.
 	if c.pool.IsParked(oldest) && c.Object(oldest) == nil {
 		c.queue.Forget(oldest)
 		c.observers.forget(oldest)
@@ -277,10 +325,18 @@ func (c *Controller) limitParkedAbsent(k Key) {
 	}
 }
 
-// withPlainKey returns an attempt with the key alone as its item.
+// withPlainKey returns a copy of an attempt whose item lacks the resource, as
+// observers expect it.
 func withPlainKey(a workqueue.Attempt[Key]) workqueue.Attempt[watch.Key] {
 	return workqueue.Attempt[watch.Key]{
-		Item: a.Item.Key, Class: a.Class, Lane: a.Lane, Waited: a.Waited, Started: a.Started, Duration: a.Duration, Tries: a.Tries, Failures: a.Failures,
-		Result: a.Result, Err: a.Err, Outcome: a.Outcome, Next: a.Next, Loop: a.Loop,
+		Item:     a.Item.Key,
+		Class:    a.Class,
+		Lane:     a.Lane,
+		Waited:   a.Waited,
+		Started:  a.Started,
+		Duration: a.Duration,
+		Tries:    a.Tries,
+		Failures: a.Failures,
+		Result:   a.Result, Err: a.Err, Outcome: a.Outcome, Next: a.Next, Loop: a.Loop,
 	}
 }

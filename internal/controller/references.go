@@ -9,8 +9,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// references says in which parts the mapping of each object of a source has last named keys. So a part that opens maps
-// only these objects. The zero value is empty. It is safe for concurrent use.
+// references remembers, for each object of a source, the parts of the keys to
+// which it was last mapped. When a part opens, only the objects that refer to it
+// need to be mapped again.
+//
+// For example, if a Node maps to pods in the namespaces a and b, it is mapped
+// again when a or b opens, but not when c does.
+//
+// The zero value is empty. It is safe for concurrent use.
 type references struct {
 	mu       sync.Mutex
 	byPart   map[Part]map[watch.Key]bool // no inner map is empty
@@ -24,6 +30,7 @@ func (r *references) set(object watch.Key, parts []Part) {
 	if slices.Equal(r.byObject[object], parts) {
 		return
 	}
+
 	for _, p := range r.byObject[object] {
 		delete(r.byPart[p], object)
 		if len(r.byPart[p]) == 0 {
@@ -31,10 +38,14 @@ func (r *references) set(object watch.Key, parts []Part) {
 		}
 	}
 	delete(r.byObject, object)
+
 	if r.byPart == nil {
 		r.byPart = map[Part]map[watch.Key]bool{}
 		r.byObject = map[watch.Key][]Part{}
 	}
+
+	// The names may point into the bytes of an object, which the maps must not
+	// keep alive.
 	object = object.Clone()
 	for _, p := range parts {
 		p.name = strings.Clone(p.name)

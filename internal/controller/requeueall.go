@@ -14,24 +14,26 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// The controller requeues all keys after a change whose keys are not known: a handler has missed a state, a mapping has
-// failed, or an optional kind has come or gone.
+// The controller requeues all keys after a change whose keys are not known: a
+// handler has missed a state, a mapping has failed, or an optional kind has come
+// or gone.
 
-// requeueAllPauses lie between the rounds in which all keys are queued. So a mapping that keeps failing
-// causes a bounded amount of work.
+// requeueAllPauses determines the pauses between the rounds in which all keys
+// are queued. They limit the work caused by a mapping that keeps failing.
 var requeueAllPauses = workqueue.Backoff{Base: 5 * time.Second, Max: 2 * time.Minute}
 
 // requeueAll is the state of these rounds.
 type requeueAll struct {
 	requested chan struct{} // has a value if a round is due
-	skipPause chan struct{} // has a value if that round must not wait for the pause after the previous one
+	skipPause chan struct{} // has a value if that round must begin at once
 	hasRecent chan struct{} // has a value if recent may have keys
 
 	listeners []func() // does not change during Run
 
 	mu sync.Mutex
-	// recent has the keys whose reconciles may have read a state that the handlers have not got yet, with
-	// the end of the reconcile. A round would not find those among them that have no object.
+	// recent has the keys whose reconciles may have read a state that the
+	// handlers have not got yet, with the end of the reconcile. A round would not
+	// find those among them that have no object.
 	recent map[Key]time.Time
 }
 
@@ -42,7 +44,8 @@ func (o *requeueAll) init() {
 	o.recent = map[Key]time.Time{}
 }
 
-// ListenToRequeueAll makes each round call f, which queues the keys that only a layer knows. Call it before Run.
+// ListenToRequeueAll makes each round call f, which queues the keys that only a
+// layer knows. Call it before Run.
 func (c *Controller) ListenToRequeueAll(f func()) {
 	c.requeueAll.listeners = append(c.requeueAll.listeners, f)
 }
@@ -55,8 +58,11 @@ func (o *requeueAll) addRecent(k Key) {
 	chans.TrySignal(o.hasRecent)
 }
 
-// RequeueAll queues all keys: at once, or after the pause that follows the previous round.
+// RequeueAll queues all keys: at once, or after the pause that follows the
+// previous round.
 func (c *Controller) RequeueAll() {
+	// Read running before recent. A key enters recent before it leaves running,
+	// so in this order it cannot be missed in both.
 	c.mu.Lock()
 	keys := slices.Collect(maps.Keys(c.running)) // a key enters recent before it leaves running
 	c.mu.Unlock()
@@ -64,6 +70,8 @@ func (c *Controller) RequeueAll() {
 	keys = slices.AppendSeq(keys, maps.Keys(c.requeueAll.recent))
 	c.requeueAll.mu.Unlock()
 
+	// The round finds its keys through the stores, and so could miss those
+	// without an object. Queue them here.
 	for _, k := range keys {
 		if c.Object(k) == nil {
 			c.enqueue(k, CauseWithoutObject(observe.ReasonRequeueAll), routine)
@@ -72,9 +80,11 @@ func (c *Controller) RequeueAll() {
 	chans.TrySignal(c.requeueAll.requested)
 }
 
-// missedChangesHandler returns the OnMissedChanges of an informer's handler. If an optional kind has come or gone, the round
-// begins at once: after the first of its watches has noticed that, and after the last. The informer's own pauses bound
-// these rounds.
+// missedChangesHandler returns the OnMissedChanges function for a handler of i.
+//
+// If an optional kind has been installed or removed, the round begins without a
+// pause. That happens when the first of its watches notices the change, and
+// again when the last one does. The informer's own backoff limits these rounds.
 func (c *Controller) missedChangesHandler(i *informer.Informer) func() {
 	before := i.Availability()
 	return func() {
@@ -90,7 +100,10 @@ func (c *Controller) missedChangesHandler(i *informer.Informer) func() {
 // runRequeueAll runs the rounds until ctx ends.
 func (c *Controller) runRequeueAll(ctx context.Context) {
 	all := func(Key) bool { return true }
-	rounds := 0 // that have followed each other without a rest
+
+	// rounds counts the consecutive rounds. It starts again after a pause during
+	// which no round was requested.
+	rounds := 0
 	for {
 		if len(c.requeueAll.requested) == 0 {
 			rounds = 0
@@ -100,12 +113,14 @@ func (c *Controller) runRequeueAll(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		rounds++
 		c.enqueueObjects(all, observe.ReasonRequeueAll)
 		for _, enqueueOwnKeys := range c.requeueAll.listeners {
 			enqueueOwnKeys()
 		}
 		c.enqueueMappedKeys(ctx, all, observe.ReasonRequeueAll)
+
 		select {
 		case <-time.After(requeueAllPauses.Delay(rounds)):
 		case <-c.requeueAll.skipPause:
@@ -115,7 +130,8 @@ func (c *Controller) runRequeueAll(ctx context.Context) {
 	}
 }
 
-// forgetRecentKeys drops the recent keys that the handlers have caught up with, until ctx ends.
+// forgetRecentKeys drops the recent keys that the handlers have caught up with,
+// until ctx ends.
 func (c *Controller) forgetRecentKeys(ctx context.Context) {
 	o := &c.requeueAll
 	for {
@@ -127,12 +143,17 @@ func (c *Controller) forgetRecentKeys(ctx context.Context) {
 		if sleep.For(ctx, time.Second) != nil {
 			return
 		}
+
+		// After the flush, the handlers have seen every state that a reconcile
+		// could have read before this moment.
 		caughtUp := time.Now()
 		if flushHandlers(ctx, c.allSources()) != nil {
 			return
 		}
 		o.mu.Lock()
-		later := map[Key]time.Time{} // a new map, because a Go map never becomes smaller
+
+		// Build a new map, because a Go map never shrinks.
+		later := map[Key]time.Time{}
 		for k, ended := range o.recent {
 			if !ended.Before(caughtUp) {
 				later[k] = ended

@@ -13,9 +13,19 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Namespaces enter and leave the scope of a primary source in parts: see informer.Scope. A key needs its namespace in its
-// primary source, and in each other source with the same scope. A reconcile pins it there. A key that is due without its
-// namespace becomes idle, because all keys of a part are queued when it opens. The cost of that depends on the part alone.
+// Namespaces enter and leave the scope of a primary source in parts: see
+// informer.Scope. A key can be reconciled only while its namespace is in its
+// primary source, and in every other source with the same scope. The reconcile
+// pins the namespace there, so that it cannot leave meanwhile.
+//
+// Suppose that the namespace "a" enters the scope of a controller that watches
+// Deployments and their pods:
+//
+//	the Deployments are listed   a/web cannot run, and is dropped if it is due
+//	the pods are listed too      the part opens, and all its keys are queued
+//	"a" leaves the scope         its keys are forgotten
+//
+// The cost of opening a part depends only on the size of that part.
 
 // Part is a namespace or a shard of one primary source.
 type Part struct {
@@ -28,7 +38,8 @@ func (p Part) Has(k Key) bool {
 	return p.source.selects(k) && p.source.Informer.PartOf(k.Namespace) == p.name
 }
 
-// Objects iterates over the objects of the part with their keys, in no particular order.
+// Objects iterates over the objects of the part with their keys, in no
+// particular order.
 func (p Part) Objects() iter.Seq2[Key, *watch.Object] {
 	return func(yield func(Key, *watch.Object) bool) {
 		for _, object := range p.source.Informer.Store().InPart(p.name) {
@@ -41,25 +52,33 @@ func (p Part) Objects() iter.Seq2[Key, *watch.Object] {
 
 func (p Part) isNamespace() bool { return p.source.Informer.Scope().Namespaces != nil }
 
-// ScopeListener is a layer above the controller that keeps state for keys. Its methods are called one at a time.
+// ScopeListener is a layer above the controller that keeps state for keys. Its
+// methods are called one at a time.
 type ScopeListener interface {
-	// PartOpened is called when the keys of a part can be reconciled, after a time in which they could not.
+	// PartOpened is called when the keys of a part can be reconciled, after a
+	// time in which they could not.
 	PartOpened(Part)
-	// PartLeft is called at least once after a part has left the scope. It may return during the call: see Covers.
+
+	// PartLeft is called at least once after a part has left the scope. The part
+	// may enter it again during the call: see Covers.
 	PartLeft(Part)
 }
 
 // ListenToScope adds a listener, before Run.
-func (c *Controller) ListenToScope(l ScopeListener) { c.scopeListeners = append(c.scopeListeners, l) }
+func (c *Controller) ListenToScope(l ScopeListener) {
+	c.scopeListeners = append(c.scopeListeners, l)
+}
 
-// neededInformers returns the informers in which the keys of a part need their namespace. If the scope
-// leaves nothing out there are none, because no namespace can leave.
+// neededInformers returns the informers in which the keys of a part need their
+// namespace. If the scope leaves nothing out there are none, because no
+// namespace can leave.
 func (c *Controller) neededInformers(p Part) []*informer.Informer {
 	primary := p.source
 	scope := primary.Informer.Scope()
 	if scope.IsAll() {
 		return nil
 	}
+
 	needed := []*informer.Informer{primary.Informer}
 	for _, s := range c.allSources() {
 		isAlike := !s.Primary && s.Informer.Scope() == scope
@@ -70,19 +89,22 @@ func (c *Controller) neededInformers(p Part) []*informer.Informer {
 	return needed
 }
 
-// isLeftOutOf reports whether the keys of a part run without a source that fails, so that only its readers wait.
+// isLeftOutOf reports whether the keys of a part run without a source that
+// fails, so that only its readers wait.
 func (s *Source) isLeftOutOf(p Part) bool {
 	isReadByReconcile := s.Form != nil
-	return isReadByReconcile && (!chans.IsClosed(s.Informer.Synced()) || s.Informer.CannotList(p.name))
+	return isReadByReconcile &&
+		(!chans.IsClosed(s.Informer.Synced()) || s.Informer.CannotList(p.name))
 }
 
-// pinNamespace keeps the namespace of a key in the informers that it needs. ok is false if one of them lacks it.
-// primary may be nil.
+// pinNamespace keeps the namespace of a key in the informers that it needs. ok
+// is false if one of them lacks it. primary may be nil.
 func (c *Controller) pinNamespace(primary *Source, k Key) (unpin func(), ok bool) {
 	unpin = func() {}
 	if primary == nil {
 		return unpin, true
 	}
+
 	for _, i := range c.neededInformers(Part{primary, primary.Informer.PartOf(k.Namespace)}) {
 		unpinOthers := unpin
 		unpinThis, ok := i.Pin(k.Namespace)
@@ -98,8 +120,9 @@ func (c *Controller) pinNamespace(primary *Source, k Key) (unpin func(), ok bool
 	return unpin, true
 }
 
-// WithNamespace calls f while the stores have the namespace of a key, and reports whether it has done so. At other
-// times the lack of an object means nothing.
+// WithNamespace calls f while the stores have the namespace of a key, and
+// reports whether it has done so. At other times the lack of an object means
+// nothing.
 func (c *Controller) WithNamespace(k Key, f func()) bool {
 	unpin, ok := c.pinNamespace(c.primarySourceOf(k), k)
 	if ok {
@@ -112,20 +135,23 @@ func (c *Controller) WithNamespace(k Key, f func()) bool {
 // HasNamespace reports whether the stores have the namespace of a key now.
 func (c *Controller) HasNamespace(k Key) bool { return c.WithNamespace(k, func() {}) }
 
-// serialOf returns 0 while the keys of a part cannot be reconciled, and a new number each time that they can again.
+// serialOf returns 0 while the keys of a part cannot be reconciled, and a new
+// number each time that they can again.
 func (c *Controller) serialOf(p Part) (combined uint64) {
 	for _, i := range c.neededInformers(p) {
 		serial, _ := i.Serial(p.name)
 		if serial == 0 {
 			return 0
 		}
-		combined = combined*1_000_003 + serial // a sum could repeat when a source is left out
+
+		// A plain sum could repeat an earlier result when a source is left out.
+		combined = combined*1_000_003 + serial
 	}
 	return combined
 }
 
-// partsNamed returns the parts with some names, of all primary sources from which parts can leave. The name "" stands
-// for all that they have.
+// partsNamed returns the parts with the given names, for each primary source
+// whose scope is limited. The name "" stands for all parts of a source.
 func (c *Controller) partsNamed(names ...string) (parts []Part) {
 	for _, s := range c.primarySources() {
 		if s.Informer.Scope().IsAll() {
@@ -149,8 +175,8 @@ type partTable struct {
 	serials map[Part]uint64    // results of serialOf; only followScope uses it
 }
 
-// noteOpenParts records the parts that are open at the start. Term.begin queues their keys, so followScope need not.
-// Call it before followScope.
+// noteOpenParts records the parts that are open at the start. Term.begin queues
+// their keys, so followScope need not. Call it before followScope.
 func (c *Controller) noteOpenParts() {
 	c.parts.serials = map[Part]uint64{}
 	for _, p := range c.partsNamed("") {
@@ -173,7 +199,8 @@ func (c *Controller) followScope(ctx context.Context) {
 	}
 }
 
-// flushParts waits until followScope has handled the changes so far, or its ctx has ended.
+// flushParts waits until followScope has handled the changes so far, or its ctx
+// has ended.
 func (c *Controller) flushParts(ctx context.Context) {
 	flushed := make(chan struct{})
 	select {
@@ -183,7 +210,8 @@ func (c *Controller) flushParts(ctx context.Context) {
 	}
 }
 
-// handlePartChanges queues the keys of the parts that have opened, and forgets those of the parts that have left.
+// handlePartChanges queues the keys of the parts that have opened, and forgets
+// those of the parts that have left.
 func (c *Controller) handlePartChanges(ctx context.Context) {
 	var opened []Part
 	for _, p := range c.partsNamed(c.parts.changes.Take()...) {
@@ -210,6 +238,9 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 		}
 	}
 	c.enqueueListed(listed, observe.ReasonScope)
+
+	// The keys without an object remain: those whose object was deleted while the
+	// part was closed, and those to which other sources map.
 	for _, p := range opened {
 		for _, k := range c.keysIn(&c.dropped, p) {
 			c.WithNamespace(k, func() { c.enqueueIfGone(k) })
@@ -222,8 +253,9 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 	}
 }
 
-// remap runs the mapping of a secondary source again after a part has opened. It queues the mapped keys that have no
-// primary object, which openParts would miss.
+// remap runs the mapping of a secondary source again after a part has opened. It
+// queues the mapped keys that have no primary object, which openParts would
+// miss.
 func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	lacksObject := func(k Key) bool { return p.Has(k) && c.Object(k) == nil }
 	for _, name := range s.references.to(p) {
@@ -234,7 +266,9 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	if s.Informer.Scope() != p.source.Informer.Scope() {
 		return
 	}
-	// The mappings of the part's own objects may have failed while it was incomplete, so their other keys count too.
+
+	// The mappings of the part's own objects may have failed while it was
+	// incomplete, so their keys in other parts are queued too.
 	isUnqueued := func(k Key) bool { return !p.Has(k) || c.Object(k) == nil }
 	for _, object := range s.Informer.Store().InPart(p.name) {
 		if ctx.Err() == nil {
@@ -243,7 +277,8 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	}
 }
 
-// opensWithKey reports whether an object of a source enters and leaves together with a key.
+// opensWithKey reports whether an object of a source enters and leaves together
+// with a key.
 func (c *Controller) opensWithKey(s *Source, object watch.Key, k Key) bool {
 	primary := c.primarySourceOf(k)
 	if primary == nil || s.Informer.Scope() != primary.Informer.Scope() {
@@ -252,13 +287,15 @@ func (c *Controller) opensWithKey(s *Source, object watch.Key, k Key) bool {
 	return s.Informer.PartOf(object.Namespace) == primary.Informer.PartOf(k.Namespace)
 }
 
-// noteReferences records the parts in which the mapping of an event has named keys, unless remap finds its object anyway.
-// An update without keys changes nothing, because a filter may have stopped it.
+// noteReferences records the parts in which the mapping of an event has named
+// keys, unless remap finds its object anyway. An update without keys changes
+// nothing, because a filter may have stopped it.
 func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
 	isRemapped := !s.Primary && !s.Read
 	if !isRemapped || e.New == nil || len(keys) == 0 {
 		return
 	}
+
 	var parts []Part
 	isNoted := map[Part]bool{}
 	for _, k := range keys {
@@ -274,8 +311,9 @@ func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
 	s.references.set(e.Key, parts)
 }
 
-// handleScopeEvent handles an object that has entered or left the scope. It queues the mapped keys in other parts, as
-// for a change. followScope handles the keys in the object's own part.
+// handleScopeEvent handles an object that has entered or left the scope. It
+// queues the mapped keys in other parts, as for a change. followScope handles
+// the keys in the object's own part.
 func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e informer.Event) {
 	if s.Primary {
 		if e.New == nil {
@@ -283,6 +321,7 @@ func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e informer
 		}
 		return
 	}
+
 	keys, err := c.mapEvent(s, cause.Kind, e)
 	cause.Read = s.Read
 	for _, k := range keys {
@@ -293,8 +332,10 @@ func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e informer
 	c.handleMappingError(s, e, err)
 }
 
-// handleDroppedObject handles a primary object that has left its store. If its part is still in the scope, it moves to
-// another watch, and no event would tell of a deletion meanwhile.
+// handleDroppedObject handles a primary object that has left its store without
+// being deleted. If its part is still in the scope, the part is moving to
+// another watch. No event would report a deletion during the move, so the key is
+// remembered until the part opens again.
 func (c *Controller) handleDroppedObject(k Key) {
 	k.Key = k.Clone()
 	c.mu.Lock()
@@ -304,15 +345,19 @@ func (c *Controller) handleDroppedObject(k Key) {
 		c.forgetLocked(k)
 	}
 	c.mu.Unlock()
-	c.WithNamespace(k, func() { c.enqueueIfGone(k) }) // the part may have opened already
+
+	// The handler may be so far behind that the part has already opened.
+	c.WithNamespace(k, func() { c.enqueueIfGone(k) })
 }
 
-// enqueueIfGone takes a key from Controller.dropped, and queues it if its object has not come back.
+// enqueueIfGone takes a key from Controller.dropped, and queues it if its object
+// has not come back.
 func (c *Controller) enqueueIfGone(k Key) {
 	c.mu.Lock()
 	_, wasDropped := c.dropped.Get(k)
 	c.dropped.Delete(k)
 	c.mu.Unlock()
+
 	if wasDropped && c.Object(k) == nil {
 		c.enqueue(k, CauseWithoutObject(observe.ReasonScope), routine)
 	}
@@ -325,23 +370,28 @@ func (c *Controller) keysIn(m *KeyMap[struct{}], p Part) []Key {
 	return m.In(p)
 }
 
-// handleMappingError queues all keys after a mapping has failed, unless no key can have been missed. err may be nil.
+// handleMappingError queues all keys after a mapping has failed, unless no key
+// can have been missed. err may be nil.
 func (c *Controller) handleMappingError(s *Source, e informer.Event, err error) {
 	switch {
 	case err == nil:
 	case !isIncompleteNamespace(e.Key.Namespace, err):
 		c.RequeueAll()
 		c.options.OnProblem("mapping failed, reconciling all keys", err)
-	case !c.canDoWithoutMapping(s, e.Key): // it is no fault of the mapping, so nothing is logged
+	case !c.canDoWithoutMapping(s, e.Key):
+		// The mapping is not at fault, so no problem is reported.
 		c.RequeueAll()
 	}
 }
 
-// canDoWithoutMapping reports whether no key is lost if the mapping of an object cannot read the object's namespace:
-// remap will repeat it when the part opens, or the part has left with all keys that the object has named.
+// canDoWithoutMapping reports whether no key is lost if the mapping of an object
+// cannot read the object's namespace: remap will repeat it when the part opens,
+// or the part has left with all keys that the object has named.
 func (c *Controller) canDoWithoutMapping(s *Source, object watch.Key) bool {
 	parts := c.partsNamed(s.Informer.PartOf(object.Namespace))
-	at := slices.IndexFunc(parts, func(p Part) bool { return p.source.Informer.Scope() == s.Informer.Scope() })
+	at := slices.IndexFunc(parts, func(p Part) bool {
+		return p.source.Informer.Scope() == s.Informer.Scope()
+	})
 	switch {
 	case at < 0:
 		return false
@@ -351,7 +401,8 @@ func (c *Controller) canDoWithoutMapping(s *Source, object watch.Key) bool {
 	return !s.references.has(object)
 }
 
-// isIncompleteNamespace reports whether an error says that a namespace is not in the stores.
+// isIncompleteNamespace reports whether an error says that a namespace is not in
+// the stores.
 func isIncompleteNamespace(namespace string, err error) bool {
 	if outside, ok := errors.AsType[*informer.OutsideScopeError](err); ok {
 		return outside.Namespace == namespace
@@ -360,18 +411,21 @@ func isIncompleteNamespace(namespace string, err error) bool {
 	return ok && notYet.Key.Namespace == namespace
 }
 
-// ForgetIfOutside is Forget for a key that is not in the scope. The owner of a primary source without a Map calls it
-// for each object that leaves.
+// ForgetIfOutside is Forget for a key that is not in the scope. The owner of a
+// primary source without a Map calls it for each object that leaves.
 func (c *Controller) ForgetIfOutside(k Key) {
-	c.mu.Lock() // if the part returns, Enqueue comes later
+	// Check and forget under one lock. If the part enters the scope again,
+	// Enqueue then comes afterwards, and is not undone.
+	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.coversLocked(k) {
 		c.forgetLocked(k)
 	}
 }
 
-// forgetPart handles a part that has left. Its keys with objects are forgotten by their events. A key that has never run
-// may stay in the queue until it is due.
+// forgetPart handles a part that has left. Its keys with objects are forgotten
+// by their events. A key that has never run may stay in the queue until it is
+// due.
 func (c *Controller) forgetPart(p Part) {
 	for _, k := range slices.Concat(c.keysIn(&c.unfinishedAbsent, p), c.keysIn(&c.dropped, p)) {
 		c.ForgetIfOutside(k)
@@ -381,7 +435,8 @@ func (c *Controller) forgetPart(p Part) {
 	}
 }
 
-// ShardsOf returns the shards of an Elector for a scope, or nil unless it divides the cache. e may be nil.
+// ShardsOf returns the shards of an Elector for a scope, or nil unless it
+// divides the cache. e may be nil.
 func ShardsOf(e *replicas.Elector) informer.Shards {
 	if e == nil || !e.DividesCache() {
 		return nil
@@ -389,8 +444,9 @@ func ShardsOf(e *replicas.Elector) informer.Shards {
 	return electorShards{e}
 }
 
-// electorShards implements informer.Shards. A process has a shard until it has released the Lease, or sees another holder.
-// So the shard outlasts the last reconcile of its term, and a late renewal.
+// electorShards implements informer.Shards. A process has a shard until it has
+// released the Lease, or sees another holder. So the shard outlasts the last
+// reconcile of its term, and a late renewal.
 type electorShards struct{ elector *replicas.Elector }
 
 func (s electorShards) ShardOf(namespace string) int {

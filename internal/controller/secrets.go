@@ -15,13 +15,16 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// maxSecretBytes bounds the Secrets of one reconcile that are kept, and searched for in its error.
+// maxSecretBytes limits the total size of the Secrets that are remembered for
+// one reconcile.
 const maxSecretBytes = 64 << 10
 
-// Secrets remembers the Secrets that a function of the user has read. A nil *Secrets remembers none.
+// Secrets remembers the Secrets that the user's code has read, so that their
+// values can be removed from its error. A nil *Secrets remembers none.
 type Secrets struct {
 	mu sync.Mutex
-	// bytes is the size of the Secrets. Once it exceeds maxSecretBytes, read stays nil.
+	// bytes is the size of the Secrets. Once it exceeds maxSecretBytes, read
+	// stays nil.
 	bytes int
 	read  map[*watch.Object]*kube.Kind
 }
@@ -31,17 +34,20 @@ func (s *Secrets) Add(kind *kube.Kind, objects ...*watch.Object) {
 	if s == nil || kind == nil || !redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, object := range objects {
 		if object == nil || s.read[object] != nil {
 			continue
 		}
+
 		s.bytes += (*wire.Object)(object).Size()
 		if s.bytes > maxSecretBytes {
 			s.read = nil
 			return
 		}
+
 		if s.read == nil {
 			s.read = map[*watch.Object]*kube.Kind{}
 		}
@@ -49,17 +55,21 @@ func (s *Secrets) Add(kind *kube.Kind, objects ...*watch.Object) {
 	}
 }
 
-// Hide returns err with a text that has no values of the Secrets. The result keeps the Secrets, and searches for them
-// when its text is first read. If they exceed maxSecretBytes, the text is withheld.
+// Hide wraps err in an error whose text lacks the values of the Secrets. The
+// search for them is put off until the text is first read. If the Secrets exceed
+// maxSecretBytes, the whole text is withheld.
 func (s *Secrets) Hide(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if err == nil || s.bytes == 0 {
 		return err
 	}
 	if s.bytes > maxSecretBytes {
 		return &redact.Error{Cause: err, Text: func() string { return withheldText(err) }}
 	}
+
+	// The text is computed later and without the lock, so it needs its own map.
 	read := maps.Clone(s.read)
 	return &redact.Error{Cause: err, Text: sync.OnceValue(func() string {
 		var values []map[string]any
@@ -73,7 +83,8 @@ func (s *Secrets) Hide(err error) error {
 	})}
 }
 
-// withheldText says only whether an error is a panic.
+// withheldText returns the replacement for the text of err. It reveals only
+// whether err is a panic.
 func withheldText(err error) string {
 	if _, isPanic := errors.AsType[*workqueue.PanicError](err); isPanic {
 		return (&workqueue.PanicError{Value: redact.Withheld}).Error()
@@ -81,7 +92,8 @@ func withheldText(err error) string {
 	return redact.Withheld
 }
 
-// hiddenError returns the error of a reconcile without the values of the Secrets that it has got or read.
+// hiddenError returns the error of a reconcile without the values of the Secrets
+// that it has got or read.
 func (r *Reconcile) hiddenError() error {
 	if r.Err == nil || r.Outcome == observe.OutcomeSkipped {
 		return r.Err

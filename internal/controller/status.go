@@ -24,11 +24,13 @@ func (c *Controller) Status() observe.Status {
 		Queue:        c.queue.Stats(),
 	}
 	keystatus.AddPool(&s, c.pool.Stats())
+
 	s.Looping = len(c.loops.slowed.all())
 	for _, fight := range c.fights.current.all() {
 		fight.value.Since = fight.first
 		s.Fights = append(s.Fights, fight.value)
 	}
+
 	for _, source := range c.distinctSources() {
 		if source.Primary && s.Kind.GVK.Empty() {
 			s.Kind = source.Selection.Kind()
@@ -36,11 +38,17 @@ func (c *Controller) Status() observe.Status {
 		selection := source.Selection
 		status := source.Informer.Status()
 		s.Informers = append(s.Informers, observe.Informer{
-			Name: selection.NameUnder(status.Scope), Kind: selection.Kind(), Options: selection.Options(), InformerStatus: status,
-			All: source.Informer.Store().All(),
+			Name:           selection.NameUnder(status.Scope),
+			Kind:           selection.Kind(),
+			Options:        selection.Options(),
+			InformerStatus: status,
+			All:            source.Informer.Store().All(),
 		})
 	}
-	isUnlisted := func(i observe.Informer) bool { return !i.Reflector.Synced && !i.Options.Optional }
+
+	isUnlisted := func(i observe.Informer) bool {
+		return !i.Reflector.Synced && !i.Options.Optional
+	}
 	if s.Synced && !slices.ContainsFunc(s.Informers, isUnlisted) {
 		s.Waiting = describeStaleKind(s.Informers)
 	} else {
@@ -49,8 +57,9 @@ func (c *Controller) Status() observe.Status {
 	return s
 }
 
-// describeStaleKind names a required kind that has no watch which follows the server, or returns "". The failure of one
-// namespace stops only the keys that need it.
+// describeStaleKind describes a required kind none of whose watches is up to
+// date, or returns "" if there is none. One working watch is enough, because the
+// failure of a namespace stops only the keys that need it.
 func describeStaleKind(informers []observe.Informer) string {
 	follows := map[schema.GroupKind]bool{}
 	for _, i := range informers {
@@ -60,6 +69,7 @@ func describeStaleKind(informers []observe.Informer) string {
 			follows[i.Kind.GVK.GroupKind()] = true
 		}
 	}
+
 	for _, i := range informers {
 		if !follows[i.Kind.GVK.GroupKind()] {
 			return fmt.Sprintf("waiting for the stale cache of %s: %v", i.Name, i.Reflector.Reason)
@@ -73,12 +83,15 @@ func WaitingFor(informers []observe.Informer) string {
 	if len(informers) == 0 {
 		return "waiting for the kinds that it watches"
 	}
+
 	waiting := "handling the existing objects"
 	for _, i := range informers {
 		if i.Reflector.Synced {
 			continue
 		}
 		waiting = "waiting for the first list of " + i.Name
+
+		// An informer that fails explains more than one that is merely slow.
 		if i.Reflector.Reason != nil {
 			return fmt.Sprintf("%s: %v", waiting, i.Reflector.Reason)
 		}
@@ -86,11 +99,13 @@ func WaitingFor(informers []observe.Informer) string {
 	return waiting
 }
 
-// replicasStatus returns the state of the Leases. A Lease whose term is not open yet is not working.
+// replicasStatus returns the state of the Leases. A Lease whose term is not open
+// yet is not working.
 func (c *Controller) replicasStatus() replicas.Status {
 	if c.options.Replicas == nil {
 		return replicas.Status{}
 	}
+
 	status := c.options.Replicas.Status()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,13 +115,16 @@ func (c *Controller) replicasStatus() replicas.Status {
 		if !l.Working || began {
 			continue
 		}
+
 		l.Working = false
 		l.Vacant = true
 		hasHandedOver := t == nil && c.termChanged[shard].After(l.Changed)
 		if c.termChanged[shard].After(l.Changed) {
 			l.Changed = c.termChanged[shard]
 		}
-		// The process still leads, so a failed renewal is not why this controller does not work yet.
+
+		// The process still leads, so a failed renewal cannot be the reason why
+		// this controller is not working yet.
 		reasonApplies := l.Reason == replicas.ReasonNotSynced || hasHandedOver && l.Reason != ""
 		if !reasonApplies {
 			l.Reason = replicas.ReasonCatchingUp
@@ -125,7 +143,8 @@ func (c *Controller) Parked() []workqueue.Attempt[watch.Key] {
 	return attempts
 }
 
-// Keys returns the keys of a resource that are not idle, as observe.Controller.Keys does.
+// Keys returns the keys of a resource that are not idle, as
+// observe.Controller.Keys does.
 func (c *Controller) Keys(resource string) []observe.KeyStatus {
 	var keys []observe.KeyStatus
 	listed := map[Key]bool{}
@@ -138,9 +157,13 @@ func (c *Controller) Keys(resource string) []observe.KeyStatus {
 		c.observers.describe(k, &s)
 		keys = append(keys, s)
 	}
+
 	for k, s := range keystatus.All(c.pool) {
 		add(k, s)
 	}
+
+	// With leader election, a key may also belong to another process, or wait for
+	// its term to open. The queue knows neither.
 	if c.options.Replicas == nil {
 		return keys
 	}
@@ -160,7 +183,8 @@ func (c *Controller) Keys(resource string) []observe.KeyStatus {
 	return keys
 }
 
-// stateOutsideQueue returns the state of a key that the queue does not have, or "" if it is idle.
+// stateOutsideQueue returns the state of a key that the queue does not have, or
+// "" if it is idle.
 func (c *Controller) stateOutsideQueue(k Key) observe.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()

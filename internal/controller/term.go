@@ -13,28 +13,34 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Term is one period of leadership for a shard. It outlasts a late renewal of the Lease, unless another process may
-// have led meanwhile. The goroutine runShard owns it. doc.go describes its states.
+// Term is one period of leadership for a shard. It outlasts a late renewal of
+// the Lease, unless another process may have led meanwhile. The goroutine
+// runShard owns it. doc.go describes its states.
 type Term struct {
 	controller *Controller
 	shard      int
-	// reconciles counts the reconciles that the term waits for. Only enter adds to it, under Controller.mu.
+	// reconciles counts the reconciles that the term waits for. Only enter adds
+	// to it, under Controller.mu.
 	reconciles sync.WaitGroup
 
 	// Controller.mu guards these fields.
 	state termState
 	grant *grant // under which the term was last opened
-	// deferred has the keys that became due while the term admitted no reconcile. deferredOrder has their order of arrival.
-	// It may also have keys that Forget has removed from deferred.
+	// deferred has the keys that became due while the term admitted no reconcile.
+	// deferredOrder has their order of arrival. It may also have keys that Forget
+	// has removed from deferred.
 	deferred      map[Key]workqueue.AddOptions
 	deferredOrder []Key
-	// finishing has the keys that may still run while the term is closing: see Finish.
+	// finishing has the keys that may still run while the term is closing: see
+	// Finish.
 	finishing map[Key]bool
-	// finishingSince is when Finish queued these keys. giveUpIfSlow ignores reconciles that started earlier.
+	// finishingSince is when Finish queued these keys. giveUpIfSlow ignores
+	// reconciles that started earlier.
 	finishingSince time.Time
 	// givenUp has the keys that Finish does not wait for any more.
 	givenUp map[Key]bool
-	// unmapped is set by begin, and cleared when enqueueMappedKeysOfNewTerms picks the term up.
+	// unmapped is set by begin, and cleared when enqueueMappedKeysOfNewTerms
+	// picks the term up.
 	unmapped bool
 }
 
@@ -47,18 +53,22 @@ const (
 	closing
 )
 
-// TermListener is a layer above the controller that keeps state for the keys of a term.
+// TermListener is a layer above the controller that keeps state for the keys of
+// a term.
 type TermListener interface {
 	// TermBegins is called when the caches are current, before the first reconcile.
 	TermBegins(context.Context, *Term)
-	// TermCloses is called at a clean stop or hand-over: before and after the term has waited for its
-	// running reconciles. It may call Term.Finish. The context ends after DrainTimeout, or with the Lease.
+	// TermCloses is called at a clean stop or hand-over: before and after the
+	// term has waited for its running reconciles. It may call Term.Finish. The
+	// context ends after DrainTimeout, or with the Lease.
 	TermCloses(context.Context, *Term)
-	// TermEnded is called after the last reconcile of each term, also if TermBegins was not.
+	// TermEnded is called after the last reconcile of each term, also if
+	// TermBegins was not.
 	TermEnded(*Term)
 }
 
-// Listen adds a listener, before Run. Listeners are called in the order of these calls.
+// Listen adds a listener, before Run. Listeners are called in the order of these
+// calls.
 func (c *Controller) Listen(l TermListener) { c.listeners = append(c.listeners, l) }
 
 // Has reports whether a key belongs to the term's shard.
@@ -69,6 +79,7 @@ func (t *Term) Reason() observe.Reason {
 	if t.controller.options.Replicas == nil {
 		return observe.ReasonInitial
 	}
+
 	return observe.ReasonTakeover
 }
 
@@ -97,7 +108,8 @@ func (c *Controller) setTerm(shard int, t *Term) {
 	c.termChanged[shard] = time.Now()
 }
 
-// WorksOn reports whether a key has a term that has opened, and has not lost its Lease.
+// WorksOn reports whether a key has a term that has opened, and has not lost its
+// Lease.
 func (c *Controller) WorksOn(k Key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,17 +117,18 @@ func (c *Controller) WorksOn(k Key) bool {
 	return t != nil && (t.state == open || t.state == closing)
 }
 
-// grant is the Lease of a shard, from its taking or late renewal until its loss or release. Without
-// Options.Replicas there is one grant, which is never lost.
+// grant is the Lease of a shard, from its taking or late renewal until its loss
+// or release. Without Options.Replicas there is one grant, which is never lost.
 type grant struct {
 	lease *membership.Term // nil without Options.Replicas
 	ctx   context.Context  // ends when the Lease is lost, or by giveUp
 	done  chan struct{}    // closed when nothing runs under the grant any more
-	// giveUp ends the right to work as if the Lease were lost. It is nil without a lease.
+	// giveUp ends the right to work as if the Lease were lost. It is nil without
+	// a lease.
 	giveUp context.CancelCauseFunc
 }
 
-// whyEnded returns the reason why a grant is not valid.
+// whyEnded returns the reason why a grant is no longer valid.
 func (g *grant) whyEnded() error {
 	if cause := context.Cause(g.ctx); errors.Is(cause, replicas.ErrHandedOver) {
 		return cause
@@ -123,6 +136,7 @@ func (g *grant) whyEnded() error {
 	return replicas.ErrLeaseLost
 }
 
+// valid reports whether reconciles may still run under the grant.
 func (g *grant) valid() bool {
 	if g.lease == nil {
 		return true
@@ -130,7 +144,8 @@ func (g *grant) valid() bool {
 	return g.lease.Valid() && g.ctx.Err() == nil
 }
 
-// ending is closed when the Elector wants to release the Lease.
+// ending returns a channel that is closed when the Elector wants to release the
+// Lease. Without a Lease it returns nil, which blocks for ever.
 func (g *grant) ending() <-chan struct{} {
 	if g.lease == nil {
 		return nil
@@ -138,10 +153,12 @@ func (g *grant) ending() <-chan struct{} {
 	return g.lease.Ending()
 }
 
-// lead passes a Lease from the Elector to runShard. The Elector releases the Lease when lead returns.
+// lead passes a Lease from the Elector to runShard. The Elector releases the
+// Lease when lead returns.
 func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(replicas.ErrHandedOver)
+
 	g := &grant{lease: lease, ctx: ctx, giveUp: giveUp, done: make(chan struct{})}
 	select {
 	case c.grants[lease.Shard] <- g:
@@ -150,12 +167,14 @@ func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
 	}
 }
 
-// runShard runs the terms of a shard, one after the other, until the controller stops.
+// runShard runs the terms of a shard, one after the other, until the controller
+// stops.
 func (c *Controller) runShard(ctx context.Context, shard int) {
 	if c.options.Replicas == nil {
 		c.runTerm(ctx, shard, &grant{ctx: ctx, done: make(chan struct{})})
 		return
 	}
+
 	for {
 		select {
 		case g := <-c.grants[shard]:
@@ -168,9 +187,17 @@ func (c *Controller) runShard(ctx context.Context, shard int) {
 	}
 }
 
-// runTerm runs one term through its states. It returns the grant of the next term if it has received that.
+// runTerm takes one term through its states. If the term ends because a grant
+// has arrived that cannot continue it, runTerm returns that grant for the next
+// term. Otherwise it returns nil.
 func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *grant) {
-	t := &Term{controller: c, shard: shard, state: catchingUp, deferred: map[Key]workqueue.AddOptions{}, givenUp: map[Key]bool{}}
+	t := &Term{
+		controller: c,
+		shard:      shard,
+		state:      catchingUp,
+		deferred:   map[Key]workqueue.AddOptions{},
+		givenUp:    map[Key]bool{},
+	}
 	c.setTerm(shard, t)
 
 	if !t.begin(ctx, g) {
@@ -178,17 +205,25 @@ func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *gr
 		close(g.done)
 		return nil
 	}
+
 	for {
 		t.open(g)
 		if g.lease == nil {
-			close(c.synced) // it is the only term, and it has queued every key
+			// This is the only term, and it has now queued every key.
+			close(c.synced)
 		}
+
+		// At a shutdown or a hand-over, done is closed last, because that lets the
+		// Elector release the Lease.
 		if c.awaitEndOfGrant(g) {
 			t.close(g)
 			t.end()
 			close(g.done)
 			return nil
 		}
+
+		// The Lease was not renewed in time, which has cancelled the running
+		// reconciles. The keys keep their states, in case a late renewal succeeds.
 		t.setState(suspended)
 		t.reconciles.Wait()
 		t.reportStuckReconciles(g)
@@ -202,9 +237,12 @@ func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *gr
 	}
 }
 
-// begin makes the caches current and queues every key. It returns false if the grant ends first.
+// begin makes the caches current and queues every key. It returns false if the
+// grant ends first.
 func (t *Term) begin(ctx context.Context, g *grant) bool {
 	c := t.controller
+
+	// The caches may still lack the last writes of the previous leader.
 	if g.lease != nil {
 		select {
 		case <-c.catchUp(ctx):
@@ -216,17 +254,22 @@ func (t *Term) begin(ctx context.Context, g *grant) bool {
 			return false
 		}
 	}
+
 	for _, l := range c.listeners {
 		l.TermBegins(g.ctx, t)
 	}
 	if g.ctx.Err() != nil {
 		return false
 	}
+
 	c.enqueueObjects(t.Has, t.Reason())
 	if g.lease == nil {
 		c.enqueueMappedKeys(ctx, t.Has, t.Reason())
 		return true
 	}
+
+	// Leave the mappings to enqueueMappedKeysOfNewTerms, so that the term can
+	// open without waiting for them.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t.unmapped = true
@@ -234,8 +277,9 @@ func (t *Term) begin(ctx context.Context, g *grant) bool {
 	return true
 }
 
-// enqueueMappedKeysOfNewTerms calls enqueueMappedKeys for the terms that have begun, until ctx ends. Shards
-// that move together share one pass, and their objects do not wait for it.
+// enqueueMappedKeysOfNewTerms calls enqueueMappedKeys for the terms that have
+// begun, until ctx ends. Shards that move together share one pass, and their
+// objects do not wait for it.
 func (c *Controller) enqueueMappedKeysOfNewTerms(ctx context.Context) {
 	for {
 		select {
@@ -243,6 +287,7 @@ func (c *Controller) enqueueMappedKeysOfNewTerms(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		shards := map[int]bool{}
 		c.mu.Lock()
 		for _, t := range c.terms {
@@ -252,7 +297,10 @@ func (c *Controller) enqueueMappedKeysOfNewTerms(ctx context.Context) {
 			}
 		}
 		c.mu.Unlock()
-		c.enqueueMappedKeys(ctx, func(k Key) bool { return shards[c.shardOf(k)] }, observe.ReasonTakeover)
+
+		c.enqueueMappedKeys(ctx, func(k Key) bool {
+			return shards[c.shardOf(k)]
+		}, observe.ReasonTakeover)
 	}
 }
 
@@ -261,6 +309,7 @@ func (t *Term) open(g *grant) {
 	c := t.controller
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	t.state = open
 	t.grant = g
 	for _, k := range t.deferredOrder {
@@ -273,7 +322,8 @@ func (t *Term) open(g *grant) {
 	t.deferredOrder = nil
 }
 
-// deferKey keeps a key until the term opens. The caller holds mu.
+// deferKey keeps a key until the term opens. A key that is deferred twice keeps
+// its first place and its most urgent class. The caller holds mu.
 func (t *Term) deferKey(k Key, o workqueue.AddOptions) {
 	if earlier, isDeferred := t.deferred[k]; isDeferred {
 		o.Class = max(o.Class, earlier.Class)
@@ -289,7 +339,8 @@ func (t *Term) setState(state termState) {
 	t.state = state
 }
 
-// awaitEndOfGrant waits for a stop, a hand-over or the loss of the Lease. It returns false for the loss.
+// awaitEndOfGrant waits for a stop, a hand-over or the loss of the Lease. It
+// returns false for the loss.
 func (c *Controller) awaitEndOfGrant(g *grant) (clean bool) {
 	select {
 	case <-g.ending():
@@ -299,15 +350,19 @@ func (c *Controller) awaitEndOfGrant(g *grant) (clean bool) {
 	return g.ctx.Err() == nil
 }
 
-// awaitNextGrant waits for a lost Lease. It returns nil if another process takes it, or at a stop.
+// awaitNextGrant waits until this process gets a lost Lease back. It returns nil
+// if another process takes the Lease, or if the controller stops.
 func (c *Controller) awaitNextGrant(shard int) *grant {
 	elector := c.options.Replicas
 	for {
+		// Get the channel before the status, so that no change between them is
+		// missed.
 		changed := elector.StatusChanged()
 		status := elector.Status()
 		if holder := status.Leases[shard].Holder; holder != "" && holder != status.Identity {
 			return nil
 		}
+
 		select {
 		case g := <-c.grants[shard]:
 			return g
@@ -318,11 +373,13 @@ func (c *Controller) awaitNextGrant(shard int) *grant {
 	}
 }
 
-// close lets no further reconcile start, and waits for the running ones. That delays the next leader, so without
-// Options.Timeout it cancels them after DrainTimeout. At a shutdown, Controller.work cancels them instead.
+// close lets no further reconcile start, and waits for the running ones. That
+// delays the next leader, so without Options.Timeout it cancels them after
+// DrainTimeout. At a shutdown, Controller.work cancels them instead.
 func (t *Term) close(g *grant) {
 	c := t.controller
 	t.setState(closing)
+
 	ctx, cancel := context.WithTimeout(g.ctx, c.options.DrainTimeout)
 	defer cancel()
 	stopLimit := context.AfterFunc(ctx, func() {
@@ -331,7 +388,10 @@ func (t *Term) close(g *grant) {
 		}
 	})
 	defer stopLimit()
-	for range 2 { // the layers may get work while the term waits
+
+	// The listeners get a second turn, because they may get new work while the
+	// term waits for its reconciles.
+	for range 2 {
 		for _, l := range c.listeners {
 			l.TermCloses(ctx, t)
 		}
@@ -340,7 +400,9 @@ func (t *Term) close(g *grant) {
 	t.reportStuckReconciles(g)
 }
 
-// reportStuckReconciles tells the Elector of the reconciles that still run although the term has waited for them.
+// reportStuckReconciles tells the Elector of the reconciles that still run
+// although the term has stopped waiting for them. If the Elector stops before
+// they end, it lets the Lease expire instead of releasing it.
 func (t *Term) reportStuckReconciles(g *grant) {
 	if g.lease == nil {
 		return
@@ -355,14 +417,15 @@ func (t *Term) reportStuckReconciles(g *grant) {
 	}
 }
 
-// end makes this process a standby for the shard, and drops the states of its keys. At a stop they stay,
-// for the last status.
+// end makes this process a standby for the shard, and drops the states of its
+// keys. At a stop they stay, for the last status.
 func (t *Term) end() {
 	c := t.controller
 	c.setTerm(t.shard, nil)
 	for _, l := range c.listeners {
 		l.TermEnded(t)
 	}
+
 	if chans.IsClosed(c.stopping) {
 		return
 	}
@@ -374,22 +437,26 @@ func (t *Term) end() {
 	c.observers.forgetAll(t.Has)
 }
 
-// enter returns the grant under which a reconcile may start now, or nil. With a grant, the caller must call
-// r.leaveTerm.
+// enter returns the grant under which a reconcile may start now, or nil. With a
+// grant, the caller must call r.leaveTerm.
 func (t *Term) enter(r *Reconcile) *grant {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
 	if !t.admits(r) {
 		return nil
 	}
+
 	t.reconciles.Add(1)
 	r.term = t
 	r.leaveTerm = sync.OnceFunc(t.reconciles.Done)
 	return t.grant
 }
 
-// admits reports whether a reconcile may start now. If not, it defers the key. The caller holds mu.
+// admits returns true if a reconcile may start now. Otherwise it defers the key
+// until the term opens. The caller holds mu.
 func (t *Term) admits(r *Reconcile) bool {
+	// The state alone is not enough: the process may have been paused beyond the
+	// end of its Lease. valid finds that out, because it reads the clock.
 	allowed := t.state == open || t.finishing[r.Key]
 	if allowed && t.grant.valid() { // it reads the clock, because the process may have been paused
 		return true

@@ -18,34 +18,44 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// A cache may answer a read with "not yet": see watch.NotYetError. A reconcile that returns nothing but that has the outcome
-// Waiting, which is no failure. Its key is queued when the cache can answer. So is the key of a reconcile that has gone
-// on without the answer, or has also failed.
+// A cache may answer a read with "not yet": see watch.NotYetError. If a
+// reconcile returns only such errors, its outcome is Waiting, which does not
+// count as a failure. Its key is queued again when the cache can answer. The
+// same happens if the reconcile has gone on without the answer, or has also
+// failed for another reason.
 //
-// A pending write differs from the other reasons, because the repetition of a
-// reconcile may meet a new one, often its own. So that this cannot go on for ever,
-// a repetition asks the server, and informer.WaitLimit counts from the first
-// refusal of the key and not from each write.
+// A pending write differs from the other reasons for "not yet", because the
+// repeated reconcile may meet a new one, often its own. To keep that from going
+// on for ever, the repetition asks the server, and informer.WaitLimit counts
+// from the key's first refused read rather than from each write.
 
-// waits has the keys to queue when the channel of a NotYetError is closed. Controller.mu guards it.
+// waits has the keys to queue when the channel of a NotYetError is closed.
+// Controller.mu guards it.
 type waits struct {
-	// ctx is that of Run's background. It is nil before and after Run.
+	// ctx is the background context of Run. It is nil before and after Run.
 	ctx context.Context
-	// byChannel has each channel that a goroutine waits for, with its keys. byKey has the same pairs.
+	// byChannel has each channel that a goroutine waits for, with its keys. byKey
+	// has the same pairs.
 	byChannel map[<-chan struct{}]map[Key]workqueue.AddOptions
 	byKey     map[Key][]<-chan struct{}
 }
 
 func (w *waits) init(ctx context.Context) {
-	*w = waits{ctx: ctx, byChannel: map[<-chan struct{}]map[Key]workqueue.AddOptions{}, byKey: map[Key][]<-chan struct{}{}}
+	*w = waits{
+		ctx:       ctx,
+		byChannel: map[<-chan struct{}]map[Key]workqueue.AddOptions{},
+		byKey:     map[Key][]<-chan struct{}{},
+	}
 }
 
-// NoteRead gets the error of each read of a reconcile. The receiver and the error may be nil.
+// NoteRead must be called with the error of each read of a reconcile. It records
+// what the key has to wait for. The receiver and the error may be nil.
 func (r *Reconcile) NoteRead(err error) {
 	notYet, ok := errors.AsType[*watch.NotYetError](err)
 	if r == nil || !ok {
 		return
 	}
+
 	c := r.term.controller
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,19 +125,24 @@ type waitingError struct{ error }
 
 func (e waitingError) Unwrap() []error { return []error{e.error, outcome.ErrWaiting} }
 
-// IsWait reports whether the error of a reconcile will lead to the outcome Waiting. A layer must not give up work for it.
-func IsWait(err error) bool { return errors.Is(err, outcome.ErrWaiting) || consistsOf(err, isNotYet) }
+// IsWait reports whether the error of a reconcile will lead to the outcome
+// Waiting. A layer must not give up work for it.
+func IsWait(err error) bool {
+	return errors.Is(err, outcome.ErrWaiting) || consistsOf(err, isNotYet)
+}
 
 func isNotYet(err error) bool {
 	_, ok := err.(*watch.NotYetError) //nolint:errorlint // consistsOf unwraps
 	return ok
 }
 
-// consistsOf reports whether an error matches, or wraps only errors that do. It is false for nil.
+// consistsOf reports whether an error matches, or wraps only errors that do. It
+// is false for nil.
 func consistsOf(err error, matches func(error) bool) bool {
 	if matches(err) {
 		return true
 	}
+
 	var parts []error
 	switch wrapper := err.(type) { //nolint:errorlint // this is the unwrapping
 	case interface{ Unwrap() []error }:
@@ -139,20 +154,29 @@ func consistsOf(err error, matches func(error) bool) bool {
 	case interface{ Unwrap() error }:
 		parts = []error{wrapper.Unwrap()}
 	}
-	return len(parts) > 0 && !slices.ContainsFunc(parts, func(part error) bool { return !consistsOf(part, matches) })
+
+	return len(parts) > 0 && !slices.ContainsFunc(parts, func(part error) bool {
+		return !consistsOf(part, matches)
+	})
 }
 
-// awaitReads lets the key of a reconcile wait for the reads that had no answer. It returns the error for the pool.
+// awaitReads lets the key of a reconcile wait for the reads that had no answer.
+// It returns the error for the pool.
 func (c *Controller) awaitReads(r *Reconcile, err error) error {
 	r.NoteRead(err)
-	o := workqueue.AddOptions{Lane: r.Lane, Author: workqueue.PerhapsSelf} // so a key that fails does not escape its backoff
+
+	// The end of a wait counts as a change that may be the key's own, so that a
+	// failing key does not escape its backoff.
+	o := workqueue.AddOptions{Lane: r.Lane, Author: workqueue.PerhapsSelf}
 	switch {
 	case consistsOf(err, isNotYet):
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}
 		err = waitingError{err}
-	case r.Object == nil && r.Last == nil: // nothing would ever remove the key from a wait that does not end
+	case r.Object == nil && r.Last == nil:
+		// If the wait never ended, nothing would remove a key without an object.
 		return err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, done := range r.awaited {
@@ -168,6 +192,8 @@ func (c *Controller) addWait(k Key, done <-chan struct{}, o workqueue.AddOptions
 	if ctx == nil {
 		return
 	}
+
+	// All keys that wait for one channel share one goroutine.
 	if w.byChannel[done] == nil {
 		w.byChannel[done] = map[Key]workqueue.AddOptions{}
 		c.background.Go(func() {
@@ -178,6 +204,7 @@ func (c *Controller) addWait(k Key, done <-chan struct{}, o workqueue.AddOptions
 			}
 		})
 	}
+
 	w.byChannel[done][k] = o
 	w.byKey[k] = append(w.byKey[k], done)
 }
@@ -186,9 +213,11 @@ func (c *Controller) addWait(k Key, done <-chan struct{}, o workqueue.AddOptions
 func (c *Controller) endWait(done <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	keys := c.waits.byChannel[done]
 	for _, k := range slices.SortedFunc(maps.Keys(keys), CompareKeys) {
-		_ = c.enqueueLocked(k, observe.Cause{}, keys[k]) // the next term queues every key
+		// A key without a term is not lost, because the next term queues every key.
+		_ = c.enqueueLocked(k, observe.Cause{}, keys[k])
 		c.waits.forget(k)
 	}
 	delete(c.waits.byChannel, done)

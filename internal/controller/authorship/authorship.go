@@ -1,11 +1,20 @@
-// Package authorship knows which events a key's own reconciles may have caused. It is a layer above the controller.
+// Package authorship recognizes the events that a key's own reconciles may have
+// caused. It is a layer above the controller.
 //
-// The context of a reconcile carries a writes.Recorder. So each response tells the key, the object and the version
-// of a write. An event with that version is the key's own if the write is certain to have changed the object. The server
-// also answers a write that changes nothing with the newest version, which another writer has made. So for a patch the
-// event is only perhaps the key's own, which never does more than delay a reconcile: see workqueue.Author.
+// The context of a reconcile carries a writes.Recorder, which learns the object
+// and the version of each write from its response. An event with that version is
+// the key's own if the write is certain to have changed the object. But the
+// server answers a write that changes nothing with the newest version, which may
+// be another writer's. The event of a patch is therefore only perhaps the key's
+// own, which at most delays a reconcile: see workqueue.Author.
 //
-// The package reads no patch, compares no objects and sends no request.
+// An event may overtake the response. For example:
+//
+//	the reconcile sends a create    the request is recorded
+//	the event of version 7 comes    its author is left undecided
+//	the response has version 7      the event is passed on as the key's own
+//
+// The package does not parse patches, compare objects or send requests.
 package authorship
 
 import (
@@ -25,15 +34,17 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// maxUndecided bounds the events of a key that wait for a response. Further ones count as those of others.
+// maxUndecided bounds the events of a key that wait for a response. Further ones
+// count as those of others.
 const maxUndecided = 1024
 
 // Tracker has the recent writes of all reconciles. It is safe for concurrent use.
 type Tracker struct {
 	decided func(controller.Key, observe.Cause, workqueue.Author)
 	seed    maphash.Seed
-	// expected has the hash of each change that a write has made or may have. An event that comes after its entry has
-	// expired counts as another writer's, and so wakes the key once.
+	// expected has the hash of each change that a write has made or may have. An
+	// event that comes after its entry has expired counts as another writer's,
+	// and so wakes the key once.
 	expected expiring.Map[uint64, workqueue.Author]
 
 	mu sync.Mutex
@@ -46,7 +57,10 @@ type change struct {
 	writer   controller.Key
 	resource schema.GroupResource
 	object   watch.Key
-	// A change has either a version, or a step of a deletion, whose response has none. uid is "" if that lacks it too.
+
+	// A change has either a version or a step. A deletion is known by its step
+	// and uid, because its response has no version. uid is "" if the response
+	// lacks the UID too.
 	version uint64
 	step    deletionStep
 	uid     string
@@ -55,7 +69,8 @@ type change struct {
 type deletionStep uint8
 
 const (
-	// begin is the event by which an object becomes terminating, or is removed without that.
+	// begin is the event by which an object becomes terminating, or is removed
+	// without that.
 	begin deletionStep = iota + 1
 	// removal is the event by which an object is removed in any state.
 	removal
@@ -66,25 +81,34 @@ type reconcile struct {
 	tracker *Tracker
 	key     controller.Key
 	id      any // controller.Reconcile.ID
-	// hasEnded is set when Reconcile has returned. Later writes with its context are not its own.
+	// hasEnded is set when Reconcile has returned. Later writes with its context
+	// are not its own.
 	hasEnded bool
 	// sending has the requests without a response.
 	sending []*writes.Request
-	// undecided has the events that one of these requests may have caused. An event can overtake the response.
+	// undecided has the events that one of these requests may have caused. An
+	// event can overtake the response.
 	undecided []observe.Cause
 }
 
-// New returns a tracker. It calls decided, without a lock, for each change that AuthorOf has left open. It does
-// so before the key's reconcile ends.
+// New returns a tracker. It calls decided, without a lock, for each change that
+// AuthorOf has left open. It does so before the key's reconcile ends.
 func New(decided func(controller.Key, observe.Cause, workqueue.Author)) *Tracker {
-	return &Tracker{decided: decided, seed: maphash.MakeSeed(), writing: map[controller.Key]*reconcile{}}
+	return &Tracker{
+		decided: decided,
+		seed:    maphash.MakeSeed(),
+		writing: map[controller.Key]*reconcile{},
+	}
 }
 
-// Wrap returns a function that calls next, and records the writes that are made with its context.
+// Wrap returns a function that calls next, and records the writes that are made
+// with its context.
 func (t *Tracker) Wrap(next controller.Func) controller.Func {
 	return func(ctx context.Context, call *controller.Reconcile) (workqueue.Result, error) {
 		r := &reconcile{tracker: t, key: call.Key, id: call.ID}
-		defer r.removeRequests(func() { // also after a panic
+
+		// The deferred call decides the remaining events even if next panics.
+		defer r.removeRequests(func() {
 			r.hasEnded = true
 			r.sending = nil
 		})
@@ -103,19 +127,26 @@ func (r *reconcile) Begin(request *writes.Request) (end func(*writes.Write)) {
 	if r.hasEnded {
 		return func(*writes.Write) {}
 	}
+
 	r.sending = append(r.sending, request)
 	t.writing[r.key] = r
+
 	return func(w *writes.Write) {
+		// Record the write before the request is removed. An event in between
+		// would otherwise match neither, and count as another writer's.
 		if w != nil {
 			t.expect(r.key, w)
 		}
 		r.removeRequests(func() {
-			r.sending = slices.DeleteFunc(r.sending, func(other *writes.Request) bool { return other == request })
+			r.sending = slices.DeleteFunc(r.sending, func(other *writes.Request) bool {
+				return other == request
+			})
 		})
 	}
 }
 
-// removeRequests calls remove under the lock, and then decides the events that have waited for these requests.
+// removeRequests calls remove under the lock, and then decides the events that
+// have waited for these requests.
 func (r *reconcile) removeRequests(remove func()) {
 	t := r.tracker
 	t.mu.Lock()
@@ -127,6 +158,7 @@ func (r *reconcile) removeRequests(remove func()) {
 	r.undecided = nil
 	t.mu.Unlock()
 
+	// AuthorOf puts an event back if another request may still be its cause.
 	for _, cause := range undecided {
 		if author, isDecided := t.AuthorOf(r.key, cause); isDecided {
 			t.decided(r.key, cause, author)
@@ -139,8 +171,10 @@ func (t *Tracker) expect(writer controller.Key, w *writes.Write) {
 	written := change{writer: writer, resource: w.Resource.GroupResource(), object: w.Key}
 	switch {
 	case w.Effect == writes.Lost:
+		// Without a response, there is nothing to recognize an event by.
 	case w.Effect == writes.Removed:
-		t.set(written.atStep(begin, w.UID), workqueue.Self) // if another writer has begun it, that is over too
+		// Even if another writer has begun the deletion, that step is over now.
+		t.set(written.atStep(begin, w.UID), workqueue.Self)
 		t.set(written.atStep(removal, w.UID), workqueue.Self)
 	case w.Deletes():
 		t.set(written.atStep(begin, w.UID), workqueue.PerhapsSelf)
@@ -175,17 +209,24 @@ func (t *Tracker) get(c change) workqueue.Author {
 	return author
 }
 
-// AuthorOf returns who has made a change that concerns a key. If that depends on a response that has not come yet,
-// isDecided is false, and the tracker passes the change on later: see New.
-func (t *Tracker) AuthorOf(k controller.Key, cause observe.Cause) (author workqueue.Author, isDecided bool) {
-	if cause.Reason != observe.ReasonWatch || cause.Merged > 0 { // such an event may also stand for changes of others
+// AuthorOf returns who has made a change that concerns a key. If that depends on
+// a response that has not come yet, isDecided is false, and the tracker passes
+// the change on later: see New.
+func (t *Tracker) AuthorOf(
+	k controller.Key, cause observe.Cause,
+) (author workqueue.Author, isDecided bool) {
+	// An event from a list, or a merged one, may also contain changes of others.
+	if cause.Reason != observe.ReasonWatch || cause.Merged > 0 {
 		return workqueue.Other, true
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if author := t.lookUp(k, &cause); author != workqueue.Other {
 		return author, true
 	}
+
+	// The event may have overtaken the response to a write that is in flight.
 	r := t.writing[k]
 	if r == nil || len(r.undecided) == maxUndecided {
 		return workqueue.Other, true
@@ -206,19 +247,25 @@ func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) workqueue.Autho
 	if object == nil {
 		return workqueue.Other
 	}
+
 	seen := change{writer: k, resource: cause.Kind.GVR.GroupResource(), object: cause.Key}
 	author := t.get(seen.atVersion((*wire.Object)(object).Version().Number()))
 	isRemoval := cause.New == nil
 	if isRemoval {
 		author = max(author, t.get(seen.atStep(removal, object.UID())))
 	}
+
+	// A delete request explains only the first step of a deletion. The removal of
+	// an object that was already terminating is the work of others.
 	becomesTerminating := !isRemoval && cause.Old != nil && !cause.Old.Deleting() && object.Deleting()
-	goesAtOnce := isRemoval && !object.Deleting() // the end of a terminating object is the work of others
+	goesAtOnce := isRemoval && !object.Deleting()
 	if !becomesTerminating && !goesAtOnce {
 		return author
 	}
 	deleter := max(t.get(seen.atStep(begin, object.UID())), t.get(seen.atStep(begin, "")))
-	if deleter != workqueue.Other && writes.IsBeingRemoved(object) { // the server removes a Pod in two steps
+
+	// The server removes a Pod in two steps, and both belong to the deleter.
+	if deleter != workqueue.Other && writes.IsBeingRemoved(object) {
 		t.set(seen.atStep(removal, object.UID()), deleter)
 	}
 	return max(author, deleter)

@@ -1,6 +1,7 @@
-// Package cached reads the objects of one kind from its informers, without decoding them. It joins what a read needs:
-// several informers with overlapping selections, the wait for own writes, the tracking of reads, and objects on demand.
-// hark.Cache gives the results a Go type.
+// Package cached reads the objects of one kind from its informers, without
+// decoding them. It joins what a read needs: several informers with overlapping
+// selections, the wait for own writes, the tracking of reads, and objects on
+// demand. hark.Cache gives the results a Go type.
 package cached
 
 import (
@@ -20,7 +21,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Kind has the informers of one kind. Its fields do not change, so it is safe for concurrent use.
+// Kind has the informers of one kind. Its fields do not change, so it is safe
+// for concurrent use.
 type Kind struct {
 	Kind      *kube.Kind
 	Informers []*factory.Shared // at least one; their selections may overlap
@@ -38,9 +40,12 @@ type Reader struct {
 	Run reads.Run
 }
 
-// The readers outside of a reconcile. A mapping must not hold up the events.
+// Program and Mapping are the readers outside of a reconcile. Mapping takes the
+// cache as it is, because waiting would hold up the events.
 var (
-	Program = Reader{Read: informer.Read{Timeout: factory.ReadTimeout, AsksServer: true, Partial: true}}
+	Program = Reader{
+		Read: informer.Read{Timeout: factory.ReadTimeout, AsksServer: true, Partial: true},
+	}
 	Mapping = Reader{Read: informer.Read{AsIs: true, Partial: true}}
 )
 
@@ -49,7 +54,9 @@ func (r Reader) readOf(k watch.Key) informer.Read {
 	return r.Read
 }
 
-// reconcileTimeout is short, because other keys wait for the worker. The reconcile is repeated when the answer is known.
+// reconcileTimeout is how long a read of a reconcile waits for an answer. It is
+// short, because other keys are waiting for the worker. The reconcile is
+// repeated when the answer is known.
 const reconcileTimeout = 200 * time.Millisecond
 
 // ReaderFor returns the Reader of a reconcile.
@@ -57,13 +64,15 @@ func ReaderFor(r *controller.Reconcile, run reads.Run) Reader {
 	return Reader{Read: informer.Read{Reader: r.ID, Timeout: reconcileTimeout}, Run: run}
 }
 
-// Namespaced reports whether the kind is namespaced. It asks an informer, because for an optional kind the field Kind
-// is only a guess from before discovery.
+// Namespaced reports whether the kind is namespaced. It asks an informer,
+// because for an optional kind the field Kind is only a guess from before
+// discovery.
 func (k *Kind) Namespaced() bool { return k.Informers[0].Source.Kind().Namespaced }
 
-// Get returns one object. The errors are those of factory.Shared.Get, or of a request on demand. The
-// key of a cluster-scoped kind must have no namespace.
+// Get returns one object. The errors are those of factory.Shared.Get, or of a
+// request on demand. The key of a cluster-scoped kind must have no namespace.
 func (k *Kind) Get(ctx context.Context, r Reader, name watch.Key) (*watch.Object, error) {
+	// Record the read first, so that a change just after it finds the record.
 	record := k.Reads.RecordGet(r.Run, name)
 	object, err := Newest(ctx, k.Informers, r.readOf(name))
 	if err == nil && k.OnDemand {
@@ -72,8 +81,11 @@ func (k *Kind) Get(ctx context.Context, r Reader, name watch.Key) (*watch.Object
 	return object, err
 }
 
-// Newest returns the newest version of an object in any store. The errors are those of factory.Shared.Get.
-func Newest(ctx context.Context, informers []*factory.Shared, r informer.Read) (newest *watch.Object, failure error) {
+// Newest returns the newest version of an object in any store. The errors are
+// those of factory.Shared.Get.
+func Newest(
+	ctx context.Context, informers []*factory.Shared, r informer.Read,
+) (newest *watch.Object, failure error) {
 	for _, i := range informers {
 		switch o, err := i.Get(ctx, r); {
 		case mayHaveNewer(err):
@@ -84,19 +96,23 @@ func Newest(ctx context.Context, informers []*factory.Shared, r informer.Read) (
 			failure = moreTelling(failure, err)
 		}
 	}
+
 	if newest != nil {
 		return newest, nil
 	}
 	return nil, failure
 }
 
-// mayHaveNewer reports whether an informer cannot answer, although it has answered before. Another one may be older.
+// mayHaveNewer reports whether err comes from an informer that has synced, but
+// cannot answer at the moment. The answers of other informers must not be used
+// then, because they may be older.
 func mayHaveNewer(err error) bool {
 	notYet, ok := errors.AsType[*watch.NotYetError](err)
 	return ok && notYet.Reason != watch.NotSynced
 }
 
-// moreTelling returns the error of Get that says more about an object. a may be nil.
+// moreTelling returns the error of Get that says more about an object. a may be
+// nil.
 func moreTelling(a, b error) error {
 	rank := func(err error) int {
 		isNotFound := apierrors.IsNotFound(err)
@@ -112,30 +128,39 @@ func moreTelling(a, b error) error {
 		}
 		return 4
 	}
+
 	if rank(b) > rank(a) {
 		return b
 	}
 	return a
 }
 
+// isNewer reports whether o is newer than another object, which may be nil.
 func isNewer(o, than *watch.Object) bool {
 	return than == nil || (*wire.Object)(than).Version().Older((*wire.Object)(o).Version())
 }
 
 // getOnDemand returns the content of an object that an informer has.
-func (k *Kind) getOnDemand(ctx context.Context, r Reader, record reads.Record, name watch.Key) (*watch.Object, error) {
+func (k *Kind) getOnDemand(
+	ctx context.Context, r Reader, record reads.Record, name watch.Key,
+) (*watch.Object, error) {
 	end, err := k.beginRead(ctx, Mapping, name.Namespace)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
+
 	whole, err := k.Reads.Complete(ctx, record, []watch.Key{name}, nil)
 	if err != nil {
-		return nil, fmt.Errorf("hark: get %s %s: %w", k.Kind, name, &controller.RequestError{Err: err})
+		return nil, fmt.Errorf("hark: get %s %s: %w", k.Kind, name, &controller.RequestError{
+			Err: err,
+		})
 	}
 	if len(whole) > 0 {
 		return whole[0], nil
 	}
+
+	// The object has gone, or has left the selections, since the informer saw it.
 	for _, i := range k.Informers {
 		err = moreTelling(err, i.AbsenceError(name))
 	}

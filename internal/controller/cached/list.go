@@ -14,13 +14,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// List returns the objects that match a query, sorted by key. If an index has failed for an object that may match, it
-// returns the others and an error. After any other error it returns no objects. The query of a cluster-scoped kind must
+// List returns the objects that match a query, sorted by key. If an index has
+// failed for an object that may match, it returns the others and an error. After
+// any other error it returns no objects. The query of a cluster-scoped kind must
 // have no namespace.
 func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*watch.Object, error) {
 	if q.Namespace != "" && !k.CoversNamespace(q.Namespace) {
-		return nil, fmt.Errorf("hark: list %s: namespace %q: %w", k.Kind, q.Namespace, informer.ErrOutsideSelection)
+		return nil, fmt.Errorf("hark: list %s: namespace %q: %w",
+			k.Kind, q.Namespace, informer.ErrOutsideSelection)
 	}
+
+	// Record the read first, so that a change just after it finds the record.
 	record := k.Reads.RecordList(r.Run, q)
 	end, err := k.beginRead(ctx, r, q.Namespace)
 	if k.Informers[0].MeansNoObjects(err) {
@@ -30,6 +34,7 @@ func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*watch.Obj
 		return nil, fmt.Errorf("hark: list %s: %w", k.Kind, err)
 	}
 	defer end()
+
 	found, indexErr := k.find(q)
 	if k.OnDemand {
 		found, err = k.listOnDemand(ctx, record, q, found)
@@ -37,17 +42,23 @@ func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*watch.Obj
 			return nil, err
 		}
 	}
+
 	factory.SortByKey(found)
 	return found, indexErr
 }
 
-// CoversNamespace reports whether the selection of an informer can have objects of a namespace.
+// CoversNamespace reports whether the selection of an informer can have objects
+// of a namespace.
 func (k *Kind) CoversNamespace(namespace string) bool {
-	return slices.ContainsFunc(k.Informers, func(i *factory.Shared) bool { return i.Source.CoversNamespace(namespace) })
+	return slices.ContainsFunc(k.Informers, func(i *factory.Shared) bool {
+		return i.Source.CoversNamespace(namespace)
+	})
 }
 
 // find returns the objects that match, each once, and the first error of an index.
 func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
+	// An object can be found twice: in overlapping informers, or as unindexed for
+	// several fields. Only then does places record its position in found.
 	mayRepeat := len(k.Informers) > 1 || len(q.Fields) > 1
 	places := map[watch.Key]int{} // in found
 	add := func(object *watch.Object) {
@@ -61,12 +72,16 @@ func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
 			found[at] = object
 		}
 	}
+
 	for _, i := range k.Informers {
 		for object := range q.Candidates(i) {
 			if q.MatchesMetadata(object) {
 				add(object)
 			}
 		}
+
+		// An index lacks the objects for which its function has failed. Check them
+		// one by one, which may fail again.
 		for _, f := range q.Fields {
 			for object := range i.Informer.Store().Unindexed(f.Index.ID) {
 				matches, err := q.Matches(object) // the function may fail again
@@ -80,8 +95,11 @@ func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
 	return found, failure
 }
 
-// listOnDemand returns the content of the objects that a query has found, if that still matches.
-func (k *Kind) listOnDemand(ctx context.Context, record reads.Record, q *reads.Query, found []*watch.Object) ([]*watch.Object, error) {
+// listOnDemand returns the content of the objects that a query has found, if
+// that still matches.
+func (k *Kind) listOnDemand(
+	ctx context.Context, record reads.Record, q *reads.Query, found []*watch.Object,
+) ([]*watch.Object, error) {
 	names := make([]watch.Key, len(found))
 	for i, object := range found {
 		names[i] = object.Key()
@@ -90,21 +108,28 @@ func (k *Kind) listOnDemand(ctx context.Context, record reads.Record, q *reads.Q
 	if err != nil {
 		return nil, fmt.Errorf("hark: list %s: %w", k.Kind, &controller.RequestError{Err: err})
 	}
-	return slices.DeleteFunc(whole, func(object *watch.Object) bool { return !q.MatchesMetadata(object) }), nil
+
+	// The server may have sent newer objects, with other labels or owners.
+	return slices.DeleteFunc(whole, func(object *watch.Object) bool {
+		return !q.MatchesMetadata(object)
+	}), nil
 }
 
-// beginRead keeps a namespace in the informers until end is called. "" stands for all namespaces. It returns an error if
-// the informers do not know the answer to a List.
+// beginRead keeps a namespace in the informers until end is called. "" stands
+// for all namespaces. It returns an error if the informers do not know the
+// answer to a List.
 func (k *Kind) beginRead(ctx context.Context, r Reader, namespace string) (end func(), err error) {
 	if len(k.Informers) == 1 {
 		return r.beginRead(ctx, k.Informers[0], namespace)
 	}
+
 	var ends []func()
 	end = func() {
 		for _, end := range ends {
 			end()
 		}
 	}
+
 	var outside error
 	for _, i := range k.Informers {
 		if namespace != "" && !i.Source.CoversNamespace(namespace) {
@@ -121,15 +146,19 @@ func (k *Kind) beginRead(ctx context.Context, r Reader, namespace string) (end f
 			return nil, err
 		}
 	}
+
 	if len(ends) == 0 && outside != nil {
 		return nil, outside
 	}
 	return end, nil
 }
 
-// beginRead is Kind.beginRead for one informer. A sharded cache refuses a reconcile's list of all namespaces, because
-// it would be incomplete. A mapping may get that partial list, since only keys in these namespaces run here.
-func (r Reader) beginRead(ctx context.Context, i *factory.Shared, namespace string) (end func(), err error) {
+// beginRead is Kind.beginRead for one informer. A sharded cache refuses a
+// reconcile's list of all namespaces, because it would be incomplete. A mapping
+// may get that partial list, since only keys in these namespaces run here.
+func (r Reader) beginRead(
+	ctx context.Context, i *factory.Shared, namespace string,
+) (end func(), err error) {
 	needsAll := namespace == "" && i.Source.Namespaced() && !r.Read.Partial
 	if needsAll && i.IsSharded() {
 		return nil, fmt.Errorf("%w: this process has only the namespaces of its shards; add hark.InNamespace, or use Watch.InNamespaces",

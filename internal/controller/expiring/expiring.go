@@ -1,4 +1,5 @@
-// Package expiring has a map whose entries expire, for facts that matter only for a short time.
+// Package expiring has a map whose entries expire, for facts that matter only
+// for a short time.
 package expiring
 
 import (
@@ -6,14 +7,20 @@ import (
 	"time"
 )
 
-// Lifetime is how long an entry stays at least. It is gone after twice that time.
+// Lifetime is the least time for which an entry is kept. It is gone after twice
+// that time.
 const Lifetime = time.Minute
 
-// Map forgets each entry some time after it was last set. The zero value is ready to use. It is safe for concurrent
-// use, and has a timer only while it has entries.
+// Map forgets each entry some time after it was last set. The zero value is
+// ready to use. It is safe for concurrent use, and has a timer only while it has
+// entries.
+//
+// Entries expire in generations, so that they need no timestamps. If a is set at
+// 0:00 and b at 0:50, both become old at 1:00, and are dropped at 2:00.
 type Map[K comparable, V any] struct {
 	mu sync.Mutex
-	// newer has the entries since the last call of age, and older those of the period before.
+	// newer has the entries since the last call of age, and older those of the
+	// period before.
 	newer, older map[K]V
 	timer        *time.Timer // nil if both are empty
 }
@@ -22,6 +29,7 @@ type Map[K comparable, V any] struct {
 func (m *Map[K, V]) Get(k K) (V, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if value, ok := m.newer[k]; ok {
 		return value, true
 	}
@@ -33,6 +41,7 @@ func (m *Map[K, V]) Get(k K) (V, bool) {
 func (m *Map[K, V]) Set(k K, value V) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.newer == nil {
 		m.newer = map[K]V{}
 	}
@@ -50,9 +59,11 @@ func (m *Map[K, V]) Delete(k K) {
 	delete(m.older, k)
 }
 
+// age drops the older generation, and begins a new one. The timer calls it.
 func (m *Map[K, V]) age() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	m.older = m.newer
 	m.newer = nil
 	if m.older == nil {

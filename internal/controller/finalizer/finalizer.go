@@ -1,15 +1,21 @@
-// Package finalizer wraps the Reconcile of a controller, so that each reconciled object gets a clean-up.
+// Package finalizer wraps the Reconcile of a controller, so that each reconciled
+// object gets a clean-up.
 //
 // What the wrapper does follows from the state of the object:
 //
-//	living, selected, without the finalizer   add it; the event of that patch brings the key back
-//	living, selected, with it                 Reconcile; also without it if Options.Needed says so
-//	living, not selected                      nothing: a mistyped selector must harm no object
-//	terminating, with it                      Cleanup, then remove it; also if it is not selected
+//	living, selected, no finalizer   add it; the patch brings the key back
+//	living, selected, finalizer      Reconcile
+//	living, not selected             nothing, in case the selector is mistyped
+//	terminating, finalizer           Cleanup, then remove it, selected or not
 //
-// An object can also go despite its finalizer: a deletion may overlook a finalizer that has just been added
-// (https://github.com/kubernetes/kubernetes/issues/77988), and anybody may remove one. So the wrapper
-// remembers the object of each key. If that is gone without a clean-up, it gets one.
+// An object for which Options.Needed returns false is reconciled without the
+// finalizer.
+//
+// An object can also vanish despite its finalizer: a deletion may overlook a
+// finalizer that has just been added
+// (https://github.com/kubernetes/kubernetes/issues/77988), and anybody may
+// remove one. So the wrapper remembers the object of each key, and cleans it up
+// even if it has gone.
 package finalizer
 
 import (
@@ -26,34 +32,41 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Options of a Finalizer. Name, Reconcile, Cleanup, OnLost and OnLeftScope are required.
+// Options configure a Finalizer. Name, Reconcile, Cleanup, OnLost and
+// OnLeftScope are required.
 type Options struct {
-	// Name is added to objects. Former names are replaced by it, and count like it until then.
+	// Name is added to objects. Former names are replaced by it, and count like
+	// it until then.
 	Name   string
 	Former []string
-	// Needed reports whether a living object should get the finalizer. Nil means that all should. A result of false never
-	// removes the finalizer.
+	// Needed reports whether a living object should get the finalizer. Nil means
+	// that all should. A result of false never removes the finalizer.
 	Needed func(*watch.Object) (bool, error)
-	// SelectedOnly says that objects outside of the selectors are those of others. They are neither watched nor cleaned up.
+	// SelectedOnly says that objects outside of the selectors are those of
+	// others. They are neither watched nor cleaned up.
 	SelectedOnly bool
-	// OnLeftSelection is called for an object that has left the selectors with the finalizer. SelectedOnly requires it.
+	// OnLeftSelection is called for an object that has left the selectors with
+	// the finalizer. SelectedOnly requires it.
 	OnLeftSelection func(controller.Key)
 	// Reconcile gets living objects that have the finalizer, or need none.
 	Reconcile controller.Func
-	// Cleanup gets the object in Last. A success without RequeueAfter completes the clean-up.
+	// Cleanup gets the object in Last. A success without RequeueAfter completes
+	// the clean-up.
 	Cleanup controller.Func
-	// Validate is called before the finalizer is added. An error prevents that, for an object that Cleanup could not
-	// handle.
+	// Validate is called before the finalizer is added. An error prevents that,
+	// for an object that Cleanup could not handle.
 	Validate func(*controller.Reconcile) error
-	// OnLost is called with the keys of objects that are gone, and whose clean-ups are given up. The reason
-	// may be nil.
+	// OnLost is called with the keys of objects that are gone, and whose
+	// clean-ups are given up. The reason may be nil.
 	OnLost func(keys []controller.Key, reason error)
-	// OnLeftScope is called with the sorted keys of objects that keep the finalizer, although their namespace is no
-	// longer watched.
+	// OnLeftScope is called with the sorted keys of objects that keep the
+	// finalizer, although their namespace is no longer watched.
 	OnLeftScope func([]controller.Key)
-	// OnPatch is called before each patch. The function that it returns is called after the patch. OnPatch may be nil.
+	// OnPatch is called before each patch. The function that it returns is called
+	// after the patch. OnPatch may be nil.
 	OnPatch func() (done func())
-	// OnReleased is called for an unselected object whose finalizer somebody has removed. It gets no clean-up.
+	// OnReleased is called for an unselected object whose finalizer somebody has
+	// removed. It gets no clean-up.
 	OnReleased func(controller.Key)
 }
 
@@ -64,8 +77,9 @@ type Finalizer struct {
 
 	mu      sync.Mutex
 	sources []*source // only appended to
-	// records has the newest object with the finalizer for each key of the current terms. A record stays
-	// until its object is gone and has had its clean-up.
+	// records has the newest object with the finalizer for each key of the
+	// current terms. A record stays until its object is gone and has had its
+	// clean-up.
 	records controller.KeyMap[record]
 }
 
@@ -73,11 +87,13 @@ type Finalizer struct {
 type record struct {
 	object  *watch.Object
 	cleanup progress
-	// unprotected is when the object was found to be gone, or to terminate without the finalizer. From then on
-	// only this record knows of its clean-up. It is zero before.
+	// unprotected is when the object was found to be gone, or to terminate
+	// without the finalizer. From then on only this record knows of its clean-up.
+	// It is zero before.
 	unprotected time.Time
 }
 
+// progress says how far the clean-up of an object has got.
 type progress uint8
 
 const (
@@ -86,7 +102,8 @@ const (
 	done
 )
 
-// New returns the wrapper for a controller that has not run yet. The controller's function must call Reconcile.
+// New returns the wrapper for a controller that has not run yet. The
+// controller's function must call Reconcile.
 func New(core *controller.Controller, o Options) *Finalizer {
 	f := &Finalizer{options: o, core: core}
 	core.Listen(f)
@@ -115,62 +132,83 @@ func (f *Finalizer) dropRecord(k controller.Key) {
 
 func skip() (workqueue.Result, error) { return workqueue.Result{}, outcome.ErrSkipped }
 
-// Reconcile is the function of the controller.
-func (f *Finalizer) Reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+// Reconcile is the controller.Func that the controller must call. It follows the
+// table in the package comment.
+func (f *Finalizer) Reconcile(
+	ctx context.Context, r *controller.Reconcile,
+) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
 	current := r.Object
 	if current == nil {
 		current = s.unselectedObject(r.Item)
 	}
+
+	// If the remembered object has gone, its clean-up comes before any work on a
+	// new object of the same name.
 	if rec, exists := f.recordOf(r.Key); exists && !isSameObject(rec.object, current) {
 		if rec.cleanup != done {
 			return f.cleanUpVanished(ctx, r, rec, current)
 		}
 		f.dropRecord(r.Key)
 	}
+
 	switch {
 	case current == nil:
 		return skip()
 	case current.Deleting():
 		return f.finalize(ctx, r, current)
 	case r.Object == nil:
+		// The object is living, but not selected.
 		return skip()
 	case f.IsCurrent(current):
 		f.setRecord(r.Key, record{object: current})
 		return f.options.Reconcile(ctx, r)
 	}
+
+	// The object lacks the finalizer, or has it under a former name.
 	switch isNeeded, err := f.isNeeded(current); {
 	case err != nil:
 		return workqueue.Result{}, err
 	case isNeeded:
 		return f.add(ctx, r)
 	}
-	f.dropRecord(r.Key) // somebody has removed the finalizer, and the object needs it no more
+
+	// If there is a record, somebody has removed the finalizer from an object
+	// that no longer needs it.
+	f.dropRecord(r.Key)
 	return f.options.Reconcile(ctx, r)
 }
 
 func isSameObject(a, b *watch.Object) bool { return b != nil && a.UID() == b.UID() }
 
-// add adds the finalizer. Reconcile follows when the cache has the result, or the change that came first.
+// add adds the finalizer, and skips the reconcile. The key is queued again by
+// the event of the patch, or by that of the change with which the patch
+// conflicts.
 func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	if f.options.Validate != nil {
 		if err := f.options.Validate(r); err != nil {
 			return workqueue.Result{}, err
 		}
 	}
+
 	s := f.sourceOf(r.Key)
 	err := f.patch(ctx, s, r.Object, f.withName)
 	if errors.Is(err, errChanged) && s.hasChanged(ctx, r.Object) {
 		return skip()
 	}
 	if err != nil {
-		return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("add finalizer %s: %w", f.options.Name, err)}
+		return workqueue.Result{}, &controller.RequestError{
+			Err: fmt.Errorf("add finalizer %s: %w", f.options.Name, err),
+		}
 	}
 	return skip()
 }
 
-// finalize handles a terminating object. A deletion cannot be undone, so a cache that shows it is right.
-func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, object *watch.Object) (workqueue.Result, error) {
+// finalize handles a terminating object. A deletion cannot be undone, so a cache
+// that shows it is right.
+func (f *Finalizer) finalize(
+	ctx context.Context, r *controller.Reconcile, object *watch.Object,
+) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
 	rec, known := f.recordOf(r.Key)
 	hasFinalizer := f.isOn(object)
@@ -178,14 +216,19 @@ func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, objec
 	if !needsCleanup && !hasFinalizer {
 		return skip()
 	}
+
 	if needsCleanup {
-		if r.Object == nil { // the cache has only the metadata
+		// The object is not selected, so the cache has only its metadata.
+		if r.Object == nil {
 			whole, err := s.fetch(ctx, object)
 			if err != nil {
-				return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("read the object for its clean-up: %w", err)}
+				return workqueue.Result{}, &controller.RequestError{
+					Err: fmt.Errorf("read the object for its clean-up: %w", err),
+				}
 			}
 			if whole == nil {
-				return skip() // its event follows
+				// The object has gone, and the event of that will queue the key.
+				return skip()
 			}
 			object = whole
 			hasFinalizer = f.isOn(whole)
@@ -193,6 +236,7 @@ func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, objec
 				return skip()
 			}
 		}
+
 		rec.object = object
 		if !hasFinalizer && rec.unprotected.IsZero() {
 			rec.unprotected = time.Now()
@@ -201,9 +245,14 @@ func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, objec
 			return result, err
 		}
 	}
+
+	// The clean-up is complete. The record says so, and therefore a failure here
+	// repeats only the patch.
 	if hasFinalizer {
 		if err := f.remove(ctx, s, object); err != nil {
-			return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("remove finalizer %s: %w", f.options.Name, err)}
+			return workqueue.Result{}, &controller.RequestError{
+				Err: fmt.Errorf("remove finalizer %s: %w", f.options.Name, err),
+			}
 		}
 	}
 	if !needsCleanup {
@@ -212,16 +261,23 @@ func (f *Finalizer) finalize(ctx context.Context, r *controller.Reconcile, objec
 	return workqueue.Result{}, nil
 }
 
+// isComplete reports whether a call of Cleanup has completed the clean-up.
 func isComplete(result workqueue.Result, err error) bool {
 	return err == nil && result.RequeueAfter <= 0
 }
 
 // cleanUp calls Cleanup for the object of a record, and stores the record.
-func (f *Finalizer) cleanUp(ctx context.Context, r *controller.Reconcile, rec record) (workqueue.Result, error) {
+func (f *Finalizer) cleanUp(
+	ctx context.Context, r *controller.Reconcile, rec record,
+) (workqueue.Result, error) {
 	if rec.cleanup == notBegun {
 		rec.cleanup = begun
-		f.core.ResetTries(r) // the failures of Reconcile do not count for it
+
+		// The failures of Reconcile must not count against the clean-up.
+		f.core.ResetTries(r)
 	}
+
+	// Store the record before the call, so that it survives a failure or a panic.
 	f.setRecord(r.Key, rec)
 	r.Object = nil
 	r.Absence = observe.Deleted
@@ -235,7 +291,9 @@ func (f *Finalizer) cleanUp(ctx context.Context, r *controller.Reconcile, rec re
 }
 
 // patch changes the finalizers of an object, and tells Options.OnPatch.
-func (f *Finalizer) patch(ctx context.Context, s *source, o *watch.Object, change func([]string) []string) error {
+func (f *Finalizer) patch(
+	ctx context.Context, s *source, o *watch.Object, change func([]string) []string,
+) error {
 	if f.options.OnPatch != nil {
 		patchEnded := f.options.OnPatch()
 		defer patchEnded()
@@ -246,7 +304,8 @@ func (f *Finalizer) patch(ctx context.Context, s *source, o *watch.Object, chang
 // maxConflicts limits the patches of one call of remove.
 const maxConflicts = 10
 
-// remove removes the finalizer. The clean-up or other writers may have changed the object.
+// remove removes the finalizer. The clean-up or other writers may have changed
+// the object, so after a conflict it fetches the object and tries again.
 func (f *Finalizer) remove(ctx context.Context, s *source, object *watch.Object) error {
 	for tries := 1; ; tries++ {
 		err := f.patch(ctx, s, object, f.withoutNames)
@@ -264,27 +323,41 @@ func (f *Finalizer) remove(ctx context.Context, s *source, object *watch.Object)
 }
 
 const (
-	// patience is how long the clean-up of a vanished object may keep a new object of its name waiting.
+	// patience is how long the clean-up of a vanished object may keep a new
+	// object of its name waiting.
 	patience = time.Minute
-	// recheckPause is the time until the next look at an object that the caches lack, and the server has.
+	// recheckPause is the time until the next look at an object that the caches
+	// lack, and the server has.
 	recheckPause = 10 * time.Second
 )
 
-// cleanUpVanished handles an object that has gone despite its finalizer. successor is a new object of its
-// name, or nil. The successor waits, because a later clean-up might remove what belongs to it.
-func (f *Finalizer) cleanUpVanished(ctx context.Context, r *controller.Reconcile, rec record, successor *watch.Object) (workqueue.Result, error) {
+// cleanUpVanished handles an object that has gone despite its finalizer.
+// successor is a new object of its name, or nil. The successor waits, because a
+// later clean-up might remove what belongs to it.
+func (f *Finalizer) cleanUpVanished(
+	ctx context.Context, r *controller.Reconcile, rec record, successor *watch.Object,
+) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
-	mayExist := s.selection.SelectsByContent() && r.Object == nil // it may have left the selection, and a second watch may be late
+
+	// Under a selector, the object may merely have left the selection, and the
+	// watch of unselected objects may be late. Ask the server before cleaning up.
+	mayExist := s.selection.SelectsByContent() && r.Object == nil
 	if mayExist && rec.unprotected.IsZero() {
 		existing, err := s.fetch(ctx, rec.object)
-		if err != nil && !isKindMissing(err) { // both watches have reported the object as gone, and now its kind is
-			return workqueue.Result{}, &controller.RequestError{Err: fmt.Errorf("check whether the object exists: %w", err)}
+
+		// The watches have reported the object as gone. If its kind is missing
+		// too, that is confirmation enough.
+		if err != nil && !isKindMissing(err) {
+			return workqueue.Result{}, &controller.RequestError{
+				Err: fmt.Errorf("check whether the object exists: %w", err),
+			}
 		}
 		if existing != nil {
 			f.awaitUnselected(r.Key)
 			return skip()
 		}
 	}
+
 	if rec.unprotected.IsZero() {
 		rec.unprotected = time.Now()
 	}
@@ -296,11 +369,13 @@ func (f *Finalizer) cleanUpVanished(ctx context.Context, r *controller.Reconcile
 			f.enqueue(r.Key, 0)
 		}
 	case successor == nil, controller.IsWait(err):
+		// Nothing is held up, or nothing has failed, so there is no deadline.
 	case time.Since(rec.unprotected) >= patience:
 		f.dropRecord(r.Key)
 		f.options.OnLost([]controller.Key{r.Key}, errors.New("a new object of the name has waited for a minute"))
 		f.enqueue(r.Key, 0)
 	default:
+		// Come back when patience runs out, however long the backoff is.
 		f.enqueue(r.Key, time.Until(rec.unprotected.Add(patience)))
 	}
 	return result, err
@@ -317,5 +392,6 @@ func (f *Finalizer) awaitUnselected(k controller.Key) {
 }
 
 func (f *Finalizer) enqueue(k controller.Key, after time.Duration) {
-	_ = f.core.Enqueue(k, observe.Cause{}, workqueue.AddOptions{After: after}) // the next term queues every key
+	// A key without a term is not lost, because the next term queues every key.
+	_ = f.core.Enqueue(k, observe.Cause{}, workqueue.AddOptions{After: after})
 }

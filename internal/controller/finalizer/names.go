@@ -13,14 +13,18 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// ValidateName returns an error for a name that no server accepts, or that belongs to the garbage collector.
-// Some built-in kinds also need a name with a slash. Their server says so for each object.
+// ValidateName returns an error for a name that no server accepts, or that
+// belongs to the garbage collector. Some built-in kinds also require a slash in
+// the name, but that is left to the server to report.
 func ValidateName(name string) error {
 	if wrong := validation.IsQualifiedName(name); len(wrong) > 0 {
-		return fmt.Errorf("the finalizer needs a name such as example.com/cleanup, not %q: %s", name, strings.Join(wrong, "; "))
+		return fmt.Errorf("the finalizer needs a name such as example.com/cleanup, not %q: %s",
+			name, strings.Join(wrong, "; "))
 	}
 	if name == metav1.FinalizerOrphanDependents || name == metav1.FinalizerDeleteDependents {
-		return fmt.Errorf("the finalizer %q belongs to the garbage collector: take a name such as example.com/cleanup", name)
+		return fmt.Errorf(
+			"the finalizer %q belongs to the garbage collector: take a name such as example.com/cleanup",
+			name)
 	}
 	return nil
 }
@@ -43,22 +47,27 @@ func (f *Finalizer) isOn(o *watch.Object) bool {
 	return slices.ContainsFunc(names, f.isOwnName)
 }
 
-// IsCurrent reports whether an object has the finalizer under its name, and under no former one.
+// IsCurrent reports whether an object has the finalizer under its name, and
+// under no former one.
 func (f *Finalizer) IsCurrent(o *watch.Object) bool {
 	names, _ := finalizersOf(o) // patch reports the error
 	own := slices.DeleteFunc(names, func(name string) bool { return !f.isOwnName(name) })
 	return slices.Equal(own, []string{f.options.Name})
 }
 
+// withoutNames removes the current and the former names from a list of
+// finalizers, in place.
 func (f *Finalizer) withoutNames(names []string) []string {
 	return slices.DeleteFunc(names, f.isOwnName)
 }
 
+// withName is like withoutNames, but then appends the current name.
 func (f *Finalizer) withName(names []string) []string {
 	return append(f.withoutNames(names), f.options.Name)
 }
 
-// Needs reports whether an event of a primary source must make its key dirty, whatever a filter says.
+// Needs reports whether an event of a primary source must make its key dirty,
+// whatever a filter says.
 func (f *Finalizer) Needs(e informer.Event) bool {
 	switch {
 	case e.Old == nil, e.New == nil:
@@ -66,10 +75,14 @@ func (f *Finalizer) Needs(e informer.Event) bool {
 	case e.New.Deleting():
 		return !e.Old.Deleting() || f.isOn(e.Old) != f.isOn(e.New)
 	}
+
+	// The old state counts too: the event of the patch that adds the finalizer is
+	// what triggers the first call of Options.Reconcile.
 	return f.needsPatch(e.Old) || f.needsPatch(e.New)
 }
 
-// needsPatch reports whether a living object is yet to get the finalizer, or may be.
+// needsPatch reports whether the finalizer has yet to be added to a living
+// object. It returns true if Options.Needed fails.
 func (f *Finalizer) needsPatch(o *watch.Object) bool {
 	if f.IsCurrent(o) {
 		return false
@@ -78,7 +91,8 @@ func (f *Finalizer) needsPatch(o *watch.Object) bool {
 	return isNeeded || err != nil // Reconcile reports the error
 }
 
-// isNeeded reports whether a living object is to have the finalizer. One with a former name is, whatever Options.Needed says.
+// isNeeded reports whether a living object should have the finalizer. An object
+// that has it under any name keeps it, whatever Options.Needed says.
 func (f *Finalizer) isNeeded(o *watch.Object) (bool, error) {
 	if f.options.Needed == nil || f.isOn(o) {
 		return true, nil
@@ -86,8 +100,9 @@ func (f *Finalizer) isNeeded(o *watch.Object) (bool, error) {
 	return f.options.Needed(o)
 }
 
-// IsProgress reports whether an event of a primary source gives its key other work, which no backoff may delay. A patch
-// without an effect does not.
+// IsProgress reports whether an event of a primary source moves its key on to
+// different work, which an earlier backoff must not delay. A patch that has had
+// no effect is not progress.
 func (f *Finalizer) IsProgress(e informer.Event) bool {
 	isLivingUpdate := e.Old != nil && e.New != nil && !e.New.Deleting()
 	if isLivingUpdate {

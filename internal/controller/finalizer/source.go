@@ -29,44 +29,63 @@ import (
 type source struct {
 	selection *listwatch.Source
 	writer    dynamic.Interface
-	// whole has the metadata of all objects, selected or not. It is nil if the selection has them all, and with
-	// Options.SelectedOnly.
+	// whole has the metadata of all objects, selected or not. It is nil if the
+	// selection has them all, and with Options.SelectedOnly.
 	whole *informer.Informer
 }
 
-// Watch returns a running informer with other options for the kind of a primary source.
+// Watch returns a running informer with other options for the kind of a primary
+// source.
 type Watch func(kube.SourceOptions) (*listwatch.Source, *informer.Informer)
 
-// AddSource must be called for each primary source of the controller. An object keeps its finalizer when it
-// leaves the selectors. So under selectors AddSource also watches the metadata of the whole kind, unless
-// Options.SelectedOnly is set.
+// AddSource must be called for each primary source of the controller. An object
+// keeps its finalizer when it leaves the selectors. So under selectors AddSource
+// also watches the metadata of the whole kind, unless Options.SelectedOnly is
+// set.
 func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) error {
 	client := selection.Client()
 	config := client.Config()
-	config.QPS = -1 // the workers limit the requests
+
+	// The number of workers already limits the requests, so the client needs no
+	// rate limit.
+	config.QPS = -1
 	config.RateLimiter = nil
 	writer, err := dynamic.NewForConfigAndClient(config, client.HTTP())
 	if err != nil {
 		return err
 	}
+
 	s := &source{selection: selection, writer: writer}
 	if selection.SelectsByContent() && !f.options.SelectedOnly {
 		whole, informer := watchKind(wholeKind(selection.Options()))
 		s.whole = informer
-		f.core.AddSource(&controller.Source{Informer: informer, Selection: whole, Map: f.mapUnselected})
+		f.core.AddSource(&controller.Source{
+			Informer:  informer,
+			Selection: whole,
+			Map:       f.mapUnselected,
+		})
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.sources = append(f.sources, s)
 	return nil
 }
 
-// wholeKind returns options for the metadata of all objects that may ever have been selected.
+// wholeKind returns options for the metadata of all objects that may ever have
+// been selected.
 func wholeKind(selected kube.SourceOptions) kube.SourceOptions {
-	whole := kube.SourceOptions{Namespace: selected.Namespace, MetadataOnly: true, DropManagedFields: true, AnyVersion: selected.AnyVersion}
+	whole := kube.SourceOptions{
+		Namespace:         selected.Namespace,
+		MetadataOnly:      true,
+		DropManagedFields: true,
+		AnyVersion:        selected.AnyVersion,
+	}
 	whole.AllowStale = selected.AllowStale
+
+	// Keep a selection by name, because RBAC may allow only that name.
 	if selector, err := fields.ParseSelector(selected.FieldSelector); err == nil {
-		if name, named := selector.RequiresExactMatch("metadata.name"); named { // a Role may allow only this name
+		if name, named := selector.RequiresExactMatch("metadata.name"); named {
 			whole.FieldSelector = selectName(name)
 		}
 	}
@@ -87,40 +106,56 @@ func (f *Finalizer) sourceOf(k controller.Key) *source {
 	return f.sources[at]
 }
 
-// mapUnselected returns the key of an unselected object that is being deleted, or is gone.
+// mapUnselected is the controller.MapFunc for the watch of the whole kind. It
+// returns the key of an unselected object that is terminating or gone. It also
+// drops the record of one whose finalizer somebody has removed.
 func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
 	k := controller.Key{Resource: kind.String(), Key: e.Key}
-	if e.Cause == watch.CauseScope { // the keys of a new part come as initial events
+
+	// The objects of a new part are mapped again, as initial events, when it opens.
+	if e.Cause == watch.CauseScope {
 		return nil, nil
 	}
 	object := e.Object()
+
+	// If the object is selected, the primary source gets an event too.
 	if object != nil && isSameObject(object, f.core.Object(k)) {
 		return nil, nil // the primary source gets an event too
 	}
+
 	rec, known := f.recordOf(k)
 	if e.New != nil && !e.New.Deleting() {
 		if known && f.isReleased(k, rec, e) {
-			f.dropRecord(k) // it is not selected and lacks the finalizer, so it is no longer the controller's object
+			// The object is not selected and lacks the finalizer, so the controller
+			// is no longer responsible for it.
+			f.dropRecord(k)
 			if f.options.OnReleased != nil {
 				f.options.OnReleased(k)
 			}
 		}
 		return nil, nil
 	}
+
 	concerned := known || object != nil && f.isOn(object)
-	wakes := f.Needs(e) || f.core.IsParked(k) // the change may repair what has parked the clean-up
+
+	// Any change wakes a parked key, because it may repair what has made the
+	// clean-up fail.
+	wakes := f.Needs(e) || f.core.IsParked(k)
 	if !concerned || !wakes {
 		return nil, nil
 	}
 	return []controller.Key{k}, nil
 }
 
-// isReleased reports whether an update takes the finalizer from the object of a record while that is unselected.
-// The primary source may be ahead of the event. So its lack of the object does not show that.
+// isReleased reports whether an update removes the finalizer from the object of
+// a record while that object is not selected.
 func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) bool {
 	if e.Old == nil || !isSameObject(rec.object, e.New) {
 		return false
 	}
+
+	// The primary source may be ahead of this event, so its lack of the object
+	// proves nothing. Test the selectors on the event itself.
 	isOutdated := (*wire.Object)(e.New).Version().Older((*wire.Object)(rec.object).Version())
 	selected, _ := f.sourceOf(k).selection.Selects(e.New)
 	if isOutdated || selected {
@@ -129,7 +164,8 @@ func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) b
 	return f.isOn(e.Old) && !f.isOn(e.New)
 }
 
-// unselectedObject returns the metadata of an object that the selection lacks, or nil.
+// unselectedObject returns the metadata of an object that the selection lacks,
+// or nil.
 func (s *source) unselectedObject(k watch.Key) *watch.Object {
 	if s.whole == nil {
 		return nil
@@ -144,33 +180,48 @@ const requestTimeout = 2 * time.Minute
 // errChanged says that the server has a newer state of an object, or none.
 var errChanged = errors.New("the object has changed")
 
-// patch changes the finalizers of exactly this version of an object. If the server has another version, the
-// error wraps errChanged.
+// patch changes the finalizers of exactly this version of an object. If the
+// server has another version, the error wraps errChanged.
 func (s *source) patch(ctx context.Context, o *watch.Object, change func([]string) []string) error {
 	names, err := finalizersOf(o)
 	if err != nil {
 		return err
 	}
 	names = change(names)
-	metadata := map[string]any{"uid": o.UID(), "resourceVersion": o.ResourceVersion(), "finalizers": names}
+
+	// A merge patch replaces the whole list. The UID and the resourceVersion keep
+	// it from overwriting finalizers that others have changed meanwhile.
+	metadata := map[string]any{
+		"uid":             o.UID(),
+		"resourceVersion": o.ResourceVersion(),
+		"finalizers":      names,
+	}
 	body, err := json.Marshal(map[string]any{"metadata": metadata})
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	objects := s.writer.Resource(s.selection.Kind().GVR).Namespace(o.Key().Namespace)
-	patched, err := objects.Patch(ctx, o.Key().Name, types.MergePatchType, body, metav1.PatchOptions{FieldManager: "hark-finalizer"})
+	patched, err := objects.Patch(ctx, o.Key().Name, types.MergePatchType, body, metav1.PatchOptions{
+		FieldManager: "hark-finalizer",
+	})
 	switch {
 	case apierrors.IsConflict(err), apierrors.IsNotFound(err):
 		return fmt.Errorf("%w: %w", errChanged, err)
 	case err != nil:
 		return err
 	}
+
+	// A webhook may have undone the patch. It has worked if applying the change
+	// once more would make no difference.
 	stored := patched.GetFinalizers()
 	if sets.New(stored...).Equal(sets.New(change(slices.Clone(stored))...)) {
 		return nil
 	}
+
+	// Some servers answer the removal of the last finalizer with the old state.
 	mayBeOld := len(names) == 0 && patched.GetResourceVersion() == o.ResourceVersion()
 	if mayBeOld && s.hasChanged(ctx, o) {
 		return nil // some servers answer the removal of the last finalizer with the old state
@@ -178,15 +229,19 @@ func (s *source) patch(ctx context.Context, o *watch.Object, change func([]strin
 	return errNoEffect
 }
 
-var errNoEffect = errors.New("the server has ignored the patch: check for a mutating webhook that changes finalizers")
+var errNoEffect = errors.New(
+	"the server has ignored the patch: check for a mutating webhook that changes finalizers")
 
+// isKindMissing reports whether fetch has failed because the server does not
+// serve the kind.
 func isKindMissing(err error) bool {
 	failure, ok := errors.AsType[*watch.Error](err)
 	return ok && failure.Type == watch.ErrorNotFound
 }
 
-// hasChanged reports whether the server confirms a newer state of an object, or none. A webhook or a proxy can
-// answer a patch like a conflict too, and then no event follows.
+// hasChanged reports whether the server confirms a newer state of an object, or
+// none. A webhook or a proxy can answer a patch like a conflict too, and then no
+// event follows.
 func (s *source) hasChanged(ctx context.Context, known *watch.Object) bool {
 	current, err := s.fetch(ctx, known)
 	if err != nil {
@@ -195,13 +250,16 @@ func (s *source) hasChanged(ctx context.Context, known *watch.Object) bool {
 	return current == nil || current.ResourceVersion() != known.ResourceVersion()
 }
 
-// fetch returns the server's state of the object with this UID, or nil. It needs only the right to list. It
-// fails while the server does not serve the kind: the object may exist all the same.
+// fetch returns the server's current state of an object, or nil if no object has
+// its name and UID. It lists by name, so that it needs no permission to get. It
+// fails while the server does not serve the kind, because the object may exist
+// all the same.
 func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object, error) {
 	o := s.selection.Options()
 	o.Namespace = known.Key().Namespace
 	o.LabelSelector = ""
 	o.FieldSelector = selectName(known.Key().Name)
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	list, err := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).List(ctx, protocol.ListOptions{})
@@ -209,6 +267,7 @@ func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object,
 		return nil, err
 	}
 	defer list.Close()
+
 	for {
 		object, err := list.Next()
 		switch {

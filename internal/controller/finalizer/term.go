@@ -8,7 +8,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TermBegins implements controller.TermListener. It records the objects that earlier terms may have reconciled.
+// TermBegins implements controller.TermListener. It records the objects that
+// earlier terms may have reconciled.
 func (f *Finalizer) TermBegins(_ context.Context, t *controller.Term) {
 	for _, k := range f.core.ObjectKeys() {
 		if !t.Has(k) {
@@ -20,24 +21,31 @@ func (f *Finalizer) TermBegins(_ context.Context, t *controller.Term) {
 	}
 }
 
-// TermCloses implements controller.TermListener. It runs the clean-ups that no other process could find.
+// TermCloses implements controller.TermListener. It runs the clean-ups that no
+// other process could find.
 func (f *Finalizer) TermCloses(ctx context.Context, t *controller.Term) {
-	keys := slices.DeleteFunc(f.keysWhere(t.Has), func(k controller.Key) bool { return !f.isUnprotected(k) })
+	keys := slices.DeleteFunc(f.keysWhere(t.Has), func(k controller.Key) bool {
+		return !f.isUnprotected(k)
+	})
 	t.Finish(ctx, keys, f.isUnprotected)
 }
 
-// TermEnded implements controller.TermListener. It drops the records, and reports the lost clean-ups.
+// TermEnded implements controller.TermListener. It drops the records, and
+// reports the lost clean-ups.
 func (f *Finalizer) TermEnded(t *controller.Term) {
 	var lost []controller.Key
 	for _, k := range f.keysWhere(t.Has) {
 		rec, _ := f.recordOf(k)
-		// After the loss of a Lease, the caches also show the clean-ups of the next holder.
+
+		// After the loss of a Lease, an object may be gone because the next leader
+		// has cleaned it up. Then only those count that were unprotected before.
 		certain := t.Closed() || !rec.unprotected.IsZero()
 		if certain && f.isUnprotected(k) {
 			lost = append(lost, k)
 		}
 		f.dropRecord(k)
 	}
+
 	if len(lost) > 0 {
 		f.options.OnLost(lost, nil)
 	}
@@ -50,23 +58,29 @@ func (f *Finalizer) enqueueUnprotected() {
 	}
 }
 
-// isUnprotected reports whether the object of a record needs a clean-up that no finalizer guarantees.
+// isUnprotected reports whether the object of a record needs a clean-up that no
+// finalizer guarantees.
 func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	rec, exists := f.recordOf(k)
 	if !exists || rec.cleanup == done {
 		return false
 	}
+
+	// While the stores lack the namespace, the absence of the object means
+	// nothing, and only the record can tell.
 	var current *watch.Object
 	if isKnown := f.core.WithNamespace(k, func() { current = f.newestObject(k) }); !isKnown {
 		return !rec.unprotected.IsZero()
 	}
+
 	if !isSameObject(rec.object, current) {
 		return true
 	}
 	return current.Deleting() && !f.isOn(current)
 }
 
-// OwesCleanup reports whether the wrapper remembers an object, and has not completed its clean-up.
+// OwesCleanup reports whether the wrapper remembers an object, and has not
+// completed its clean-up.
 func (f *Finalizer) OwesCleanup(k controller.Key, object *watch.Object) bool {
 	rec, exists := f.recordOf(k)
 	if !exists || rec.cleanup == done {
@@ -80,20 +94,26 @@ func (f *Finalizer) IsDue(k controller.Key) bool {
 	if f.isUnprotected(k) {
 		return true
 	}
+
 	current := f.newestObject(k)
 	if current == nil || !current.Deleting() {
 		return false
 	}
+
 	rec, known := f.recordOf(k)
 	isDone := known && rec.cleanup == done && isSameObject(rec.object, current)
 	return !isDone && f.isOn(current)
 }
 
-// TerminatingKeys returns the keys of the objects that terminate and wait for their clean-up, sorted.
+// TerminatingKeys returns the keys of the objects that terminate and wait for
+// their clean-up, sorted.
 func (f *Finalizer) TerminatingKeys() []controller.Key {
 	f.mu.Lock()
 	sources := f.sources
 	f.mu.Unlock()
+
+	// Unselected objects may have the finalizer too. The selected ones are found
+	// twice, which Compact undoes below.
 	keys := f.core.ObjectKeys()
 	for _, s := range sources {
 		if s.whole == nil {
@@ -105,12 +125,16 @@ func (f *Finalizer) TerminatingKeys() []controller.Key {
 			}
 		}
 	}
-	keys = slices.DeleteFunc(keys, func(k controller.Key) bool { return !f.IsDue(k) || f.isUnprotected(k) })
+
+	keys = slices.DeleteFunc(keys, func(k controller.Key) bool {
+		return !f.IsDue(k) || f.isUnprotected(k)
+	})
 	slices.SortFunc(keys, controller.CompareKeys)
 	return slices.Compact(keys)
 }
 
-// newestObject returns the selected object of a key, or else the metadata of an unselected one, or nil.
+// newestObject returns the selected object of a key, or else the metadata of an
+// unselected one, or nil.
 func (f *Finalizer) newestObject(k controller.Key) *watch.Object {
 	if object := f.core.Object(k); object != nil {
 		return object

@@ -25,12 +25,15 @@ func AddPool[T comparable](s *observe.Status, pool workqueue.PoolStats[T]) {
 	}
 }
 
-// All iterates over the items that are not idle, each once: the running ones, the queued ones in their expected
-// order, the delayed ones, and the parked ones. It sets neither Key, Error nor Cause.
+// All iterates over the items that are not idle, each once: the running ones,
+// the queued ones in their expected order, the delayed ones, and the parked
+// ones. It sets neither Key, Error nor Cause.
 func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] {
 	return func(yield func(T, observe.KeyStatus) bool) {
 		stats := pool.Stats()
 		queue := pool.Queue().Snapshot()
+
+		// Stuck workers take no items, so they do not count for the expected wait.
 		running := map[T]workqueue.Running[T]{}
 		workers := stats.Workers // that are not stuck
 		for _, r := range stats.Running {
@@ -39,6 +42,8 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] 
 				workers--
 			}
 		}
+
+		// A parked item may be in the queue as well, and must not be yielded twice.
 		parkedAndBusy := map[T]bool{}
 		for _, entries := range [][]workqueue.Entry[T]{queue.Processing, queue.Queued, queue.Delayed} {
 			for _, e := range entries {
@@ -53,8 +58,15 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] 
 				}
 			}
 		}
+
 		for _, last := range pool.Parked() {
-			s := observe.KeyStatus{State: observe.Parked, Since: endOf(&last), Lane: last.Lane, Failing: true, Tries: last.Tries}
+			s := observe.KeyStatus{
+				State:   observe.Parked,
+				Since:   endOf(&last),
+				Lane:    last.Lane,
+				Failing: true,
+				Tries:   last.Tries,
+			}
 			if !parkedAndBusy[last.Item] && !yield(last.Item, s) {
 				return
 			}
@@ -62,14 +74,23 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] 
 	}
 }
 
+// describe returns the status of an item in the queue. workers is the number of
+// workers that share the work ahead of it.
 func describe[T comparable](e *workqueue.Entry[T], workers int) observe.KeyStatus {
-	s := observe.KeyStatus{Class: e.Class, Lane: e.Lane, Failing: e.Failures > 0, Next: e.Due, Limited: e.Limited}
+	s := observe.KeyStatus{
+		Class:   e.Class,
+		Lane:    e.Lane,
+		Failing: e.Failures > 0,
+		Next:    e.Due,
+		Limited: e.Limited,
+	}
 	if e.Failed != nil {
 		s.Tries = e.Failed.Tries
 	}
 	if e.Loop.Rest > 0 {
 		s.Loop = new(e.Loop)
 	}
+
 	switch {
 	case !e.Started.IsZero():
 		s.State = observe.Running
@@ -83,7 +104,8 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) observe.KeyStatu
 		}
 	case e.Waiting:
 		s.State = observe.Waiting
-	case e.Failed != nil && e.Failed.Outcome == workqueue.Parked: // it has perhaps changed its object itself
+	case e.Failed != nil && e.Failed.Outcome == workqueue.Parked:
+		// The item is delayed by a change that it may have made itself.
 		s.State = observe.Parked
 		s.Since = endOf(e.Failed)
 	case e.Failed != nil && e.Failed.Outcome == workqueue.Retried:
@@ -96,12 +118,15 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) observe.KeyStatu
 	return s
 }
 
-// PanicStack returns the stack of a workqueue.PanicError from the call of panic on, and "" for other errors.
+// PanicStack returns the stack of a workqueue.PanicError from the call of panic
+// on, and "" for other errors.
 func PanicStack(err error) string {
 	panicked, ok := errors.AsType[*workqueue.PanicError](err)
 	if !ok {
 		return ""
 	}
+
+	// If the stack has no such line, Index returns -1, and the whole stack is kept.
 	return string(panicked.Stack[bytes.Index(panicked.Stack, []byte("\npanic("))+1:])
 }
 

@@ -11,13 +11,21 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// An informer of metadata says which objects exist, and in which versions. Complete
-// fetches their content, and keeps it for the reads that have asked for it.
+// For a kind that is read on demand, the informer knows only which objects
+// exist, and in which versions. Complete fetches their content, and keeps it for
+// the reads that have asked for it. For example:
+//
+//	a reads a Secret at version 5   it is fetched and kept
+//	b reads it too                  no request is needed
+//	the informer gets version 6     the content is dropped
+//
+// The content is also dropped when neither a nor b reads the Secret any more.
 
 // Source is an informer of a kind that may be read on demand.
 type Source struct {
 	*informer.Informer
-	// Content has the informer's selection, and fetches its objects. It is nil if the informer has them whole.
+	// Content has the informer's selection, and fetches its objects. It is nil if
+	// the informer has them whole.
 	Content *listwatch.Source
 }
 
@@ -27,13 +35,15 @@ type state struct {
 	informer *Source
 }
 
-// needsFetch reports whether the content must be fetched from the server. That depends on the informer and not on the
-// object, because a metadata store may also hold the whole response to a write.
+// needsFetch reports whether the content must be fetched from the server. That
+// depends on the informer and not on the object, because a metadata store may
+// also hold the whole response to a write.
 func (s state) needsFetch() bool { return s.informer.Content != nil }
 
 func versionOf(o *watch.Object) wire.Version { return (*wire.Object)(o).Version() }
 
-// newestState prefers a whole object to an identity that is not newer.
+// newestState returns the newest state of an object in any of the informers.
+// Among equally new states, it prefers one that needs no request.
 func newestState(informers []*Source, name watch.Key) (newest state) {
 	for _, i := range informers {
 		object, exists := i.Store().Get(name)
@@ -52,12 +62,14 @@ func newestState(informers []*Source, name watch.Key) (newest state) {
 // fetched is the content of an object.
 type fetched struct {
 	object *watch.Object
-	// asked is the version that the informer had before the request. The server may have sent a later one.
+	// asked is the version that the informer had before the request. The server
+	// may have sent a later one.
 	asked wire.Version
 }
 
-// answers reports whether the content is at least as new as a stored object, which may be nil. Versions that are
-// no numbers have no order, so it only tests for equality.
+// answers reports whether the content is at least as new as a stored object,
+// which may be nil. Versions that are no numbers have no order, so it only tests
+// for equality.
 func (f fetched) answers(stored *watch.Object) bool {
 	if stored == nil {
 		return false
@@ -71,14 +83,21 @@ type kept struct {
 	reads map[*read]bool // never empty; Kind.retainedBy has the other direction
 }
 
-// Complete returns the whole objects of some keys, without those that do not exist. It keeps what it fetches while a
-// key depends on the read of the record. q is the query that has found the keys, or nil. The objects may be newer,
-// so they may match it no longer. After an error the result is incomplete.
-func (k *Kind) Complete(ctx context.Context, record Record, names []watch.Key, q *Query) ([]*watch.Object, error) {
+// Complete returns the whole objects of some keys, without those that do not
+// exist. It keeps what it fetches while a key depends on the read of the record.
+// q is the query that has found the keys, or nil. The objects may be newer, so
+// they may match it no longer. After an error the result is incomplete.
+func (k *Kind) Complete(
+	ctx context.Context, record Record, names []watch.Key, q *Query,
+) ([]*watch.Object, error) {
 	return k.completeFrom(ctx, k.options.Informers, record, names, q)
 }
 
-func (k *Kind) completeFrom(ctx context.Context, informers []*Source, record Record, names []watch.Key, q *Query) ([]*watch.Object, error) {
+// completeFrom is Complete for some of the kind's informers.
+func (k *Kind) completeFrom(
+	ctx context.Context, informers []*Source, record Record, names []watch.Key, q *Query,
+) ([]*watch.Object, error) {
+	// First take what is in memory, and note which informer lacks the rest.
 	var whole []*watch.Object
 	lacking := map[*Source][]*watch.Object{}
 	for _, name := range names {
@@ -113,6 +132,8 @@ func (k *Kind) completeFrom(ctx context.Context, informers []*Source, record Rec
 		if len(missing) == 0 {
 			continue
 		}
+
+		// An object that has left this selection may still be in another one.
 		others := slices.Concat(informers[:at], informers[at+1:])
 		found, err := k.completeFrom(ctx, others, record, missing, q)
 		whole = append(whole, found...)
@@ -131,22 +152,25 @@ func (k *Kind) useKept(record Record, stored *watch.Object) *watch.Object {
 	if entry == nil || !entry.answers(stored) {
 		return nil
 	}
+
 	if record.run.isOpen() {
 		k.retain(record.read, entry)
 	}
 	return entry.object
 }
 
-// keep keeps content for a read, unless it is outdated already. It looks at the stores under the lock, so a later
-// change finds the entry in DropOutdated.
+// keep keeps content for a read, unless it is outdated already. It looks at
+// the stores under the lock, so a later change finds the entry in DropOutdated.
 func (k *Kind) keep(record Record, content fetched) {
 	name := content.object.Key()
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
+
 	stored := newestState(k.options.Informers, name).object
 	if !record.run.isOpen() || !content.answers(stored) {
 		return
 	}
+
 	entry := k.kept[name]
 	if entry == nil || !entry.answers(stored) {
 		k.drop(name)
@@ -156,7 +180,8 @@ func (k *Kind) keep(record Record, content fetched) {
 	k.retain(record.read, entry)
 }
 
-// DropOutdated frees the content of an object unless it is current. Call it for each event.
+// DropOutdated frees the content of an object unless it is current. Call it for
+// each event.
 func (k *Kind) DropOutdated(name watch.Key) {
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
@@ -165,7 +190,8 @@ func (k *Kind) DropOutdated(name watch.Key) {
 	}
 }
 
-// retain keeps an entry for a read. The caller holds Tracker.mu, as for drop and release.
+// retain keeps an entry for a read. The caller holds Tracker.mu, as for drop and
+// release.
 func (k *Kind) retain(r *read, entry *kept) {
 	entry.reads[r] = true
 	if k.retainedBy[r] == nil {

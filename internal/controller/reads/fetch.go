@@ -23,19 +23,27 @@ type plan struct {
 }
 
 const (
-	// fewObjects are fetched one by one.
+	// fewObjects is the largest number of objects that are always fetched one by
+	// one.
 	fewObjects = 8
-	// maxListedPerWanted limits the waste of a list. The server cannot select by owner, so the list for ten
-	// children may have a whole namespace.
+	// maxListedPerWanted limits the waste of a list. The server cannot select by
+	// owner, so the list for ten children may have a whole namespace.
 	maxListedPerWanted = 50
 )
 
-// planFetches returns the requests for some objects of an informer. q is the query that has found them, or nil for one.
+// planFetches returns the requests for some objects of an informer. q is the
+// query that has found them. It may be nil for a single object.
+//
+// For example, 20 wanted objects take one list if that would return at most
+// 1,000 objects, and otherwise 20 requests.
 func planFetches(i *Source, wanted []*watch.Object, q *Query) (plans []plan) {
 	if len(wanted) <= fewObjects || q.Namespace != "" || i.Scope().IsAll() {
 		return planFetchesIn(i, wanted, q)
 	}
-	byNamespace := map[string][]*watch.Object{} // a list of all may be forbidden, or much larger than the scope
+
+	// Plan each namespace by itself. A list of all namespaces may be forbidden,
+	// or much larger than the scope.
+	byNamespace := map[string][]*watch.Object{}
 	for _, object := range wanted {
 		namespace := object.Key().Namespace
 		byNamespace[namespace] = append(byNamespace[namespace], object)
@@ -48,7 +56,8 @@ func planFetches(i *Source, wanted []*watch.Object, q *Query) (plans []plan) {
 	return plans
 }
 
-// planFetchesIn is like planFetches, but may list all namespaces of the query at once.
+// planFetchesIn is like planFetches, but may list all namespaces of the query at
+// once.
 func planFetchesIn(i *Source, wanted []*watch.Object, q *Query) (plans []plan) {
 	if len(wanted) > fewObjects && countListed(i, q) <= maxListedPerWanted*len(wanted) {
 		var selectors []string
@@ -80,8 +89,9 @@ func countListed(i *Source, q *Query) (count int) {
 	return count
 }
 
-// requestID is equal for plans that can share a request. It has the versions, because a request that is on its
-// way may bring a state that is older than one that the informer has got since.
+// requestID is equal for plans that can share a request. It has the versions,
+// because a request that is on its way may bring a state that is older than one
+// that the informer has got since.
 type requestID struct {
 	informer *Source
 	wanted   hash
@@ -90,12 +100,15 @@ type requestID struct {
 func (p *plan) id() requestID {
 	id := requestID{informer: p.informer, wanted: hash(0).with(p.labelSelector)}
 	for _, object := range p.wanted {
-		id.wanted += hash(0).with(object.String()) // a sum, because their order has no meaning
+		// The hashes are added up, so that the order of the objects does not
+		// matter.
+		id.wanted += hash(0).with(object.String())
 	}
 	return id
 }
 
-// request is a plan that is being carried out. Kind.requests has it until it fails, or its last reader has left.
+// request is a plan that is being carried out. Kind.requests has it until it
+// fails, or its last reader has left.
 type request struct {
 	readers int // Tracker.mu guards it
 	cancel  context.CancelFunc
@@ -104,11 +117,17 @@ type request struct {
 	err     error
 }
 
-// fetchShared returns those wanted objects of a plan that the server has, and keeps them for the record.
-func (k *Kind) fetchShared(ctx context.Context, record Record, p plan) (map[watch.Key]*watch.Object, error) {
+// fetchShared returns those wanted objects of a plan that the server has, and
+// keeps them for the record.
+func (k *Kind) fetchShared(
+	ctx context.Context, record Record, p plan,
+) (map[watch.Key]*watch.Object, error) {
 	id := p.id()
 	r := k.join(ctx, id, p)
-	defer k.leave(id, r) // after keep, so that a further reader finds the request or its result
+
+	// Leave only after the objects are kept, so that a later reader finds either
+	// the request or its result.
+	defer k.leave(id, r)
 	select {
 	case <-r.done:
 	case <-ctx.Done():
@@ -117,6 +136,7 @@ func (k *Kind) fetchShared(ctx context.Context, record Record, p plan) (map[watc
 	if r.err != nil {
 		return nil, r.err
 	}
+
 	for _, identity := range p.wanted {
 		if object := r.objects[identity.Key()]; object != nil {
 			k.keep(record, fetched{object, versionOf(identity)})
@@ -125,8 +145,8 @@ func (k *Kind) fetchShared(ctx context.Context, record Record, p plan) (map[watc
 	return r.objects, nil
 }
 
-// join counts one more reader of a request, and starts it if necessary. The request has the values of ctx, but ends
-// only with its last reader.
+// join counts one more reader of a request, and starts it if necessary. The
+// request has the values of ctx, but ends only with its last reader.
 func (k *Kind) join(ctx context.Context, id requestID, p plan) *request {
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
@@ -145,11 +165,13 @@ func (k *Kind) join(ctx context.Context, id requestID, p plan) *request {
 			}
 		}()
 	}
+
 	r.readers++
 	return r
 }
 
-// leave counts one reader less. The last one ends the request, and waits for its goroutine.
+// leave counts one reader less. The last one ends the request, and waits for its
+// goroutine.
 func (k *Kind) leave(id requestID, r *request) {
 	k.tracker.mu.Lock()
 	r.readers--
@@ -158,6 +180,8 @@ func (k *Kind) leave(id requestID, r *request) {
 		k.removeRequest(id, r)
 	}
 	k.tracker.mu.Unlock()
+
+	// Wait without the lock, because the goroutine takes it when the request fails.
 	if isLast {
 		r.cancel()
 		<-r.done
@@ -171,13 +195,14 @@ func (k *Kind) removeRequest(id requestID, r *request) {
 	}
 }
 
-// fetch sends the request of a plan. The server may be ahead of the watch. So fetch shows the result to the
-// informer's store, like that of a write, and no later read goes back.
+// fetch sends the request of a plan. The result has an entry for each wanted
+// object, which is nil if the server has not sent it.
 func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, error) {
 	objects := map[watch.Key]*watch.Object{}
 	for _, identity := range p.wanted {
 		objects[identity.Key()] = nil
 	}
+
 	watched := p.informer.Content
 	o := listwatch.Narrow(watched.Options(), p.target, p.labelSelector)
 	o.IdentityOnly = false
@@ -188,20 +213,28 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 			objects[object.Key()] = object
 		}
 	})
-	if apierrors.IsNotFound(err) { // it is about the kind or a proxy: a deleted object gives an empty list
+
+	// A deleted object gives an empty list, so NotFound is about the kind, or
+	// comes from a proxy. Drop the error's type, or callers would take the object
+	// for absent.
+	if apierrors.IsNotFound(err) {
 		err = errors.New(err.Error())
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	if !watched.Options().IdentityOnly { // that store takes no identities
+	// The server may be ahead of the watch. Show the result to the store, like
+	// the response to a write, so that no later read goes back in time. Only a
+	// store of identities can take it.
+	if !watched.Options().IdentityOnly {
 		return objects, nil
 	}
 	for _, asked := range p.wanted {
 		object := objects[asked.Key()]
 		switch {
-		case object == nil && p.labelSelector != "": // it may only have other labels now
+		case object == nil && p.labelSelector != "":
+			// The object may still exist, with other labels.
 		case object == nil:
 			p.informer.AssumeAbsence(asked.Key(), wire.ParseVersion(version).Number())
 		case versionOf(object) != versionOf(asked):

@@ -21,13 +21,16 @@ import (
 type KindOptions struct {
 	Kind   *kube.Kind
 	Stores Stores
+
 	// Informers are those of Complete.
 	Informers []*Source
-	// MetadataOnly says that Complete needs to fetch no more than that.
+
+	// MetadataOnly says that Complete fetches only the metadata of objects.
 	MetadataOnly bool
 }
 
-// Stores tell observers whether a read would find nothing now. The answer is false if that is not known.
+// Stores tell observers whether a read would find nothing now. The answer is
+// false if that is not known.
 type Stores interface {
 	Lacks(watch.Key) bool
 	ListsNothing(*Query) bool
@@ -52,27 +55,40 @@ type Kind struct {
 	options KindOptions
 	id      hash
 
-	// Tracker.mu guards these fields.
-	listIndex  map[hash][]*indexEntry // the lists, by index key; no slice is empty
-	indexUsers map[*Index]int         // the number of fields in these lists, if it is positive
-	kept       map[watch.Key]*kept    // the content of objects on demand
+	// Tracker.mu guards the fields below.
+	//
+	// listIndex has the recorded lists by index key. No slice is empty.
+	listIndex map[hash][]*indexEntry
+
+	// indexUsers counts the fields of these lists that use each index. It has
+	// only positive counts.
+	indexUsers map[*Index]int
+
+	// kept has the content of the objects that were fetched on demand, and
+	// retainedBy says which of them each read needs.
+	kept       map[watch.Key]*kept
 	retainedBy map[*read]map[*kept]bool
-	requests   map[requestID]*request
+
+	// requests has the fetches that further readers may join.
+	requests map[requestID]*request
 }
 
 func (k *Kind) objectID(name watch.Key) hash { return k.id + hash(maphash.Comparable(seed, name)) }
 
-// RecordGet makes the key of a reconcile depend on an object, which may be missing. Call it before the read.
+// RecordGet makes the key of a reconcile depend on an object, which may be
+// missing. Call it before the read.
 func (k *Kind) RecordGet(run Run, name watch.Key) Record {
 	if k == nil || run.reader == nil {
 		return Record{}
 	}
 	id := k.objectID(name)
-	return k.tracker.record(run, id, func() *read { return &read{id: id, kind: k, name: name.Namespace + "/" + name.Name} })
+	return k.tracker.record(run, id, func() *read {
+		return &read{id: id, kind: k, name: name.Namespace + "/" + name.Name}
+	})
 }
 
-// RecordList makes the key of a reconcile depend on the objects that match a query, now or later. Call it
-// before the read.
+// RecordList makes the key of a reconcile depend on the objects that match a
+// query, now or later. Call it before the read.
 func (k *Kind) RecordList(run Run, q *Query) Record {
 	if k == nil || run.reader == nil {
 		return Record{}
@@ -81,8 +97,13 @@ func (k *Kind) RecordList(run Run, q *Query) Record {
 	return k.tracker.record(run, id, func() *read { return k.addList(id, q.clone()) })
 }
 
-// addList returns the read for a new query. It takes the index keys that have the fewest lists. So a label that
-// all queries share, such as app=web, does not make each event ask all of them.
+// addList returns the read for a new query, and adds it to listIndex. The caller
+// holds Tracker.mu.
+//
+// It chooses the index keys that have the fewest lists so far. Suppose that a
+// thousand keys list app=web,instance=N, each with its own N. Under app=web,
+// every event would have to test all those queries. Under instance=N, it tests
+// one.
 func (k *Kind) addList(id hash, q *Query) *read {
 	load := func(indexKeys []hash) (lists int) {
 		for _, indexKey := range indexKeys {
@@ -90,24 +111,34 @@ func (k *Kind) addList(id hash, q *Query) *read {
 		}
 		return lists
 	}
-	indexKeys := slices.MinFunc(q.indexKeyChoices(k.id), func(a, b []hash) int { return cmp.Compare(load(a), load(b)) })
+	indexKeys := slices.MinFunc(q.indexKeyChoices(k.id), func(a, b []hash) int {
+		return cmp.Compare(load(a), load(b))
+	})
+
 	r := &read{id: id, kind: k, list: &list{q, make([]indexEntry, len(indexKeys))}}
 	for i, indexKey := range indexKeys {
-		r.list.indexEntries[i] = indexEntry{read: r, indexKey: indexKey, position: len(k.listIndex[indexKey])}
+		r.list.indexEntries[i] = indexEntry{
+			read:     r,
+			indexKey: indexKey,
+			position: len(k.listIndex[indexKey]),
+		}
 		k.listIndex[indexKey] = append(k.listIndex[indexKey], &r.list.indexEntries[i])
 	}
+
 	for _, f := range q.Fields {
 		k.indexUsers[f.Index]++
 	}
 	return r
 }
 
-// removeRead forgets a read that has lost its last dependency. The caller holds Tracker.mu.
+// removeRead forgets a read that has lost its last dependency. The caller holds
+// Tracker.mu.
 func (k *Kind) removeRead(r *read) {
 	k.release(r)
 	if r.list == nil {
 		return
 	}
+
 	for i := range r.list.indexEntries {
 		k.removeIndexEntry(&r.list.indexEntries[i])
 	}
@@ -119,7 +150,8 @@ func (k *Kind) removeRead(r *read) {
 	}
 }
 
-// removeIndexEntry moves the last list of an index key into the place of another one.
+// removeIndexEntry removes an entry from listIndex, by moving the last entry of
+// its index key into its place.
 func (k *Kind) removeIndexEntry(a *indexEntry) {
 	all := k.listIndex[a.indexKey]
 	last := len(all) - 1
@@ -127,20 +159,28 @@ func (k *Kind) removeIndexEntry(a *indexEntry) {
 		delete(k.listIndex, a.indexKey)
 		return
 	}
+
 	all[last].position = a.position
 	all[a.position] = all[last]
 	all[last] = nil
 	k.listIndex[a.indexKey] = all[:last]
 }
 
-// Source returns the source by which the changes in one informer of the kind reconcile their readers. passes is asked only for
-// an event that has readers.
-func (k *Kind) Source(i *factory.Shared, passes func(*kube.Kind, informer.Event) bool) *controller.Source {
+// Source returns a controller.Source that maps each change in one informer of
+// the kind to the keys that have read the object. The filter passes is called
+// only for events that have such keys.
+func (k *Kind) Source(
+	i *factory.Shared, passes func(*kube.Kind, informer.Event) bool,
+) *controller.Source {
 	mapReaders := func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
-		if e.Cause == watch.CauseInitial { // it is no change
+		// An initial event is not a change.
+		if e.Cause == watch.CauseInitial {
 			return nil, nil
 		}
 		k.DropOutdated(e.Key)
+
+		// If the fields of a view have not changed, readers see the same object as
+		// before. It may still have entered or left their lists.
 		findKeys := k.Readers
 		if factory.KeepsView(e) && e.New.Deleting() == e.Old.Deleting() {
 			findKeys = k.readersOfChangedLists
@@ -151,19 +191,21 @@ func (k *Kind) Source(i *factory.Shared, passes func(*kube.Kind, informer.Event)
 		}
 		return keys, err
 	}
+
 	return &controller.Source{
 		Informer: i.Informer, Selection: i.Source, Map: mapReaders, Read: true, IsDispensable: true,
 		Form: k.options.Kind, Expect: i.ExpectEvent,
 	}
 }
 
-// Readers returns the keys that depend on the object of an event, sorted. After the error of an index they
-// may be incomplete.
+// Readers returns the keys that depend on the object of an event, sorted. After
+// the error of an index they may be incomplete.
 func (k *Kind) Readers(e informer.Event) ([]controller.Key, error) {
 	before, after, err := k.propertiesOfEvent(e)
 	oldLists := k.listsWith(before)
 	newLists := k.listsWith(after)
 	reads := slices.Concat(oldLists, newLists)
+
 	t := k.tracker
 	t.mu.Lock()
 	if r := t.reads[k.objectID(e.Key)]; r != nil {
@@ -173,14 +215,20 @@ func (k *Kind) Readers(e informer.Event) ([]controller.Key, error) {
 	return t.keysOf(reads), err
 }
 
-// readersOfChangedLists is like Readers, but only for the lists that the object enters or leaves.
+// readersOfChangedLists is like Readers, but only for the lists that the object
+// enters or leaves.
 func (k *Kind) readersOfChangedLists(e informer.Event) ([]controller.Key, error) {
 	before, after, err := k.propertiesOfEvent(e)
 	if before.equal(after) {
 		return nil, err
 	}
-	left := slices.DeleteFunc(k.listsWith(before), func(r *read) bool { return after.match(r.list.Query) })
-	entered := slices.DeleteFunc(k.listsWith(after), func(r *read) bool { return before.match(r.list.Query) })
+
+	left := slices.DeleteFunc(k.listsWith(before), func(r *read) bool {
+		return after.match(r.list.Query)
+	})
+	entered := slices.DeleteFunc(k.listsWith(after), func(r *read) bool {
+		return before.match(r.list.Query)
+	})
 	return k.tracker.keysOf(slices.Concat(left, entered)), err
 }
 
@@ -194,12 +242,14 @@ func (t *Tracker) keysOf(reads []*read) []controller.Key {
 		}
 	}
 	t.mu.Unlock()
+
 	slices.SortFunc(keys, controller.CompareKeys)
 	return slices.Compact(keys)
 }
 
-// propertiesOfEvent returns the properties of both states of an event, or nil if no key depends on a list. They
-// lack an index that only a later list uses, but that list has seen the change. The error is that of an index.
+// propertiesOfEvent returns the properties of both states of an event, or nil if
+// no key depends on a list. They lack an index that only a later list uses, but
+// that list has seen the change. The error is that of an index.
 func (k *Kind) propertiesOfEvent(e informer.Event) (before, after *properties, err error) {
 	t := k.tracker
 	t.mu.Lock()
@@ -209,6 +259,8 @@ func (k *Kind) propertiesOfEvent(e informer.Event) (before, after *properties, e
 	if !hasLists {
 		return nil, nil, nil
 	}
+
+	// Index functions are the user's code, so they run without the lock.
 	before, oldErr := propertiesOf(e.Old, indexes)
 	after, newErr := propertiesOf(e.New, indexes)
 	return before, after, cmp.Or(oldErr, newErr)
@@ -219,6 +271,7 @@ func (k *Kind) listsWith(p *properties) []*read {
 	if p == nil {
 		return nil
 	}
+
 	indexKeys := p.indexKeys(k.id)
 	var candidates []*read
 	k.tracker.mu.Lock()
@@ -228,6 +281,7 @@ func (k *Kind) listsWith(p *properties) []*read {
 		}
 	}
 	k.tracker.mu.Unlock()
+
 	return slices.DeleteFunc(candidates, func(r *read) bool { return !p.match(r.list.Query) })
 }
 

@@ -7,8 +7,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// properties has all that a query can ask of one state of an object. An event reads them once, so that asking a
-// query costs as much as the query is long, whatever the size of the object. nil stands for no object.
+// properties holds everything that a query can test in one state of an object.
+// They are extracted once for each event, so that the cost of testing a query
+// does not depend on the size of the object. A nil *properties stands for no
+// object.
 type properties struct {
 	namespace string
 	owner     string // the UID of the controlling owner
@@ -16,12 +18,19 @@ type properties struct {
 	fields    map[Field]bool
 }
 
-// propertiesOf returns the properties of an object, which may be nil. The error is that of an index.
+// propertiesOf returns the properties of an object, which may be nil. The error
+// is that of an index.
 func propertiesOf(o *watch.Object, indexes []*Index) (p *properties, failure error) {
 	if o == nil {
 		return nil, nil
 	}
-	p = &properties{namespace: o.Key().Namespace, owner: o.OwnerUID(), labels: (*wire.Object)(o).Labels(), fields: map[Field]bool{}}
+
+	p = &properties{
+		namespace: o.Key().Namespace,
+		owner:     o.OwnerUID(),
+		labels:    (*wire.Object)(o).Labels(),
+		fields:    map[Field]bool{},
+	}
 	for _, index := range indexes {
 		values, err := index.Values(o)
 		if err != nil {
@@ -34,7 +43,8 @@ func propertiesOf(o *watch.Object, indexes []*Index) (p *properties, failure err
 	return p, failure
 }
 
-// equal reports whether two states of one object exist and must match the same queries.
+// equal reports whether two states of one object exist and must match the same
+// queries.
 func (p *properties) equal(other *properties) bool {
 	if p == nil || other == nil {
 		return false
@@ -54,6 +64,7 @@ func (p *properties) match(q *Query) bool {
 	if q.Owner != "" && p.owner != q.Owner {
 		return false
 	}
+
 	for _, selector := range q.Selectors {
 		if !selector.Matches(p.labels) {
 			return false
@@ -67,8 +78,10 @@ func (p *properties) match(q *Query) bool {
 	return true
 }
 
-// indexKeys returns all index keys that the object has.
+// indexKeys returns all index keys under which a query that matches the object
+// may be found. It must build them as Query.indexKeyChoices does.
 func (p *properties) indexKeys(kind hash) (indexKeys []hash) {
+	// A query is either for all namespaces, or for that of the object.
 	scopes := []hash{kind.with("")}
 	if p.namespace != "" {
 		scopes = append(scopes, kind.with(p.namespace))
@@ -78,6 +91,7 @@ func (p *properties) indexKeys(kind hash) (indexKeys []hash) {
 			indexKeys = append(indexKeys, scope.with(property...))
 		}
 	}
+
 	add()
 	add("owner", p.owner)
 	for name, value := range p.labels.All {

@@ -17,7 +17,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Query selects the objects of a list. They meet all of its terms. The zero Query selects all objects.
+// Query selects the objects of a list. They meet all of its terms. The zero
+// Query selects all objects.
 type Query struct {
 	Namespace string // "" selects all
 	Owner     string // the UID of the controlling owner; "" selects all
@@ -31,7 +32,8 @@ type Field struct {
 	Value string
 }
 
-// Index gives objects their values. Values is a function of the user, so no lock is held during a call.
+// Index gives objects their values. Values is a function of the user, so no lock
+// is held during a call.
 type Index struct {
 	Name   string
 	ID     string // its name in the stores of informers, which have other users too
@@ -68,7 +70,8 @@ func (q *Query) Matches(o *watch.Object) (bool, error) {
 	return true, nil
 }
 
-// Candidates returns the objects that the indexes of an informer find. They have the values of all fields.
+// Candidates returns the objects that the indexes of an informer find. They have
+// the values of all fields.
 func (q *Query) Candidates(i *factory.Shared) iter.Seq[*watch.Object] {
 	var terms []informer.Term
 	for _, f := range q.Fields {
@@ -89,8 +92,8 @@ func (q *Query) clone() *Query {
 	return c
 }
 
-// terms describes all but the namespace: "app=web, node=node-1, owner=UID". An index of Secrets may have their
-// values, so its value is hidden.
+// terms describes all but the namespace: "app=web, node=node-1, owner=UID". An
+// index of Secrets may have their values, so its value is hidden.
 func (q *Query) terms(kind *kube.Kind) string {
 	var terms []string
 	for _, selector := range q.Selectors {
@@ -100,20 +103,22 @@ func (q *Query) terms(kind *kube.Kind) string {
 			terms = append(terms, selector.String())
 		}
 	}
+
 	for _, f := range q.Fields {
 		if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 			f.Value = "REDACTED"
 		}
 		terms = append(terms, f.Index.Name+"="+f.Value)
 	}
+
 	if q.Owner != "" {
 		terms = append(terms, "owner="+q.Owner)
 	}
 	return strings.Join(terms, ", ")
 }
 
-// hash stands for a sequence of strings. It has 64 bits and a random seed, so unequal sequences count as
-// having unequal hashes.
+// hash identifies a sequence of strings. With 64 bits and a random seed,
+// collisions are so unlikely that they are ignored.
 type hash uint64
 
 var seed = maphash.MakeSeed()
@@ -136,23 +141,33 @@ func (q *Query) id(kind hash) hash {
 		}
 		for i := range requirements {
 			r := &requirements[i]
-			var values hash // a sum, because their order has no meaning
+
+			// The hashes are added up, so that the order of the values does not
+			// matter.
+			var values hash
 			for _, value := range r.ValuesUnsorted() {
 				values += kind.with(value)
 			}
 			h = (h + values).with("label", r.Key(), string(r.Operator()))
 		}
 	}
+
 	for _, f := range q.Fields {
 		h = h.with("field", f.Index.Name, f.Value)
 	}
 	return h
 }
 
-// An index key is the hash of a property that an event can look up: a namespace, with an owner, a label, a value
-// in an index, or nothing more. The namespace "" stands for all.
+// An index key is the hash of a property that an event can look up: a namespace,
+// with an owner, a label, a value in an index, or nothing more. The namespace ""
+// stands for all.
 
-// indexKeyChoices returns the ways to index a query. An object that matches has one of the index keys of each choice.
+// indexKeyChoices returns the ways to index a query. Any one of them is enough,
+// because an object that matches has one of the index keys of every choice. For
+// example, "app=web, tier in (a, b), !canary" has two choices:
+//
+//	app=web
+//	tier=a, tier=b
 func (q *Query) indexKeyChoices(kind hash) (choices [][]hash) {
 	scope := kind.with(q.Namespace)
 	if q.Owner != "" {
@@ -161,9 +176,11 @@ func (q *Query) indexKeyChoices(kind hash) (choices [][]hash) {
 	for _, f := range q.Fields {
 		choices = append(choices, []hash{scope.with("field", f.Index.Name, f.Value)})
 	}
+
 	for _, selector := range q.Selectors {
 		requirements, selectable := selector.Requirements()
 		if !selectable {
+			// Nothing matches the query, so no event needs to find it.
 			return [][]hash{nil}
 		}
 		for _, r := range requirements {
@@ -177,6 +194,9 @@ func (q *Query) indexKeyChoices(kind hash) (choices [][]hash) {
 			}
 		}
 	}
+
+	// No term requires a particular value, so each event in the namespace must
+	// test the query.
 	if len(choices) == 0 {
 		return [][]hash{{scope}}
 	}

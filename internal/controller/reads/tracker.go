@@ -1,15 +1,18 @@
-// Package reads records what each key of a controller has read, and finds the keys that a change concerns. It is
-// a layer above package controller: see contributing/decisions/0025-reads-are-tracked.md.
+// Package reads records what each key of a controller has read, and finds the
+// keys that a change concerns. It is a layer above package controller: see
+// contributing/decisions/0025-reads-are-tracked.md.
 //
 //	reader (a key) ── dependency ── read (one object, or one query) ── index key (only of a query)
 //
-// Keys that read the same share the read. An event finds the read of its object by the name. It finds queries by
-// the index keys of its old and its new state, and then asks each of them. So it visits no key that it does not concern.
+// Keys that read the same share the read. An event finds the read of its object
+// by the name. It finds queries by the index keys of its old and its new state,
+// and then asks each of them. So it visits no key that it does not concern.
 //
-// No change is lost, because a reconcile records a read before it looks into a store. A later change finds the
-// record, and an earlier one is in the store.
+// No change is lost, because a reconcile records a read before it looks into a
+// store. A later change finds the record, and an earlier one is in the store.
 //
-// demand.go and fetch.go get the objects of a kind on demand, and retain each while a read needs it.
+// demand.go and fetch.go get the objects of a kind on demand, and retain each
+// while a read needs it.
 package reads
 
 import (
@@ -33,24 +36,29 @@ type Tracker struct {
 	covers func(controller.Key) bool
 	kinds  atomic.Int64 // the number of calls of AddKind
 
-	// mu also guards the readers, dependencies and reads, and the changing fields of each Kind.
+	// mu also guards the readers, dependencies and reads, and the changing fields
+	// of each Kind.
 	mu       sync.Mutex
 	resource string                     // of the keys
 	readers  controller.KeyMap[*reader] // each is running, or has a dependency
 	reads    map[hash]*read             // by id; each has a dependency
-	spare    []map[hash]seenRead        // empty maps for reader.seen; at most one for each worker
+
+	// spare has empty maps for reuse as reader.seen, at most one for each worker.
+	spare []map[hash]seenRead
 }
 
 // reader is a key of the controller.
 type reader struct {
 	key          watch.Key
 	dependencies []entry // each on another read
-	// seen is nil unless a reconcile runs. Then it has the read of each dependency, by its id.
+	// seen is nil unless a reconcile runs. Then it has the read of each
+	// dependency, by its id.
 	seen map[hash]seenRead
 	runs uint64 // the number of reconciles that have begun
 }
 
-// entry is a dependency with a copy of its read's id, so that Begin need not follow two pointers for it.
+// entry is a dependency with a copy of its read's id, so that Begin need not
+// follow two pointers for it.
 type entry struct {
 	id hash
 	*dependency
@@ -62,7 +70,8 @@ type seenRead struct {
 	renewed bool // this reconcile has made it
 }
 
-// dependency says that a key has made a read. It is an element of the list that begins at read.first.
+// dependency says that a key has made a read. It is an element of the list that
+// begins at read.first.
 type dependency struct {
 	reader         *reader
 	read           *read
@@ -84,16 +93,18 @@ type list struct {
 	indexEntries []indexEntry
 }
 
-// indexEntry is the place of a list under one of its index keys: Kind.listIndex[indexKey][position] points to it. So
-// removing a list needs no search among the others.
+// indexEntry is the place of a list under one of its index keys:
+// Kind.listIndex[indexKey][position] points to it. So removing a list needs no
+// search among the others.
 type indexEntry struct {
 	read     *read
 	indexKey hash
 	position int
 }
 
-// New returns a tracker. The controller must call End after each reconcile, and have the tracker as a listener
-// of its terms and its scope. covers is its method Covers.
+// New returns a tracker. The controller must call End after each reconcile, and
+// have the tracker as a listener of its terms and its scope. covers is its
+// method Covers.
 func New(covers func(controller.Key) bool) *Tracker {
 	return &Tracker{covers: covers, reads: map[hash]*read{}}
 }
@@ -112,7 +123,8 @@ func (t *Tracker) AddKind(o KindOptions) *Kind {
 	}
 }
 
-// Run records the reads of one reconcile. After its end it records nothing, and so does the zero Run.
+// Run records the reads of one reconcile. After its end it records nothing, and
+// so does the zero Run.
 type Run struct {
 	reader *reader
 	number uint64 // reader.runs at its start
@@ -136,6 +148,7 @@ type Record struct {
 func (t *Tracker) Begin(k controller.Key) Run {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.resource = k.Resource
 	r := t.readers.At(k)
 	if r == nil {
@@ -143,6 +156,9 @@ func (t *Tracker) Begin(k controller.Key) Run {
 		t.readers.Set(t.keyOf(r.key), r)
 	}
 	r.runs++
+
+	// Index the earlier dependencies, so that record can renew them. Only running
+	// keys need such a map, so the maps are reused.
 	if last := len(t.spare) - 1; last >= 0 {
 		r.seen = t.spare[last]
 		t.spare = t.spare[:last]
@@ -155,13 +171,15 @@ func (t *Tracker) Begin(k controller.Key) Run {
 	return Run{r, r.runs}
 }
 
-// record notes that a reconcile makes a read. It calls newRead, under the lock, if no key depends on the read yet.
+// record notes that a reconcile makes a read. It calls newRead, under the lock,
+// if no key depends on the read yet.
 func (t *Tracker) record(run Run, id hash, newRead func() *read) Record {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !run.isOpen() {
 		return Record{}
 	}
+
 	r := run.reader
 	made := r.seen[id].dependency
 	if made == nil {
@@ -174,6 +192,7 @@ func (t *Tracker) record(run Run, id hash, newRead func() *read) Record {
 	return Record{run, made}
 }
 
+// addDependency makes r depend on a read. The caller holds Tracker.mu.
 func (r *reader) addDependency(on *read) *dependency {
 	d := &dependency{reader: r, read: on, next: on.first}
 	if d.next != nil {
@@ -184,14 +203,17 @@ func (r *reader) addDependency(on *read) *dependency {
 	return d
 }
 
-// End ends the records of a reconcile, also if Begin was not called for it. Those of a success replace the
-// earlier ones. A failure may have come before some reads, so the earlier ones stay.
+// End stops recording for a reconcile. It may be called without Begin. After a
+// success, the new reads replace the earlier ones. After a failure the earlier
+// ones stay too, because the reconcile may not have got as far as repeating
+// them.
 func (t *Tracker) End(ended *controller.Reconcile) {
 	t.EndRun(ended.Key, ended.Err == nil)
 	t.ForgetIf(ended.Key, func() bool { return isLast(ended) })
 }
 
-// ForgetIf removes the records of a key if isGone reports true. No reconcile begins meanwhile. isGone may read stores.
+// ForgetIf removes the records of a key if isGone reports true. No reconcile
+// begins meanwhile. isGone may read stores.
 func (t *Tracker) ForgetIf(k controller.Key, isGone func() bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -208,6 +230,7 @@ func (t *Tracker) EndRun(k controller.Key, hasSucceeded bool) {
 	if r == nil {
 		return
 	}
+
 	if r.seen != nil {
 		t.closeRun(r, hasSucceeded)
 	}
@@ -216,10 +239,12 @@ func (t *Tracker) EndRun(k controller.Key, hasSucceeded bool) {
 	}
 }
 
-// isLast reports whether no further reconcile of a key may ever follow, so that none could remove its records.
+// isLast reports whether r may be the last reconcile of its key. Its records
+// must then be removed now, because nothing would do so later.
 func isLast(r *controller.Reconcile) bool {
 	switch {
-	case r.Object != nil: // its deletion causes one
+	case r.Object != nil:
+		// The deletion of the object will cause another reconcile.
 		return false
 	case r.Outcome == observe.OutcomeSkipped:
 		return true
@@ -229,23 +254,32 @@ func isLast(r *controller.Reconcile) bool {
 	return r.Err == nil && r.Result.RequeueAfter <= 0
 }
 
-// closeRun closes the Run of a key. With replace it removes the dependencies that the run has not renewed.
+// closeRun closes the Run of a key. With replace it removes the dependencies
+// that the run has not renewed.
 func (t *Tracker) closeRun(r *reader, replace bool) {
 	r.dependencies = slices.DeleteFunc(r.dependencies, func(d entry) bool {
 		outdated := replace && !r.seen[d.id].renewed
-		delete(r.seen, d.id) // clear would take as long as the largest run that has used the map
+
+		// Empty the map entry by entry. The time of clear depends on the largest
+		// run that has ever used the map.
+		delete(r.seen, d.id)
 		if outdated {
 			t.unlink(d.dependency)
 		}
 		return outdated
 	})
+
+	// The slice lives as long as its key, so give back much unused capacity.
 	if used := len(r.dependencies); cap(r.dependencies) > used+used/4 {
 		r.dependencies = slices.Clone(r.dependencies)
 	}
+
 	t.spare = append(t.spare, r.seen)
 	r.seen = nil
 }
 
+// removeReader forgets a key and its dependencies, and closes its Run if it has
+// one. The caller holds mu.
 func (t *Tracker) removeReader(r *reader) {
 	for _, d := range r.dependencies {
 		t.unlink(d.dependency)
@@ -255,7 +289,8 @@ func (t *Tracker) removeReader(r *reader) {
 	t.readers.Delete(t.keyOf(r.key))
 }
 
-// unlink removes a dependency from its read, and the read with its last one.
+// unlink removes a dependency from its read. If it was the last one, the read is
+// removed too. The caller holds mu.
 func (t *Tracker) unlink(d *dependency) {
 	if d.next != nil {
 		d.next.previous = d.previous
@@ -265,6 +300,7 @@ func (t *Tracker) unlink(d *dependency) {
 	} else {
 		d.read.first = d.next
 	}
+
 	if d.read.first == nil {
 		delete(t.reads, d.read.id)
 		d.read.kind.removeRead(d.read)
@@ -277,7 +313,8 @@ func (t *Tracker) TermBegins(context.Context, *controller.Term) {}
 // TermCloses implements controller.TermListener.
 func (t *Tracker) TermCloses(context.Context, *controller.Term) {}
 
-// TermEnded implements controller.TermListener. It removes the records of the term's keys.
+// TermEnded implements controller.TermListener. It removes the records of the
+// term's keys.
 func (t *Tracker) TermEnded(term *controller.Term) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -291,7 +328,8 @@ func (t *Tracker) TermEnded(term *controller.Term) {
 // PartOpened implements controller.ScopeListener.
 func (t *Tracker) PartOpened(controller.Part) {}
 
-// PartLeft implements controller.ScopeListener. It removes the records of the part's keys, unless it has returned.
+// PartLeft implements controller.ScopeListener. It removes the records of the
+// part's keys, unless it has returned.
 func (t *Tracker) PartLeft(p controller.Part) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -312,6 +350,7 @@ func (t *Tracker) Of(k watch.Key) []observe.Read {
 	if t == nil {
 		return nil
 	}
+
 	var reads []*read
 	t.mu.Lock()
 	if r := t.readers.At(t.keyOf(k)); r != nil {
@@ -330,7 +369,11 @@ func (t *Tracker) Of(k watch.Key) []observe.Read {
 }
 
 func compareReads(a, b observe.Read) int {
-	return cmp.Or(cmp.Compare(a.Kind.GVK.Kind, b.Kind.GVK.Kind), a.Key.Compare(b.Key), cmp.Compare(a.Selector, b.Selector))
+	return cmp.Or(
+		cmp.Compare(a.Kind.GVK.Kind, b.Kind.GVK.Kind),
+		a.Key.Compare(b.Key),
+		cmp.Compare(a.Selector, b.Selector),
+	)
 }
 
 // AllReaders returns the keys that depend on any read.
@@ -343,7 +386,8 @@ func (t *Tracker) AllReaders() (keys []controller.Key) {
 	return keys
 }
 
-// MissingObjects is observe.ReadTracker.MissingObjects. It asks the stores, so reconciles pay nothing for it. A nil *Tracker has none.
+// MissingObjects is observe.ReadTracker.MissingObjects. It asks the stores, so
+// reconciles pay nothing for it. A nil *Tracker has none.
 func (t *Tracker) MissingObjects() map[watch.Key]observe.Read {
 	if t == nil {
 		return nil
@@ -361,6 +405,9 @@ func (t *Tracker) MissingObjects() map[watch.Key]observe.Read {
 		if !shown.IsEmpty {
 			continue
 		}
+
+		// If a key misses several objects, show the first in sorted order, so that
+		// the result does not depend on the order of the map.
 		for _, k := range t.keysOf([]*read{r}) {
 			if other, has := missing[k.Key]; !has || compareReads(shown, other) < 0 {
 				missing[k.Key] = shown
@@ -370,6 +417,8 @@ func (t *Tracker) MissingObjects() map[watch.Key]observe.Read {
 	return missing
 }
 
+// describe returns a read as observers see it. It may call index functions, so
+// the caller must not hold Tracker.mu.
 func (r *read) describe() observe.Read {
 	shown := observe.Read{Kind: r.kind.options.Kind}
 	if r.list != nil {
@@ -379,6 +428,7 @@ func (r *read) describe() observe.Read {
 		shown.IsEmpty = r.kind.options.Stores.ListsNothing(r.list.Query)
 		return shown
 	}
+
 	namespace, name, _ := strings.Cut(r.name, "/")
 	shown.Key = watch.Key{Namespace: namespace, Name: name}
 	shown.IsEmpty = r.kind.options.Stores.Lacks(shown.Key)

@@ -1,5 +1,6 @@
-// Package versions says what has changed in an object since its last reconcile. It is for queues whose event handlers are not
-// Hark's, and so do not say why they add a key.
+// Package versions says what has changed in an object since its last reconcile.
+// It is for queues whose event handlers are not Hark's, and so do not say why
+// they add a key.
 package versions
 
 import (
@@ -20,7 +21,8 @@ type Store interface {
 type Last struct {
 	store Store
 
-	// mu is also held while the store is read for byKey. So no entry outlasts the deletion of its object.
+	// mu is also held while the store is read for byKey. So no entry outlasts the
+	// deletion of its object.
 	mu    sync.Mutex
 	byKey map[watch.Key]version
 }
@@ -34,7 +36,8 @@ type version struct {
 // New returns a Last without objects.
 func New(store Store) *Last { return &Last{store: store, byKey: map[watch.Key]version{}} }
 
-// RememberFirstList must be called before the first Advance.
+// RememberFirstList records the objects that exist at the start, so that they do
+// not count as newly created. It must be called before the first Advance.
 func (l *Last) RememberFirstList() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -45,7 +48,8 @@ func (l *Last) RememberFirstList() {
 	}
 }
 
-// Forget must be called after each deletion.
+// Forget drops the entry of a key, unless its object has been created again. It
+// must be called after each deletion.
 func (l *Last) Forget(k watch.Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,10 +76,13 @@ func (l *Last) State(k watch.Key) observe.State {
 	return ""
 }
 
-// Advance returns the object for a reconcile that begins, or nil, and its change without times. That is zero if none is known.
+// Advance records that a reconcile begins. It returns the current object, or
+// nil, and how that has changed since the last reconcile. The cause has no
+// times, and is zero if no change is known.
 func (l *Last) Advance(kind *kube.Kind, k watch.Key) (*watch.Object, observe.Cause) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	object, exists := l.store.Object(k)
 	if !exists {
 		return nil, observe.Cause{}
@@ -83,9 +90,16 @@ func (l *Last) Advance(kind *kube.Kind, k watch.Key) (*watch.Object, observe.Cau
 	before := l.byKey[k]
 	l.byKey[object.Key()] = version{object: object, hasRun: true}
 
-	cause := observe.Cause{Reason: observe.ReasonWatch, Kind: kind, Key: k, Type: watch.EventAdded, New: object}
+	cause := observe.Cause{
+		Reason: observe.ReasonWatch,
+		Kind:   kind,
+		Key:    k,
+		Type:   watch.EventAdded,
+		New:    object,
+	}
 	switch {
 	case before.object == nil, before.object.UID() != object.UID():
+		// The object is new, or has replaced another one of the same name.
 	case before.object.ResourceVersion() != object.ResourceVersion():
 		cause.Type = watch.EventModified
 		cause.Old = before.object
