@@ -31,12 +31,15 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 )
 
-// NewCache is like cache.New, with the same options and errors, and Hark's informers. It is for a program that wraps
-// its cache, or has a second one. The metrics hark_informer_… are added to controller-runtime's registry.
+// NewCache is like cache.New, with the same options and errors, and Hark's
+// informers. It is for a program that wraps its cache, or has a second one. The
+// metrics hark_informer_… are added to controller-runtime's registry.
 //
-// Reads show the writes of the process if the configuration, or else Options.HTTPClient, comes from a manager of
-// [NewManager] or from clientgo.WrapConfig. If the options have a NewInformer, let that function return the result of
-// clientgo.NewSharedIndexInformer. Any other informer works as before, and is logged.
+// Reads show the writes of the process if the configuration, or else
+// Options.HTTPClient, comes from a manager of [NewManager] or from
+// clientgo.WrapConfig. If the options have a NewInformer, let that function
+// return the result of clientgo.NewSharedIndexInformer. Any other informer works
+// as before, and is logged.
 func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 	if err := setDefaults(config, &o); err != nil {
 		return nil, err
@@ -45,18 +48,27 @@ func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 	if err != nil {
 		return nil, fmt.Errorf("harkctrl: %w", err)
 	}
-	c := &harkCache{options: o, byObject: map[schema.GroupVersionKind]cache.ByObject{}, metrics: collector}
+
+	c := &harkCache{
+		options:  o,
+		byObject: map[schema.GroupVersionKind]cache.ByObject{},
+		metrics:  collector,
+	}
 	c.failed = map[schema.GroupVersionKind]failedKind{}
 	c.client, err = newClient(config, o.HTTPClient)
 	if err != nil {
 		return nil, fmt.Errorf("harkctrl: %w", err)
 	}
+
+	// Keep copies of the namespace maps, so that reads are routed by the options
+	// as the user has given them, whatever happens to the maps later.
 	c.options.DefaultNamespaces = maps.Clone(o.DefaultNamespaces)
 	for object, config := range o.ByObject {
 		gvk, _ := apiutil.GVKForObject(object, o.Scheme) // cache.New returns the error
 		config.Namespaces = maps.Clone(config.Namespaces)
 		c.byObject[gvk] = config
 	}
+
 	o.HTTPClient = withTransport(o.HTTPClient, dropin.LendBodies)
 	o.NewInformer = c.newInformer
 	c.Cache, err = cache.New(config, o)
@@ -66,8 +78,9 @@ func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 	return c, nil
 }
 
-// harkCache is controller-runtime's cache with Hark's informers. The stock cache interprets the options, and starts and
-// stops the informers. Only its reader is replaced, because that would decode each object that it looks at.
+// harkCache is controller-runtime's cache with Hark's informers. The stock cache
+// interprets the options, and starts and stops the informers. Only its reader is
+// replaced, because that would decode each object that it looks at.
 type harkCache struct {
 	cache.Cache
 	options   cache.Options // the user's, with Scheme and Mapper
@@ -92,31 +105,43 @@ func setDefaults(config *rest.Config, o *cache.Options) (err error) {
 			return fmt.Errorf("harkctrl: make the HTTP client: %w", err)
 		}
 	}
+
 	if o.Mapper == nil {
 		o.Mapper, err = apiutil.NewDynamicRESTMapper(config, o.HTTPClient)
 	}
 	return err
 }
 
-// newClient returns a client with the connections and credentials of an HTTP client.
+// newClient returns a client with the connections and credentials of an HTTP
+// client.
 func newClient(config *rest.Config, client *http.Client) (*kube.Client, error) {
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
 		return nil, err
 	}
+
 	return kube.New(&rest.Config{
-		Host: server.String(), Transport: client.Transport, Timeout: client.Timeout, UserAgent: config.UserAgent,
-		QPS: config.QPS, Burst: config.Burst, RateLimiter: config.RateLimiter,
+		Host:      server.String(),
+		Transport: client.Transport,
+		Timeout:   client.Timeout,
+		UserAgent: config.UserAgent,
+		QPS:       config.QPS, Burst: config.Burst, RateLimiter: config.RateLimiter,
 	}, kube.Options{})
 }
 
 // newInformer is the option NewInformer of the stock cache.
-func (c *harkCache) newInformer(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+func (c *harkCache) newInformer(
+	lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers,
+) toolscache.SharedIndexInformer {
 	newInformer := c.options.NewInformer
 	if newInformer == nil {
 		newInformer = clientgo.NewSharedIndexInformer
 	}
-	direct := dropin.Direct{ListerWatcherWithContext: toolscache.ToListerWatcherWithContext(lw), Kind: c.kindOf(example)}
+
+	direct := dropin.Direct{
+		ListerWatcherWithContext: toolscache.ToListerWatcherWithContext(lw),
+		Kind:                     c.kindOf(example),
+	}
 	made := newInformer(direct, example, resync, indexers)
 	i, isHarks := made.(*dropin.SharedIndexInformer)
 	if !isHarks {
@@ -124,6 +149,7 @@ func (c *harkCache) newInformer(lw toolscache.ListerWatcher, example runtime.Obj
 			"return the result of clientgo.NewSharedIndexInformer", "kind", direct.Kind.GVK.String())
 		return made
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.informers = append(c.informers, i)
@@ -146,7 +172,8 @@ func (c *harkCache) kindOf(example runtime.Object) kube.Kind {
 	}
 }
 
-// cachedInformer is an informer as the stock cache has it.
+// cachedInformer wraps a Hark informer for the stock cache, so that harkCache
+// can find it again, and learns when it stops.
 type cachedInformer struct {
 	*dropin.SharedIndexInformer
 	cache *harkCache
@@ -171,12 +198,18 @@ func (c *harkCache) NeedLeaderElection() bool {
 // Start implements cache.Informers. It also runs the observers.
 func (c *harkCache) Start(ctx context.Context) error {
 	if c.isStarted.Swap(true) {
-		return c.Cache.Start(ctx) // for its error
+		// The stock cache returns the error for a second start.
+		return c.Cache.Start(ctx)
 	}
+
+	// The deferred calls run in reverse order: the observers are stopped, and
+	// then waited for.
 	var running sync.WaitGroup
 	defer running.Wait()
 	observing, stop := context.WithCancel(ctx)
 	defer stop()
+
+	// A cache that does not belong to a manager of NewManager has no settings.
 	settings := cmp.Or(settingsOf(ctx), new(managerSettings))
 	settings.cache.CompareAndSwap(nil, c)
 	for _, hooks := range c.attach(settings, observedCache{c, settings}) {
@@ -187,10 +220,13 @@ func (c *harkCache) Start(ctx context.Context) error {
 			running.Go(func() { hooks.Run(observing) })
 		}
 	}
+
 	return c.Cache.Start(ctx)
 }
 
-// attach attaches the metrics and the observers of a manager.
+// attach attaches the metrics and the observers of a manager to a controller,
+// and returns their hooks. The metrics are attached only once, even if they are
+// among the observers.
 func (c *harkCache) attach(settings *managerSettings, to observe.Controller) []observe.Hooks {
 	hooks := []observe.Hooks{c.metrics.Attach(to)}
 	for _, observer := range settings.observers {

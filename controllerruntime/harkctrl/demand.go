@@ -18,13 +18,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A read on demand asks the informer of the kind's metadata which objects exist, and the tracker for their content.
+// A read on demand asks the informer of the kind's metadata which objects exist,
+// and the tracker for their content.
 
-// metadataFor returns an example of a kind's metadata if the run reads that kind on demand, or else nil.
+// metadataFor returns an example of a kind's metadata if the run reads that kind
+// on demand, or else nil.
 func (r *run) metadataFor(c *harkCache, example client.Object) *metav1.PartialObjectMetadata {
 	if _, isMetadata := example.(*metav1.PartialObjectMetadata); r == nil || isMetadata {
 		return nil
 	}
+
 	gvk, _ := apiutil.GVKForObject(example, c.options.Scheme) // the ordinary read returns the error
 	if !r.wrapper.isOnDemand[gvk.GroupKind()] {
 		return nil
@@ -38,14 +41,19 @@ func metadataOf(gvk schema.GroupVersionKind) *metav1.PartialObjectMetadata {
 	return metadata
 }
 
-// contentOptions ask for the objects of an informer in JSON, which suits each Go type.
+// contentOptions returns the options for fetching the objects of an informer.
+// They ask for JSON, which can be decoded into any Go type.
 func contentOptions(i *dropin.SharedIndexInformer) kube.SourceOptions {
 	o := i.Selection().Options()
 	o.JSON = true
 	return o
 }
 
-func (c *harkCache) getOnDemand(ctx context.Context, r *run, key client.ObjectKey, metadata, into client.Object) error {
+// getOnDemand is Get for a kind that is read on demand. metadata is the result
+// of metadataFor.
+func (c *harkCache) getOnDemand(
+	ctx context.Context, r *run, key client.ObjectKey, metadata, into client.Object,
+) error {
 	i, err := c.informerFor(ctx, metadata, key.Namespace)
 	if err != nil {
 		return err
@@ -53,9 +61,13 @@ func (c *harkCache) getOnDemand(ctx context.Context, r *run, key client.ObjectKe
 	if i == nil {
 		return c.Cache.Get(ctx, key, into)
 	}
+
 	record := r.recordGet(c, i, key)
 	kind := i.Kind()
 	notFound := apierrors.NewNotFound(schema.GroupResource{Group: kind.GVK.Group, Resource: kind.GVK.Kind}, key.Name)
+
+	// The informer knows whether the object exists, so a missing one costs no
+	// request.
 	name := nameIn(i, key)
 	if err := i.AwaitWrites(ctx, name); err != nil {
 		return err
@@ -63,6 +75,7 @@ func (c *harkCache) getOnDemand(ctx context.Context, r *run, key client.ObjectKe
 	if i.Get(name) == nil {
 		return notFound
 	}
+
 	whole, err := r.track(c, i).reads.Complete(ctx, record, []watch.Key{name}, nil)
 	switch {
 	case err != nil:
@@ -70,11 +83,16 @@ func (c *harkCache) getOnDemand(ctx context.Context, r *run, key client.ObjectKe
 	case len(whole) == 0:
 		return notFound
 	}
+
 	r.noteRead(i, whole...)
 	return kind.Decode(whole[0], into)
 }
 
-func (c *harkCache) listOnDemand(ctx context.Context, r *run, metadata, example client.Object, into client.ObjectList, o *client.ListOptions) error {
+// listOnDemand is List for a kind that is read on demand. example is an empty
+// item of the list.
+func (c *harkCache) listOnDemand(
+	ctx context.Context, r *run, metadata, example client.Object, into client.ObjectList, o *client.ListOptions,
+) error {
 	informers, err := c.informersFor(ctx, metadata.GetObjectKind().GroupVersionKind(), metadata, o.Namespace)
 	if err != nil {
 		return err
@@ -82,6 +100,7 @@ func (c *harkCache) listOnDemand(ctx context.Context, r *run, metadata, example 
 	if len(informers) == 0 {
 		return c.Cache.List(ctx, into, o)
 	}
+
 	var items []runtime.Object
 	for _, i := range informers {
 		if err := i.AwaitWrites(ctx, watch.Key{Namespace: o.Namespace}); err != nil {
@@ -91,6 +110,7 @@ func (c *harkCache) listOnDemand(ctx context.Context, r *run, metadata, example 
 		if err != nil {
 			return fmt.Errorf("harkctrl: list %s: %w", i.Kind(), err)
 		}
+
 		r.noteRead(i, whole...)
 		for _, object := range whole {
 			item := example.DeepCopyObject()
@@ -107,17 +127,24 @@ func (c *harkCache) listOnDemand(ctx context.Context, r *run, metadata, example 
 }
 
 // fetch returns the content of the objects of a list.
-func (t *trackedInformer) fetch(ctx context.Context, record reads.Record, o *client.ListOptions) ([]*watch.Object, error) {
+func (t *trackedInformer) fetch(
+	ctx context.Context, record reads.Record, o *client.ListOptions,
+) ([]*watch.Object, error) {
 	terms, _ := termsOf(o)
 	found, err := t.informer.Select(terms, o.LabelSelector, max(int(o.Limit), 0))
 	if err != nil {
 		return nil, err
 	}
+
 	names := make([]watch.Key, len(found))
 	for at, object := range found {
 		names[at] = object.Key()
 	}
+
+	// The server may send newer objects, whose labels no longer match.
 	q := t.queryOf(o)
 	whole, err := t.reads.Complete(ctx, record, names, q)
-	return slices.DeleteFunc(whole, func(object *watch.Object) bool { return !q.MatchesMetadata(object) }), err
+	return slices.DeleteFunc(whole, func(object *watch.Object) bool {
+		return !q.MatchesMetadata(object)
+	}), err
 }

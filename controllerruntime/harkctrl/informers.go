@@ -28,21 +28,31 @@ type observedCache struct {
 	settings *managerSettings
 }
 
+// Status implements observe.Controller.
 func (o observedCache) Status() observe.Status {
 	s := observe.Status{Name: "cache", InformersOnly: true, Informers: o.cache.describeInformers()}
 	switch {
-	case slices.ContainsFunc(s.Informers, isUnsynced): // a manager joins the election only after that
+	case slices.ContainsFunc(s.Informers, isUnsynced):
+		// This comes first, because a manager joins the election only after its
+		// cache has synced.
 		s.Waiting = controller.WaitingFor(s.Informers)
 	case o.settings.awaitsElection():
 		s.AwaitsElection = true
 	default:
 		s.Synced = true
 	}
+
+	// Controllers without a Wrapper are known only from controller-runtime's
+	// metrics.
 	runs := stockRuns.byController()
 	failures := stockFailures.byController()
 	for _, name := range slices.Sorted(maps.Keys(runs)) {
 		if _, isWrapped := o.settings.wrapped.Load(name); !isWrapped {
-			s.Unobserved = append(s.Unobserved, observe.Unobserved{Name: name, Runs: runs[name], Failures: failures[name]})
+			s.Unobserved = append(s.Unobserved, observe.Unobserved{
+				Name:     name,
+				Runs:     runs[name],
+				Failures: failures[name],
+			})
 		}
 	}
 	return s
@@ -51,23 +61,34 @@ func (o observedCache) Status() observe.Status {
 func (observedCache) Keys() []observe.KeyStatus              { return nil }
 func (observedCache) Objects(func(watch.Key) bool)           {}
 func (observedCache) Object(watch.Key) (*watch.Object, bool) { return nil, false }
-func (observedCache) Requeue(watch.Key) error                { return errors.New("harkctrl: a cache has no queue") }
+func (observedCache) Requeue(watch.Key) error {
+	return errors.New("harkctrl: a cache has no queue")
+}
 
 func isUnsynced(i observe.Informer) bool { return !i.Reflector.Synced }
 
 func byName(a, b observe.Informer) int { return cmp.Compare(a.Name, b.Name) }
 
-// describeInformers also has those that could not be made.
+// describeInformers describes the informers of the cache, sorted by name. It
+// includes those that could not be created, and forgets the abandoned ones among
+// them.
 func (c *harkCache) describeInformers() (all []observe.Informer) {
 	c.mu.Lock()
 	informers := slices.Clone(c.informers)
-	maps.DeleteFunc(c.failed, func(_ schema.GroupVersionKind, f failedKind) bool { return time.Since(f.lastTry) > abandonedAfter })
+	maps.DeleteFunc(c.failed, func(_ schema.GroupVersionKind, f failedKind) bool {
+		return time.Since(f.lastTry) > abandonedAfter
+	})
 	for gvk, f := range c.failed {
 		kind := kube.Kind{GVK: gvk}
 		kind.GVR, _ = meta.UnsafeGuessKindToResource(gvk)
-		all = append(all, observe.Informer{Name: kind.String(), Kind: kind, InformerStatus: watch.InformerStatus{Reflector: f.status}})
+		all = append(all, observe.Informer{
+			Name:           kind.String(),
+			Kind:           kind,
+			InformerStatus: watch.InformerStatus{Reflector: f.status},
+		})
 	}
 	c.mu.Unlock()
+
 	for _, i := range informers {
 		all = append(all, describeInformer(i))
 	}
@@ -78,20 +99,30 @@ func (c *harkCache) describeInformers() (all []observe.Informer) {
 func describeInformer(i *dropin.SharedIndexInformer) observe.Informer {
 	options := i.Selection().Options()
 	options.AllowStale = true
-	return observe.Informer{Name: i.Name(), Kind: i.Kind(), Options: options, InformerStatus: i.Status(), All: i.Core().Store().All()}
+	return observe.Informer{
+		Name:           i.Name(),
+		Kind:           i.Kind(),
+		Options:        options,
+		InformerStatus: i.Status(),
+		All:            i.Core().Store().All(),
+	}
 }
 
-// failedKind is a kind that has no informer, because discovery lacks it or has failed.
+// failedKind is a kind that has no informer, because discovery lacks it or has
+// failed.
 type failedKind struct {
 	status  watch.Status
 	lastTry time.Time
 }
 
-// abandonedAfter is the time without a try after which nobody waits for a failedKind. A source tries every 10 s.
+// abandonedAfter is how long a failedKind is shown after the last attempt to get
+// its informer. A source that still waits for it tries every 10 seconds.
 const abandonedAfter = time.Minute
 
 // GetInformer implements cache.Informers.
-func (c *harkCache) GetInformer(ctx context.Context, example client.Object, options ...cache.InformerGetOption) (cache.Informer, error) {
+func (c *harkCache) GetInformer(
+	ctx context.Context, example client.Object, options ...cache.InformerGetOption,
+) (cache.Informer, error) {
 	i, err := c.Cache.GetInformer(ctx, example, options...)
 	if gvk, unknown := apiutil.GVKForObject(example, c.options.Scheme); unknown == nil {
 		c.noteTry(gvk, err)
@@ -100,19 +131,26 @@ func (c *harkCache) GetInformer(ctx context.Context, example client.Object, opti
 }
 
 // GetInformerForKind implements cache.Informers.
-func (c *harkCache) GetInformerForKind(ctx context.Context, gvk schema.GroupVersionKind, options ...cache.InformerGetOption) (cache.Informer, error) {
+func (c *harkCache) GetInformerForKind(
+	ctx context.Context, gvk schema.GroupVersionKind, options ...cache.InformerGetOption,
+) (cache.Informer, error) {
 	i, err := c.Cache.GetInformerForKind(ctx, gvk, options...)
 	c.noteTry(gvk, err)
 	return i, err
 }
 
+// noteTry records the result of an attempt to get the informer of a kind.
 func (c *harkCache) noteTry(gvk schema.GroupVersionKind, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err == nil || apierrors.IsTimeout(err) { // an informer that has not synced in time has its own reason
+
+	// After a timeout the informer exists, and reports by itself why it has not
+	// synced.
+	if err == nil || apierrors.IsTimeout(err) {
 		delete(c.failed, gvk)
 		return
 	}
+
 	reason := &watch.Error{Type: watch.ErrorUnavailable, Err: err}
 	if refusal, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		reason.Code = int(refusal.ErrStatus.Code)
@@ -120,8 +158,12 @@ func (c *harkCache) noteTry(gvk schema.GroupVersionKind, err error) {
 	if meta.IsNoMatchError(err) {
 		reason.Type = watch.ErrorNotFound
 	}
+
 	before := c.failed[gvk].status
 	c.failed[gvk] = failedKind{lastTry: time.Now(), status: watch.Status{
-		Phase: watch.PhaseWaiting, Reason: reason, Failures: before.Failures + 1, Failing: cmp.Or(before.Failing, time.Now()),
+		Phase:    watch.PhaseWaiting,
+		Reason:   reason,
+		Failures: before.Failures + 1,
+		Failing:  cmp.Or(before.Failing, time.Now()),
 	}}
 }

@@ -14,16 +14,25 @@ import (
 	"github.com/gocampus/hark/observe"
 )
 
-// NewManager is like manager.New, with the same options and errors. It returns controller-runtime's own manager, with
-// the cache of [NewCache]. observers, such as the dashboard of package observe/dash, see the informers of that cache,
-// the objects of each controller with a [Wrapper], and the counts of the other controllers.
+// NewManager is like manager.New, with the same options and errors. It returns
+// controller-runtime's own manager, with the cache of [NewCache]. observers,
+// such as the dashboard of package observe/dash, see the informers of that
+// cache, the objects of each controller with a [Wrapper], and the counts of the
+// other controllers.
 //
-// Reads show the writes of all clients that are made from the manager's GetConfig or GetHTTPClient, but not from config
-// itself. If the options have a NewCache, let that function call [NewCache] in the place of cache.New.
-func NewManager(config *rest.Config, options manager.Options, observers ...observe.Observer) (manager.Manager, error) {
+// Reads show the writes of all clients that are made from the manager's
+// GetConfig or GetHTTPClient, but not from config itself. If the options have a
+// NewCache, let that function call [NewCache] in the place of cache.New.
+func NewManager(
+	config *rest.Config, options manager.Options, observers ...observe.Observer,
+) (manager.Manager, error) {
 	if config == nil {
-		return manager.New(config, options) // for its error
+		// Let controller-runtime return its own error.
+		return manager.New(config, options)
 	}
+
+	// The cache learns of writes from the transport. HTTP clients that the user
+	// has supplied are not made from config, so they are wrapped separately.
 	config, hub := dropin.WrapConfig(config)
 	if options.Cache.HTTPClient != nil {
 		options.Cache.HTTPClient = withTransport(options.Cache.HTTPClient, hub.Wrap)
@@ -31,9 +40,13 @@ func NewManager(config *rest.Config, options manager.Options, observers ...obser
 	if options.Client.HTTPClient != nil {
 		options.Client.HTTPClient = withTransport(options.Client.HTTPClient, hub.Wrap)
 	}
+
 	if options.NewCache == nil {
 		options.NewCache = NewCache
 	}
+
+	// shared gets its copy of the options first, so it keeps the user's
+	// BaseContext.
 	shared := &managerSettings{observers: observers, options: options}
 	options.BaseContext = shared.baseContext
 	mgr, err := manager.New(config, options)
@@ -44,8 +57,9 @@ func NewManager(config *rest.Config, options manager.Options, observers ...obser
 	return mgr, nil
 }
 
-// managerSettings are the arguments of NewManager. Caches and wrappers find them in the context of their start, so the
-// user may wrap the manager and its cache.
+// managerSettings holds the arguments of NewManager. Caches and wrappers find it
+// in the context with which they are started. That works even if the user wraps
+// the manager or its cache in other types.
 type managerSettings struct {
 	observers []observe.Observer
 	options   manager.Options
@@ -54,12 +68,15 @@ type managerSettings struct {
 	wrapped   sync.Map                  // has Wrapper.stopped of the last Wrapper of each name
 }
 
+// awaitsElection reports whether the manager uses leader election, and has not
+// been elected yet.
 func (s *managerSettings) awaitsElection() bool {
 	return s.options.LeaderElection && !chans.IsClosed(s.elected)
 }
 
 type settingsKey struct{}
 
+// baseContext returns the user's base context with the settings added.
 func (s *managerSettings) baseContext() context.Context {
 	base := context.Background()
 	if s.options.BaseContext != nil {
@@ -75,7 +92,9 @@ func settingsOf(ctx context.Context) *managerSettings {
 }
 
 // withTransport returns a copy of a client with a wrapped transport.
-func withTransport(client *http.Client, wrap func(http.RoundTripper) http.RoundTripper) *http.Client {
+func withTransport(
+	client *http.Client, wrap func(http.RoundTripper) http.RoundTripper,
+) *http.Client {
 	wrapped := *client
 	if wrapped.Transport == nil {
 		wrapped.Transport = http.DefaultTransport

@@ -25,43 +25,63 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// observedController implements observe.Controller and observe.ReadTracker for a Wrapper. record.go feeds it.
+// observedController implements observe.Controller and observe.ReadTracker for a
+// Wrapper. record.go feeds it.
 type observedController struct {
 	wrapper  *Wrapper
 	settings *managerSettings
 	hooks    []observe.Hooks
 	runs     *stuck.Detector[watch.Key]
-	// versions is nil if the metrics are the only observer. Then no causes, errors or Secrets are kept.
+	// versions is nil if the metrics are the only observer. Then no causes,
+	// errors or Secrets are kept.
 	versions  *versions.Last
 	firstList sync.Once
 
 	mu sync.Mutex
-	// keys has the last reconcile of keys that have an object, or that the queue will deliver again. It lacks plain successes.
+
+	// keys has the last reconcile of each key that has an object, or that the
+	// queue will deliver again. A success that has not changed its object needs
+	// no entry.
 	keys map[watch.Key]lastRun
-	// changedReads has the newest change of what an object has read, until its next reconcile.
+	// changedReads has the newest change of what an object has read, until its
+	// next reconcile.
 	changedReads map[watch.Key]observe.Cause
-	outcomes     map[workqueue.Outcome]int // of keys
-	counts       workqueue.Counts
-	begun        uint64 // reconciles
-	lastEnded    time.Time
-	freeLabels   []string // of workers, for the profiler
+
+	// outcomes counts the entries of keys by their outcome.
+	outcomes map[workqueue.Outcome]int
+	counts   workqueue.Counts
+
+	// begun counts the reconciles that have begun.
+	begun     uint64
+	lastEnded time.Time
+
+	// freeLabels has the profiler labels that no running reconcile uses.
+	freeLabels []string
 }
 
-// attach returns nil unless the context is from a manager with Hark's cache.
+// attach connects the wrapper to the observers on its first call, and returns
+// what they observe. It returns nil unless ctx is from a manager with Hark's
+// cache.
 func (w *Wrapper) attach(ctx context.Context) *observedController {
 	settings := settingsOf(ctx)
 	if settings == nil || settings.cache.Load() == nil {
 		return nil
 	}
+
 	w.attaching.Do(func() {
 		log := logs.FromContext(logr.NewContext(ctx, w.manager.GetLogger())).With("controller", w.options.Name)
 		o := &observedController{
-			wrapper: w, settings: settings, runs: stuck.New(stuck.Options[watch.Key]{Logger: log, Caller: "(*observedController).Reconcile"}),
-			keys: map[watch.Key]lastRun{}, changedReads: map[watch.Key]observe.Cause{}, outcomes: map[workqueue.Outcome]int{},
+			wrapper:      w,
+			settings:     settings,
+			runs:         stuck.New(stuck.Options[watch.Key]{Logger: log, Caller: "(*observedController).Reconcile"}),
+			keys:         map[watch.Key]lastRun{},
+			changedReads: map[watch.Key]observe.Cause{},
+			outcomes:     map[workqueue.Outcome]int{},
 		}
 		if len(settings.observers) > 0 {
 			o.versions = versions.New(o)
 		}
+
 		settings.wrapped.Store(w.options.Name, w.stopped)
 		o.hooks = settings.cache.Load().attach(settings, o)
 		w.observed.Store(o)
@@ -96,10 +116,14 @@ func (o *observedController) queueStats() (workqueue.Stats, *workqueue.Queue[rec
 	return workqueue.Stats{Queued: started.queue.Len()}, nil
 }
 
+// isStandby reports whether the controller waits for the election. One that has
+// reconciled before it evidently needs no leadership.
 func (o *observedController) isStandby() bool {
 	return o.settings.awaitsElection() && !chans.IsClosed(o.wrapper.called)
 }
 
+// kind returns the kind of For. Until that has an informer, its resource is a
+// guess.
 func (o *observedController) kind() *kube.Kind {
 	if primary := o.wrapper.primaryInformers(); len(primary) > 0 {
 		return new(primary[0].Kind())
@@ -108,12 +132,21 @@ func (o *observedController) kind() *kube.Kind {
 	return &kube.Kind{GVK: o.wrapper.kind, GVR: resource}
 }
 
+// Status implements observe.Controller.
 func (o *observedController) Status() observe.Status {
-	if o.runs.Stats().Workers == 0 { // until the controller has started
+	// The metric has the number of workers only once the controller has started.
+	if o.runs.Stats().Workers == 0 {
 		o.runs.SetWorkers(stockWorkers.byController()[o.wrapper.options.Name])
 	}
+
 	runs := o.runs.Stats()
-	s := observe.Status{Name: o.wrapper.options.Name, Kind: *o.kind(), ForeignQueue: true, Workers: runs.Workers, AllBusySince: runs.AllBusySince}
+	s := observe.Status{
+		Name:         o.wrapper.options.Name,
+		Kind:         *o.kind(),
+		ForeignQueue: true,
+		Workers:      runs.Workers,
+		AllBusySince: runs.AllBusySince,
+	}
 	for _, run := range runs.Running {
 		s.Running = append(s.Running, run.Started)
 		if run.Stuck {
@@ -135,14 +168,15 @@ func (o *observedController) Status() observe.Status {
 	return s
 }
 
-// addInformers adds those of For and of the tracked reads, and says what the controller waits for. The Wrapper knows no other
-// watches, but a controller starts only when the whole cache is synced.
+// addInformers adds the informers of For and of the tracked reads to a status,
+// and says what the controller is waiting for.
 func (o *observedController) addInformers(s *observe.Status) {
 	w := o.wrapper
 	primary := w.primaryInformers()
 	for _, i := range primary {
 		s.Informers = append(s.Informers, describeInformer(i))
 	}
+
 	w.mu.Lock()
 	followed := slices.Collect(maps.Keys(w.followed))
 	w.mu.Unlock()
@@ -152,6 +186,7 @@ func (o *observedController) addInformers(s *observe.Status) {
 		}
 	}
 	slices.SortFunc(s.Informers[len(primary):], byName)
+
 	o.mu.Lock()
 	s.Synced = o.begun > 0
 	o.mu.Unlock()
@@ -168,11 +203,15 @@ func (o *observedController) addInformers(s *observe.Status) {
 		return
 	}
 
+	// The Wrapper does not know the controller's other watches. But a controller
+	// starts only when the whole cache has synced, so any informer may hold it
+	// up.
 	for _, i := range o.settings.cache.Load().describeInformers() {
 		if isUnsynced(i) && !slices.ContainsFunc(s.Informers, func(own observe.Informer) bool { return own.Name == i.Name }) {
 			s.Informers = append(s.Informers, i)
 		}
 	}
+
 	if w.started.Load() == nil || slices.ContainsFunc(s.Informers, isUnsynced) {
 		s.Waiting = controller.WaitingFor(s.Informers)
 		return
@@ -180,10 +219,14 @@ func (o *observedController) addInformers(s *observe.Status) {
 	s.Synced = true
 }
 
+// Keys implements observe.Controller.
 func (o *observedController) Keys() (keys []observe.KeyStatus) {
 	o.mu.Lock()
 	last := maps.Clone(o.keys)
 	o.mu.Unlock()
+
+	// The first state that is added for a key wins, so the most certain sources
+	// come first.
 	isListed := map[watch.Key]bool{}
 	add := func(k watch.Key, s observe.KeyStatus) {
 		if s.State != "" && !isListed[k] {
@@ -192,6 +235,7 @@ func (o *observedController) Keys() (keys []observe.KeyStatus) {
 			keys = append(keys, s)
 		}
 	}
+
 	for _, run := range o.runs.Stats().Running {
 		before := last[run.Item].describe()
 		add(run.Item, observe.KeyStatus{
@@ -209,6 +253,8 @@ func (o *observedController) Keys() (keys []observe.KeyStatus) {
 		}
 	}
 
+	// A queue that is not Hark's tells only its length. If it is not empty,
+	// assume that it has the keys that are due.
 	mayBeQueued := own == nil && stats.Queued > 0
 	for k, run := range last {
 		s := run.describe()
@@ -231,11 +277,13 @@ func (o *observedController) Keys() (keys []observe.KeyStatus) {
 	return keys
 }
 
+// stateAfter has the state in which each outcome leaves a key.
 var stateAfter = map[workqueue.Outcome]observe.State{
 	workqueue.Requeued: observe.Scheduled, workqueue.Retried: observe.Retrying, workqueue.Parked: observe.Parked,
 }
 
-// describe may search the error for Secrets, so no lock must be held.
+// describe returns the status of a key after this reconcile. It may search the
+// error for Secrets, so the caller must hold no lock.
 func (l lastRun) describe() observe.KeyStatus {
 	s := observe.KeyStatus{State: stateAfter[l.outcome], Since: l.ended, Next: l.due}
 	if l.err != nil {
@@ -261,6 +309,7 @@ func (l lastRun) describePending(e *workqueue.Entry[reconcile.Request]) observe.
 	return s
 }
 
+// Objects implements observe.Controller.
 func (o *observedController) Objects(yield func(watch.Key) bool) {
 	for _, i := range o.wrapper.primaryInformers() {
 		for object := range i.Core().Store().All() {
@@ -271,6 +320,7 @@ func (o *observedController) Objects(yield func(watch.Key) bool) {
 	}
 }
 
+// Object implements observe.Controller.
 func (o *observedController) Object(k watch.Key) (*watch.Object, bool) {
 	for _, i := range o.wrapper.primaryInformers() {
 		if object, exists := i.Core().Store().Get(k); exists {
@@ -280,7 +330,8 @@ func (o *observedController) Object(k watch.Key) (*watch.Object, bool) {
 	return nil, false
 }
 
-// Requeue adds an ordinary request, because all of its retries would keep a higher priority.
+// Requeue implements observe.Controller. It adds the request with the ordinary
+// priority, because all of its retries would inherit a higher one.
 func (o *observedController) Requeue(k watch.Key) error {
 	if !o.Status().Synced {
 		return errors.New("harkctrl: the controller has not started")
@@ -289,8 +340,10 @@ func (o *observedController) Requeue(k watch.Key) error {
 	return nil
 }
 
+// Reads implements observe.ReadTracker.
 func (o *observedController) Reads(k watch.Key) []observe.Read { return o.wrapper.tracker.Of(k) }
 
+// MissingObjects implements observe.ReadTracker.
 func (o *observedController) MissingObjects() map[watch.Key]observe.Read {
 	return o.wrapper.tracker.MissingObjects()
 }

@@ -16,25 +16,36 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// NewQueue is a value for controller.Options.NewQueue, and works with any manager. Changes go before the first list and
-// resyncs, and neither starves. Namespaces share the workers' time equally, measured from Get to Done. Only the order
-// changes: RequeueAfter is exact, and the controller's RateLimiter decides the pause after each failure.
+// NewQueue is a value for controller.Options.NewQueue, and works with any
+// manager. Changes go before the first list and resyncs, and neither starves.
+// Namespaces share the workers' time equally, measured from Get to Done. Only
+// the order changes: RequeueAfter is exact, and the controller's RateLimiter
+// decides the pause after each failure.
 //
-// The result is a priorityqueue.PriorityQueue with two priorities: a request below 0 is treated like one of the first list,
-// and any other like a change. The first priority that is neither 0 nor handler.LowPriority is logged. UsePriorityQueue
-// has no effect.
+// The result is a priorityqueue.PriorityQueue with two priorities: a request
+// below 0 is treated like one of the first list, and any other like a change.
+// The first priority that is neither 0 nor handler.LowPriority is logged.
+// UsePriorityQueue has no effect.
 //
-// The metrics workqueue_… are those of controller-runtime's own queue. A goroutine updates the depth, the adds and the
-// unfinished work twice a second, until the queue is shut down.
-func NewQueue(name string, limiter clientqueue.TypedRateLimiter[reconcile.Request]) clientqueue.TypedRateLimitingInterface[reconcile.Request] {
+// The metrics workqueue_… are those of controller-runtime's own queue. A
+// goroutine updates the depth, the adds and the unfinished work twice a second,
+// until the queue is shut down.
+func NewQueue(
+	name string, limiter clientqueue.TypedRateLimiter[reconcile.Request],
+) clientqueue.TypedRateLimitingInterface[reconcile.Request] {
 	return NewTypedQueue(name, limiter, func(r reconcile.Request) string { return r.Namespace })
 }
 
-// NewTypedQueue is like NewQueue for any type of request. lane assigns a request to a group, such as its tenant, and these
-// groups share the workers' time. Nil means one group.
-func NewTypedQueue[T comparable](name string, limiter clientqueue.TypedRateLimiter[T], lane func(T) string) clientqueue.TypedRateLimitingInterface[T] {
-	// A retry takes the shorter of the backoff and AddOptions.After. So the controller's limiter always decides.
+// NewTypedQueue is like NewQueue for any type of request. lane assigns a request
+// to a group, such as its tenant, and these groups share the workers' time. Nil
+// means one group.
+func NewTypedQueue[T comparable](
+	name string, limiter clientqueue.TypedRateLimiter[T], lane func(T) string,
+) clientqueue.TypedRateLimitingInterface[T] {
+	// A retry waits for the shorter of the backoff and AddOptions.After. With an
+	// endless backoff, the controller's limiter therefore always decides.
 	endless := workqueue.Backoff{Base: math.MaxInt64, Max: math.MaxInt64}
+
 	logger := log.Log.WithName("harkctrl").WithValues("controller", name)
 	q := &queue[T]{
 		inner:   workqueue.New(workqueue.Options[T]{Fair: true, Lane: lane, Backoff: endless}),
@@ -43,6 +54,7 @@ func NewTypedQueue[T comparable](name string, limiter clientqueue.TypedRateLimit
 		metrics: newQueueMetrics[T](name, logger),
 		stopped: make(chan struct{}),
 	}
+
 	go q.metrics.updateUntil(q.stopped, q.inner)
 	return q
 }
@@ -71,30 +83,40 @@ func (q *queue[T]) AddRateLimited(item T) {
 	q.AddWithOpts(priorityqueue.AddOpts{RateLimited: true}, item)
 }
 
+// AddWithOpts implements priorityqueue.PriorityQueue. With both After and
+// RateLimited, the shorter delay applies.
 func (q *queue[T]) AddWithOpts(o priorityqueue.AddOpts, items ...T) {
 	class := q.classOf(ptr.Deref(o.Priority, 0))
 	for _, item := range items {
 		delay := o.After
 		if o.RateLimited {
-			pause := max(q.limiter.When(item), time.Nanosecond) // 0 would select the backoff
+			// A delay of 0 would select the inner queue's endless backoff.
+			pause := max(q.limiter.When(item), time.Nanosecond)
 			if delay <= 0 || pause < delay {
 				delay = pause
 			}
 		}
+
 		if delay > 0 {
 			q.metrics.retries.Inc()
 		}
-		q.inner.AddWith(item, workqueue.AddOptions{Class: class, After: delay, RateLimited: o.RateLimited})
+		q.inner.AddWith(item, workqueue.AddOptions{
+			Class:       class,
+			After:       delay,
+			RateLimited: o.RateLimited,
+		})
 	}
 }
 
-// classOf returns the class of a priority. No priority is Urgent, because that would starve other work.
+// classOf returns the class for a priority. It never returns Urgent, because
+// that class could starve other work.
 func (q *queue[T]) classOf(priority int) workqueue.Class {
 	if priority != 0 && priority != handler.LowPriority {
 		q.logPriorities.Do(func() {
 			q.logger.Info("priorities are merged: those below 0 are routine work, and all others are changes", "priority", priority)
 		})
 	}
+
 	if priority < 0 {
 		return workqueue.Routine
 	}
@@ -106,18 +128,21 @@ func (q *queue[T]) Get() (item T, shutdown bool) {
 	return item, shutdown
 }
 
-// GetWithPriority hands out nothing after ShutDown, as controller-runtime's queue does. Otherwise a manager that
-// stops would reconcile its whole backlog with a context that has ended.
+// GetWithPriority hands out nothing after ShutDown, as controller-runtime's
+// queue does. Otherwise a manager that stops would reconcile its whole backlog
+// with a context that has ended.
 func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
 	select {
 	case <-q.stopped:
 		return item, 0, true
 	default:
 	}
+
 	item, shutdown = q.inner.Get()
 	if shutdown {
 		return item, 0, true
 	}
+
 	run, _ := q.inner.Attempt(item) // the item is being processed
 	q.metrics.begin(run)
 	if run.Class == workqueue.Routine {
@@ -127,7 +152,8 @@ func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
 }
 
 func (q *queue[T]) Done(item T) {
-	q.metrics.end(item) // first, because another worker may get the item after Done
+	// The metrics come first, because another worker may get the item after Done.
+	q.metrics.end(item)
 	q.inner.Done(item)
 }
 
@@ -148,6 +174,7 @@ func (q *queue[T]) ShutDown() {
 }
 
 func (q *queue[T]) ShutDownWithDrain() {
+	// Drain first, because Get hands out nothing once stopped is closed.
 	q.inner.ShutDownWithDrain()
 	q.ShutDown()
 }

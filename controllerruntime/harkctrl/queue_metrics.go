@@ -13,10 +13,12 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// updateInterval is that of the unfinished work in controller-runtime and client-go.
+// updateInterval is how often the gauges are updated. controller-runtime and
+// client-go update their unfinished work at the same interval.
 const updateInterval = 500 * time.Millisecond
 
-// queueMetrics writes to the collectors that controller-runtime has registered. It registers nothing.
+// queueMetrics writes to the collectors that controller-runtime has registered.
+// It registers nothing.
 type queueMetrics[T comparable] struct {
 	depth               priorityGauge
 	adds, retries       clientqueue.CounterMetric
@@ -46,28 +48,33 @@ func newQueueMetrics[T comparable](name string, logger logr.Logger) *queueMetric
 	}
 }
 
+// begin records that a worker has got an item.
 func (m *queueMetrics[T]) begin(run workqueue.Attempt[T]) {
 	m.waits.Observe(run.Waited.Seconds())
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.started[run.Item] = run.Started
 }
 
+// end records that a worker is done with an item.
 func (m *queueMetrics[T]) end(item T) {
 	m.mu.Lock()
 	started, ok := m.started[item]
 	delete(m.started, item)
 	m.mu.Unlock()
+
 	if ok {
 		m.durations.Observe(time.Since(started).Seconds())
 	}
 }
 
-// updateUntil updates the metrics until stopped is closed. Then it sets the gauges to 0, because a later queue
-// may have the same name.
+// updateUntil updates the metrics until stopped is closed. Then it sets the
+// gauges to 0, because a later queue may have the same name.
 func (m *queueMetrics[T]) updateUntil(stopped <-chan struct{}, q *workqueue.Queue[T]) {
 	ticker := time.NewTicker(updateInterval)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-ticker.C:
@@ -92,6 +99,7 @@ func (m *queueMetrics[T]) countAdds(stats workqueue.Stats) {
 	}
 }
 
+// unfinishedWork returns how long the current items have been running.
 func (m *queueMetrics[T]) unfinishedWork() (total, longest time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,17 +116,22 @@ func (m *queueMetrics[T]) setUnfinished(total, longest time.Duration) {
 	m.longest.Set(longest.Seconds())
 }
 
-// setDepths writes the numbers of queued items. Routine work has the priority handler.LowPriority, and all other work has 0.
+// setDepths writes the numbers of queued items. Routine work has the priority
+// handler.LowPriority, and all other work has 0.
 func (m *queueMetrics[T]) setDepths(stats workqueue.Stats) {
 	m.setDepth(handler.LowPriority, stats.QueuedRoutine)
 	m.setDepth(0, stats.Queued-stats.QueuedRoutine)
 }
 
 func (m *queueMetrics[T]) setDepth(priority, depth int) {
-	if _, exists := m.shownDepths[priority]; !exists { // so that the series exists, although no item has waited at a call
+	// Create the series, even if no item is ever waiting at the time of an update.
+	if _, exists := m.shownDepths[priority]; !exists {
 		m.depth.Inc(priority)
 		m.depth.Dec(priority)
 	}
+
+	// The gauge has no Set method, so it is moved step by step. At most one of
+	// these loops runs.
 	for range depth - m.shownDepths[priority] {
 		m.depth.Inc(priority)
 	}
@@ -128,13 +141,17 @@ func (m *queueMetrics[T]) setDepth(priority, depth int) {
 	m.shownDepths[priority] = depth
 }
 
-// stockMetricsProvider returns controller-runtime's provider, which its API offers only as the default of an option.
+// stockMetricsProvider returns controller-runtime's provider, which its API
+// offers only as the default of an option.
 func stockMetricsProvider() clientqueue.MetricsProvider {
 	var options *priorityqueue.Opts[int]
-	priorityqueue.New("", func(o *priorityqueue.Opts[int]) { options = o }).ShutDown() // without a name it has no series
+
+	// A queue without a name leaves no series behind.
+	priorityqueue.New("", func(o *priorityqueue.Opts[int]) { options = o }).ShutDown()
 	return options.MetricProvider
 }
 
+// priorityGauge is the metric workqueue_depth, with a series for each priority.
 type priorityGauge interface {
 	Inc(priority int)
 	Dec(priority int)
@@ -146,13 +163,19 @@ type plainGauge struct{ gauge clientqueue.GaugeMetric }
 func (g plainGauge) Inc(int) { g.gauge.Inc() }
 func (g plainGauge) Dec(int) { g.gauge.Dec() }
 
-func newDepthGauge(provider clientqueue.MetricsProvider, name string, logger logr.Logger) priorityGauge {
-	// The method's result has an internal type, so no interface can name the method.
+// newDepthGauge returns the depth gauge of a queue. If the provider has none
+// with priorities, it logs that and returns a plainGauge.
+func newDepthGauge(
+	provider clientqueue.MetricsProvider, name string, logger logr.Logger,
+) priorityGauge {
+	// The method's result has an internal type, so no interface can name the
+	// method.
 	if method := reflect.ValueOf(provider).MethodByName("NewDepthMetricWithPriority"); method.IsValid() {
 		if gauge, ok := reflect.TypeAssert[priorityGauge](method.Call([]reflect.Value{reflect.ValueOf(name)})[0]); ok {
 			return gauge
 		}
 	}
+
 	logger.Error(nil, "workqueue_depth has an empty label priority with this version of controller-runtime",
 		"hint", "remove that label from your queries")
 	return plainGauge{provider.NewDepthMetric(name)}

@@ -24,14 +24,19 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A read that must fail goes to the stock reader, so the errors are its own. It can read Hark's informers too.
+// A read that is bound to fail is passed on to the stock reader, which can read
+// Hark's informers too. The errors are therefore exactly those of
+// controller-runtime.
 
 // Get implements client.Reader.
-func (c *harkCache) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+func (c *harkCache) Get(
+	ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption,
+) error {
 	run := runOf(ctx)
 	if metadata := run.metadataFor(c, into); metadata != nil {
 		return c.getOnDemand(ctx, run, key, metadata, into)
 	}
+
 	i, err := c.informerFor(ctx, into, key.Namespace)
 	if err != nil {
 		return err
@@ -44,21 +49,28 @@ func (c *harkCache) Get(ctx context.Context, key client.ObjectKey, into client.O
 	if err := i.AwaitWrites(ctx, nameIn(i, key)); err != nil {
 		return err
 	}
+
 	if !c.get(run, i, key, into, new(client.GetOptions).ApplyOptions(options)) {
 		return c.Cache.Get(ctx, key, into, options...)
 	}
 	return nil
 }
 
-func (c *harkCache) get(r *run, i *dropin.SharedIndexInformer, key client.ObjectKey, into client.Object, o *client.GetOptions) (isDone bool) {
+// get copies an object from an informer to into. It returns false if the stock
+// reader must answer instead, because the object is missing or has another type.
+func (c *harkCache) get(
+	r *run, i *dropin.SharedIndexInformer, key client.ObjectKey, into client.Object, o *client.GetOptions,
+) (isDone bool) {
 	object := i.Get(watch.Key(key))
 	if object == nil {
 		return false
 	}
 	r.noteRead(i, object)
+
 	gvk, _ := apiutil.GVKForObject(into, c.options.Scheme) // the stock cache has found it
 	isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, key.Namespace)
 	value := valueOf(i, gvk, object, isShared, decoded.NoList)
+
 	if reflect.TypeOf(value) != reflect.TypeOf(into) {
 		return false
 	}
@@ -66,8 +78,12 @@ func (c *harkCache) get(r *run, i *dropin.SharedIndexInformer, key client.Object
 	return true
 }
 
-// valueOf returns what a read gets for an object, or nil if a transform has made that no runtime.Object.
-func valueOf(i *dropin.SharedIndexInformer, gvk schema.GroupVersionKind, object *watch.Object, isShared bool, listLength int) runtime.Object {
+// valueOf returns the decoded object for a read, which is a copy unless isShared
+// is set. It returns nil if a transform has turned the object into something
+// other than a runtime.Object.
+func valueOf(
+	i *dropin.SharedIndexInformer, gvk schema.GroupVersionKind, object *watch.Object, isShared bool, listLength int,
+) runtime.Object {
 	if isShared {
 		value, _ := i.Read(object, listLength).(runtime.Object)
 		return value
@@ -80,17 +96,23 @@ func valueOf(i *dropin.SharedIndexInformer, gvk schema.GroupVersionKind, object 
 }
 
 // List implements client.Reader.
-func (c *harkCache) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
+func (c *harkCache) List(
+	ctx context.Context, into client.ObjectList, options ...client.ListOption,
+) error {
 	o := new(client.ListOptions).ApplyOptions(options)
 	gvk, example := c.itemOf(into)
 	terms, isSupported := termsOf(o)
 	if example == nil || !isSupported {
 		return c.Cache.List(ctx, into, options...)
 	}
+
+	// A list by field is never served on demand, because its index needs the
+	// whole objects anyway.
 	run := runOf(ctx)
-	if metadata := run.metadataFor(c, example); metadata != nil && o.FieldSelector == nil { // an index needs all objects anyway
+	if metadata := run.metadataFor(c, example); metadata != nil && o.FieldSelector == nil {
 		return c.listOnDemand(ctx, run, metadata, example, into, o)
 	}
+
 	informers, err := c.informersFor(ctx, gvk, example, o.Namespace)
 	if err != nil {
 		return err
@@ -109,15 +131,22 @@ func (c *harkCache) List(ctx context.Context, into client.ObjectList, options ..
 	return setItems(into, items)
 }
 
+// setItems stores the result of a List.
 func setItems(into client.ObjectList, items []runtime.Object) error {
 	if err := meta.SetList(into, items); err != nil {
 		return err
 	}
-	into.SetContinue("continue-not-supported") // the stock cache makes a second page fail in this way
+
+	// The stock cache sets this token, so that asking for a second page fails.
+	into.SetContinue("continue-not-supported")
 	return nil
 }
 
-func (c *harkCache) list(r *run, informers []*dropin.SharedIndexInformer, gvk schema.GroupVersionKind, terms []informer.Term, o *client.ListOptions) (items []runtime.Object, isDone bool) {
+// list returns the matching objects of some informers. isDone is false if the
+// stock reader must answer instead.
+func (c *harkCache) list(
+	r *run, informers []*dropin.SharedIndexInformer, gvk schema.GroupVersionKind, terms []informer.Term, o *client.ListOptions,
+) (items []runtime.Object, isDone bool) {
 	// The length of the whole list decides what stays decoded, so the objects of
 	// all namespaces are found before any is decoded.
 	byInformer := make([][]*watch.Object, len(informers))
@@ -141,6 +170,7 @@ func (c *harkCache) list(r *run, informers []*dropin.SharedIndexInformer, gvk sc
 		if len(found) == 0 {
 			continue
 		}
+
 		r.noteRead(i, found...)
 		isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, found[0].Key().Namespace)
 		for _, object := range found {
@@ -150,13 +180,17 @@ func (c *harkCache) list(r *run, informers []*dropin.SharedIndexInformer, gvk sc
 	return items, len(informers) > 0 && !slices.Contains(items, nil)
 }
 
-// itemOf returns the kind of a list's items and an empty one, or nil if the scheme has none.
-func (c *harkCache) itemOf(list client.ObjectList) (gvk schema.GroupVersionKind, item client.Object) {
+// itemOf returns the kind of a list's items and an empty one, or nil if the
+// scheme has none.
+func (c *harkCache) itemOf(
+	list client.ObjectList,
+) (gvk schema.GroupVersionKind, item client.Object) {
 	gvk, err := apiutil.GVKForObject(list, c.options.Scheme)
 	if err != nil {
 		return gvk, nil
 	}
 	gvk.Kind = strings.TrimSuffix(gvk.Kind, "List")
+
 	switch list.(type) {
 	case runtime.Unstructured:
 		item = new(unstructured.Unstructured)
@@ -166,19 +200,22 @@ func (c *harkCache) itemOf(list client.ObjectList) (gvk schema.GroupVersionKind,
 		typed, _ := c.options.Scheme.New(gvk)
 		item, _ = typed.(client.Object)
 	}
+
 	if item != nil {
 		item.GetObjectKind().SetGroupVersionKind(gvk)
 	}
 	return gvk, item
 }
 
-// These are controller-runtime's names for the index of a field, and for all namespaces in its values.
+// These are controller-runtime's names for the index of a field, and for all
+// namespaces in its values.
 const (
 	fieldIndexPrefix = "field:"
 	allNamespaces    = "__all_namespaces"
 )
 
-// termsOf returns the namespace and the fields of a list, as the indexes of the stock cache have them.
+// termsOf returns the namespace and the fields of a list, as the indexes of the
+// stock cache have them.
 func termsOf(o *client.ListOptions) (terms []informer.Term, isSupported bool) {
 	switch {
 	case o.Continue != "":
@@ -188,6 +225,9 @@ func termsOf(o *client.ListOptions) (terms []informer.Term, isSupported bool) {
 	case o.FieldSelector == nil:
 		return []informer.Term{{Index: toolscache.NamespaceIndex, Values: []string{o.Namespace}}}, true
 	}
+
+	// The values of a field index include the namespace, so it needs no term of
+	// its own.
 	for _, r := range o.FieldSelector.Requirements() {
 		if r.Operator != selection.Equals && r.Operator != selection.DoubleEquals {
 			return nil, false
@@ -197,6 +237,11 @@ func termsOf(o *client.ListOptions) (terms []informer.Term, isSupported bool) {
 	return terms, len(terms) > 0
 }
 
+// fieldTerm returns the index term for a field. For example, spec.nodeName=n1 in
+// the namespace web is the value "web/n1" in the index "field:spec.nodeName".
 func fieldTerm(namespace, field, value string) informer.Term {
-	return informer.Term{Index: fieldIndexPrefix + field, Values: []string{cmp.Or(namespace, allNamespaces) + "/" + value}}
+	return informer.Term{
+		Index:  fieldIndexPrefix + field,
+		Values: []string{cmp.Or(namespace, allNamespaces) + "/" + value},
+	}
 }

@@ -31,7 +31,8 @@ type lastRun struct {
 	err     error // hides Secrets
 	ended   time.Time
 	due     time.Time // of RequeueAfter, or zero
-	// written is the object's version at the end of a success during which it has changed, or "".
+	// written is the object's version at the end of a success during which it has
+	// changed, or "".
 	written string
 	loop    workqueue.Loop
 }
@@ -42,22 +43,31 @@ var (
 	secretKind  = &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
 )
 
-// Reconcile calls the user's Reconciler between the hooks. The context has a run.
-func (o *observedController) Reconcile(ctx context.Context, request reconcile.Request) (result reconcile.Result, err error) {
+// Reconcile calls the user's Reconciler between the observers' Started and Ended
+// hooks. ctx must carry a run.
+func (o *observedController) Reconcile(
+	ctx context.Context, request reconcile.Request,
+) (result reconcile.Result, err error) {
 	defer pprof.SetGoroutineLabels(ctx)
+
 	run := runOf(ctx)
 	r, label := o.begin(run.key)
 	isWatched := o.runs.Begin(run.key, label, r.Started)
 	ctx = stuck.LabelWorker(ctx, label)
 	if o.versions != nil {
 		run.secrets = new(controller.Secrets)
-		ctx = writes.ReportSecrets(ctx, func(secret *watch.Object) { run.secrets.Add(secretKind, secret) })
+		ctx = writes.ReportSecrets(ctx, func(secret *watch.Object) {
+			run.secrets.Add(secretKind, secret)
+		})
 	}
+
 	for _, hooks := range o.hooks {
 		if hooks.Started != nil {
 			ctx = hooks.Started(ctx, r)
 		}
 	}
+
+	// If the Reconciler neither returns nor panics, err keeps this value.
 	err = errGoexit
 	defer func() {
 		ended := *r
@@ -68,24 +78,34 @@ func (o *observedController) Reconcile(ctx context.Context, request reconcile.Re
 		if isWatched {
 			o.runs.End(run.key, ended.Duration, ended.Err == nil)
 		}
+
 		for _, hooks := range o.hooks {
 			if hooks.Ended != nil {
 				hooks.Ended(ctx, &ended)
 			}
 		}
+
+		// Leave the panic to controller-runtime. The stack still has the user's
+		// calls at this point.
 		if panicked != nil {
-			panic(panicked) // the stack still has the user's calls
+			panic(panicked)
 		}
 	}()
+
 	return o.wrapper.reconciler.Reconcile(ctx, request)
 }
 
-// begin also returns a label for the profiler that no other current reconcile has.
+// begin records the start of a reconcile, and returns its description. It also
+// returns a profiler label that no other running reconcile has.
 func (o *observedController) begin(k watch.Key) (r *observe.Reconcile, label string) {
-	r = &observe.Reconcile{Attempt: workqueue.Attempt[watch.Key]{Item: k, Started: time.Now(), Tries: 1}, Kind: o.kind()}
+	r = &observe.Reconcile{
+		Attempt: workqueue.Attempt[watch.Key]{Item: k, Started: time.Now(), Tries: 1},
+		Kind:    o.kind(),
+	}
 	if o.versions != nil {
 		o.addCauses(r)
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.begun++
@@ -93,12 +113,18 @@ func (o *observedController) begin(k watch.Key) (r *observe.Reconcile, label str
 	if last.outcome == workqueue.Retried {
 		r.Tries += last.tries
 	}
+
+	// The queue does not say why it delivers a key, so a hot loop is inferred:
+	// the object has changed during the last reconcile and not since, no
+	// RequeueAfter is due, and a worker has only just become free.
 	followsWrite := r.Object != nil && r.Object.ResourceVersion() == last.written
 	isPolling := !last.due.IsZero() && !r.Started.Before(last.due)
 	tookNextWorker := r.Started.Sub(o.lastEnded) < time.Second
 	if isLoop := followsWrite && !isPolling && tookNextWorker; isLoop {
 		r.Loop = workqueue.Loop{Runs: last.loop.Runs + 1, Since: cmp.Or(last.loop.Since, r.Started)}
 	}
+
+	// Reuse a label if one is free, so that there are no more labels than workers.
 	if len(o.freeLabels) == 0 {
 		return r, fmt.Sprintf("%p/%d", o, o.begun)
 	}
@@ -110,6 +136,7 @@ func (o *observedController) begin(k watch.Key) (r *observe.Reconcile, label str
 // addCauses adds the object, and what has changed since its last reconcile.
 func (o *observedController) addCauses(r *observe.Reconcile) {
 	o.firstList.Do(o.versions.RememberFirstList)
+
 	var change observe.Cause
 	r.Object, change = o.versions.Advance(r.Kind, r.Item)
 	if r.Object == nil {
@@ -118,6 +145,7 @@ func (o *observedController) addCauses(r *observe.Reconcile) {
 	if change.Reason != "" {
 		r.Causes = append(r.Causes, change)
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if read, hasChanged := o.changedReads[r.Item]; hasChanged {
@@ -129,11 +157,13 @@ func (o *observedController) addCauses(r *observe.Reconcile) {
 	}
 }
 
-// setOutcome says what the controller will do with a result.
+// setOutcome records in r what controller-runtime will do with a result.
 func setOutcome(r *observe.Reconcile, result reconcile.Result, err error, panicked any) {
-	if value := reflect.ValueOf(err); value.Kind() == reflect.Pointer && value.IsNil() { // its methods may panic
+	// The methods of an error that is a nil pointer may panic.
+	if value := reflect.ValueOf(err); value.Kind() == reflect.Pointer && value.IsNil() {
 		err = fmt.Errorf("the error is a nil %T", err)
 	}
+
 	r.Err = err
 	switch {
 	case panicked != nil:
@@ -152,12 +182,14 @@ func setOutcome(r *observe.Reconcile, result reconcile.Result, err error, panick
 	}
 }
 
-// end hides the Secrets in the error of a reconcile, and records that.
+// end records the end of a reconcile, and frees its label. It replaces r.Err by
+// an error that hides the values of Secrets.
 func (o *observedController) end(r *observe.Reconcile, run *run, label string) {
 	last := lastRun{outcome: r.Outcome, tries: r.Tries, ended: time.Now(), loop: r.Loop}
 	if r.Next > 0 {
 		last.due = last.ended.Add(r.Next)
 	}
+
 	switch {
 	case r.Err != nil && run.secrets != nil:
 		run.secrets.Add(r.Kind, r.Object)
@@ -170,6 +202,7 @@ func (o *observedController) end(r *observe.Reconcile, run *run, label string) {
 		last.written = o.versionAfter(r.Object)
 	}
 	_, hasPanicked := errors.AsType[*workqueue.PanicError](r.Err)
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.freeLabels = append(o.freeLabels, label)
@@ -182,6 +215,7 @@ func (o *observedController) end(r *observe.Reconcile, run *run, label string) {
 	count(&o.counts, r.Outcome, hasPanicked)
 }
 
+// count adds one reconcile to c.
 func count(c *workqueue.Counts, outcome workqueue.Outcome, hasPanicked bool) {
 	c.Runs++
 	switch outcome {
@@ -194,13 +228,15 @@ func count(c *workqueue.Counts, outcome workqueue.Outcome, hasPanicked bool) {
 	case workqueue.Parked:
 		c.Parked++
 	}
+
 	c.Failures = c.Retried + c.Parked
 	if hasPanicked {
 		c.Panics++
 	}
 }
 
-// versionAfter returns the version that a read of an object shows now, or "" if it has not changed.
+// versionAfter returns the version that a read of an object shows now, or "" if
+// it has not changed.
 func (o *observedController) versionAfter(before *watch.Object) string {
 	for _, i := range o.wrapper.primaryInformers() {
 		_ = i.AwaitWrites(context.Background(), before.Key()) // only a context can fail it
@@ -211,7 +247,7 @@ func (o *observedController) versionAfter(before *watch.Object) string {
 	return ""
 }
 
-// forget needs mu.
+// forget drops the last reconcile of a key. The caller holds mu.
 func (o *observedController) forget(k watch.Key) {
 	if last, isKnown := o.keys[k]; isKnown {
 		o.outcomes[last.outcome]--
@@ -219,7 +255,8 @@ func (o *observedController) forget(k watch.Key) {
 	}
 }
 
-// awaitFirstList keeps an object that is created before any reconcile from counting as one of the first list.
+// awaitFirstList keeps an object that is created before any reconcile from
+// counting as one of the first list.
 func (o *observedController) awaitFirstList() {
 	for _, i := range o.wrapper.primaryInformers() {
 		select {
@@ -228,6 +265,7 @@ func (o *observedController) awaitFirstList() {
 			return
 		}
 	}
+
 	if o.versions != nil {
 		o.firstList.Do(o.versions.RememberFirstList)
 	}
@@ -235,7 +273,8 @@ func (o *observedController) awaitFirstList() {
 
 // The methods below do nothing if o is nil.
 
-// forgetIfGone is called after each deletion and each reconcile.
+// forgetIfGone drops what is known of a key that has no object and awaits no
+// retry. It is called after each deletion and each reconcile.
 func (o *observedController) forgetIfGone(k watch.Key) {
 	if o == nil {
 		return
@@ -243,6 +282,7 @@ func (o *observedController) forgetIfGone(k watch.Key) {
 	if o.versions != nil {
 		o.versions.Forget(k)
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	runsAgain := o.keys[k].outcome == workqueue.Retried
@@ -251,10 +291,12 @@ func (o *observedController) forgetIfGone(k watch.Key) {
 	}
 }
 
+// reportChange calls the observers' Changed hooks if the event is a change.
 func (o *observedController) reportChange(i *dropin.SharedIndexInformer, e informer.Event) {
 	if o == nil {
 		return
 	}
+
 	cause := controller.CauseOf(new(i.Kind()), e)
 	for _, hooks := range o.hooks {
 		if hooks.Changed != nil && cause.IsChange() {
@@ -263,11 +305,15 @@ func (o *observedController) reportChange(i *dropin.SharedIndexInformer, e infor
 	}
 }
 
-// noteReaders must be followed by a request for each reader.
-func (o *observedController) noteReaders(i *dropin.SharedIndexInformer, e informer.Event, readers []controller.Key) {
+// noteReaders records an event as the cause of its readers' next reconciles. The
+// caller must then queue each reader, because only a reconcile removes the note.
+func (o *observedController) noteReaders(
+	i *dropin.SharedIndexInformer, e informer.Event, readers []controller.Key,
+) {
 	if o == nil || o.versions == nil {
 		return
 	}
+
 	cause := controller.CauseOf(new(i.Kind()), e)
 	cause.Read = true
 	o.mu.Lock()

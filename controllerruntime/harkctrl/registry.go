@@ -15,10 +15,14 @@ var (
 	stockWorkers  = findMetric("controller_runtime_max_concurrent_reconciles", "Maximum number of concurrent reconciles per controller", "controller")
 )
 
-// stockMetric has one collector of controller-runtime. Gathering its whole registry would run the user's collectors, and Hark's.
+// stockMetric holds one collector of controller-runtime in a registry of its
+// own. Gathering controller-runtime's whole registry would also run the user's
+// collectors, and Hark's.
 type stockMetric struct{ registry *prometheus.Registry }
 
-// findMetric gets a collector from the error for its twin.
+// findMetric finds a collector that controller-runtime does not export. It tries
+// to register a twin with the same description, and the error of that carries
+// the original. If there is no such collector, the result has no series.
 func findMetric(name, help string, labels ...string) stockMetric {
 	m := stockMetric{prometheus.NewRegistry()}
 	twin := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
@@ -26,6 +30,7 @@ func findMetric(name, help string, labels ...string) stockMetric {
 	if err == nil {
 		ctrlmetrics.Registry.Unregister(twin)
 	}
+
 	if taken, isFound := errors.AsType[prometheus.AlreadyRegisteredError](err); isFound {
 		m.registry.MustRegister(taken.ExistingCollector)
 	}
@@ -38,7 +43,10 @@ func (m stockMetric) byController() map[string]int {
 	families, _ := m.registry.Gather() // a vector never fails
 	for _, family := range families {
 		for _, series := range family.GetMetric() {
-			name := series.GetLabel()[0].GetValue() // labels are sorted
+			// Labels are sorted by name, so "controller" is the first.
+			name := series.GetLabel()[0].GetValue()
+
+			// A series is either a counter or a gauge, and the other value is 0.
 			sums[name] += int(series.GetCounter().GetValue() + series.GetGauge().GetValue())
 		}
 	}

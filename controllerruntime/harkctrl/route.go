@@ -20,24 +20,32 @@ import (
 	"github.com/gocampus/hark/internal/dropin"
 )
 
-// The stock cache knows which informer serves a read, starts it, and waits for its first list. It has no method that
-// returns that informer for one namespace. So informerFor asks it for an object whose name no server allows, and the
+// The stock cache knows which informer serves a read, starts it, and waits for
+// its first list. It has no method that returns that informer for one namespace.
+// So informerFor asks it for an object whose name no server allows, and the
 // informer's store answers with an error that carries the informer.
 
 const routeName = "%route"
 
+// routeError carries an informer through the stock cache to informerFor.
 type routeError struct{ informer *dropin.SharedIndexInformer }
 
 func (routeError) Error() string { return "harkctrl: " + routeName + " is no name of an object" }
 
-// informerFor returns the synced informer of a kind in a namespace, or nil if the cache lacks the namespace or the
-// informer is not Hark's. The errors are those of the stock cache's Get.
-func (c *harkCache) informerFor(ctx context.Context, example client.Object, namespace string) (*dropin.SharedIndexInformer, error) {
+// informerFor returns the synced informer of a kind in a namespace, or nil if
+// the cache lacks the namespace or the informer is not Hark's. The errors are
+// those of the stock cache's Get.
+func (c *harkCache) informerFor(
+	ctx context.Context, example client.Object, namespace string,
+) (*dropin.SharedIndexInformer, error) {
 	err := c.Cache.Get(ctx, client.ObjectKey{Namespace: namespace, Name: routeName}, example)
 	if route, isFound := errors.AsType[routeError](err); isFound {
 		return route.informer, nil
 	}
-	gvk, _ := apiutil.GVKForObject(example, c.options.Scheme) // err is the same
+
+	// An informer that is not Hark's takes routeName for an ordinary name, and
+	// does not find it. If the scheme lacks the kind, err already says so.
+	gvk, _ := apiutil.GVKForObject(example, c.options.Scheme)
 	isForeign := apierrors.IsNotFound(err) && !meta.IsNoMatchError(err)
 	if isForeign || c.lacksNamespace(gvk, namespace) {
 		return nil, nil
@@ -50,6 +58,7 @@ func (i *cachedInformer) GetIndexer() toolscache.Indexer {
 	return routingIndexer{i.SharedIndexInformer.GetIndexer(), i.SharedIndexInformer}
 }
 
+// routingIndexer answers a lookup of routeName with a routeError.
 type routingIndexer struct {
 	toolscache.Indexer
 	informer *dropin.SharedIndexInformer
@@ -62,18 +71,24 @@ func (x routingIndexer) GetByKey(key string) (item any, exists bool, err error) 
 	return x.Indexer.GetByKey(key)
 }
 
-// informersFor is like informerFor for a list, for which "" means all namespaces. It returns none if one is not Hark's.
-func (c *harkCache) informersFor(ctx context.Context, gvk schema.GroupVersionKind, example client.Object, namespace string) (all []*dropin.SharedIndexInformer, err error) {
+// informersFor is like informerFor for a list, for which "" means all
+// namespaces. It returns none if one is not Hark's.
+func (c *harkCache) informersFor(
+	ctx context.Context, gvk schema.GroupVersionKind, example client.Object, namespace string,
+) (all []*dropin.SharedIndexInformer, err error) {
 	namespaces := []string{namespace}
 	if named := c.namespacesOf(gvk); namespace == "" && len(named) > 0 {
 		namespaces = slices.Collect(maps.Keys(named))
 	}
+
 	for _, namespace := range namespaces {
 		i, err := c.informerFor(ctx, example, namespace)
 		if i == nil {
 			return nil, err
 		}
-		if len(all) > 0 && i == all[0] { // the kind has no namespaces
+
+		// A cluster-scoped kind has the same informer for every namespace.
+		if len(all) > 0 && i == all[0] {
 			break
 		}
 		all = append(all, i)
@@ -89,6 +104,7 @@ func (c *harkCache) namespacesOf(gvk schema.GroupVersionKind) map[string]cache.C
 	return c.options.DefaultNamespaces
 }
 
+// lacksNamespace reports whether the options exclude a namespace for a kind.
 func (c *harkCache) lacksNamespace(gvk schema.GroupVersionKind, namespace string) bool {
 	named := c.namespacesOf(gvk)
 	_, isNamed := named[namespace]
@@ -96,7 +112,8 @@ func (c *harkCache) lacksNamespace(gvk schema.GroupVersionKind, namespace string
 	return len(named) > 0 && !isNamed && !hasOthers
 }
 
-// sharesObjects reports whether the options have UnsafeDisableDeepCopy for the objects of a kind in a namespace.
+// sharesObjects reports whether the options have UnsafeDisableDeepCopy for the
+// objects of a kind in a namespace.
 func (c *harkCache) sharesObjects(gvk schema.GroupVersionKind, namespace string) bool {
 	var ofKind, ofAllKinds cache.Config
 	if named := c.namespacesOf(gvk); namespace != "" && len(named) > 0 {
@@ -106,15 +123,20 @@ func (c *harkCache) sharesObjects(gvk schema.GroupVersionKind, namespace string)
 		ofKind = named[namespace]
 		ofAllKinds = c.options.DefaultNamespaces[namespace]
 	}
+
+	// The most specific setting wins.
 	first := cmp.Or(ofKind.UnsafeDisableDeepCopy, c.byObject[gvk].UnsafeDisableDeepCopy,
 		ofAllKinds.UnsafeDisableDeepCopy, c.options.DefaultUnsafeDisableDeepCopy)
 	return ptr.Deref(first, false)
 }
 
-// partsOf returns Hark's informers behind a result of GetInformer, which may have one for each namespace. That passes
-// indexers on to each of them, and they answer routeName by calling its function with themselves.
+// partsOf returns Hark's informers behind a result of GetInformer, which may
+// hide one for each namespace. Such a result passes AddIndexers on to all of
+// them, and each cachedInformer calls the indexer named routeName with its
+// informer.
 func partsOf(all cache.Informer) (parts []*dropin.SharedIndexInformer) {
-	_ = all.AddIndexers(toolscache.Indexers{routeName: func(part any) ([]string, error) { // only a foreign informer fails
+	// Only an informer that is not Hark's can return an error.
+	_ = all.AddIndexers(toolscache.Indexers{routeName: func(part any) ([]string, error) {
 		if i, isHarks := part.(*dropin.SharedIndexInformer); isHarks {
 			parts = append(parts, i)
 		}

@@ -22,7 +22,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A Wrapper that is set up wrongly would miss changes in silence. This file makes that an error.
+// A Wrapper that is set up wrongly would silently miss changes. The checks in
+// this file turn such mistakes into errors.
 
 var (
 	errNoSource     = errors.New("the controller lacks its Source: add WatchesRawSource(wrapper.Source()), or Watch(wrapper.Source())")
@@ -47,6 +48,7 @@ func (r wrapperRunnable) Start(ctx context.Context) error {
 	defer running.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+
 	if observed := w.attach(ctx); observed != nil {
 		running.Go(func() { observed.run(ctx) })
 	}
@@ -76,6 +78,7 @@ func (w *Wrapper) checkController(ctx context.Context) error {
 	if sleep.For(ctx, setupGrace) != nil || chans.IsClosed(w.stopped) {
 		return nil //nolint:nilerr // a stop is no mistake in the setup
 	}
+
 	if w.started.Load() == nil {
 		return errNoSource
 	}
@@ -93,6 +96,8 @@ func isUnwatched(i *dropin.SharedIndexInformer) bool {
 	return !i.IsStopped() && !slices.ContainsFunc(i.Status().Handlers, isForeign)
 }
 
+// checkName checks that WrapOptions.Name is the name of a controller, and that
+// no other running wrapper has it.
 func (w *Wrapper) checkName(settings *managerSettings) error {
 	const remedy = "set WrapOptions.Name to the name of its controller"
 	name := w.options.Name
@@ -112,19 +117,25 @@ func (w *Wrapper) checkName(settings *managerSettings) error {
 	return nil
 }
 
-// setupGrace is the time for the rest of a setup, since a manager that is running starts a Runnable at once.
+// setupGrace is how long the checks wait for the program to complete its setup.
+// A manager that is already running starts a Runnable at once, before the caller
+// of Wrap can use the Wrapper.
 const setupGrace = 10 * time.Second
 
+// checkSetup makes the checks that need no running controller.
 func (w *Wrapper) checkSetup(ctx context.Context) error {
 	settings := settingsOf(ctx)
 	if settings == nil {
 		return errForeignCache
 	}
+
 	for _, example := range slices.Concat(w.options.Reads, w.options.OnDemand) {
 		if err := w.checkTracked(ctx, example, &settings.options); err != nil {
 			return fmt.Errorf("the reads of %T cannot be tracked: %w", example, err)
 		}
 	}
+
+	// A manager that stops during the grace period is no mistake in the setup.
 	switch {
 	case sleep.For(ctx, setupGrace) != nil:
 		return nil
@@ -136,13 +147,17 @@ func (w *Wrapper) checkSetup(ctx context.Context) error {
 	return nil
 }
 
-// checkTracked checks the manager's options for a tracked kind. It starts its informer if a read would not.
-func (w *Wrapper) checkTracked(ctx context.Context, example client.Object, o *manager.Options) error {
+// checkTracked checks the manager's options for a tracked kind. It starts its
+// informer if a read would not.
+func (w *Wrapper) checkTracked(
+	ctx context.Context, example client.Object, o *manager.Options,
+) error {
 	gvk, _ := apiutil.GVKForObject(example, w.manager.GetScheme()) // Wrap has found it
 	hasSameKind := func(other client.Object) bool {
 		otherKind, _ := apiutil.GVKForObject(other, w.manager.GetScheme())
 		return otherKind == gvk
 	}
+
 	cached := ptr.Deref(o.Client.Cache, client.CacheOptions{})
 	if _, isUnstructured := example.(runtime.Unstructured); isUnstructured && !cached.Unstructured {
 		return errors.New("they go to the server: set Client.Cache.Unstructured in the manager's options")
@@ -150,6 +165,7 @@ func (w *Wrapper) checkTracked(ctx context.Context, example client.Object, o *ma
 	if slices.ContainsFunc(cached.DisableFor, hasSameKind) {
 		return errors.New("they go to the server: remove the kind from Client.Cache.DisableFor")
 	}
+
 	if w.isOnDemand[gvk.GroupKind()] {
 		for other, config := range o.Cache.ByObject {
 			if hasSameKind(other) && config.Transform != nil {
@@ -158,6 +174,8 @@ func (w *Wrapper) checkTracked(ctx context.Context, example client.Object, o *ma
 		}
 		example = metadataOf(gvk)
 	}
+
+	// With this option, a read fails instead of starting the informer.
 	if !o.Cache.ReaderFailOnMissingInformer {
 		return nil
 	}

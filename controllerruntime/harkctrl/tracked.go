@@ -19,7 +19,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// run is one call of a wrapped Reconciler. The cache finds it in the context of a read. A nil *run records nothing.
+// run is one call of a wrapped Reconciler. The cache finds it in the context of
+// a read. A nil *run records nothing.
 type run struct {
 	wrapper *Wrapper
 	key     watch.Key
@@ -29,6 +30,7 @@ type run struct {
 
 type runKey struct{}
 
+// runOf returns the run of a context, or nil.
 func runOf(ctx context.Context) *run {
 	r, _ := ctx.Value(runKey{}).(*run)
 	return r
@@ -71,26 +73,37 @@ func (w *Wrapper) followDeletion(i *dropin.SharedIndexInformer, name watch.Key) 
 	}
 }
 
+// requeueOwnReader queues a key if followDeletion has registered it, and removes
+// the registration.
 func (w *Wrapper) requeueOwnReader(t *trackedInformer, name watch.Key) {
 	if _, hasRead := t.ownReaders.LoadAndDelete(name); hasRead {
 		w.started.Load().queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(name)})
 	}
 }
 
-// recordGet and recordList must come before the read, so that no change is lost. The informer may be nil.
-func (r *run) recordGet(c *harkCache, i *dropin.SharedIndexInformer, key client.ObjectKey) reads.Record {
+// recordGet makes the run depend on an object. It must be called before the
+// read, so that no change is lost. The informer may be nil.
+func (r *run) recordGet(
+	c *harkCache, i *dropin.SharedIndexInformer, key client.ObjectKey,
+) reads.Record {
 	tracked := r.track(c, i)
 	if tracked == nil {
 		return reads.Record{}
 	}
+
+	// The reconciled object itself is not tracked, because the predicates of For
+	// decide which of its changes matter.
 	name := nameIn(i, key)
 	if isOwnObject := name == r.key && slices.Contains(r.wrapper.primaryInformers(), i); isOwnObject {
-		return reads.Record{} // the predicates of For decide about its changes
+		return reads.Record{}
 	}
 	return tracked.reads.RecordGet(r.reads, name)
 }
 
-func (r *run) recordList(c *harkCache, i *dropin.SharedIndexInformer, o *client.ListOptions) reads.Record {
+// recordList is like recordGet, for a list.
+func (r *run) recordList(
+	c *harkCache, i *dropin.SharedIndexInformer, o *client.ListOptions,
+) reads.Record {
 	tracked := r.track(c, i)
 	if tracked == nil {
 		return reads.Record{}
@@ -106,7 +119,8 @@ func nameIn(i *dropin.SharedIndexInformer, key client.ObjectKey) watch.Key {
 	return watch.Key(key)
 }
 
-// track returns nil unless the reads of an informer's kind are tracked.
+// track returns the trackedInformer for i, and creates it at the first read. It
+// returns nil unless the reads of the informer's kind are tracked.
 func (r *run) track(c *harkCache, i *dropin.SharedIndexInformer) *trackedInformer {
 	if r == nil || i == nil {
 		return nil
@@ -115,6 +129,7 @@ func (r *run) track(c *harkCache, i *dropin.SharedIndexInformer) *trackedInforme
 	if _, isTracked := w.isOnDemand[i.Kind().GVK.GroupKind()]; !isTracked {
 		return nil
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.followed[i] == nil {
@@ -124,7 +139,8 @@ func (r *run) track(c *harkCache, i *dropin.SharedIndexInformer) *trackedInforme
 	return w.followed[i]
 }
 
-// forgetStoppedInformers frees those that the cache has removed. The caller holds mu.
+// forgetStoppedInformers drops the informers that the cache has removed. The
+// caller holds mu.
 func (w *Wrapper) forgetStoppedInformers() {
 	for i, tracked := range w.followed {
 		if i.IsStopped() {
@@ -134,7 +150,8 @@ func (w *Wrapper) forgetStoppedInformers() {
 	}
 }
 
-// trackedInformer is an informer whose changes reconcile their readers. It implements reads.Stores.
+// trackedInformer is an informer whose changes reconcile their readers. It
+// implements reads.Stores.
 type trackedInformer struct {
 	informer      *dropin.SharedIndexInformer
 	reads         *reads.Kind
@@ -143,10 +160,16 @@ type trackedInformer struct {
 	removeHandler func()
 }
 
+// follow adds a handler to an informer that queues the readers of each changed
+// object.
 func (w *Wrapper) follow(c *harkCache, i *dropin.SharedIndexInformer) *trackedInformer {
 	t := &trackedInformer{informer: i}
 	content := listwatch.New(c.client, i.Kind(), contentOptions(i))
-	t.reads = w.tracker.AddKind(reads.KindOptions{Kind: new(i.Kind()), Stores: t, Informers: []*reads.Source{{Informer: i.Core(), Content: content}}})
+	t.reads = w.tracker.AddKind(reads.KindOptions{
+		Kind:      new(i.Kind()),
+		Stores:    t,
+		Informers: []*reads.Source{{Informer: i.Core(), Content: content}},
+	})
 
 	queue := w.started.Load().queue
 	enqueue := func(readers []controller.Key) {
@@ -158,9 +181,11 @@ func (w *Wrapper) follow(c *harkCache, i *dropin.SharedIndexInformer) *trackedIn
 	enqueueAll := func() { enqueue(w.tracker.AllReaders()) }
 
 	t.removeHandler = w.handle(i, enqueueAll, func(e informer.Event) {
-		if e.Cause == watch.CauseInitial { // it is no change
+		// An initial event is not a change.
+		if e.Cause == watch.CauseInitial {
 			return
 		}
+
 		t.reads.DropOutdated(e.Key)
 		readers, _ := t.reads.Readers(e) // the informer has logged the failure of an index
 		w.observed.Load().noteReaders(i, e, readers)
@@ -173,6 +198,7 @@ func (w *Wrapper) follow(c *harkCache, i *dropin.SharedIndexInformer) *trackedIn
 	return t
 }
 
+// queryOf translates the options of a list for the tracker.
 func (t *trackedInformer) queryOf(o *client.ListOptions) *reads.Query {
 	q := &reads.Query{Namespace: o.Namespace}
 	if o.LabelSelector != nil {
@@ -186,9 +212,12 @@ func (t *trackedInformer) queryOf(o *client.ListOptions) *reads.Query {
 	return q
 }
 
-// indexOf returns the index of a field, whose values have no namespace.
+// indexOf returns the tracker's index for a field. It always returns the same
+// pointer for a field, because the tracker compares indexes by identity.
 func (t *trackedInformer) indexOf(field string) *reads.Index {
 	index, _ := t.indexes.LoadOrStore(field, &reads.Index{Name: field, Values: func(object *watch.Object) (values []string, err error) {
+		// The stock index has each value under a prefix for all namespaces, and
+		// again under the object's own. A Query tests the namespace separately.
 		prefixed, err := t.informer.IndexValues(fieldIndexPrefix+field, object)
 		for _, value := range prefixed {
 			if plain, isForAll := strings.CutPrefix(value, allNamespaces+"/"); isForAll {
@@ -209,6 +238,7 @@ func (t *trackedInformer) ListsNothing(q *reads.Query) bool {
 	for _, f := range q.Fields {
 		terms = append(terms, fieldTerm(q.Namespace, f.Index.Name, f.Value))
 	}
+
 	found, err := t.informer.Select(terms, nil, 0)
 	return err == nil && !slices.ContainsFunc(found, q.MatchesMetadata)
 }

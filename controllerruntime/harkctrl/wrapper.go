@@ -30,26 +30,32 @@ import (
 
 // WrapOptions say what a [Wrapper] does.
 type WrapOptions struct {
-	// For is the kind that the controller reconciles, in the form in which it watches it. It is required.
+	// For is the kind that the controller reconciles, in the form in which it
+	// watches it. It is required.
 	For client.Object
-	// Name must be that of the controller, by which observers find its number of workers. "" means the kind of For in lower case,
-	// as for a builder without Named.
+	// Name must be that of the controller, by which observers find its number of
+	// workers. "" means the kind of For in lower case, as for a builder without
+	// Named.
 	Name string
-	// Reads are kinds whose reads are tracked, such as &corev1.Secret{}. An object is reconciled again when something
-	// that its reconcile has got from the cache changes or is deleted, when a missing one is created, and when one enters
-	// or leaves a list. So the kind needs no watch, index or mapping function. A read counts only if it has the context
-	// of Reconcile.
+	// Reads are kinds whose reads are tracked, such as &corev1.Secret{}. An
+	// object is reconciled again when something that its reconcile has got from
+	// the cache changes or is deleted, when a missing one is created, and when
+	// one enters or leaves a list. So the kind needs no watch, index or mapping
+	// function. A read counts only if it has the context of Reconcile.
 	Reads []client.Object
-	// OnDemand is like Reads, but the cache watches only the metadata of these kinds. A read fetches an object when it is
-	// new or has changed, so it may return the error of that request. The content is kept while a reconciled object
-	// depends on it, and passes no transform. Any other read, watch or index of whole objects caches all of them, as before.
+	// OnDemand is like Reads, but the cache watches only the metadata of these
+	// kinds. A read fetches an object when it is new or has changed, so it may
+	// return the error of that request. The content is kept while a reconciled
+	// object depends on it, and passes no transform. Any other read, watch or
+	// index of whole objects caches all of them, as before.
 	OnDemand []client.Object
 }
 
-// Wrapper adds tracked reads to a Reconciler, and shows its objects to the metrics and to the observers of [NewManager].
-// It calls the Reconciler in the controller's own worker, and returns its
-// result unchanged. It only adds requests to the controller's queue. Give one controller both its [Wrapper.Source] and its
-// [Wrapper.Reconciler].
+// Wrapper adds tracked reads to a Reconciler, and shows its objects to the
+// metrics and to the observers of [NewManager]. It calls the Reconciler in the
+// controller's own worker, and returns its result unchanged. It only adds
+// requests to the controller's queue. Give one controller both its
+// [Wrapper.Source] and its [Wrapper.Reconciler].
 type Wrapper struct {
 	reconciler reconcile.Reconciler
 	manager    manager.Manager
@@ -62,7 +68,8 @@ type Wrapper struct {
 	gaveSource, gaveReconciler atomic.Bool
 	// started is set once, when the controller starts its sources.
 	started atomic.Pointer[startedSource]
-	// primary has the informers of For. It is set once, and stays nil while the server lacks the kind.
+	// primary has the informers of For. It is set once, and stays nil while the
+	// server lacks the kind.
 	primary atomic.Pointer[[]*dropin.SharedIndexInformer]
 
 	// called is closed by the first reconcile.
@@ -80,17 +87,20 @@ type Wrapper struct {
 
 type requestQueue = clientqueue.TypedRateLimitingInterface[reconcile.Request]
 
+// startedSource holds what the controller has passed to the wrapper's Source.
 type startedSource struct {
 	queue requestQueue
-	// onStop has a function called when the controller stops, as context.AfterFunc does.
+	// onStop has a function called when the controller stops, as
+	// context.AfterFunc does.
 	onStop func(func()) (cancel func() bool)
 }
 
-// Wrap returns a Wrapper for a Reconciler. It returns an error if For is missing, or the manager's scheme lacks a kind.
-// The manager's Start returns one if the manager is not from [NewManager], if a half of the Wrapper is not used, or if the
-// manager's client would read a tracked kind from the server.
-// Soon after the first reconcile, it also returns one if no controller has the
-// Name, if another Wrapper has it too, or if nothing watches For.
+// Wrap returns a Wrapper for a Reconciler. It returns an error if For is
+// missing, or the manager's scheme lacks a kind. The manager's Start returns one
+// if the manager is not from [NewManager], if a half of the Wrapper is not used,
+// or if the manager's client would read a tracked kind from the server. Soon
+// after the first reconcile, it also returns one if no controller has the Name,
+// if another Wrapper has it too, or if nothing watches For.
 func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper, error) {
 	if r == nil || o.For == nil {
 		return nil, errors.New("harkctrl: Wrap needs a Reconciler, and WrapOptions.For")
@@ -99,10 +109,15 @@ func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper,
 	if err != nil {
 		return nil, fmt.Errorf("harkctrl: WrapOptions.For: %w", err)
 	}
+
 	o.Name = cmp.Or(o.Name, strings.ToLower(kind.Kind))
 	w := &Wrapper{
-		reconciler: r, manager: mgr, options: o, kind: kind, isOnDemand: map[schema.GroupKind]bool{},
-		tracker: reads.New(nil), followed: map[*dropin.SharedIndexInformer]*trackedInformer{},
+		reconciler: r,
+		manager:    mgr,
+		options:    o,
+		kind:       kind,
+		isOnDemand: map[schema.GroupKind]bool{},
+		tracker:    reads.New(nil), followed: map[*dropin.SharedIndexInformer]*trackedInformer{},
 		called: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	for at, example := range slices.Concat(o.Reads, o.OnDemand) {
@@ -112,19 +127,22 @@ func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper,
 		}
 		w.isOnDemand[gvk.GroupKind()] = at >= len(o.Reads)
 	}
+
 	if err := mgr.Add(wrapperRunnable{w}); err != nil {
 		return nil, fmt.Errorf("harkctrl: %w", err)
 	}
 	return w, nil
 }
 
-// Source returns the argument for the builder's WatchesRawSource, or for the controller's Watch.
+// Source returns the argument for the builder's WatchesRawSource, or for the
+// controller's Watch.
 func (w *Wrapper) Source() source.Source {
 	w.gaveSource.Store(true)
 	return wrapperSource{w}
 }
 
-// Reconciler returns the argument for the builder's Complete, or for the controller's options.
+// Reconciler returns the argument for the builder's Complete, or for the
+// controller's options.
 func (w *Wrapper) Reconciler() reconcile.Reconciler {
 	w.gaveReconciler.Store(true)
 	return reconcile.Func(w.reconcile)
@@ -141,31 +159,44 @@ func (s wrapperSource) Start(ctx context.Context, queue requestQueue) error {
 	if !w.gaveReconciler.Load() {
 		return w.setupError(errNoReconciler)
 	}
+
 	onStop := func(f func()) func() bool { return context.AfterFunc(ctx, f) }
 	if !w.started.CompareAndSwap(nil, &startedSource{queue, onStop}) {
 		return w.setupError(errors.New("its Source is used twice: call Wrap once for each controller"))
 	}
 	onStop(func() { close(w.stopped) })
 	w.attach(ctx)
-	if err := w.findPrimary(ctx); errors.Is(err, errForeignCache) { // the controller's own watch retries after other errors
+
+	// Other errors are left to the controller's own watch, which retries.
+	if err := w.findPrimary(ctx); errors.Is(err, errForeignCache) {
 		return w.setupError(err)
 	}
 	return nil
 }
 
-func (w *Wrapper) reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+// reconcile calls the user's Reconciler with a context that records its reads.
+func (w *Wrapper) reconcile(
+	ctx context.Context, request reconcile.Request,
+) (reconcile.Result, error) {
 	w.firstCall.Do(func() { close(w.called) })
 	if w.started.Load() == nil {
 		return reconcile.Result{}, w.setupError(errNoSource)
 	}
-	_ = w.findPrimary(ctx) // the Reconciler gets the same error if it reads its object
+
+	// The kind may have been missing at the start. If it still is, the Reconciler
+	// gets the same error when it reads its object.
+	_ = w.findPrimary(ctx)
+
 	key := controller.Key{Key: watch.Key(request.NamespacedName)}
 	r := &run{wrapper: w, key: key.Key, reads: w.tracker.Begin(key)}
+
+	// The run must end even if the Reconciler panics, which counts as a failure.
 	hasSucceeded := false
 	defer func() {
 		w.tracker.EndRun(key, hasSucceeded)
 		w.forgetIfGone(key.Key)
 	}()
+
 	next := w.reconciler
 	if observed := w.observed.Load(); observed != nil {
 		next = observed
@@ -175,12 +206,14 @@ func (w *Wrapper) reconcile(ctx context.Context, request reconcile.Request) (rec
 	return result, err
 }
 
-// findPrimary sets primary, and lets the state of each key end with its object. A predicate may hide that deletion
-// from the controller.
+// findPrimary sets primary, unless it is set already. It also adds handlers that
+// forget a key when its object is deleted. A reconcile cannot be relied on for
+// that, because a predicate may hide the deletion from the controller.
 func (w *Wrapper) findPrimary(ctx context.Context) error {
 	if w.primary.Load() != nil {
 		return nil
 	}
+
 	all, err := w.manager.GetCache().GetInformer(ctx, w.options.For, cache.BlockUntilSynced(false))
 	if err != nil {
 		return err
@@ -189,9 +222,12 @@ func (w *Wrapper) findPrimary(ctx context.Context) error {
 	if len(informers) == 0 {
 		return errForeignCache
 	}
+
+	// Several workers may get here at once, and only one must add the handlers.
 	if !w.primary.CompareAndSwap(nil, &informers) {
 		return nil
 	}
+
 	for _, i := range informers {
 		w.handle(i, nil, func(e informer.Event) {
 			w.observed.Load().reportChange(i, e)
@@ -200,20 +236,26 @@ func (w *Wrapper) findPrimary(ctx context.Context) error {
 			}
 		})
 	}
+
 	if observed := w.observed.Load(); observed != nil {
 		go observed.awaitFirstList()
 	}
 	return nil
 }
 
-// handle adds a handler to an informer until the controller stops, or remove is called.
-func (w *Wrapper) handle(i *dropin.SharedIndexInformer, onMissedChanges func(), handler func(informer.Event)) (remove func()) {
+// handle adds a handler to an informer until the controller stops, or remove is
+// called.
+func (w *Wrapper) handle(
+	i *dropin.SharedIndexInformer, onMissedChanges func(), handler func(informer.Event),
+) (remove func()) {
 	added, err := i.Core().Handle(handler, informer.HandlerOptions{
 		Name: w.options.Name, MaxPending: delta.Unbounded, OnMissedChanges: onMissedChanges,
 	})
-	if err != nil { // the informer has stopped, and has no further events
+	if err != nil {
+		// The informer has stopped, and has no further events.
 		return func() {}
 	}
+
 	cancel := w.started.Load().onStop(added.Close)
 	return func() {
 		cancel()
@@ -221,16 +263,23 @@ func (w *Wrapper) handle(i *dropin.SharedIndexInformer, onMissedChanges func(), 
 	}
 }
 
+// primaryInformers returns the informers of For, or nil if they are not known yet.
 func (w *Wrapper) primaryInformers() []*dropin.SharedIndexInformer {
 	return ptr.Deref(w.primary.Load(), nil)
 }
 
+// forgetIfGone drops the reads and the status of a key whose object is gone.
 func (w *Wrapper) forgetIfGone(name watch.Key) {
 	mayHave := func(i *dropin.SharedIndexInformer) bool {
+		// Ask HasSynced first. In the other order, the first list could arrive in
+		// between, and an existing object would seem to be gone.
 		isSynced := i.HasSynced()
 		_, exists := i.Core().Store().Get(name)
 		return exists || !isSynced
 	}
-	w.tracker.ForgetIf(controller.Key{Key: name}, func() bool { return !slices.ContainsFunc(w.primaryInformers(), mayHave) })
+
+	w.tracker.ForgetIf(controller.Key{Key: name}, func() bool {
+		return !slices.ContainsFunc(w.primaryInformers(), mayHave)
+	})
 	w.observed.Load().forgetIfGone(name)
 }
