@@ -118,7 +118,9 @@ func (f *fights) note(
 		f.current.note(id, observe.Fight{Key: k.Key, Change: *cause, Writer: state.writer})
 	}
 	f.objects.Set(id, state)
-	return Fight{Change: *cause, Repeats: fightRepeats, Writer: state.writer}, state.changes == reported
+
+	fight = Fight{Change: *cause, Repeats: fightRepeats, Writer: state.writer}
+	return fight, state.changes == reported
 }
 
 // writerOf returns the field manager that has made a change, or "" unless there

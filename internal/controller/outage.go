@@ -54,7 +54,7 @@ func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error)
 	}
 
 	failures := r.Waits + 1
-	if failures > quietFailures && c.mayReportOutage() {
+	if failures > quietFailures && c.claimOutageReport() {
 		c.options.OnProblem(RequestsFail, err)
 	}
 
@@ -63,9 +63,9 @@ func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error)
 	return waitingError{err}
 }
 
-// mayReportOutage returns true if a report of RequestsFail is due, and then
+// claimOutageReport returns true if a report of RequestsFail is due, and then
 // records that it has been made.
-func (c *Controller) mayReportOutage() bool {
+func (c *Controller) claimOutageReport() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.requestsFailReported) < outageReportInterval {

@@ -85,7 +85,8 @@ func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 func (c *Controller) catchUpSources(
 	ctx context.Context, sources []*Source, catchUp func(*informer.Informer, context.Context) error,
 ) error {
-	if err := forEachSource(sources, func(s *Source) error { return catchUp(s.Informer, ctx) }); err != nil {
+	err := forEachSource(sources, func(s *Source) error { return catchUp(s.Informer, ctx) })
+	if err != nil {
 		return err
 	}
 	return waitCaughtUp(ctx, c.primarySources())
@@ -122,7 +123,8 @@ func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan
 func (c *Controller) distinctSources() []*Source {
 	var distinct []*Source
 	for _, s := range c.allSources() {
-		if !slices.ContainsFunc(distinct, func(other *Source) bool { return other.Informer == s.Informer }) {
+		sharesInformer := func(other *Source) bool { return other.Informer == s.Informer }
+		if !slices.ContainsFunc(distinct, sharesInformer) {
 			distinct = append(distinct, s)
 		}
 	}
@@ -156,7 +158,8 @@ func (c *Controller) reportReadiness(ctx context.Context, member membership.Memb
 
 		// The server answers requests for the Lease, so the watches may work again
 		// too. Do not wait for the end of their backoff.
-		if blocked && !wasBlocked && !vacant {
+		isNewlyBlocked := blocked && !wasBlocked
+		if isNewlyBlocked && !vacant {
 			for _, s := range failing {
 				s.Informer.RetryNow()
 			}

@@ -152,7 +152,7 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 
 	c.mu.Lock()
 	t := c.termOf(k)
-	if t == nil || !t.admits(r) {
+	if t == nil || !t.admitOrDefer(r) {
 		c.mu.Unlock()
 		unpin()
 		return nil, nil
@@ -246,7 +246,8 @@ func (c *Controller) forgetLocked(k Key) {
 // once it has decided what happens to the key.
 func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	k := attempt.Item
-	isFinished := attempt.Outcome == observe.OutcomeSkipped || attempt.Err == nil && attempt.Result.RequeueAfter <= 0
+	isComplete := attempt.Err == nil && attempt.Result.RequeueAfter <= 0
+	isFinished := attempt.Outcome == observe.OutcomeSkipped || isComplete
 	isUnfinishedAbsent := !isFinished && c.Object(k) == nil
 
 	// The key becomes recent before it stops running, so that RequeueAll always

@@ -246,7 +246,8 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 			c.WithNamespace(k, func() { c.enqueueIfGone(k) })
 		}
 		for _, s := range c.allSources() {
-			if !s.Primary && s.Map != nil && !s.Read {
+			isRemapped := !s.Primary && s.Map != nil && !s.Read
+			if isRemapped {
 				c.remap(ctx, s, p)
 			}
 		}

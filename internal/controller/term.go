@@ -442,7 +442,7 @@ func (t *Term) end() {
 func (t *Term) enter(r *Reconcile) *grant {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
-	if !t.admits(r) {
+	if !t.admitOrDefer(r) {
 		return nil
 	}
 
@@ -452,9 +452,9 @@ func (t *Term) enter(r *Reconcile) *grant {
 	return t.grant
 }
 
-// admits returns true if a reconcile may start now. Otherwise it defers the key
+// admitOrDefer returns true if a reconcile may start now. Otherwise it defers the key
 // until the term opens. The caller holds mu.
-func (t *Term) admits(r *Reconcile) bool {
+func (t *Term) admitOrDefer(r *Reconcile) bool {
 	// The state alone is not enough: the process may have been paused beyond the
 	// end of its Lease. valid finds that out, because it reads the clock.
 	allowed := t.state == open || t.finishing[r.Key]

@@ -231,7 +231,8 @@ func (t *Tracker) AuthorOf(
 	if r == nil || len(r.undecided) == maxUndecided {
 		return workqueue.Other, true
 	}
-	if !slices.ContainsFunc(r.sending, func(request *writes.Request) bool { return mayCause(request, &cause) }) {
+	mayBeCause := func(request *writes.Request) bool { return mayCause(request, &cause) }
+	if !slices.ContainsFunc(r.sending, mayBeCause) {
 		return workqueue.Other, true
 	}
 	r.undecided = append(r.undecided, cause)
@@ -273,7 +274,8 @@ func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) workqueue.Autho
 
 // mayCause reports whether a request may write the object of an event.
 func mayCause(r *writes.Request, cause *observe.Cause) bool {
-	if r.Resource.GroupResource() != cause.Kind.GVR.GroupResource() || r.Key.Namespace != cause.Key.Namespace {
+	isSameResource := r.Resource.GroupResource() == cause.Kind.GVR.GroupResource()
+	if !isSameResource || r.Key.Namespace != cause.Key.Namespace {
 		return false
 	}
 	return r.Key.Name == "" || r.Key.Name == cause.Key.Name

@@ -152,9 +152,8 @@ func (k *Kind) getOnDemand(
 
 	whole, err := k.Reads.Complete(ctx, record, []watch.Key{name}, nil)
 	if err != nil {
-		return nil, fmt.Errorf("hark: get %s %s: %w", k.Kind, name, &controller.RequestError{
-			Err: err,
-		})
+		failure := &controller.RequestError{Err: err}
+		return nil, fmt.Errorf("hark: get %s %s: %w", k.Kind, name, failure)
 	}
 	if len(whole) > 0 {
 		return whole[0], nil

@@ -372,7 +372,8 @@ func (f *Finalizer) cleanUpVanished(
 		// Nothing is held up, or nothing has failed, so there is no deadline.
 	case time.Since(rec.unprotected) >= patience:
 		f.dropRecord(r.Key)
-		f.options.OnLost([]controller.Key{r.Key}, errors.New("a new object of the name has waited for a minute"))
+		reason := errors.New("a new object of the name has waited for a minute")
+		f.options.OnLost([]controller.Key{r.Key}, reason)
 		f.enqueue(r.Key, 0)
 	default:
 		// Come back when patience runs out, however long the backoff is.

@@ -204,9 +204,8 @@ func (s *source) patch(ctx context.Context, o *watch.Object, change func([]strin
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	objects := s.writer.Resource(s.selection.Kind().GVR).Namespace(o.Key().Namespace)
-	patched, err := objects.Patch(ctx, o.Key().Name, types.MergePatchType, body, metav1.PatchOptions{
-		FieldManager: "hark-finalizer",
-	})
+	options := metav1.PatchOptions{FieldManager: "hark-finalizer"}
+	patched, err := objects.Patch(ctx, o.Key().Name, types.MergePatchType, body, options)
 	switch {
 	case apierrors.IsConflict(err), apierrors.IsNotFound(err):
 		return fmt.Errorf("%w: %w", errChanged, err)
@@ -217,7 +216,8 @@ func (s *source) patch(ctx context.Context, o *watch.Object, change func([]strin
 	// A webhook may have undone the patch. It has worked if applying the change
 	// once more would make no difference.
 	stored := patched.GetFinalizers()
-	if sets.New(stored...).Equal(sets.New(change(slices.Clone(stored))...)) {
+	changedAgain := change(slices.Clone(stored))
+	if sets.New(stored...).Equal(sets.New(changedAgain...)) {
 		return nil
 	}
 
@@ -262,7 +262,8 @@ func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object,
 
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	list, err := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).List(ctx, protocol.ListOptions{})
+	byName := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o)
+	list, err := byName.List(ctx, protocol.ListOptions{})
 	if err != nil {
 		return nil, err
 	}

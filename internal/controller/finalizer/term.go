@@ -69,7 +69,8 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	// While the stores lack the namespace, the absence of the object means
 	// nothing, and only the record can tell.
 	var current *watch.Object
-	if isKnown := f.core.WithNamespace(k, func() { current = f.newestObject(k) }); !isKnown {
+	isKnown := f.core.WithNamespace(k, func() { current = f.newestObject(k) })
+	if !isKnown {
 		return !rec.unprotected.IsZero()
 	}
 
@@ -120,7 +121,8 @@ func (f *Finalizer) TerminatingKeys() []controller.Key {
 			continue
 		}
 		for object := range s.whole.Store().All() {
-			if k := (controller.Key{Resource: s.selection.Kind().String(), Key: object.Key()}); f.core.Covers(k) {
+			k := controller.Key{Resource: s.selection.Kind().String(), Key: object.Key()}
+			if f.core.Covers(k) {
 				keys = append(keys, k)
 			}
 		}

@@ -45,7 +45,8 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, observe.KeyStatus] 
 
 		// A parked item may be in the queue as well, and must not be yielded twice.
 		parkedAndBusy := map[T]bool{}
-		for _, entries := range [][]workqueue.Entry[T]{queue.Processing, queue.Queued, queue.Delayed} {
+		byState := [][]workqueue.Entry[T]{queue.Processing, queue.Queued, queue.Delayed}
+		for _, entries := range byState {
 			for _, e := range entries {
 				if e.Failed != nil && e.Failed.Outcome == workqueue.Parked {
 					parkedAndBusy[e.Item] = true

@@ -185,7 +185,8 @@ func (k *Kind) keep(record Record, content fetched) {
 func (k *Kind) DropOutdated(name watch.Key) {
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
-	if entry := k.kept[name]; entry != nil && !entry.answers(newestState(k.options.Informers, name).object) {
+	entry := k.kept[name]
+	if entry != nil && !entry.answers(newestState(k.options.Informers, name).object) {
 		k.drop(name)
 	}
 }

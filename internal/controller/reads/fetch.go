@@ -207,7 +207,8 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 	o := listwatch.Narrow(watched.Options(), p.target, p.labelSelector)
 	o.IdentityOnly = false
 	o.MetadataOnly = k.options.MetadataOnly
-	version, err := listwatch.New(watched.Client(), watched.Kind(), o).Fetch(ctx, func(object *watch.Object) {
+	narrowed := listwatch.New(watched.Client(), watched.Kind(), o)
+	version, err := narrowed.Fetch(ctx, func(object *watch.Object) {
 		if _, isWanted := objects[object.Key()]; isWanted {
 			object = protocol.Clone(object)
 			objects[object.Key()] = object

@@ -303,7 +303,8 @@ func (s factoryStores) Lacks(name watch.Key) (isAbsent bool) {
 // ListsNothing reports whether the stores know that no object matches a query.
 func (s factoryStores) ListsNothing(q *Query) bool {
 	for _, i := range s {
-		if errors.Is(i.Informer.Check(informer.Read{Key: watch.Key{Namespace: q.Namespace}}), watch.ErrNotSynced) {
+		ofNamespace := informer.Read{Key: watch.Key{Namespace: q.Namespace}}
+		if errors.Is(i.Informer.Check(ofNamespace), watch.ErrNotSynced) {
 			return false
 		}
 		for object := range q.Candidates(i) {
