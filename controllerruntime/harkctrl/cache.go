@@ -131,7 +131,10 @@ func newClient(config *rest.Config, client *http.Client) (*kube.Client, error) {
 
 // newInformer is the option NewInformer of the stock cache.
 func (c *harkCache) newInformer(
-	lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers,
+	lw toolscache.ListerWatcher,
+	example runtime.Object,
+	resync time.Duration,
+	indexers toolscache.Indexers,
 ) toolscache.SharedIndexInformer {
 	newInformer := c.options.NewInformer
 	if newInformer == nil {
@@ -145,8 +148,10 @@ func (c *harkCache) newInformer(
 	made := newInformer(direct, example, resync, indexers)
 	i, isHarks := made.(*dropin.SharedIndexInformer)
 	if !isHarks {
-		log.Log.WithName("harkctrl").Info("Cache.NewInformer has not returned Hark's informer, so this kind is cached as before; "+
-			"return the result of clientgo.NewSharedIndexInformer", "kind", direct.Kind.GVK.String())
+		log.Log.WithName("harkctrl").Info(
+			"Cache.NewInformer has not returned Hark's informer, so this kind is cached as before; "+
+				"return the result of clientgo.NewSharedIndexInformer",
+			"kind", direct.Kind.GVK.String())
 		return made
 	}
 

@@ -29,7 +29,7 @@ func (r *run) metadataFor(c *harkCache, example client.Object) *metav1.PartialOb
 	}
 
 	gvk, _ := apiutil.GVKForObject(example, c.options.Scheme) // the ordinary read returns the error
-	if !r.wrapper.isOnDemand[gvk.GroupKind()] {
+	if r.wrapper.tracking[gvk.GroupKind()] != onDemand {
 		return nil
 	}
 	return metadataOf(gvk)
@@ -64,7 +64,8 @@ func (c *harkCache) getOnDemand(
 
 	record := r.recordGet(c, i, key)
 	kind := i.Kind()
-	notFound := apierrors.NewNotFound(schema.GroupResource{Group: kind.GVK.Group, Resource: kind.GVK.Kind}, key.Name)
+	resource := schema.GroupResource{Group: kind.GVK.Group, Resource: kind.GVK.Kind}
+	notFound := apierrors.NewNotFound(resource, key.Name)
 
 	// The informer knows whether the object exists, so a missing one costs no
 	// request.
@@ -91,9 +92,14 @@ func (c *harkCache) getOnDemand(
 // listOnDemand is List for a kind that is read on demand. example is an empty
 // item of the list.
 func (c *harkCache) listOnDemand(
-	ctx context.Context, r *run, metadata, example client.Object, into client.ObjectList, o *client.ListOptions,
+	ctx context.Context,
+	r *run,
+	metadata, example client.Object,
+	into client.ObjectList,
+	o *client.ListOptions,
 ) error {
-	informers, err := c.informersFor(ctx, metadata.GetObjectKind().GroupVersionKind(), metadata, o.Namespace)
+	gvk := metadata.GetObjectKind().GroupVersionKind()
+	informers, err := c.informersFor(ctx, gvk, metadata, o.Namespace)
 	if err != nil {
 		return err
 	}

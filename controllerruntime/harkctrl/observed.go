@@ -69,11 +69,15 @@ func (w *Wrapper) attach(ctx context.Context) *observedController {
 	}
 
 	w.attaching.Do(func() {
-		log := logs.FromContext(logr.NewContext(ctx, w.manager.GetLogger())).With("controller", w.options.Name)
+		log := logs.FromContext(logr.NewContext(ctx, w.manager.GetLogger())).
+			With("controller", w.options.Name)
 		o := &observedController{
-			wrapper:      w,
-			settings:     settings,
-			runs:         stuck.New(stuck.Options[watch.Key]{Logger: log, Caller: "(*observedController).Reconcile"}),
+			wrapper:  w,
+			settings: settings,
+			runs: stuck.New(stuck.Options[watch.Key]{
+				Logger: log,
+				Caller: "(*observedController).Reconcile",
+			}),
 			keys:         map[watch.Key]lastRun{},
 			changedReads: map[watch.Key]observe.Cause{},
 			outcomes:     map[workqueue.Outcome]int{},
@@ -207,7 +211,8 @@ func (o *observedController) addInformers(s *observe.Status) {
 	// starts only when the whole cache has synced, so any informer may hold it
 	// up.
 	for _, i := range o.settings.cache.Load().describeInformers() {
-		if isUnsynced(i) && !slices.ContainsFunc(s.Informers, func(own observe.Informer) bool { return own.Name == i.Name }) {
+		hasSameName := func(own observe.Informer) bool { return own.Name == i.Name }
+		if isUnsynced(i) && !slices.ContainsFunc(s.Informers, hasSameName) {
 			s.Informers = append(s.Informers, i)
 		}
 	}
@@ -279,7 +284,9 @@ func (o *observedController) Keys() (keys []observe.KeyStatus) {
 
 // stateAfter has the state in which each outcome leaves a key.
 var stateAfter = map[workqueue.Outcome]observe.State{
-	workqueue.Requeued: observe.Scheduled, workqueue.Retried: observe.Retrying, workqueue.Parked: observe.Parked,
+	workqueue.Requeued: observe.Scheduled,
+	workqueue.Retried:  observe.Retrying,
+	workqueue.Parked:   observe.Parked,
 }
 
 // describe returns the status of a key after this reconcile. It may search the

@@ -113,7 +113,9 @@ func (q *queue[T]) AddWithOpts(o priorityqueue.AddOpts, items ...T) {
 func (q *queue[T]) classOf(priority int) workqueue.Class {
 	if priority != 0 && priority != handler.LowPriority {
 		q.logPriorities.Do(func() {
-			q.logger.Info("priorities are merged: those below 0 are routine work, and all others are changes", "priority", priority)
+			q.logger.Info(
+				"priorities are merged: those below 0 are routine work, and all others are changes",
+				"priority", priority)
 		})
 	}
 

@@ -170,13 +170,16 @@ func newDepthGauge(
 ) priorityGauge {
 	// The method's result has an internal type, so no interface can name the
 	// method.
-	if method := reflect.ValueOf(provider).MethodByName("NewDepthMetricWithPriority"); method.IsValid() {
-		if gauge, ok := reflect.TypeAssert[priorityGauge](method.Call([]reflect.Value{reflect.ValueOf(name)})[0]); ok {
+	method := reflect.ValueOf(provider).MethodByName("NewDepthMetricWithPriority")
+	if method.IsValid() {
+		results := method.Call([]reflect.Value{reflect.ValueOf(name)})
+		if gauge, ok := reflect.TypeAssert[priorityGauge](results[0]); ok {
 			return gauge
 		}
 	}
 
-	logger.Error(nil, "workqueue_depth has an empty label priority with this version of controller-runtime",
+	logger.Error(nil,
+		"workqueue_depth has an empty label priority with this version of controller-runtime",
 		"hint", "remove that label from your queries")
 	return plainGauge{provider.NewDepthMetric(name)}
 }

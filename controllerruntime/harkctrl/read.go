@@ -59,7 +59,11 @@ func (c *harkCache) Get(
 // get copies an object from an informer to into. It returns false if the stock
 // reader must answer instead, because the object is missing or has another type.
 func (c *harkCache) get(
-	r *run, i *dropin.SharedIndexInformer, key client.ObjectKey, into client.Object, o *client.GetOptions,
+	r *run,
+	i *dropin.SharedIndexInformer,
+	key client.ObjectKey,
+	into client.Object,
+	o *client.GetOptions,
 ) (isDone bool) {
 	object := i.Get(watch.Key(key))
 	if object == nil {
@@ -82,7 +86,11 @@ func (c *harkCache) get(
 // is set. It returns nil if a transform has turned the object into something
 // other than a runtime.Object.
 func valueOf(
-	i *dropin.SharedIndexInformer, gvk schema.GroupVersionKind, object *watch.Object, isShared bool, listLength int,
+	i *dropin.SharedIndexInformer,
+	gvk schema.GroupVersionKind,
+	object *watch.Object,
+	isShared bool,
+	listLength int,
 ) runtime.Object {
 	if isShared {
 		value, _ := i.Read(object, listLength).(runtime.Object)
@@ -145,7 +153,11 @@ func setItems(into client.ObjectList, items []runtime.Object) error {
 // list returns the matching objects of some informers. isDone is false if the
 // stock reader must answer instead.
 func (c *harkCache) list(
-	r *run, informers []*dropin.SharedIndexInformer, gvk schema.GroupVersionKind, terms []informer.Term, o *client.ListOptions,
+	r *run,
+	informers []*dropin.SharedIndexInformer,
+	gvk schema.GroupVersionKind,
+	terms []informer.Term,
+	o *client.ListOptions,
 ) (items []runtime.Object, isDone bool) {
 	// The length of the whole list decides what stays decoded, so the objects of
 	// all namespaces are found before any is decoded.
@@ -172,7 +184,8 @@ func (c *harkCache) list(
 		}
 
 		r.noteRead(i, found...)
-		isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, found[0].Key().Namespace)
+		isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) ||
+			c.sharesObjects(gvk, found[0].Key().Namespace)
 		for _, object := range found {
 			items = append(items, valueOf(i, gvk, object, isShared, length))
 		}

@@ -240,7 +240,8 @@ func count(c *workqueue.Counts, outcome workqueue.Outcome, hasPanicked bool) {
 func (o *observedController) versionAfter(before *watch.Object) string {
 	for _, i := range o.wrapper.primaryInformers() {
 		_ = i.AwaitWrites(context.Background(), before.Key()) // only a context can fail it
-		if now := i.Get(before.Key()); now != nil && now.ResourceVersion() != before.ResourceVersion() {
+		now := i.Get(before.Key())
+		if now != nil && now.ResourceVersion() != before.ResourceVersion() {
 			return now.ResourceVersion()
 		}
 	}

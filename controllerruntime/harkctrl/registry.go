@@ -10,9 +10,12 @@ import (
 
 // Only these metrics say which controllers a process has started.
 var (
-	stockRuns     = findMetric("controller_runtime_reconcile_total", "Total number of reconciliations per controller", "controller", "result")
-	stockFailures = findMetric("controller_runtime_reconcile_errors_total", "Total number of reconciliation errors per controller", "controller")
-	stockWorkers  = findMetric("controller_runtime_max_concurrent_reconciles", "Maximum number of concurrent reconciles per controller", "controller")
+	stockRuns = findMetric("controller_runtime_reconcile_total",
+		"Total number of reconciliations per controller", "controller", "result")
+	stockFailures = findMetric("controller_runtime_reconcile_errors_total",
+		"Total number of reconciliation errors per controller", "controller")
+	stockWorkers = findMetric("controller_runtime_max_concurrent_reconciles",
+		"Maximum number of concurrent reconciles per controller", "controller")
 )
 
 // stockMetric holds one collector of controller-runtime in a registry of its

@@ -26,9 +26,12 @@ import (
 // this file turn such mistakes into errors.
 
 var (
-	errNoSource     = errors.New("the controller lacks its Source: add WatchesRawSource(wrapper.Source()), or Watch(wrapper.Source())")
-	errNoReconciler = errors.New("the controller lacks its Reconciler: pass wrapper.Reconciler() to Complete, or to controller.New")
-	errForeignCache = errors.New("the cache is not Hark's: make the manager with harkctrl.NewManager, also in tests")
+	errNoSource = errors.New(
+		"the controller lacks its Source: add WatchesRawSource(wrapper.Source()), or Watch(wrapper.Source())")
+	errNoReconciler = errors.New(
+		"the controller lacks its Reconciler: pass wrapper.Reconciler() to Complete, or to controller.New")
+	errForeignCache = errors.New(
+		"the cache is not Hark's: make the manager with harkctrl.NewManager, also in tests")
 )
 
 func (w *Wrapper) setupError(err error) error {
@@ -166,10 +169,11 @@ func (w *Wrapper) checkTracked(
 		return errors.New("they go to the server: remove the kind from Client.Cache.DisableFor")
 	}
 
-	if w.isOnDemand[gvk.GroupKind()] {
+	if w.tracking[gvk.GroupKind()] == onDemand {
 		for other, config := range o.Cache.ByObject {
 			if hasSameKind(other) && config.Transform != nil {
-				return errors.New("its Transform would get only metadata: remove that, or move the kind from OnDemand to Reads")
+				return errors.New(
+					"its Transform would get only metadata: remove that, or move the kind from OnDemand to Reads")
 			}
 		}
 		example = metadataOf(gvk)

@@ -49,7 +49,8 @@ func (r *run) noteRead(i *dropin.SharedIndexInformer, objects ...*watch.Object) 
 
 	w := r.wrapper
 	isOwn := func(o *watch.Object) bool { return o.Key() == r.key }
-	hasOwnObject := i.Kind().GVK.GroupKind() == w.kind.GroupKind() && slices.ContainsFunc(objects, isOwn)
+	isOwnKind := i.Kind().GVK.GroupKind() == w.kind.GroupKind()
+	hasOwnObject := isOwnKind && slices.ContainsFunc(objects, isOwn)
 	if hasOwnObject && !slices.Contains(w.primaryInformers(), i) {
 		w.followDeletion(i, r.key)
 	}
@@ -126,7 +127,7 @@ func (r *run) track(c *harkCache, i *dropin.SharedIndexInformer) *trackedInforme
 		return nil
 	}
 	w := r.wrapper
-	if _, isTracked := w.isOnDemand[i.Kind().GVK.GroupKind()]; !isTracked {
+	if w.tracking[i.Kind().GVK.GroupKind()] == untracked {
 		return nil
 	}
 
@@ -215,7 +216,7 @@ func (t *trackedInformer) queryOf(o *client.ListOptions) *reads.Query {
 // indexOf returns the tracker's index for a field. It always returns the same
 // pointer for a field, because the tracker compares indexes by identity.
 func (t *trackedInformer) indexOf(field string) *reads.Index {
-	index, _ := t.indexes.LoadOrStore(field, &reads.Index{Name: field, Values: func(object *watch.Object) (values []string, err error) {
+	valuesOf := func(object *watch.Object) (values []string, err error) {
 		// The stock index has each value under a prefix for all namespaces, and
 		// again under the object's own. A Query tests the namespace separately.
 		prefixed, err := t.informer.IndexValues(fieldIndexPrefix+field, object)
@@ -225,7 +226,9 @@ func (t *trackedInformer) indexOf(field string) *reads.Index {
 			}
 		}
 		return values, err
-	}})
+	}
+
+	index, _ := t.indexes.LoadOrStore(field, &reads.Index{Name: field, Values: valuesOf})
 	return index.(*reads.Index)
 }
 

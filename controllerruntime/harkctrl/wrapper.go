@@ -61,9 +61,9 @@ type Wrapper struct {
 	manager    manager.Manager
 	options    WrapOptions
 	kind       schema.GroupVersionKind // of For
-	// isOnDemand has an entry for each kind whose reads are tracked.
-	isOnDemand map[schema.GroupKind]bool
-	tracker    *reads.Tracker
+	// tracking has the kinds of Reads and OnDemand. Only Wrap changes it.
+	tracking map[schema.GroupKind]trackingMode
+	tracker  *reads.Tracker
 
 	gaveSource, gaveReconciler atomic.Bool
 	// started is set once, when the controller starts its sources.
@@ -84,6 +84,15 @@ type Wrapper struct {
 	mu       sync.Mutex
 	followed map[*dropin.SharedIndexInformer]*trackedInformer
 }
+
+// trackingMode says how a Wrapper treats the reads of a kind.
+type trackingMode uint8
+
+const (
+	untracked trackingMode = iota
+	fromCache              // see WrapOptions.Reads
+	onDemand               // see WrapOptions.OnDemand
+)
 
 type requestQueue = clientqueue.TypedRateLimitingInterface[reconcile.Request]
 
@@ -116,22 +125,35 @@ func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper,
 		manager:    mgr,
 		options:    o,
 		kind:       kind,
-		isOnDemand: map[schema.GroupKind]bool{},
+		tracking:   map[schema.GroupKind]trackingMode{},
 		tracker:    reads.New(nil), followed: map[*dropin.SharedIndexInformer]*trackedInformer{},
 		called: make(chan struct{}), stopped: make(chan struct{}),
 	}
-	for at, example := range slices.Concat(o.Reads, o.OnDemand) {
-		gvk, err := apiutil.GVKForObject(example, mgr.GetScheme())
-		if err != nil {
-			return nil, fmt.Errorf("harkctrl: the reads of %T cannot be tracked: %w", example, err)
-		}
-		w.isOnDemand[gvk.GroupKind()] = at >= len(o.Reads)
+
+	// A kind that is in both lists is read on demand.
+	if err := w.trackKinds(o.Reads, fromCache); err != nil {
+		return nil, err
+	}
+	if err := w.trackKinds(o.OnDemand, onDemand); err != nil {
+		return nil, err
 	}
 
 	if err := mgr.Add(wrapperRunnable{w}); err != nil {
 		return nil, fmt.Errorf("harkctrl: %w", err)
 	}
 	return w, nil
+}
+
+// trackKinds sets the tracking mode for the kinds of some example objects.
+func (w *Wrapper) trackKinds(examples []client.Object, mode trackingMode) error {
+	for _, example := range examples {
+		gvk, err := apiutil.GVKForObject(example, w.manager.GetScheme())
+		if err != nil {
+			return fmt.Errorf("harkctrl: the reads of %T cannot be tracked: %w", example, err)
+		}
+		w.tracking[gvk.GroupKind()] = mode
+	}
+	return nil
 }
 
 // Source returns the argument for the builder's WatchesRawSource, or for the
