@@ -34,24 +34,19 @@ type Options struct {
 	// Name and FieldManager describe the controller to observers.
 	Name         string
 	FieldManager string
-
 	// Reconcile does the work for one key.
 	Reconcile Func
-
 	// AuthorOf returns who has made a change that concerns a key. If it cannot
 	// tell yet, it returns false, and must then call EnqueueChange itself before
 	// the key's running reconcile ends. If AuthorOf is nil, every change counts
 	// as another writer's.
 	AuthorOf func(Key, observe.Cause) (author workqueue.Author, isDecided bool)
-
 	// OnEnd is called after each call of Reconcile, before the key can run again
 	// and its term can end.
 	OnEnd func(*Reconcile)
-
 	// AfterEnd is called after OnEnd. The term does not wait for it, so a blocked
 	// log cannot delay the release of a Lease.
 	AfterEnd func(*Reconcile)
-
 	// OnProblem is called with failures outside of Reconcile: what has failed,
 	// and why.
 	OnProblem func(what string, err error)
@@ -67,11 +62,9 @@ type Options struct {
 
 	// Queue has the options of the work queue: see QueueOptions.
 	Queue workqueue.Options[Key]
-
 	// Lane returns the lane of a key, or "" to leave the choice to Queue.Lane.
 	// Unlike Queue.Lane, it is called without a lock. It may be nil.
 	Lane func(Key) string
-
 	// Workers, Timeout, StuckGrace and MaxTries are passed on to
 	// workqueue.PoolOptions.
 	Workers    int
@@ -80,7 +73,6 @@ type Options struct {
 	MaxTries   int
 	// DrainTimeout limits the work after the context of Run has ended.
 	DrainTimeout time.Duration
-
 	// MaxPending is passed on to informer.HandlerOptions.
 	MaxPending int
 	// Replicas says which keys this process works on; nil means all.
@@ -130,7 +122,6 @@ type Controller struct {
 	running  map[Key]*Reconcile // from the choice of a worker until endReconcile
 	catchUps catchUpTimes
 	waits    waits
-
 	// expected has the events that the next reconcile of each key must see: see
 	// forms.go.
 	expected map[Key]map[formObject]informer.PendingWrite
@@ -144,7 +135,6 @@ type Controller struct {
 	// unfinishedAbsent has the keys without an object whose last reconcile has
 	// left them delayed, parked or waiting.
 	unfinishedAbsent KeyMap[struct{}]
-
 	// dropped has the keys whose objects have left the store although their part
 	// is still in the scope. They stay until the part opens again: see
 	// handleDroppedObject.

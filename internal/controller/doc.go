@@ -74,12 +74,14 @@
 //
 // # Files
 //
-// controller.go has the life cycle, source.go, requeueall.go, scope.go and
-// waits.go make keys dirty, term.go and finish.go open and close the gate,
-// reconcile.go runs one key, and forms.go keeps its reads as new as its events.
-// readiness.go tells the Elector whether this process should have Leases.
-// observers.go, loops.go, fights.go, secrets.go and status.go only report. The
-// controller decides nothing by them.
+//   - controller.go has the life cycle.
+//   - source.go, requeueall.go, scope.go and waits.go make keys dirty.
+//   - term.go and finish.go open and close the gate.
+//   - reconcile.go runs one key, and forms.go keeps its reads as new as its
+//     events.
+//   - readiness.go tells the Elector whether this process should have Leases.
+//   - observers.go, loops.go, fights.go, secrets.go and status.go only report.
+//     The controller decides nothing by them.
 //
 // Controller.mu guards the terms. Under it the controller takes only the locks
 // of its queue, its pool, its notes for observers, loops and RequeueAll, a

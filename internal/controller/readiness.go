@@ -29,7 +29,6 @@ const (
 type catchUpTimes struct {
 	starts []time.Time   // of the running calls, the oldest first
 	last   time.Duration // of the last one that has ended
-
 	// completed is when a call last finished its work on the informers. At that
 	// time it has yet to wait for the handlers.
 	completed time.Time

@@ -29,7 +29,6 @@ type Reconcile struct {
 	// Secrets has the Secrets that the reconcile has read. Observers do not get
 	// their values.
 	Secrets Secrets
-
 	// ID is the same for all reconciles of one key in one controller. Their reads
 	// pass it as informer.Read.Reader.
 	ID any

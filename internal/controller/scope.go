@@ -58,7 +58,6 @@ type ScopeListener interface {
 	// PartOpened is called when the keys of a part can be reconciled, after a
 	// time in which they could not.
 	PartOpened(Part)
-
 	// PartLeft is called at least once after a part has left the scope. The part
 	// may enter it again during the call: see Covers.
 	PartLeft(Part)

@@ -27,11 +27,9 @@ type Source struct {
 	// Primary says that Reconcile gets the objects of this source. Primary
 	// sources of one kind must not overlap.
 	Primary bool
-
 	// Map returns the keys that an event makes dirty. If it is nil, the events of
 	// the source are ignored.
 	Map MapFunc
-
 	// Resync is passed on to informer.HandlerOptions.
 	Resync time.Duration
 	// IsDispensable lets the controller start while the source keeps failing,
@@ -47,7 +45,6 @@ type Source struct {
 
 	// resource is the Key.Resource of the source's objects.
 	resource string
-
 	// handler is nil without a Map, and until the sources have synced. It and
 	// otherForms are set before any goroutine reads them.
 	handler    *informer.Handler

@@ -79,7 +79,6 @@ func (t *Term) Reason() observe.Reason {
 	if t.controller.options.Replicas == nil {
 		return observe.ReasonInitial
 	}
-
 	return observe.ReasonTakeover
 }
 
@@ -452,8 +451,8 @@ func (t *Term) enter(r *Reconcile) *grant {
 	return t.grant
 }
 
-// admitOrDefer returns true if a reconcile may start now. Otherwise it defers the key
-// until the term opens. The caller holds mu.
+// admitOrDefer returns true if a reconcile may start now. Otherwise it defers
+// the key until the term opens. The caller holds mu.
 func (t *Term) admitOrDefer(r *Reconcile) bool {
 	// The state alone is not enough: the process may have been paused beyond the
 	// end of its Lease. valid finds that out, because it reads the clock.

@@ -57,7 +57,6 @@ type change struct {
 	writer   controller.Key
 	resource schema.GroupResource
 	object   watch.Key
-
 	// A change has either a version or a step. A deletion is known by its step
 	// and uid, because its response has no version. uid is "" if the response
 	// lacks the UID too.

@@ -21,10 +21,8 @@ import (
 type KindOptions struct {
 	Kind   *kube.Kind
 	Stores Stores
-
 	// Informers are those of Complete.
 	Informers []*Source
-
 	// MetadataOnly says that Complete fetches only the metadata of objects.
 	MetadataOnly bool
 }
@@ -59,16 +57,13 @@ type Kind struct {
 	//
 	// listIndex has the recorded lists by index key. No slice is empty.
 	listIndex map[hash][]*indexEntry
-
 	// indexUsers counts the fields of these lists that use each index. It has
 	// only positive counts.
 	indexUsers map[*Index]int
-
 	// kept has the content of the objects that were fetched on demand, and
 	// retainedBy says which of them each read needs.
 	kept       map[watch.Key]*kept
 	retainedBy map[*read]map[*kept]bool
-
 	// requests has the fetches that further readers may join.
 	requests map[requestID]*request
 }

@@ -42,7 +42,6 @@ type Tracker struct {
 	resource string                     // of the keys
 	readers  controller.KeyMap[*reader] // each is running, or has a dependency
 	reads    map[hash]*read             // by id; each has a dependency
-
 	// spare has empty maps for reuse as reader.seen, at most one for each worker.
 	spare []map[hash]seenRead
 }
