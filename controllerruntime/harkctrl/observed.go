@@ -38,7 +38,6 @@ type observedController struct {
 	firstList sync.Once
 
 	mu sync.Mutex
-
 	// keys has the last reconcile of each key that has an object, or that the
 	// queue will deliver again. A success that has not changed its object needs
 	// no entry.
@@ -46,15 +45,12 @@ type observedController struct {
 	// changedReads has the newest change of what an object has read, until its
 	// next reconcile.
 	changedReads map[watch.Key]observe.Cause
-
 	// outcomes counts the entries of keys by their outcome.
 	outcomes map[workqueue.Outcome]int
 	counts   workqueue.Counts
-
 	// begun counts the reconciles that have begun.
 	begun     uint64
 	lastEnded time.Time
-
 	// freeLabels has the profiler labels that no running reconcile uses.
 	freeLabels []string
 }

@@ -126,8 +126,10 @@ func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper,
 		options:    o,
 		kind:       kind,
 		tracking:   map[schema.GroupKind]trackingMode{},
-		tracker:    reads.New(nil), followed: map[*dropin.SharedIndexInformer]*trackedInformer{},
-		called: make(chan struct{}), stopped: make(chan struct{}),
+		tracker:    reads.New(nil),
+		followed:   map[*dropin.SharedIndexInformer]*trackedInformer{},
+		called:     make(chan struct{}),
+		stopped:    make(chan struct{}),
 	}
 
 	// A kind that is in both lists is read on demand.
