@@ -19,10 +19,13 @@ import (
 // maxShownFields bounds the fields in the description of a change.
 const maxShownFields = 4
 
-// changedFields returns the sorted paths that an update has changed, each with its new value.
+// changedFields returns the sorted paths that an update has changed, each with
+// its new value.
 func (v *view) changedFields(c *Change) (paths []string, values map[string][]string) {
 	old, values := v.fieldsOfObject(c.Old), v.fieldsOfObject(c.New)
-	return slices.DeleteFunc(keysOfBoth(old, values), func(path string) bool { return slices.Equal(old[path], values[path]) }), values
+	return slices.DeleteFunc(keysOfBoth(old, values), func(path string) bool {
+		return slices.Equal(old[path], values[path])
+	}), values
 }
 
 // verbOf returns what a change does to its object.
@@ -38,23 +41,29 @@ func verbOf(c *Change) string {
 	return "update"
 }
 
-// describe returns a change in words, such as "update sites/shop/web: status.ready=true".
+// describe returns a change in words, such as "update sites/shop/web:
+// status.ready=true".
 func (c Comparison) describe(v *view, change *Change) string {
 	text := verbOf(change) + " " + change.Resource + "/" + change.Key.String()
 	if verbOf(change) != "update" {
 		return text
 	}
+
 	paths, values := v.changedFields(change)
-	if len(paths) == 0 { // a time or a generated name may be all that has changed
+	if len(paths) == 0 {
+		// A time or a generated name may be all that has changed.
 		paths, values = v.verbatim.changedFields(change)
 	}
+
 	var shown []string
 	for _, path := range paths[:min(len(paths), maxShownFields)] {
-		shown = append(shown, path+"="+showValues(c.withoutSecrets(c.words.idOf(change), path, values)[path]))
+		shown = append(shown,
+			path+"="+showValues(c.withoutSecrets(c.words.idOf(change), path, values)[path]))
 	}
 	if more := len(paths) - len(shown); more > 0 {
 		shown = append(shown, fmt.Sprintf("and %d more", more))
 	}
+
 	if len(shown) == 0 {
 		return text + ": only its version"
 	}
@@ -64,16 +73,20 @@ func (c Comparison) describe(v *view, change *Change) string {
 // write is a change by the controller.
 type write struct {
 	*Change
-	// effects are equal for changes that do the same in two runs: one for a creation or deletion, else one for each field.
+	// effects are equal for changes that do the same in two runs: one for a
+	// creation or deletion, else one for each field.
 	effects []string
 }
 
+// writesOf returns the controller's writes from the start of the step from to
+// the checkpoint of step.
 func (c Comparison) writesOf(v *view, from, step int) (writes []write) {
 	for i := range v.Changes[:v.Checkpoints[step].Changes] {
 		change := &v.Changes[i]
 		if change.Author != service.Controller || change.Step < from {
 			continue
 		}
+
 		id := c.words.idOf(change)
 		w := write{Change: change}
 		if verbOf(change) != "update" {
@@ -93,7 +106,8 @@ func (c Comparison) writesOf(v *view, from, step int) (writes []write) {
 	return writes
 }
 
-// firstWithout returns the first write with an effect that the other writes do not have as often, or nil.
+// firstWithout returns the first write with an effect that the other writes do
+// not have as often, or nil.
 func firstWithout(writes, others []write) *Change {
 	counts := map[string]int{}
 	for _, w := range others {
@@ -101,6 +115,7 @@ func firstWithout(writes, others []write) *Change {
 			counts[effect]++
 		}
 	}
+
 	for _, w := range writes {
 		for _, effect := range w.effects {
 			counts[effect]--
@@ -112,11 +127,13 @@ func firstWithout(writes, others []write) *Change {
 	return nil
 }
 
-// FirstWrites describes the first of the controller's writes from one step to another that it does not make without a fault, and the
+// FirstWrites compares the controller's writes in a range of steps. extra
+// describes the first write that it makes only with the fault, and lacking the
 // first that it makes only without. Each is "" if there is none.
 func (c Comparison) FirstWrites(from, step int) (extra, lacking string) {
 	reference := c.runs[0]
 	got, want := c.writesOf(c.run, from, step), c.writesOf(reference, from, step)
+
 	if change := firstWithout(got, want); change != nil {
 		extra = c.describeWithTime(c.run, change)
 	}
@@ -131,13 +148,16 @@ func (c Comparison) describeWithTime(v *view, change *Change) string {
 }
 
 // shownAuthors has the authors whose changes a timeline shows.
-var shownAuthors = map[service.Author]string{service.User: "user", service.Controller: "controller", service.Others: "others"}
+var shownAuthors = map[service.Author]string{service.User: "user",
+	service.Controller: "controller", service.Others: "others"}
 
-// Timeline describes the changes since a step and a time, without those of the simulated cluster.
+// Timeline describes the changes since a step and a time, without those of the
+// simulated cluster.
 func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 	for i := range c.run.Changes {
 		change := &c.run.Changes[i]
-		isRecent := change.Step >= step && change.At >= max(since, 1) // at 0 is the setup
+		// The changes at time 0 are those of the setup, and are never shown.
+		isRecent := change.Step >= step && change.At >= max(since, 1)
 		if who := shownAuthors[change.Author]; who != "" && isRecent {
 			lines = append(lines, c.timelineLine(change, who))
 		}
@@ -152,19 +172,22 @@ func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 func (c Comparison) LastChanges() (lines []string) {
 	changes := c.run.Changes
 	for i := max(0, len(changes)-maxTimeline); i < len(changes); i++ {
-		lines = append(lines, c.timelineLine(&changes[i], cmp.Or(shownAuthors[changes[i].Author], "cluster")))
+		lines = append(lines,
+			c.timelineLine(&changes[i], cmp.Or(shownAuthors[changes[i].Author], "cluster")))
 	}
 	return lines
 }
 
 func (c Comparison) timelineLine(change *Change, who string) string {
-	return fmt.Sprintf("%9v  %-10s  %s", change.At.Round(time.Millisecond), who, c.describe(c.run, change))
+	return fmt.Sprintf("%9v  %-10s  %s",
+		change.At.Round(time.Millisecond), who, c.describe(c.run, change))
 }
 
 // maxTimeline bounds the lines of Timeline and LastChanges.
 const maxTimeline = 15
 
-// Effects describes what the controller has changed in a step, such as "create pods/default/web-* (3 times)".
+// Effects describes what the controller has changed in a step, such as "create
+// pods/default/web-* (3 times)".
 func (c Comparison) Effects(step int) (effects []string) {
 	counts := map[string]int{}
 	for _, w := range c.writesOf(c.run, step, step) {
@@ -174,19 +197,25 @@ func (c Comparison) Effects(step int) (effects []string) {
 			effects = append(effects, effect)
 		}
 	}
+
 	for i, effect := range effects {
 		if counts[effect] > 1 {
 			effects[i] += fmt.Sprintf(" (%d times)", counts[effect])
 		}
 	}
-	if step > 0 && !reflect.DeepEqual(c.run.Checkpoints[step].Outside, c.run.Checkpoints[step-1].Outside) {
+
+	if step > 0 && !reflect.DeepEqual(c.run.Checkpoints[step].Outside,
+		c.run.Checkpoints[step-1].Outside) {
 		effects = append(effects, "change the outside")
 	}
 	return effects
 }
 
-// withoutSecrets returns the fields of an object that begin with a path, as a report may show them.
-func (c Comparison) withoutSecrets(id, prefix string, fields map[string][]string) map[string][]string {
+// withoutSecrets returns the fields of an object that begin with a path, as a
+// report may show them.
+func (c Comparison) withoutSecrets(
+	id, prefix string, fields map[string][]string,
+) map[string][]string {
 	shown := map[string][]string{}
 	for path, values := range fields {
 		switch {
@@ -200,15 +229,20 @@ func (c Comparison) withoutSecrets(id, prefix string, fields map[string][]string
 	return shown
 }
 
-// HideSecrets removes the values of the Secrets in the run and in the first reference from a text.
+// HideSecrets removes the values of the Secrets in the run and in the first
+// reference from a text.
 func (c Comparison) HideSecrets(text string) string {
 	var secrets []map[string]any
 	for _, change := range slices.Concat(c.run.Changes, c.runs[0].Changes) {
 		if change.Resource == "secrets" && change.New != nil {
-			secret, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(change.New.Object()) // a Secret always converts
+			// A Secret always converts.
+			secret, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(change.New.Object())
+
+			// A report may also show a value in its canonical form, so that is hidden
+			// too, unless it is so short that it may be a mere placeholder.
 			masked := map[string]any{}
 			for name, value := range change.New.Object().(*corev1.Secret).Data {
-				if form := c.run.clean(string(value)); len(form) >= minUniqueLength { // more than a mask
+				if form := c.run.clean(string(value)); len(form) >= minUniqueLength {
 					masked[name] = form
 				}
 			}
@@ -221,16 +255,22 @@ func (c Comparison) HideSecrets(text string) string {
 // Canonical removes the random parts of the run from a text.
 func (c Comparison) Canonical(text string) string { return c.run.clean(text) }
 
-// itemOnlyIn returns the path of the outermost item of a list that contains a field, and of which others has no field. It
-// returns "" if there is none.
+// itemOnlyIn returns the path of the outermost list item that contains the field
+// at path, and that is missing from others. It returns "" if there is none. For
+// example, it returns "status.conditions[Ready]" for
+// "status.conditions[Ready].reason" if others lacks that condition. A report
+// then has one line for the item, rather than one for each of its fields.
 func itemOnlyIn(fields, others map[string][]string, path string) string {
 	if fields[path] == nil {
 		return ""
 	}
+
 	paths := slices.Collect(maps.Keys(others))
 	for i := range len(path) {
 		item := path[:i+1]
-		if path[i] == ']' && !slices.ContainsFunc(paths, func(other string) bool { return strings.HasPrefix(other, item) }) {
+		if path[i] == ']' && !slices.ContainsFunc(paths, func(other string) bool {
+			return strings.HasPrefix(other, item)
+		}) {
 			return item
 		}
 	}
@@ -251,35 +291,43 @@ func showValues(values []string) string {
 	return string(text)
 }
 
-// showDifference returns the text of a Difference in a field or item. Long values are shown from shortly before they differ.
+// showDifference returns the text of a Difference in a field or item. Long
+// values are shown from shortly before they differ.
 func showDifference(got, want map[string][]string, path string) string {
 	a, b := []rune(strings.Join(got[path], ", ")), []rune(strings.Join(want[path], ", "))
 	if len(a) > 0 && slices.Equal(a, b) {
+		// The values are known to differ, so the difference is in a hidden part.
 		return "a value of a Secret differs"
 	}
+
 	common := 0
 	for common < min(len(a), len(b)) && a[common] == b[common] {
 		common++
 	}
+
 	const lead = maxShown / 4 // equal characters before the difference
 	if common <= maxShown-lead {
 		return fmt.Sprintf("%s instead of %s", showItem(got, path), showItem(want, path))
 	}
 	from := common - lead
-	return fmt.Sprintf("…%s instead of …%s", showValues([]string{string(a[from:])}), showValues([]string{string(b[from:])}))
+	return fmt.Sprintf("…%s instead of …%s",
+		showValues([]string{string(a[from:])}), showValues([]string{string(b[from:])}))
 }
 
-// showItem returns the values of a field, or else the fields of the item of a list that has this path.
+// showItem returns the values of a field, or else the fields of the item of a
+// list that has this path.
 func showItem(fields map[string][]string, item string) string {
 	if fields[item] != nil || !strings.HasSuffix(item, "]") {
 		return showValues(fields[item])
 	}
+
 	var shown []string
 	for _, path := range slices.Sorted(maps.Keys(fields)) {
 		if below, isBelow := strings.CutPrefix(path, item); isBelow {
 			shown = append(shown, strings.TrimPrefix(below, ".")+"="+showValues(fields[path]))
 		}
 	}
+
 	switch {
 	case len(shown) == 0:
 		return "nothing"

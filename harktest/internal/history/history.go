@@ -1,10 +1,12 @@
-// Package history records what has happened to the objects of a server, and compares runs with each other. It has no clock
-// and no goroutine.
+// Package history records what has happened to the objects of a server, and
+// compares runs with each other. It has no clock and no goroutine.
 //
-// Runs of one controller differ in much that means nothing. So an object is compared under a canonical name, without its
-// generated parts, and as a set of fields with canonical values: see names.go and state.go. Whatever still differs in all
-// runs without a fault is taken to be random, and its form is not compared: see baseline.go. compare.go lists
-// which differences are red.
+// Two runs of one controller differ in many ways that mean nothing. So an object
+// is compared under a canonical name, without its generated parts, and as a set
+// of fields with canonical values: see names.go and state.go. A field that still
+// differs among all runs without a fault is taken to be random, and its value is
+// not compared: see baseline.go. compare.go decides which differences raise an
+// alarm.
 package history
 
 import (
@@ -31,7 +33,7 @@ type Change struct {
 	Old, New *object.Version
 }
 
-// metadata returns that of New, or else of Old.
+// metadata returns the metadata of New, or that of Old after a removal.
 func (c *Change) metadata() metav1.Object {
 	if c.New != nil {
 		return c.New.Meta()
@@ -52,8 +54,10 @@ func (c *Change) IsDeletionByUser() bool { return c.Author == service.User && c.
 
 // Checkpoint is the end of a step.
 type Checkpoint struct {
-	// Changes is the number of changes so far. Those from the index LastQuarter on have come in the last quarter of the wait.
-	Changes     int
+	// Changes is the number of changes so far.
+	Changes int
+	// LastQuarter is the index of the first change in the last quarter of the time
+	// that the controller got for the step.
 	LastQuarter int
 	// Outside is the state outside of the cluster, as decoded JSON. It may be nil.
 	Outside any
@@ -62,12 +66,14 @@ type Checkpoint struct {
 // Run is the history of one run. It must not change once it is compared.
 type Run struct {
 	Changes []Change
-	// Checkpoints has the steps at whose end the state should be that of a run without faults.
+	// Checkpoints has the steps at whose end the state should be that of a run
+	// without faults.
 	Checkpoints map[int]Checkpoint
 }
 
-// Add appends a change. The server reports a change after it has published it, so the next change of the object may be there
-// already. Add then inserts it before that one.
+// Add appends a change. The server reports a change after it has published it,
+// so the next change of the object may be there already. Add then inserts it
+// before that one.
 func (r *Run) Add(c Change) {
 	position := len(r.Changes)
 	for i := position - 1; i >= 0 && r.Changes[i].At == c.At; i-- {

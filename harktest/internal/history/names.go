@@ -10,19 +10,26 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// vocabulary has the words that occur in the names of objects in every run without a fault. Any other word is random, or is
-// derived from something random, such as a hash of a UID.
+// vocabulary has the words that occur in the names of objects in every run
+// without a fault. Any other word is random, or is derived from something
+// random, such as a hash of a UID.
+//
+// Suppose that one run has the objects "web-tls" and "web-5f7c", and another has
+// "web-tls" and "web-9b2d". Then "web" and "tls" are in the vocabulary, and the
+// canonical names are "web-tls" and "web-*" in both runs.
 type vocabulary map[string]bool
 
 var word = regexp.MustCompile(`[^-.:_/]+`)
 
+// vocabularyOf returns the words that all runs have in common, except times.
 func vocabularyOf(runs []*Run) vocabulary {
 	var common vocabulary
 	for _, r := range runs {
 		own := vocabulary{}
 		for i := range r.Changes {
 			c := &r.Changes[i]
-			for _, w := range word.FindAllString(c.Key.Namespace+"/"+c.Key.Name+"/"+c.metadata().GetGenerateName(), -1) {
+			for _, w := range word.FindAllString(c.Key.Namespace+"/"+c.Key.Name+"/"+c.metadata().GetGenerateName(),
+				-1) {
 				if (common == nil || common[w]) && !timestamp.MatchString(w) {
 					own[w] = true
 				}
@@ -43,14 +50,18 @@ func (v vocabulary) canonical(name string) string {
 	})
 }
 
-// outsideKeys tells which keys in the state outside of the cluster are random. The names of a list's items count as keys.
+// outsideKeys tells which keys in the state outside of the cluster are random.
+// The names of a list's items count as keys.
 type outsideKeys struct {
 	words vocabulary // those that occur in the keys of every run without a fault
-	// isRandom has the canonical keys, such as "app-*", for which each of these runs has a key that no other one has.
+	// isRandom has the canonical keys, such as "app-*", for which each of these
+	// runs has a key that no other one has.
 	isRandom map[string]bool
 }
 
+// outsideKeysOf learns from runs without a fault which keys are random.
 func outsideKeysOf(runs []*Run, names vocabulary) outsideKeys {
+	// Count in how many runs each key and each word occurs.
 	runsWithKey, runsWithWord := map[string]int{}, map[string]int{}
 	var keysOfRuns []map[string]bool
 	for _, r := range runs {
@@ -62,6 +73,7 @@ func outsideKeysOf(runs []*Run, names vocabulary) outsideKeys {
 				return key, false
 			})
 		}
+
 		for key := range keys {
 			runsWithKey[key]++
 			for _, w := range word.FindAllString(key, -1) {
@@ -73,14 +85,18 @@ func outsideKeysOf(runs []*Run, names vocabulary) outsideKeys {
 		}
 		keysOfRuns = append(keysOfRuns, keys)
 	}
+
 	k := outsideKeys{words: vocabulary{}}
 	for w, count := range runsWithWord {
 		k.words[w] = count == len(runs)
 	}
+
+	// Keep the canonical keys under which every run has a key of its own.
 	for _, keys := range keysOfRuns {
 		own := map[string]bool{}
 		for key := range keys {
-			if name := k.words.canonical(key); runsWithKey[key] == 1 && (k.isRandom == nil || k.isRandom[name]) {
+			if name := k.words.canonical(key); runsWithKey[key] == 1 &&
+				(k.isRandom == nil || k.isRandom[name]) {
 				own[name] = true
 			}
 		}
@@ -89,7 +105,8 @@ func outsideKeysOf(runs []*Run, names vocabulary) outsideKeys {
 	return k
 }
 
-// canonical replaces the random words of a key by "*". A key that is unlike the random ones keeps its words, even new ones.
+// canonical replaces the random words of a key by "*". A key that is unlike the
+// random ones keeps its words, even new ones.
 func (k outsideKeys) canonical(key string) (name string, isRandom bool) {
 	name = k.words.canonical(key)
 	if name != key && k.isRandom[name] {
@@ -98,20 +115,25 @@ func (k outsideKeys) canonical(key string) (name string, isRandom bool) {
 	return key, false
 }
 
-// generatedLength is the number of characters that the server appends to a generateName.
+// generatedLength is the number of characters that the server appends to a
+// generateName.
 const generatedLength = 5
 
 // canonicalName returns the name of an object without its random parts.
 func (v vocabulary) canonicalName(c *Change) string {
+	// The server shortens a long generateName, so the name may have only a prefix
+	// of it.
 	base := c.metadata().GetGenerateName()
 	cut := len(c.Key.Name) - generatedLength
-	if isGenerated := cut > 0 && cut <= len(base) && base[:cut] == c.Key.Name[:cut]; isGenerated && !v[c.Key.Name[cut:]] {
+	if isGenerated := cut > 0 && cut <= len(base) &&
+		base[:cut] == c.Key.Name[:cut]; isGenerated && !v[c.Key.Name[cut:]] {
 		return v.canonical(base) + "*"
 	}
 	return v.canonical(c.Key.Name)
 }
 
-// idOf returns the name by which an object is compared and shown, such as "pods/default/web-*".
+// idOf returns the name by which an object is compared and shown, such as
+// "pods/default/web-*".
 func (v vocabulary) idOf(c *Change) string {
 	if c.Key.Namespace == "" {
 		return c.Resource + "/" + v.canonicalName(c)
@@ -120,14 +142,15 @@ func (v vocabulary) idOf(c *Change) string {
 }
 
 var (
-	// timestamp matches RFC 3339 in the years around virtual time, so a date that a step has set counts. It also matches
-	// the other usual forms of the first day of virtual time: RFC 1123, digits alone, and Unix time.
+	// timestamp matches RFC 3339 in the years around virtual time, so a date that
+	// a step has set counts. It also matches the other usual forms of the first
+	// day of virtual time: RFC 1123, digits alone, and Unix time.
 	timestamp = regexp.MustCompile(`(1999|20[01]\d)-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?|01 Jan 2000 [\d:]+|\b20000101T?\d+|\b946[67]\d{5}(\d{3}){0,3}\b`)
 	uid       = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 )
 
-// textCleaner returns a function that removes from a text what is random in a run: generated names, the addresses of pods, UIDs
-// and times.
+// textCleaner returns a function that removes from a text what is random in a
+// run: generated names, the addresses of pods, UIDs and times.
 func (v vocabulary) textCleaner(r *Run) func(string) string {
 	replacements := map[string]string{}
 	for i := range r.Changes {
@@ -146,16 +169,25 @@ func (v vocabulary) textCleaner(r *Run) func(string) string {
 			}
 		}
 	}
+
+	// A Replacer tries its pairs in order. The longest go first, so that the
+	// address 192.0.2.1 does not match the start of 192.0.2.10.
 	var pairs []string
-	longestFirst := func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) }
+	longestFirst := func(a, b string) int {
+		return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b))
+	}
 	for _, text := range slices.SortedFunc(maps.Keys(replacements), longestFirst) {
 		pairs = append(pairs, text, replacements[text])
 	}
 	names := strings.NewReplacer(pairs...)
+
 	return func(text string) string {
 		text = names.Replace(text)
-		mayMatch := strings.Count(text, "-") >= 2 || strings.Contains(text, "2000") || strings.Contains(text, "946")
-		if !mayMatch { // most texts, and the expressions are slow
+
+		// The regular expressions are slow, and most texts cannot match them.
+		mayMatch := strings.Count(text, "-") >= 2 || strings.Contains(text, "2000") ||
+			strings.Contains(text, "946")
+		if !mayMatch {
 			return text
 		}
 		return uid.ReplaceAllString(timestamp.ReplaceAllString(text, "TIME"), "UID")

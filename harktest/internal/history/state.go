@@ -18,19 +18,23 @@ import (
 // outsideID is the name of the state outside of the cluster.
 const outsideID = "outside"
 
-// ForeignAnnotation is what another client adds to cause a conflict. It is not compared.
+// ForeignAnnotation is what another client adds to cause a conflict. It is not
+// compared.
 const ForeignAnnotation = "harktest.example.com/another-client"
 
 // state is the state of a run at a checkpoint, by the canonical names of the objects.
 type state map[string]*group
 
-// group has the objects with one canonical name, and the history of all that have had it.
+// group has the objects with one canonical name, and the history of all that
+// have had it.
 type group struct {
 	resource string
 	objects  []*object.Version
 	changes  []*Change
 	example  string // the real name of one of them, or of one that is gone
-	// matters is set unless only the setup and the simulated cluster have written these objects: they then follow from others.
+	// matters is set if the group is to be compared. It is not set if only the
+	// setup and the simulated cluster have written these objects, because their
+	// state then follows from that of others.
 	matters bool
 	// isOfUser is set if the user has created one of them.
 	isOfUser bool
@@ -38,7 +42,9 @@ type group struct {
 	created, deleted int // by the controller
 	lastCreation     int // the step in which the newest of them was created
 
-	fields map[string][]string // the sorted values of each path in all objects; nil until fieldsOf has set it
+	// fields has the sorted values of each path in all objects. It is nil until
+	// fieldsOf has set it.
+	fields map[string][]string
 }
 
 // view is a run with canonical names.
@@ -47,16 +53,26 @@ type view struct {
 	words vocabulary
 	keys  outsideKeys
 	clean func(string) string
-	// verbatim has the same names of objects, but values with their times and random parts. Its own is nil.
+	// verbatim is a view with the same names of objects, whose values keep their
+	// times and random parts. Its own field verbatim is nil.
 	verbatim *view
-	states   map[int]state
-	// flattened has the fields of the objects, most of which are in several states.
+	// states caches the results of stateAt.
+	states map[int]state
+	// flattened caches the results of fieldsOfObject, because most objects are in
+	// several states.
 	flattened map[*object.Version]map[string][]string
 }
 
 func newView(r *Run, words vocabulary, keys outsideKeys) *view {
 	with := func(clean func(string) string) *view {
-		return &view{Run: r, words: words, keys: keys, clean: clean, states: map[int]state{}, flattened: map[*object.Version]map[string][]string{}}
+		return &view{
+			Run:       r,
+			words:     words,
+			keys:      keys,
+			clean:     clean,
+			states:    map[int]state{},
+			flattened: map[*object.Version]map[string][]string{},
+		}
 	}
 	v := with(words.textCleaner(r))
 	v.verbatim = with(func(text string) string { return text })
@@ -68,10 +84,14 @@ func (v *view) stateAt(step int) state {
 	if s := v.states[step]; s != nil {
 		return s
 	}
+
 	type name struct {
 		resource string
 		key      key.Key
 	}
+
+	// Replay the changes up to the checkpoint, to find the newest version of each
+	// object.
 	s := state{}
 	groups := map[name]*group{}
 	newest := map[name]*object.Version{}
@@ -85,11 +105,13 @@ func (v *view) stateAt(step int) state {
 		groups[n].add(c)
 		newest[n] = c.New
 	}
+
 	for n, version := range newest {
 		if version != nil {
 			groups[n].objects = append(groups[n].objects, version)
 		}
 	}
+
 	if end.Outside != nil {
 		s[outsideID] = &group{matters: true, fields: v.flatten(end.Outside, v.keys.canonical)}
 	}
@@ -97,6 +119,7 @@ func (v *view) stateAt(step int) state {
 	return s
 }
 
+// groupOf returns the group of a canonical name, and adds it if it is missing.
 func (s state) groupOf(id, resource string) *group {
 	if s[id] == nil {
 		s[id] = &group{resource: resource}
@@ -114,19 +137,25 @@ func (s state) count(resource string) (n int) {
 	return n
 }
 
+// add records a change of one of the group's objects.
 func (g *group) add(c *Change) {
 	g.example = c.Key.Name
 	g.changes = append(g.changes, c)
+
+	// What the cluster writes follows from other objects. Claims still matter,
+	// because they hold data.
 	isSetup := c.Author == service.User && c.Step == 0
-	follows := c.Author == service.Cluster && c.Resource != "persistentvolumeclaims" // those hold data
+	follows := c.Author == service.Cluster && c.Resource != "persistentvolumeclaims"
 	isRemovalOfUsers := g.isOfUser && c.IsDeletion()
 	if !isSetup && !follows || isRemovalOfUsers {
 		g.matters = true
 	}
+
 	if c.Old == nil {
 		g.lastCreation = c.Step
 		g.isOfUser = g.isOfUser || c.Author == service.User
 	}
+
 	switch {
 	case c.Author != service.Controller:
 	case c.Old == nil:
@@ -144,13 +173,17 @@ func (v *view) valuesAt(step int, id, path string) []string {
 	return v.fieldsOf(v.groupAt(step, id))[path]
 }
 
-// hasHad reports whether a field has had some values before a checkpoint. nil stands for an object without the field.
+// hasHad reports whether a field has had some values before a checkpoint. nil
+// stands for an object without the field.
 func (v *view) hasHad(step int, id, path string, values []string) bool {
 	for earlier := range step {
-		if len(v.groupAt(earlier, id).objects) > 0 && slices.Equal(v.valuesAt(earlier, id, path), values) {
+		if len(v.groupAt(earlier, id).objects) > 0 &&
+			slices.Equal(v.valuesAt(earlier, id, path), values) {
 			return true
 		}
 	}
+
+	// The values of a single object can also be followed between the checkpoints.
 	g := v.groupAt(step, id)
 	return len(g.objects) == 1 && slices.ContainsFunc(g.changes, func(c *Change) bool {
 		isOfTheObject := c.New != nil && c.Key.Name == g.objects[0].Meta().GetName()
@@ -165,7 +198,8 @@ func (v *view) isRequested(step int, values []string) bool {
 			continue
 		}
 		for path, written := range v.fieldsOfObject(c.New) {
-			if slices.Equal(written, values) && !slices.Equal(written, v.fieldsOfObject(c.Old)[path]) {
+			if slices.Equal(written, values) &&
+				!slices.Equal(written, v.fieldsOfObject(c.Old)[path]) {
 				return true
 			}
 		}
@@ -173,13 +207,15 @@ func (v *view) isRequested(step int, values []string) bool {
 	return false
 }
 
-// lastWrite returns the last change of a field before a checkpoint. Its Author is the Cluster if there is none.
+// lastWrite returns the last change of a field before a checkpoint. Its Author
+// is the Cluster if there is none.
 func (v *view) lastWrite(step int, id, path string) Change {
 	if id == outsideID {
 		return Change{Author: service.Controller, Step: step}
 	}
 	for _, c := range slices.Backward(v.groupAt(step, id).changes) {
-		if c.New != nil && !slices.Equal(v.fieldsOfObject(c.Old)[path], v.fieldsOfObject(c.New)[path]) {
+		if c.New != nil && !slices.Equal(v.fieldsOfObject(c.Old)[path],
+			v.fieldsOfObject(c.New)[path]) {
 			return *c
 		}
 	}
@@ -191,6 +227,7 @@ func (v *view) fieldsOf(g *group) map[string][]string {
 	if g.fields != nil {
 		return g.fields
 	}
+
 	g.fields = map[string][]string{}
 	for _, version := range g.objects {
 		for path, values := range v.fieldsOfObject(version) {
@@ -208,42 +245,67 @@ func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
 	if version == nil || v.flattened[version] != nil {
 		return v.flattened[version]
 	}
+
 	var content map[string]any
 	encoded, err := version.JSON(version.Kind())
 	if err == nil {
 		err = json.Unmarshal(encoded, &content)
 	}
 	if err != nil {
-		panic("history: a stored object does not encode: " + err.Error()) // the server has checked that
+		// The server has checked that the object encodes.
+		panic("history: a stored object does not encode: " + err.Error())
 	}
+
 	if secret, isSecret := version.Object().(*corev1.Secret); isSecret {
 		data, _ := content["data"].(map[string]any)
 		for name, value := range secret.Data {
-			data[name] = string(value) // base64 would hide times and names
+			// Base64 would hide the times and names in a value.
+			data[name] = string(value)
 		}
 	}
+
+	// Drop what the group's name already says, and the server's bookkeeping.
 	delete(content, "apiVersion")
 	delete(content, "kind")
 	if metadata, isMap := content["metadata"].(map[string]any); isMap {
-		for _, field := range []string{"name", "managedFields", "uid", "creationTimestamp", "resourceVersion", "generation"} {
+		for _, field := range []string{"name", "managedFields", "uid",
+			"creationTimestamp", "resourceVersion", "generation"} {
 			delete(metadata, field)
 		}
 	}
 	fields := v.flatten(content, func(key string) (string, bool) { return key, false })
+
+	// A fault may change the number of generations. So for a field such as
+	// observedGeneration, it only counts whether it is up to date.
 	generation := []string{strconv.FormatInt(version.Meta().GetGeneration(), 10)}
 	for path, values := range fields {
-		if strings.HasPrefix(path, "status.") && strings.HasSuffix(path, "Generation") && slices.Equal(values, generation) {
-			fields[path] = []string{"the current generation"} // a fault may change the number
+		if strings.HasPrefix(path, "status.") && strings.HasSuffix(path, "Generation") &&
+			slices.Equal(values, generation) {
+			fields[path] = []string{"the current generation"}
 		}
 	}
+
 	v.flattened[version] = fields
 	return fields
 }
 
-// flatten returns the sorted values of each path in decoded JSON. The items of a list are told apart by their name or
-// type, and not by their order. Empty lists and maps count as absent. Keys and the names of items go through canonical.
-// Several random ones share a path, so each of them gets a value there, by which they are counted.
-func (v *view) flatten(root any, canonical func(key string) (name string, isRandom bool)) map[string][]string {
+// flatten returns the sorted values of each path in decoded JSON. The items of a
+// list are told apart by their name or type, and not by their order. Empty lists
+// and maps count as absent. For example,
+//
+//	{"args": ["b", "a"], "env": [], "ports": [{"name": "web", "port": 80}]}
+//
+// becomes
+//
+//	args[]            "a", "b"
+//	ports[web].name   "web"
+//	ports[web].port   80
+//
+// Keys and the names of items go through canonical. Several random ones share a
+// path, so each of them gets a value there, by which they are counted.
+func (v *view) flatten(
+	root any, canonical func(key string) (name string, isRandom bool),
+) map[string][]string {
 	fields := map[string][]string{}
 	var walk func(path string, value any, isCounted bool)
 	walk = func(path string, value any, isCounted bool) {
@@ -253,6 +315,7 @@ func (v *view) flatten(root any, canonical func(key string) (name string, isRand
 				fields[path] = append(fields[path], "an entry")
 			}
 		}
+
 		switch value := value.(type) {
 		case nil:
 		case map[string]any:
@@ -278,6 +341,7 @@ func (v *view) flatten(root any, canonical func(key string) (name string, isRand
 			fields[path] = append(fields[path], fmt.Sprint(value))
 		}
 	}
+
 	walk("", root, false)
 	for _, values := range fields {
 		slices.Sort(values)
