@@ -1,5 +1,6 @@
-// Package bubble runs foreign code in virtual time. Such code may leave goroutines behind, or block in a way that stops the
-// clock. testing/synctest panics for the first, and hangs for the second.
+// Package bubble runs foreign code in virtual time. Such code may leave
+// goroutines behind, or block in a way that stops the clock. testing/synctest
+// panics for the first, and hangs for the second.
 package bubble
 
 import (
@@ -18,7 +19,8 @@ import (
 
 // StallError says that the clock of a bubble has stopped.
 type StallError struct {
-	// State is that of the goroutine, such as "IO wait", "sync.Mutex.Lock" or "running".
+	// State is that of the goroutine, such as "IO wait", "sync.Mutex.Lock" or
+	// "running".
 	State string
 	Stack string
 }
@@ -35,8 +37,9 @@ func (e *StallError) IsMutex() bool { return strings.Contains(e.State, "Mutex") 
 func (e *StallError) IsBusy() bool { return e.State == "running" || e.State == "runnable" }
 
 const (
-	// tick is the virtual time between two signs of life, and poll the real time between two looks at them.
+	// tick is the virtual time between two signs of life from the bubble.
 	tick = 250 * time.Millisecond
+	// poll is the real time between two checks for a sign of life.
 	poll = 500 * time.Millisecond
 )
 
@@ -51,11 +54,14 @@ func (e *StallError) limit() time.Duration {
 	return 5 * time.Second
 }
 
-// Run calls f in a bubble. Goroutines that are left when f returns never run again. If the clock stops, Run gives the bubble up
-// and returns the reason. Otherwise it returns nil.
+// Run calls f in a bubble. Goroutines that are left when f returns never run
+// again. If the clock stops, Run gives the bubble up and returns the reason.
+// Otherwise it returns nil.
 func Run(t *testing.T, f func()) *StallError {
+	// A goroutine in the bubble counts ticks for as long as the clock advances.
+	// name is the name of the bubble in stack traces.
 	var ticks atomic.Int64
-	var name atomic.Value // of the bubble, as a stack has it
+	var name atomic.Value
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -71,7 +77,9 @@ func Run(t *testing.T, f func()) *StallError {
 		})
 	}()
 
-	var stalled time.Duration // for the same sort of reason
+	// Watch the ticks from outside, in real time. stalled is how long they have
+	// stood still for the same sort of reason, since each sort has its own limit.
+	var stalled time.Duration
 	var last *StallError
 	for seen := int64(-1); ; seen = ticks.Load() {
 		select {
@@ -79,11 +87,13 @@ func Run(t *testing.T, f func()) *StallError {
 			return nil
 		case <-time.After(poll):
 		}
+
 		bubble, _ := name.Load().(string)
 		var stall *StallError
 		if ticks.Load() == seen {
 			stall = findStall(bubble)
 		}
+
 		if stall == nil || last == nil || stall.limit() != last.limit() {
 			stalled = 0
 		}
@@ -95,8 +105,11 @@ func Run(t *testing.T, f func()) *StallError {
 	}
 }
 
+// ignoreLeftGoroutines recovers from synctest's panic about goroutines that are
+// left in a bubble, and passes any other panic on. It must be deferred.
 func ignoreLeftGoroutines() {
-	if failure := recover(); failure != nil && !strings.Contains(fmt.Sprint(failure), "main bubble goroutine has exited") {
+	if failure := recover(); failure != nil &&
+		!strings.Contains(fmt.Sprint(failure), "main bubble goroutine has exited") {
 		panic(failure)
 	}
 }
@@ -106,6 +119,7 @@ var (
 	header     = regexp.MustCompile(`^goroutine \d+[^\[]*\[([^,\]]*)`)
 )
 
+// stacks returns the stack trace of the calling goroutine, or those of all.
 func stacks(all bool) string {
 	for size := 1 << 12; ; size *= 4 {
 		buffer := make([]byte, size)
@@ -115,19 +129,26 @@ func stacks(all bool) string {
 	}
 }
 
-// findStall returns a goroutine of a bubble that keeps its clock from advancing, or nil. A running one comes first, because the
-// others may only be waiting for it.
+// findStall returns a goroutine of a bubble that keeps its clock from advancing,
+// or nil. A running one comes first, because the others may only be waiting for
+// it.
 func findStall(bubble string) *StallError {
 	var found []*StallError
 	for stack := range strings.SplitSeq(stacks(true), "\n\n") {
 		first, _, _ := strings.Cut(stack, "\n")
 		state := header.FindStringSubmatch(first)
-		if state != nil && bubble != "" && bubbleName.FindString(first) == bubble && !strings.Contains(state[1], "(durable)") {
+
+		// A durably blocked goroutine does not hold up the clock.
+		if state != nil && bubble != "" && bubbleName.FindString(first) == bubble &&
+			!strings.Contains(state[1], "(durable)") {
 			found = append(found, &StallError{State: state[1], Stack: stack})
 		}
 	}
+
 	if len(found) == 0 {
 		return nil
 	}
-	return slices.MaxFunc(found, func(a, b *StallError) int { return int(a.limit().Seconds() - b.limit().Seconds()) })
+	return slices.MaxFunc(found, func(a, b *StallError) int {
+		return int(a.limit().Seconds() - b.limit().Seconds())
+	})
 }
