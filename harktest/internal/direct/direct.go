@@ -1,4 +1,5 @@
-// Package direct passes a client's request to an http.Handler, without a connection. So the handler gets the request's context.
+// Package direct passes a client's request to an http.Handler, without a
+// connection. So the handler gets the request's context.
 package direct
 
 import (
@@ -11,29 +12,42 @@ import (
 
 var errAborted = errors.New("the server has broken the connection")
 
-// RoundTrip calls a handler in a new goroutine, and returns when it has sent the header. The handler's context ends when the
-// request's context does, and when the body of the response is closed.
+// RoundTrip calls a handler in a new goroutine, and returns when it has sent the
+// header. The handler's context ends when the request's context does, and when
+// the body of the response is closed.
 func RoundTrip(h http.Handler, sent *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(sent.Context())
 	received := sent.WithContext(ctx)
 	if received.Body == nil {
 		received.Body = http.NoBody
 	}
+
 	reader, writer := io.Pipe()
 	w := &responseWriter{header: http.Header{}, body: writer, began: make(chan struct{})}
+
+	// A pipe knows no context. Closing it releases a handler that is blocked in a
+	// write, and a client that is blocked in a read.
 	context.AfterFunc(ctx, func() { _ = writer.CloseWithError(context.Cause(ctx)) })
 	go func() {
 		defer cancel()
 		defer received.Body.Close()
 		w.serve(h, received)
 	}()
+
 	<-w.began
 	if w.code == 0 {
 		return nil, errors.Join(errAborted, context.Cause(sent.Context()))
 	}
 	return &http.Response{
-		StatusCode: w.code, Status: strconv.Itoa(w.code) + " " + http.StatusText(w.code), Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: w.sent, ContentLength: -1, Body: body{reader, cancel}, Request: sent,
+		StatusCode:    w.code,
+		Status:        strconv.Itoa(w.code) + " " + http.StatusText(w.code),
+		Proto:         "HTTP/1.1",
+		ProtoMajor:    1,
+		ProtoMinor:    1,
+		Header:        w.sent,
+		ContentLength: -1,
+		Body:          body{reader, cancel},
+		Request:       sent,
 	}, nil
 }
 
@@ -52,12 +66,17 @@ func (b body) Close() error {
 type responseWriter struct {
 	header http.Header
 	body   *io.PipeWriter
-	// began is closed when code and sent are set, or when the handler has given up before. Then code is 0.
+	// began is closed once code and sent are set. It is also closed if the handler
+	// aborts before it has sent a header; code then stays 0.
 	began chan struct{}
 	code  int
-	sent  http.Header
+	// sent is a copy of header for the client, since the handler may go on
+	// changing the original.
+	sent http.Header
 }
 
+// serve calls the handler and ends the body. As in net/http, a panic with
+// http.ErrAbortHandler looks like a broken connection to the client.
 func (w *responseWriter) serve(h http.Handler, r *http.Request) {
 	defer func() {
 		failure := recover()
@@ -72,6 +91,7 @@ func (w *responseWriter) serve(h http.Handler, r *http.Request) {
 			close(w.began)
 		}
 	}()
+
 	h.ServeHTTP(w, r)
 	w.Flush()
 	_ = w.body.Close()
@@ -83,6 +103,7 @@ func (w *responseWriter) WriteHeader(code int) {
 	if w.code != 0 {
 		return
 	}
+
 	w.code = code
 	w.sent = w.header.Clone()
 	close(w.began)
@@ -93,4 +114,5 @@ func (w *responseWriter) Write(data []byte) (int, error) {
 	return w.body.Write(data)
 }
 
+// Flush sends the header, unless it has been sent. The body has no buffer to flush.
 func (w *responseWriter) Flush() { w.WriteHeader(http.StatusOK) }
