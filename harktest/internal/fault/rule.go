@@ -6,8 +6,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Rule selects requests and says how they fail. Its fields are those of
-// harktest.Fault.
+// Rule selects requests and says how they fail. Its fields are documented at
+// harktest.Fault. They must stay the same and in the same order, because a Fault
+// is converted to a Rule.
 type Rule struct {
 	Verb        string
 	Resource    string
@@ -50,6 +51,8 @@ type Request struct {
 	Verb, Group, Resource, Namespace, Name, Subresource string
 }
 
+// matches reports whether the rule selects a request. An empty field matches
+// anything.
 func (r *Rule) matches(q Request) bool {
 	return (r.Verb == "" || r.Verb == q.Verb) &&
 		(r.Resource == "" || r.Resource == q.Resource || r.Resource == q.Resource+"."+q.Group) &&

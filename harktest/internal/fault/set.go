@@ -16,6 +16,9 @@ type Set struct {
 // activeRule is a rule in force.
 type activeRule struct {
 	Rule
+
+	// skip is the number of matching requests that still succeed first. left is
+	// the number that still fail after those; it is unused if Times is 0.
 	skip, left int
 	lifted     chan struct{}
 }
@@ -36,6 +39,7 @@ func (s *Set) Inject(r Rule) (lift func()) {
 	s.mu.Lock()
 	s.rules = append(s.rules, in)
 	s.mu.Unlock()
+
 	return sync.OnceFunc(func() {
 		s.mu.Lock()
 		s.rules = slices.DeleteFunc(s.rules, func(other *activeRule) bool { return other == in })
@@ -49,6 +53,7 @@ func (s *Set) Inject(r Rule) (lift func()) {
 func (s *Set) Match(q Request) []Effect {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var effects []Effect
 	for _, in := range s.rules {
 		if !in.matches(q) || in.Times > 0 && in.left == 0 {
@@ -58,28 +63,32 @@ func (s *Set) Match(q Request) []Effect {
 			in.skip--
 			continue
 		}
+
 		if in.Times > 0 {
 			in.left--
 		}
 		effects = append(effects, Effect{Rule: in.Rule, lifted: in.lifted})
 	}
+
 	s.applied += len(effects)
 	return effects
 }
 
-// AppliedCount returns how often rules were applied. A request counts once for each of its
-// rules.
+// AppliedCount returns how often rules were applied. A request counts once for
+// each of its rules.
 func (s *Set) AppliedCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.applied
 }
 
-// EventDelay returns the longest delay of events that the active rules give a watch. lifted is closed when that rule
-// is lifted. Without such a rule, both results are zero.
+// EventDelay returns the longest delay of events that the active rules give a
+// watch. lifted is closed when that rule is lifted. Without such a rule, both
+// results are zero.
 func (s *Set) EventDelay(q Request) (delay time.Duration, lifted <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, in := range s.rules {
 		if in.EventDelay > delay && in.matches(q) {
 			delay = in.EventDelay
