@@ -31,8 +31,12 @@ func (s *Story) reconcileBudget(it Ref) time.Duration {
 	}
 	selector, err := metav1.LabelSelectorAsSelector(budget.Spec.Selector)
 	if err != nil {
-		return 0 // until somebody changes it
+		// A retry would not help. The budget is queued again when it is changed.
+		return 0
 	}
+
+	// A pod that was evicted but is not being deleted yet stays in DisruptedPods,
+	// and does not count as healthy.
 	expected, healthy, leaving := int32(0), int32(0), map[string]metav1.Time{}
 	sets := map[types.UID]bool{}
 	for _, ref := range s.cluster.List(podResource, budget.Namespace) {
@@ -50,17 +54,26 @@ func (s *Story) reconcileBudget(it Ref) time.Duration {
 			healthy++
 		}
 	}
+
 	desired, err := desiredHealthy(budget, int(expected))
 	if err != nil {
-		return 0 // until somebody changes it
+		// As with an invalid selector, a retry would not help.
+		return 0
 	}
+
 	update(s, it, "status", func(b *policyv1.PodDisruptionBudget) {
-		allowed := metav1.Condition{Type: policyv1.DisruptionAllowedCondition, Status: metav1.ConditionTrue, Reason: policyv1.SufficientPodsReason, ObservedGeneration: b.Generation}
+		allowed := metav1.Condition{
+			Type:               policyv1.DisruptionAllowedCondition,
+			Status:             metav1.ConditionTrue,
+			Reason:             policyv1.SufficientPodsReason,
+			ObservedGeneration: b.Generation,
+		}
 		if healthy <= desired {
 			allowed.Status = metav1.ConditionFalse
 			allowed.Reason = policyv1.InsufficientPodsReason
 		}
 		meta.SetStatusCondition(&b.Status.Conditions, allowed)
+
 		b.Status.ObservedGeneration = b.Generation
 		b.Status.DisruptedPods = leaving
 		b.Status.ExpectedPods = expected
@@ -79,7 +92,11 @@ func (s *Story) expectedPodsFor(pod *corev1.Pod, sets map[types.UID]bool) int32 
 	if owner == nil {
 		return 1
 	}
-	set := getObject[appsv1.ReplicaSet](s, Ref{replicaSetResource, key.Key{Namespace: pod.Namespace, Name: owner.Name}})
+
+	set := getObject[appsv1.ReplicaSet](s, Ref{replicaSetResource, key.Key{
+		Namespace: pod.Namespace,
+		Name:      owner.Name,
+	}})
 	switch {
 	case set == nil || set.UID != owner.UID:
 		return 1
@@ -93,9 +110,11 @@ func (s *Story) expectedPodsFor(pod *corev1.Pod, sets map[types.UID]bool) int32 
 // desiredHealthy returns the number of healthy pods that a budget requires.
 func desiredHealthy(b *policyv1.PodDisruptionBudget, expected int) (int32, error) {
 	if b.Spec.MaxUnavailable != nil {
-		unavailable, err := intstr.GetScaledValueFromIntOrPercent(b.Spec.MaxUnavailable, expected, true)
+		unavailable, err := intstr.GetScaledValueFromIntOrPercent(b.Spec.MaxUnavailable,
+			expected, true)
 		return int32(max(0, expected-unavailable)), err
 	}
-	available, err := intstr.GetScaledValueFromIntOrPercent(intstr.ValueOrDefault(b.Spec.MinAvailable, intstr.FromInt32(1)), expected, true)
+	available, err := intstr.GetScaledValueFromIntOrPercent(intstr.ValueOrDefault(b.Spec.MinAvailable,
+		intstr.FromInt32(1)), expected, true)
 	return int32(available), err
 }

@@ -13,11 +13,14 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// reconcileClaim makes a claim Bound, with the capacity that it requests. It creates no volume.
+// reconcileClaim makes a claim Bound, with the capacity that it requests. It
+// creates no volume.
 func (s *Story) reconcileClaim(it Ref) time.Duration {
-	if claim := getObject[corev1.PersistentVolumeClaim](s, it); claim == nil || claim.DeletionTimestamp != nil {
+	if claim := getObject[corev1.PersistentVolumeClaim](s, it); claim == nil ||
+		claim.DeletionTimestamp != nil {
 		return 0
 	}
+
 	update(s, it, "status", func(claim *corev1.PersistentVolumeClaim) {
 		claim.Status.Phase = corev1.ClaimBound
 		claim.Status.AccessModes = claim.Spec.AccessModes
@@ -31,8 +34,9 @@ func claimOf(pod *corev1.Pod, template *corev1.PersistentVolumeClaim) Ref {
 	return Ref{claimResource, key.Key{Namespace: pod.Namespace, Name: template.Name + "-" + pod.Name}}
 }
 
-// createAndMountClaims creates the missing claims of a new pod, and adds them to its volumes. It
-// returns false if a write has failed, or if an earlier claim is still being deleted.
+// createAndMountClaims creates the missing claims of a new pod, and adds them to
+// its volumes. It returns false if a write has failed, or if an earlier claim is
+// still being deleted.
 func (s *Story) createAndMountClaims(set *appsv1.StatefulSet, pod *corev1.Pod) bool {
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		ref := claimOf(pod, &template)
@@ -45,13 +49,21 @@ func (s *Story) createAndMountClaims(set *appsv1.StatefulSet, pod *corev1.Pod) b
 				claim.Labels = labels.Merge(claim.Labels, set.Spec.Selector.MatchLabels)
 			}
 			s.checkWrite(s.cluster.Create(ref, claim))
-		case old.GetDeletionTimestamp() != nil || slices.ContainsFunc(old.GetOwnerReferences(), isPodReference):
-			s.failed = true // retry, because the claim's deletion does not schedule the set
+		case old.GetDeletionTimestamp() != nil ||
+			slices.ContainsFunc(old.GetOwnerReferences(), isPodReference):
+			// The old claim is being deleted, or will be with its pod. Ask for a
+			// retry, because its deletion does not queue the set.
+			s.failed = true
 		}
-		pod.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == template.Name })
-		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: template.Name, VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: ref.Key.Name},
-		}})
+
+		// The claim replaces a volume of the same name in the pod's template.
+		pod.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+			return v.Name == template.Name
+		})
+		pod.Spec.Volumes = append(pod.Spec.Volumes,
+			corev1.Volume{Name: template.Name, VolumeSource: corev1.VolumeSource{
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: ref.Key.Name},
+			}})
 	}
 	return !s.failed
 }
@@ -60,29 +72,37 @@ func isPodReference(ref metav1.OwnerReference) bool {
 	return ref.APIVersion == "v1" && ref.Kind == "Pod"
 }
 
-// applyRetentionPolicy gives the claims of a pod the owner with which they are to be deleted: the
-// pod, the set, or none.
+// applyRetentionPolicy gives the claims of a pod the owner with which they are
+// to be deleted: the pod, the set, or none.
 func (s *Story) applyRetentionPolicy(set *appsv1.StatefulSet, ordinal int, pod *corev1.Pod) {
 	var wanted []metav1.OwnerReference
 	switch policy := set.Spec.PersistentVolumeClaimRetentionPolicy; {
 	case policy == nil:
-	case policy.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType && !wantsOrdinal(set, ordinal):
-		wanted = append(wanted, *metav1.NewControllerRef(pod, corev1.SchemeGroupVersion.WithKind("Pod")))
+	case policy.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType &&
+		!wantsOrdinal(set, ordinal):
+		wanted = append(wanted,
+			*metav1.NewControllerRef(pod, corev1.SchemeGroupVersion.WithKind("Pod")))
 	case policy.WhenDeleted == appsv1.DeletePersistentVolumeClaimRetentionPolicyType:
 		wanted = append(wanted, *metav1.NewControllerRef(set, statefulSetKind))
 	}
+
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		ref := claimOf(pod, &template)
 		claim := s.cluster.Get(ref)
 		if claim == nil {
 			continue
 		}
-		owners := slices.DeleteFunc(slices.Clone(claim.GetOwnerReferences()), func(owner metav1.OwnerReference) bool {
-			return owner.UID == set.UID || owner.UID == pod.UID
-		})
-		if slices.ContainsFunc(owners, func(owner metav1.OwnerReference) bool { return owner.Controller != nil && *owner.Controller }) {
+
+		owners := slices.DeleteFunc(slices.Clone(claim.GetOwnerReferences()),
+			func(owner metav1.OwnerReference) bool {
+				return owner.UID == set.UID || owner.UID == pod.UID
+			})
+		if slices.ContainsFunc(owners, func(owner metav1.OwnerReference) bool {
+			return owner.Controller != nil && *owner.Controller
+		}) {
 			continue // the claim has another controller
 		}
+
 		owners = append(owners, wanted...)
 		if !reflect.DeepEqual(owners, claim.GetOwnerReferences()) {
 			update(s, ref, "", func(claim metav1.Object) { claim.SetOwnerReferences(owners) })

@@ -49,16 +49,24 @@ func refTo(resource schema.GroupResource, m metav1.Object) Ref {
 	return Ref{resource, key.Key{Namespace: m.GetNamespace(), Name: m.GetName()}}
 }
 
-// cluster is the API server under a story, without HTTP. Every read sees all writes that have returned.
-// Objects of built-in kinds have their Go types. Errors are those of the API.
+// cluster is the API server under a story, without HTTP. Every read sees all
+// writes that have returned. Objects of built-in kinds have their Go types.
+// Errors are those of the API.
 type cluster struct {
 	service *service.Service
 	watches map[*kind.Kind]*service.Watch
-	stored  map[schema.GroupResource]*kind.Kind // the kinds that objects are stored as, at the last Poll
+
+	// stored has the kind as which the objects of each resource are stored.
+	// readKinds and ResourceOf keep it up to date.
+	stored map[schema.GroupResource]*kind.Kind
 }
 
 func newCluster(s *service.Service) *cluster {
-	c := &cluster{service: s, watches: map[*kind.Kind]*service.Watch{}, stored: map[schema.GroupResource]*kind.Kind{}}
+	c := &cluster{
+		service: s,
+		watches: map[*kind.Kind]*service.Watch{},
+		stored:  map[schema.GroupResource]*kind.Kind{},
+	}
 	c.readKinds()
 	return c
 }
@@ -77,20 +85,32 @@ func (c *cluster) readKinds() (kinds []*kind.Kind) {
 }
 
 func (c *cluster) target(ref Ref) service.Target {
-	return service.Target{Kind: c.stored[ref.Resource], Namespace: ref.Key.Namespace, Name: ref.Key.Name, Author: service.Cluster}
+	return service.Target{
+		Kind:      c.stored[ref.Resource],
+		Namespace: ref.Key.Namespace,
+		Name:      ref.Key.Name,
+		Author:    service.Cluster,
+	}
 }
 
-// Poll calls handle with each change since the last call; the first call has all objects.
-// The channel is closed at the next change.
+// Poll calls handle with each change since the last call; the first call has all
+// objects. The channel is closed at the next change.
 func (c *cluster) Poll(handle func(Event)) <-chan struct{} {
+	// The channel is taken first, so that a change during the poll is not missed.
 	_, wake := c.service.Store().Changed()
 	for _, k := range c.readKinds() {
 		c.pollKind(k, handle)
 	}
-	maps.DeleteFunc(c.watches, func(k *kind.Kind, _ *service.Watch) bool { return c.service.Kinds().ByResource(k.GVR()) != k })
+
+	// Forget the watches of kinds that were removed or replaced.
+	maps.DeleteFunc(c.watches, func(k *kind.Kind, _ *service.Watch) bool {
+		return c.service.Kinds().ByResource(k.GVR()) != k
+	})
 	return wake
 }
 
+// pollKind calls handle with the unread changes of a kind. If the kind has no
+// watch yet, it opens one and begins with all existing objects.
 func (c *cluster) pollKind(k *kind.Kind, handle func(Event)) {
 	if c.watches[k] == nil {
 		opened, err := c.service.Watch(service.Target{Kind: k}, service.ListOptions{}, 0)
@@ -103,14 +123,22 @@ func (c *cluster) pollKind(k *kind.Kind, handle func(Event)) {
 			handle(Event{Resource: k.GVR(), Object: record.Value.Meta()})
 		}
 	}
+
 	for {
 		batch, err := c.watches[k].Poll()
-		if err != nil { // the store was renumbered or the watch was too slow: start again
+		if err != nil {
+			// The store was renumbered, or the watch was too slow. The next poll opens
+			// a new one.
 			delete(c.watches, k)
 			return
 		}
+
 		for _, e := range batch.Events {
-			handle(Event{Resource: k.GVR(), Object: e.Version.Meta(), Deleted: e.Type == watch.Deleted})
+			handle(Event{
+				Resource: k.GVR(),
+				Object:   e.Version.Meta(),
+				Deleted:  e.Type == watch.Deleted,
+			})
 		}
 		if batch.Wake != nil {
 			return
@@ -127,11 +155,14 @@ func (c *cluster) Resources() (resources []schema.GroupResource) {
 }
 
 // ResourceOf returns the resource of a kind. ok is false if the kind is not served.
-func (c *cluster) ResourceOf(gvk schema.GroupVersionKind) (resource schema.GroupResource, namespaced, ok bool) {
+func (c *cluster) ResourceOf(
+	gvk schema.GroupVersionKind,
+) (resource schema.GroupResource, namespaced, ok bool) {
 	k := c.service.Kinds().ByKind(gvk)
 	if k == nil {
 		return resource, false, false
 	}
+
 	k = k.StorageKind()
 	c.stored[k.Resource()] = k
 	return k.Resource(), k.Namespaced, true
@@ -139,7 +170,8 @@ func (c *cluster) ResourceOf(gvk schema.GroupVersionKind) (resource schema.Group
 
 // List returns the objects of a resource in a namespace.
 func (c *cluster) List(resource schema.GroupResource, namespace string) (refs []Ref) {
-	for record := range c.service.Store().LatestSnapshot(resource.String()).All(namespace, key.Key{}) {
+	for record := range c.service.Store().LatestSnapshot(resource.String()).All(namespace,
+		key.Key{}) {
 		refs = append(refs, Ref{Resource: resource, Key: record.Key})
 	}
 	return refs
@@ -170,18 +202,22 @@ func (c *cluster) Bind(ref Ref, b *corev1.Binding) error {
 	return err
 }
 
-// Update changes a copy of an object, and writes it to a subresource or, for "", to the object.
-// It may call change several times.
+// Update changes a copy of an object, and writes it to a subresource or, for "",
+// to the object. It may call change several times.
 func (c *cluster) Update(ref Ref, subresource string, change func(metav1.Object)) error {
 	t := c.target(ref)
 	t.Subresource = subresource
+
+	// Most updates change nothing. Trying the change on a copy costs far less than
+	// the tracking of managed fields in a real write.
 	if stored, err := c.service.Get(t); err == nil {
 		wanted := stored.Copy()
 		change(wanted.(metav1.Object))
 		if reflect.DeepEqual(wanted, stored.Object()) {
-			return nil // as most are; the tracking of fields would cost far more
+			return nil
 		}
 	}
+
 	_, err := c.service.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		change(current.(metav1.Object))
 		return current, nil
@@ -203,5 +239,7 @@ func getObject[T any](s *Story, ref Ref) *T {
 
 // update is cluster.Update for an object of a Go type, with the result of checkWrite.
 func update[T metav1.Object](s *Story, ref Ref, subresource string, change func(T)) bool {
-	return s.checkWrite(s.cluster.Update(ref, subresource, func(obj metav1.Object) { change(obj.(T)) }))
+	return s.checkWrite(s.cluster.Update(ref, subresource, func(obj metav1.Object) {
+		change(obj.(T))
+	}))
 }

@@ -18,17 +18,33 @@ type involvedObject struct {
 	host   string // the node that reports it, or ""
 }
 
-// recordEvent records an Event.
+// recordEvent creates an Event about an object. source is the reporting
+// component, such as "kubelet".
 func (s *Story) recordEvent(of involvedObject, severity, reason, source, message string) {
 	version, kind := of.kind.ToAPIVersionAndKind()
 	event := &corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{Name: s.eventName(of.object.GetName()), Namespace: of.object.GetNamespace()},
-		InvolvedObject: corev1.ObjectReference{
-			Kind: kind, APIVersion: version, Namespace: of.object.GetNamespace(), Name: of.object.GetName(), UID: of.object.GetUID(), ResourceVersion: of.object.GetResourceVersion(),
+		ObjectMeta: metav1.ObjectMeta{
+			Name:      s.eventName(of.object.GetName()),
+			Namespace: of.object.GetNamespace(),
 		},
-		Reason: reason, Message: message, Type: severity, Source: corev1.EventSource{Component: source, Host: of.host},
-		FirstTimestamp: now(), LastTimestamp: now(), Count: 1, ReportingController: source,
+		InvolvedObject: corev1.ObjectReference{
+			Kind:            kind,
+			APIVersion:      version,
+			Namespace:       of.object.GetNamespace(),
+			Name:            of.object.GetName(),
+			UID:             of.object.GetUID(),
+			ResourceVersion: of.object.GetResourceVersion(),
+		},
+		Reason:              reason,
+		Message:             message,
+		Type:                severity,
+		Source:              corev1.EventSource{Component: source, Host: of.host},
+		FirstTimestamp:      now(),
+		LastTimestamp:       now(),
+		Count:               1,
+		ReportingController: source,
 	}
+
 	// Ignore the error: the namespace may be terminating, and a lost Event does no
 	// harm.
 	_ = s.cluster.Create(refTo(eventResource, event), event)
@@ -37,7 +53,8 @@ func (s *Story) recordEvent(of involvedObject, severity, reason, source, message
 // eventName returns a unique name for an Event about an object. It begins with the
 // object's name unless that is too long, as in client-go's recorder.
 func (s *Story) eventName(object string) string {
-	s.events++ // two Events may have the same time
+	// The counter keeps two Events at the same instant apart.
+	s.events++
 	name := fmt.Sprintf("%s.%x", object, time.Now().UnixNano()+s.events)
 	if len(name) > validation.DNS1123SubdomainMaxLength {
 		return string(uuid.NewUUID())

@@ -11,8 +11,9 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// indexOwnersAndEnqueue updates the index of owned objects, and schedules the objects that an
-// event affects: old and new owners, and after a deletion the owned objects.
+// indexOwnersAndEnqueue updates the index of owned objects, and schedules the
+// objects that an event affects: old and new owners, and after a deletion the
+// owned objects.
 func (s *Story) indexOwnersAndEnqueue(it Ref, e Event) {
 	m := e.Object
 	for _, ref := range s.refs[it] {
@@ -20,6 +21,7 @@ func (s *Story) indexOwnersAndEnqueue(it Ref, e Event) {
 		s.enqueueOwner(it, ref)
 	}
 	delete(s.refs, it)
+
 	if e.Deleted {
 		s.enqueueDependents(m.GetUID())
 		delete(s.pods, m.GetUID())
@@ -27,6 +29,7 @@ func (s *Story) indexOwnersAndEnqueue(it Ref, e Event) {
 		delete(s.ended, m.GetUID())
 		return
 	}
+
 	refs := m.GetOwnerReferences()
 	if len(refs) > 0 {
 		s.refs[it] = refs
@@ -52,9 +55,11 @@ func (s *Story) enqueueDependents(owner types.UID) {
 	}
 }
 
-// ownerOf returns the object that a reference of an item names. served is false for an unknown kind.
+// ownerOf returns the object that ref, an owner reference of it, points to.
+// served is false for an unknown kind.
 func (s *Story) ownerOf(it Ref, ref metav1.OwnerReference) (owner Ref, served bool) {
-	resource, namespaced, served := s.cluster.ResourceOf(schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind))
+	resource, namespaced, served := s.cluster.ResourceOf(schema.FromAPIVersionAndKind(ref.APIVersion,
+		ref.Kind))
 	owner = Ref{resource, key.Key{Name: ref.Name}}
 	if namespaced {
 		owner.Key.Namespace = it.Key.Namespace
@@ -62,9 +67,10 @@ func (s *Story) ownerOf(it Ref, ref metav1.OwnerReference) (owner Ref, served bo
 	return owner, served
 }
 
-// collectGarbage does the garbage collector's work for an object. It deletes the object
-// if its owners are gone or wait for its deletion. It also carries out foreground
-// and orphaning deletions. It returns true if the object does not exist.
+// collectGarbage does the garbage collector's work for an object. It deletes the
+// object if its owners are gone or wait for its deletion. It also carries out
+// foreground and orphaning deletions. It returns true if the object does not
+// exist.
 func (s *Story) collectGarbage(it Ref) bool {
 	switch m := s.cluster.Get(it); {
 	case m == nil:
@@ -73,9 +79,12 @@ func (s *Story) collectGarbage(it Ref) bool {
 		s.collectDependent(it, m)
 	case slices.ContainsFunc(m.GetFinalizers(), isStorageProtectionFinalizer):
 		update(s, it, "", func(object metav1.Object) {
-			object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), isStorageProtectionFinalizer))
+			object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(),
+				isStorageProtectionFinalizer))
 		})
 	case slices.Contains(m.GetFinalizers(), metav1.FinalizerOrphanDependents):
+		// The finalizer stays until all dependents are released. Otherwise the rest
+		// would lose their owner, and be collected.
 		s.orphanDependents(m)
 		if !s.failed {
 			delete(s.owned, m.GetUID())
@@ -90,25 +99,31 @@ func (s *Story) collectGarbage(it Ref) bool {
 	return false
 }
 
-// isStorageProtectionFinalizer reports whether a finalizer protects a claim or volume in use. The story
-// removes it at once, because nothing is stored in volumes.
+// isStorageProtectionFinalizer reports whether a finalizer protects a claim or
+// volume in use. The story removes it at once, because nothing is stored in
+// volumes.
 func isStorageProtectionFinalizer(finalizer string) bool {
 	return finalizer == "kubernetes.io/pvc-protection" || finalizer == "kubernetes.io/pv-protection"
 }
 
-// isDeletingInForeground reports whether an object is being deleted in the foreground,
-// after the objects that it owns.
+// isDeletingInForeground reports whether an object is being deleted in the
+// foreground, after the objects that it owns.
 func isDeletingInForeground(m metav1.Object) bool {
-	return m.GetDeletionTimestamp() != nil && slices.Contains(m.GetFinalizers(), metav1.FinalizerDeleteDependents)
+	return m.GetDeletionTimestamp() != nil &&
+		slices.Contains(m.GetFinalizers(), metav1.FinalizerDeleteDependents)
 }
 
-// hasBlockingDependents reports whether an owner still waits for an owned object. As with the
-// real garbage collector, an object that blocks itself is never deleted, nor is a
-// ring of objects that are all being deleted in the foreground.
+// hasBlockingDependents reports whether an owner still waits for an owned
+// object. As with the real garbage collector, an object that blocks itself is
+// never deleted, nor is a ring of objects that are all being deleted in the
+// foreground.
 func (s *Story) hasBlockingDependents(owner types.UID) bool {
 	for dependent := range s.owned[owner] {
 		m := s.cluster.Get(dependent)
-		if m != nil && slices.ContainsFunc(m.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == owner && blocksOwnerDeletion(ref) }) {
+		if m != nil && slices.ContainsFunc(m.GetOwnerReferences(),
+			func(ref metav1.OwnerReference) bool {
+				return ref.UID == owner && blocksOwnerDeletion(ref)
+			}) {
 			return true
 		}
 	}
@@ -127,6 +142,7 @@ func (s *Story) collectDependent(it Ref, m metav1.Object) {
 	if len(refs) == 0 {
 		return
 	}
+
 	living, waiting := s.existingOwners(it, refs)
 	uid := m.GetUID()
 	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}
@@ -137,8 +153,11 @@ func (s *Story) collectDependent(it Ref, m metav1.Object) {
 		update(s, it, "", func(object metav1.Object) { object.SetOwnerReferences(living) })
 		return
 	case waiting && len(s.owned[uid]) > 0:
+		// Suppose that A and B own each other, and A is deleted in the foreground.
+		// If B were now deleted in the same way, each would wait for the other. So B
+		// first stops blocking A, and the event of that write queues B again.
 		if s.mayFormOwnerCycle(uid) && slices.ContainsFunc(refs, blocksOwnerDeletion) {
-			s.unblockOwners(it) // the object's event schedules it again
+			s.unblockOwners(it)
 			return
 		}
 		options.PropagationPolicy = new(metav1.DeletePropagationForeground)
@@ -148,7 +167,9 @@ func (s *Story) collectDependent(it Ref, m metav1.Object) {
 
 // existingOwners returns the references to existing owners, and whether another owner
 // waits for its owned objects. An owner of an unknown kind is assumed to exist.
-func (s *Story) existingOwners(it Ref, refs []metav1.OwnerReference) (living []metav1.OwnerReference, waiting bool) {
+func (s *Story) existingOwners(
+	it Ref, refs []metav1.OwnerReference,
+) (living []metav1.OwnerReference, waiting bool) {
 	for _, ref := range refs {
 		owner, served := s.ownerOf(it, ref)
 		if !served {
@@ -193,13 +214,18 @@ func (s *Story) orphanDependents(m metav1.Object) {
 	uid := m.GetUID()
 	for dependent := range s.owned[uid] {
 		update(s, dependent, "", func(object metav1.Object) {
-			object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == uid }))
+			object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(),
+				func(ref metav1.OwnerReference) bool {
+					return ref.UID == uid
+				}))
 		})
 	}
 }
 
 func (s *Story) removeFinalizer(it Ref, finalizer string) {
 	update(s, it, "", func(object metav1.Object) {
-		object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), func(f string) bool { return f == finalizer }))
+		object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), func(f string) bool {
+			return f == finalizer
+		}))
 	})
 }

@@ -21,31 +21,37 @@ type jobPods struct {
 	active, succeeded, failed []*corev1.Pod
 }
 
-// reconcileJob runs the pods of a job until enough have succeeded, or too many have failed.
+// reconcileJob runs the pods of a job until enough have succeeded, or too many
+// have failed.
 func (s *Story) reconcileJob(it Ref) time.Duration {
 	job := getObject[batchv1.Job](s, it)
 	if job == nil || job.DeletionTimestamp != nil || !needsJobController(job) {
 		return 0
 	}
+
 	pods := s.podsOfJob(job)
 	want := wantedActivePods(job, pods)
 	for _, pod := range pods.active[min(want, len(pods.active)):] {
 		s.deletePod(pod)
 	}
 	s.createJobPods(job, pods, want-len(pods.active))
+
 	update(s, it, "status", func(latest *batchv1.Job) { setJobStatus(&latest.Status, job, pods) })
 	return 0
 }
 
-// needsJobController reports whether a job is unfinished, and not managed by another controller.
+// needsJobController reports whether a job is unfinished, and not managed by
+// another controller.
 func needsJobController(job *batchv1.Job) bool {
 	if job.Spec.ManagedBy != nil && *job.Spec.ManagedBy != batchv1.JobControllerName {
 		return false
 	}
-	return !hasJobCondition(&job.Status, batchv1.JobComplete) && !hasJobCondition(&job.Status, batchv1.JobFailed)
+	return !hasJobCondition(&job.Status, batchv1.JobComplete) &&
+		!hasJobCondition(&job.Status, batchv1.JobFailed)
 }
 
-// podsOfJob returns the pods of a job. Those that have ended count even after their deletion.
+// podsOfJob returns the pods of a job. Those that have ended count even after
+// their deletion.
 func (s *Story) podsOfJob(job *batchv1.Job) (pods jobPods) {
 	if s.ended[job.UID] == nil {
 		s.ended[job.UID] = map[types.UID]*corev1.Pod{}
@@ -59,6 +65,7 @@ func (s *Story) podsOfJob(job *batchv1.Job) (pods jobPods) {
 			pods.active = append(pods.active, pod)
 		}
 	}
+
 	for _, pod := range s.ended[job.UID] {
 		if pod.Status.Phase == corev1.PodSucceeded {
 			pods.succeeded = append(pods.succeeded, pod)
@@ -66,12 +73,17 @@ func (s *Story) podsOfJob(job *batchv1.Job) (pods jobPods) {
 			pods.failed = append(pods.failed, pod)
 		}
 	}
+
+	// The oldest pods come first, so reconcileJob deletes the newest if there are
+	// too many.
 	slices.SortFunc(pods.active, func(a, b *corev1.Pod) int {
-		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time),
+			cmp.Compare(a.Name, b.Name))
 	})
 	return pods
 }
 
+// wantedActivePods returns how many pods of a job should be running now.
 func wantedActivePods(job *batchv1.Job, pods jobPods) int {
 	parallelism := max(0, int(*job.Spec.Parallelism))
 	switch {
@@ -79,7 +91,9 @@ func wantedActivePods(job *batchv1.Job, pods jobPods) int {
 		return 0
 	case job.Spec.Completions != nil:
 		return min(parallelism, max(0, int(*job.Spec.Completions)-len(pods.succeeded)))
-	case len(pods.succeeded) > 0: // the work queue is empty, so the others only finish
+	case len(pods.succeeded) > 0:
+		// Without completions, the first success means that no work is left. The
+		// other pods may finish, but no new ones start.
 		return len(pods.active)
 	}
 	return parallelism
@@ -96,6 +110,7 @@ func (s *Story) createJobPods(job *batchv1.Job, pods jobPods, n int) {
 		if slices.Contains(taken, index) {
 			continue
 		}
+
 		pod := podFromTemplate(&job.Spec.Template, job, jobKind)
 		if *job.Spec.CompletionMode == batchv1.IndexedCompletion {
 			setCompletionIndex(pod, strconv.Itoa(index))
@@ -123,7 +138,8 @@ func completionIndexes(pods []*corev1.Pod) (indexes []int) {
 	return slices.Compact(indexes)
 }
 
-// formatIndexes writes sorted indexes as in "0-2,5".
+// formatIndexes formats sorted indexes as in "0-2,5,6". Three or more
+// consecutive ones become a range.
 func formatIndexes(indexes []int) string {
 	var parts []string
 	for len(indexes) > 0 {
@@ -131,6 +147,7 @@ func formatIndexes(indexes []int) string {
 		for n < len(indexes) && indexes[n] == indexes[0]+n {
 			n++
 		}
+
 		if n < 3 {
 			n = 1
 			parts = append(parts, strconv.Itoa(indexes[0]))
@@ -153,37 +170,59 @@ func setJobStatus(status *batchv1.JobStatus, job *batchv1.Job, pods jobPods) {
 			*status.Ready++
 		}
 	}
+
 	if *job.Spec.Suspend {
 		status.StartTime = nil
-		setJobCondition(status, batchv1.JobSuspended, corev1.ConditionTrue, "JobSuspended", "Job suspended")
+		setJobCondition(status, batchv1.JobSuspended, corev1.ConditionTrue,
+			"JobSuspended", "Job suspended")
 		return
 	}
 	if hasJobCondition(status, batchv1.JobSuspended) {
-		setJobCondition(status, batchv1.JobSuspended, corev1.ConditionFalse, "JobResumed", "Job resumed")
+		setJobCondition(status, batchv1.JobSuspended, corev1.ConditionFalse,
+			"JobResumed", "Job resumed")
 	}
 	status.StartTime = cmp.Or(status.StartTime, new(now()))
+
+	// A job neither fails nor completes while it has active pods.
 	switch needed := cmp.Or(job.Spec.Completions, new(int32(1))); {
 	case status.Active > 0:
 	case exceedsBackoffLimit(job, pods):
 		for _, kind := range []batchv1.JobConditionType{batchv1.JobFailureTarget, batchv1.JobFailed} {
-			setJobCondition(status, kind, corev1.ConditionTrue, batchv1.JobReasonBackoffLimitExceeded, "Job has reached the specified backoff limit")
+			setJobCondition(status, kind, corev1.ConditionTrue,
+				batchv1.JobReasonBackoffLimitExceeded, "Job has reached the specified backoff limit")
 		}
 	case status.Succeeded >= *needed:
 		status.CompletionTime = new(now())
-		for _, kind := range []batchv1.JobConditionType{batchv1.JobSuccessCriteriaMet, batchv1.JobComplete} {
-			setJobCondition(status, kind, corev1.ConditionTrue, batchv1.JobReasonCompletionsReached, "Reached expected number of succeeded pods")
+		for _, kind := range []batchv1.JobConditionType{batchv1.JobSuccessCriteriaMet,
+			batchv1.JobComplete} {
+			setJobCondition(status, kind, corev1.ConditionTrue,
+				batchv1.JobReasonCompletionsReached, "Reached expected number of succeeded pods")
 		}
 	}
 }
 
 func hasJobCondition(status *batchv1.JobStatus, kind batchv1.JobConditionType) bool {
-	return slices.ContainsFunc(status.Conditions, func(c batchv1.JobCondition) bool { return c.Type == kind && c.Status == corev1.ConditionTrue })
+	return slices.ContainsFunc(status.Conditions, func(c batchv1.JobCondition) bool {
+		return c.Type == kind && c.Status == corev1.ConditionTrue
+	})
 }
 
 // setJobCondition sets a condition, unless it has that value already.
-func setJobCondition(status *batchv1.JobStatus, kind batchv1.JobConditionType, value corev1.ConditionStatus, reason, message string) {
-	condition := batchv1.JobCondition{Type: kind, Status: value, Reason: reason, Message: message, LastProbeTime: now(), LastTransitionTime: now()}
-	switch i := slices.IndexFunc(status.Conditions, func(c batchv1.JobCondition) bool { return c.Type == kind }); {
+func setJobCondition(
+	status *batchv1.JobStatus, kind batchv1.JobConditionType,
+	value corev1.ConditionStatus, reason, message string,
+) {
+	condition := batchv1.JobCondition{
+		Type:               kind,
+		Status:             value,
+		Reason:             reason,
+		Message:            message,
+		LastProbeTime:      now(),
+		LastTransitionTime: now(),
+	}
+	switch i := slices.IndexFunc(status.Conditions, func(c batchv1.JobCondition) bool {
+		return c.Type == kind
+	}); {
 	case i < 0:
 		status.Conditions = append(status.Conditions, condition)
 	case status.Conditions[i].Status != value:

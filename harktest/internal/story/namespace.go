@@ -21,9 +21,12 @@ func (s *Story) reconcileNamespace(it Ref) time.Duration {
 	if namespace == nil || namespace.DeletionTimestamp == nil {
 		return 0
 	}
-	if wait := time.Until(namespace.DeletionTimestamp.Add(s.options.Namespace)); s.options.Namespace > 0 && wait > 0 {
+
+	if wait := time.Until(namespace.DeletionTimestamp.Add(s.options.Namespace)); s.options.Namespace > 0 &&
+		wait > 0 {
 		return wait
 	}
+
 	left := 0
 	for _, resource := range s.cluster.Resources() {
 		for _, ref := range s.cluster.List(resource, namespace.Name) {
@@ -32,8 +35,11 @@ func (s *Story) reconcileNamespace(it Ref) time.Duration {
 		left += len(s.cluster.List(resource, namespace.Name))
 	}
 	if left > 0 {
-		return 0 // the deletion of an object schedules the namespace again
+		// Finalizers or grace periods keep some objects. The removal of each queues
+		// the namespace again.
+		return 0
 	}
+
 	update(s, it, "finalize", func(empty *corev1.Namespace) { empty.Spec.Finalizers = nil })
 	return 0
 }

@@ -25,26 +25,42 @@ func (s *Story) createNodes() error {
 	return nil
 }
 
+// newNode returns a node that is ready. index counts from 0.
 func (s *Story) newNode(name string, index int) *corev1.Node {
 	capacity := corev1.ResourceList{
-		corev1.ResourceCPU: resource.MustParse("8"), corev1.ResourceMemory: resource.MustParse("32Gi"), corev1.ResourcePods: resource.MustParse("110"),
+		corev1.ResourceCPU:    resource.MustParse("8"),
+		corev1.ResourceMemory: resource.MustParse("32Gi"),
+		corev1.ResourcePods:   resource.MustParse("110"),
 	}
+
 	return &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{
-			corev1.LabelHostname: name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: "amd64",
+			corev1.LabelHostname:   name,
+			corev1.LabelOSStable:   "linux",
+			corev1.LabelArchStable: "amd64",
 		}},
 		Status: corev1.NodeStatus{
-			Capacity: capacity, Allocatable: capacity,
+			Capacity:    capacity,
+			Allocatable: capacity,
 			Conditions: []corev1.NodeCondition{{
-				Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "KubeletReady",
-				Message: "kubelet is posting ready status", LastTransitionTime: now(), LastHeartbeatTime: now(),
+				Type:               corev1.NodeReady,
+				Status:             corev1.ConditionTrue,
+				Reason:             "KubeletReady",
+				Message:            "kubelet is posting ready status",
+				LastTransitionTime: now(),
+				LastHeartbeatTime:  now(),
 			}},
 			Addresses: []corev1.NodeAddress{
-				{Type: corev1.NodeInternalIP, Address: s.hostIP(index)}, {Type: corev1.NodeHostName, Address: name},
+				{Type: corev1.NodeInternalIP, Address: s.hostIP(index)},
+				{Type: corev1.NodeHostName, Address: name},
 			},
 			NodeInfo: corev1.NodeSystemInfo{
-				KubeletVersion: "v1.37.2", OperatingSystem: "linux", Architecture: "amd64", OSImage: "harktest",
-				KernelVersion: "6.12.0", ContainerRuntimeVersion: "harktest://1.0",
+				KubeletVersion:          "v1.37.2",
+				OperatingSystem:         "linux",
+				Architecture:            "amd64",
+				OSImage:                 "harktest",
+				KernelVersion:           "6.12.0",
+				ContainerRuntimeVersion: "harktest://1.0",
 			},
 		},
 	}
@@ -58,13 +74,19 @@ func (s *Story) reconcileNode(it Ref) time.Duration {
 	ready := func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 	}
-	if node == nil || !slices.ContainsFunc(node.Spec.Taints, isTaint) || !slices.ContainsFunc(node.Status.Conditions, ready) {
+
+	if node == nil || !slices.ContainsFunc(node.Spec.Taints, isTaint) ||
+		!slices.ContainsFunc(node.Status.Conditions, ready) {
 		return 0
 	}
-	update(s, it, "", func(node *corev1.Node) { node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isTaint) })
+
+	update(s, it, "", func(node *corev1.Node) {
+		node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isTaint)
+	})
 	return 0
 }
 
+// hostIP returns the address of the node with an index.
 func (s *Story) hostIP(index int) string {
 	if s.options.IsUnroutable {
 		return fmt.Sprintf("203.0.113.%d", index+2)
@@ -72,5 +94,5 @@ func (s *Story) hostIP(index int) string {
 	return fmt.Sprintf("172.18.0.%d", index+2)
 }
 
-// now is the time as the API writes it.
+// now returns the current time as the API stores it: in UTC and whole seconds.
 func now() metav1.Time { return metav1.Time{Time: time.Now().UTC().Truncate(time.Second)} }

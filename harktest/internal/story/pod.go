@@ -27,7 +27,8 @@ const (
 	stageStopping
 )
 
-// timeLeftInStage returns how much longer the pod stays in its stage.
+// timeLeftInStage moves a pod into a stage, unless it is there already, and
+// returns how much of the stage's whole duration is left.
 func (s *Story) timeLeftInStage(uid types.UID, stage podStage, whole time.Duration) time.Duration {
 	state := s.pods[uid]
 	if state == nil || state.stage != stage {
@@ -44,11 +45,14 @@ func (s *Story) reconcilePod(it Ref) time.Duration {
 	case pod == nil:
 		return 0
 	case pod.Spec.NodeName == "":
-		if pod.DeletionTimestamp != nil || pod.Spec.SchedulerName != corev1.DefaultSchedulerName || len(pod.Spec.SchedulingGates) > 0 {
+		if pod.DeletionTimestamp != nil ||
+			pod.Spec.SchedulerName != corev1.DefaultSchedulerName ||
+			len(pod.Spec.SchedulingGates) > 0 {
 			return 0
 		}
 		return s.schedulePod(it, pod)
 	case !slices.Contains(s.nodes, pod.Spec.NodeName):
+		// Only the story's own nodes have a kubelet.
 		return 0
 	case pod.DeletionTimestamp != nil:
 		return s.stopPod(it, pod)
@@ -60,38 +64,51 @@ func (s *Story) reconcilePod(it Ref) time.Duration {
 	return 0
 }
 
+// schedulePod binds a pod to a node once its delay has passed. The nodes take turns.
 func (s *Story) schedulePod(it Ref, pod *corev1.Pod) time.Duration {
 	if left := s.timeLeftInStage(pod.UID, stageNew, s.options.Schedule); left > 0 {
 		return left
 	}
+
 	node := s.nodes[s.nextNode%len(s.nodes)]
 	s.nextNode++
-	binding := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID}, Target: corev1.ObjectReference{Kind: "Node", Name: node}}
+	binding := &corev1.Binding{
+		ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID},
+		Target:     corev1.ObjectReference{Kind: "Node", Name: node},
+	}
 	if !s.checkWrite(s.cluster.Bind(it, binding)) {
 		return 0
 	}
-	s.recordPodEvent(pod, "Scheduled", "default-scheduler", fmt.Sprintf("Successfully assigned %s to %s", it.Key, node))
+
+	s.recordPodEvent(pod, "Scheduled", "default-scheduler",
+		fmt.Sprintf("Successfully assigned %s to %s", it.Key, node))
 	return 0
 }
 
+// startPod makes a scheduled pod Running once its delay has passed.
 func (s *Story) startPod(it Ref, pod *corev1.Pod) time.Duration {
 	if left := s.timeLeftInStage(pod.UID, stageScheduled, s.options.Start); left > 0 {
 		return left
 	}
+
 	ip, host := s.nextIP(), s.hostIP(slices.Index(s.nodes, pod.Spec.NodeName))
 	if !update(s, it, "status", func(started *corev1.Pod) { setRunningStatus(started, ip, host) }) {
 		return 0
 	}
+
 	for _, c := range pod.Spec.Containers {
-		s.recordPodEvent(pod, "Pulled", "kubelet", fmt.Sprintf("Container image %q already present on machine", c.Image))
+		s.recordPodEvent(pod, "Pulled", "kubelet",
+			fmt.Sprintf("Container image %q already present on machine", c.Image))
 		s.recordPodEvent(pod, "Created", "kubelet", "Container created")
 		s.recordPodEvent(pod, "Started", "kubelet", "Container started")
 	}
 	return 0
 }
 
-// nextIP returns a pod address of 10.244.0.0/16, or of 192.0.2.0/24.
+// nextIP allocates a pod address from 10.244.0.0/16, or with IsUnroutable from
+// 192.0.2.0/24.
 func (s *Story) nextIP() string {
+	// The counter skips 0 when it wraps around.
 	s.address = max(s.address+1, 1)
 	if s.options.IsUnroutable {
 		return fmt.Sprintf("192.0.2.%d", (s.address-1)%254+1)
@@ -109,29 +126,49 @@ func setRunningStatus(p *corev1.Pod, ip, host string) {
 	p.Status.HostIP = host
 	p.Status.HostIPs = []corev1.HostIP{{IP: host}}
 	p.Status.ObservedGeneration = p.Generation
+
 	for _, t := range []corev1.PodConditionType{
-		corev1.PodReadyToStartContainers, corev1.PodInitialized, corev1.PodReady, corev1.ContainersReady, corev1.PodScheduled,
+		corev1.PodReadyToStartContainers, corev1.PodInitialized,
+		corev1.PodReady, corev1.ContainersReady, corev1.PodScheduled,
 	} {
-		if !slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == t }) {
+		if !slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+			return c.Type == t
+		}) {
 			p.Status.Conditions = append(p.Status.Conditions, corev1.PodCondition{
-				Type: t, Status: corev1.ConditionTrue, LastTransitionTime: at, ObservedGeneration: p.Generation,
+				Type:               t,
+				Status:             corev1.ConditionTrue,
+				LastTransitionTime: at,
+				ObservedGeneration: p.Generation,
 			})
 		}
 	}
-	p.Status.InitContainerStatuses = containerStatuses(p, p.Spec.InitContainers, corev1.ContainerState{
-		Terminated: &corev1.ContainerStateTerminated{Reason: "Completed", StartedAt: at, FinishedAt: at},
-	})
+
+	p.Status.InitContainerStatuses = containerStatuses(p, p.Spec.InitContainers,
+		corev1.ContainerState{
+			Terminated: &corev1.ContainerStateTerminated{
+				Reason:     "Completed",
+				StartedAt:  at,
+				FinishedAt: at,
+			},
+		})
 	p.Status.ContainerStatuses = containerStatuses(p, p.Spec.Containers, corev1.ContainerState{
 		Running: &corev1.ContainerStateRunning{StartedAt: at},
 	})
 }
 
-func containerStatuses(p *corev1.Pod, containers []corev1.Container, state corev1.ContainerState) []corev1.ContainerStatus {
+func containerStatuses(
+	p *corev1.Pod, containers []corev1.Container, state corev1.ContainerState,
+) []corev1.ContainerStatus {
 	var list []corev1.ContainerStatus
 	for _, c := range containers {
 		list = append(list, corev1.ContainerStatus{
-			Name: c.Name, Image: c.Image, ImageID: "harktest://" + c.Image, ContainerID: fmt.Sprintf("harktest://%s/%s", p.UID, c.Name),
-			Ready: true, Started: new(state.Running != nil), State: state,
+			Name:        c.Name,
+			Image:       c.Image,
+			ImageID:     "harktest://" + c.Image,
+			ContainerID: fmt.Sprintf("harktest://%s/%s", p.UID, c.Name),
+			Ready:       true,
+			Started:     new(state.Running != nil),
+			State:       state,
 		})
 	}
 	return list
@@ -155,14 +192,20 @@ func setSucceededStatus(p *corev1.Pod) {
 	at := now()
 	p.Status.Phase = corev1.PodSucceeded
 	for i := range p.Status.Conditions {
-		if c := &p.Status.Conditions[i]; c.Type == corev1.PodReady || c.Type == corev1.ContainersReady {
+		if c := &p.Status.Conditions[i]; c.Type == corev1.PodReady ||
+			c.Type == corev1.ContainersReady {
 			c.Status = corev1.ConditionFalse
 			c.Reason = "PodCompleted"
 			c.LastTransitionTime = at
 		}
 	}
+
 	p.Status.ContainerStatuses = containerStatuses(p, p.Spec.Containers, corev1.ContainerState{
-		Terminated: &corev1.ContainerStateTerminated{Reason: "Completed", StartedAt: *cmp.Or(p.Status.StartTime, &at), FinishedAt: at},
+		Terminated: &corev1.ContainerStateTerminated{
+			Reason:     "Completed",
+			StartedAt:  *cmp.Or(p.Status.StartTime, &at),
+			FinishedAt: at,
+		},
 	})
 	for i := range p.Status.ContainerStatuses {
 		p.Status.ContainerStatuses[i].Ready = false
@@ -175,6 +218,9 @@ func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 	if pod.DeletionGracePeriodSeconds != nil {
 		grace = min(grace, time.Duration(*pod.DeletionGracePeriodSeconds)*time.Second)
 	}
+
+	// The Events are recorded only when the pod enters the stage, which must be
+	// checked before the next call moves it there.
 	first := s.pods[pod.UID] == nil || s.pods[pod.UID].stage != stageStopping
 	left := s.timeLeftInStage(pod.UID, stageStopping, grace)
 	if first {
@@ -185,12 +231,19 @@ func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 	if left > 0 {
 		return left
 	}
-	s.checkWrite(s.cluster.Delete(it, metav1.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: metav1.NewUIDPreconditions(string(pod.UID))}))
+
+	s.checkWrite(s.cluster.Delete(it, metav1.DeleteOptions{
+		GracePeriodSeconds: new(int64),
+		Preconditions:      metav1.NewUIDPreconditions(string(pod.UID)),
+	}))
 	return 0
 }
 
-// podFromTemplate returns a new pod of an owner, with generateName and without a name.
-func podFromTemplate(template *corev1.PodTemplateSpec, owner metav1.Object, kind schema.GroupVersionKind) *corev1.Pod {
+// podFromTemplate returns a new pod of an owner, with generateName and without a
+// name.
+func podFromTemplate(
+	template *corev1.PodTemplateSpec, owner metav1.Object, kind schema.GroupVersionKind,
+) *corev1.Pod {
 	pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: *template.Spec.DeepCopy()}
 	pod.GenerateName = owner.GetName() + "-"
 	pod.Name = ""
@@ -217,5 +270,6 @@ func isActive(pod *corev1.Pod) bool {
 
 // recordPodEvent records an Event about a pod. kubectl describe shows it.
 func (s *Story) recordPodEvent(pod *corev1.Pod, reason, source, message string) {
-	s.recordEvent(involvedObject{corev1.SchemeGroupVersion.WithKind("Pod"), pod, pod.Spec.NodeName}, corev1.EventTypeNormal, reason, source, message)
+	s.recordEvent(involvedObject{corev1.SchemeGroupVersion.WithKind("Pod"), pod, pod.Spec.NodeName},
+		corev1.EventTypeNormal, reason, source, message)
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// delayQueue holds the items to look at. An item is in it at most once, with its
-// earliest time.
+// delayQueue holds the objects that wait to be reconciled. Each is in it at most
+// once, with its earliest time.
 type delayQueue struct {
 	items map[Ref]dueTime
 	added int // items added so far
@@ -19,6 +19,7 @@ type dueTime struct {
 	order int
 }
 
+// add makes an item due at a time, unless it is already due by then.
 func (q *delayQueue) add(it Ref, at time.Time) {
 	if old, found := q.items[it]; found && !at.Before(old.at) {
 		return
@@ -45,9 +46,12 @@ func (q *delayQueue) popDue(now time.Time) []Ref {
 			due = append(due, it)
 		}
 	}
+
 	slices.SortFunc(due, func(x, y Ref) int {
-		return cmp.Or(q.items[x].at.Compare(q.items[y].at), cmp.Compare(q.items[x].order, q.items[y].order))
+		return cmp.Or(q.items[x].at.Compare(q.items[y].at),
+			cmp.Compare(q.items[x].order, q.items[y].order))
 	})
+
 	for _, it := range due {
 		delete(q.items, it)
 	}

@@ -10,17 +10,19 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// reconcileReplicaSet creates or deletes pods until a replica set has the number in its
-// spec.
+// reconcileReplicaSet creates or deletes pods until a replica set has the number
+// in its spec.
 func (s *Story) reconcileReplicaSet(it Ref) time.Duration {
 	set := getObject[appsv1.ReplicaSet](s, it)
 	if set == nil {
 		return 0
 	}
+
 	pods := s.podsInDeletionOrder(set)
 	if set.DeletionTimestamp == nil {
 		s.scalePods(set, pods)
 	}
+
 	ready := 0
 	for _, p := range pods {
 		if isReady(p) {
@@ -31,8 +33,9 @@ func (s *Story) reconcileReplicaSet(it Ref) time.Duration {
 	return 0
 }
 
-// podsInDeletionOrder returns the live pods of a replica set, in the order in which to delete
-// them.
+// podsInDeletionOrder returns the active pods of a replica set, in the order in
+// which to delete them: unready pods before ready ones, and then the newest
+// first.
 func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 	var pods []*corev1.Pod
 	for dependent := range s.owned[set.UID] {
@@ -47,11 +50,13 @@ func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 			pods = append(pods, pod)
 		}
 	}
+
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int {
 		if x, y := isReady(a), isReady(b); x != y {
 			return map[bool]int{true: 1, false: -1}[x]
 		}
-		return cmp.Or(b.CreationTimestamp.Compare(a.CreationTimestamp.Time), cmp.Compare(b.Name, a.Name))
+		return cmp.Or(b.CreationTimestamp.Compare(a.CreationTimestamp.Time),
+			cmp.Compare(b.Name, a.Name))
 	})
 	return pods
 }
@@ -64,13 +69,16 @@ func isReady(p *corev1.Pod) bool {
 
 // scalePods creates or deletes pods. It stops at the first pod that is rejected.
 func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
-	want := max(0, int(*set.Spec.Replicas)) // a loaded set may be invalid
+	// A preloaded set was not validated, so its replicas may be negative.
+	want := max(0, int(*set.Spec.Replicas))
 	for range want - len(pods) {
-		pod := podFromTemplate(&set.Spec.Template, set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
+		pod := podFromTemplate(&set.Spec.Template, set,
+			appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
 		if !s.checkWrite(s.cluster.Create(refTo(podResource, pod), pod)) {
 			return
 		}
 	}
+
 	for _, pod := range pods[:max(0, len(pods)-want)] {
 		s.deletePod(pod)
 	}

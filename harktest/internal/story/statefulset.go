@@ -17,26 +17,33 @@ import (
 
 var statefulSetKind = appsv1.SchemeGroupVersion.WithKind("StatefulSet")
 
-// reconcileStatefulSet gives a stateful set one pod for each ordinal, and replaces the pods of
-// older templates.
+// reconcileStatefulSet gives a stateful set one pod for each ordinal, and
+// replaces the pods of older templates.
 func (s *Story) reconcileStatefulSet(it Ref) time.Duration {
 	set := getObject[appsv1.StatefulSet](s, it)
 	if set == nil || set.DeletionTimestamp != nil {
 		return 0
 	}
+
 	s.rememberTemplates(set)
 	pods := s.adoptOrdinalPods(set)
 	for ordinal, pod := range pods {
 		s.applyRetentionPolicy(set, ordinal, pod)
 	}
+
+	// Scaling up, scaling down and updating come in this order, and each may have
+	// to wait for the one before.
 	if s.createOrdinalPods(set, pods) && s.deleteSurplusPods(set, pods) {
 		s.replaceOutdatedPod(set, pods)
 	}
-	update(s, it, "status", func(latest *appsv1.StatefulSet) { setStatefulSetStatus(&latest.Status, set, pods) })
+
+	update(s, it, "status", func(latest *appsv1.StatefulSet) {
+		setStatefulSetStatus(&latest.Status, set, pods)
+	})
 	return 0
 }
 
-// updateRevision names the template of a set.
+// updateRevision returns the name of the revision for a set's newest template.
 func updateRevision(set *appsv1.StatefulSet) string {
 	return set.Name + "-" + templateHash(&set.Spec.Template)
 }
@@ -72,13 +79,14 @@ func partition(set *appsv1.StatefulSet) int {
 	return start
 }
 
-// adoptOrdinalPods returns the pods of a set by their ordinals. It adopts those without a
-// controller that have the right name and labels.
+// adoptOrdinalPods returns the pods of a set by their ordinals. It adopts those
+// without a controller that have the right name and labels.
 func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
 	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
 	if err != nil {
 		selector = labels.Nothing()
 	}
+
 	pods := map[int]*corev1.Pod{}
 	for _, ref := range s.cluster.List(podResource, set.Namespace) {
 		suffix, named := strings.CutPrefix(ref.Key.Name, set.Name+"-")
@@ -86,6 +94,7 @@ func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
 		if !named || err != nil {
 			continue
 		}
+
 		switch pod := getObject[corev1.Pod](s, ref); {
 		case pod == nil:
 		case metav1.IsControlledBy(pod, set):
@@ -93,15 +102,16 @@ func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
 		case metav1.GetControllerOf(pod) == nil && selector.Matches(labels.Set(pod.Labels)):
 			pods[ordinal] = pod
 			update(s, ref, "", func(orphan *corev1.Pod) {
-				orphan.OwnerReferences = append(orphan.OwnerReferences, *metav1.NewControllerRef(set, statefulSetKind))
+				orphan.OwnerReferences = append(orphan.OwnerReferences,
+					*metav1.NewControllerRef(set, statefulSetKind))
 			})
 		}
 	}
 	return pods
 }
 
-// createOrdinalPods creates the missing pods, the lowest first. It returns false if the set must
-// wait for one of them.
+// createOrdinalPods creates the missing pods, the lowest first. It returns false
+// if the set must wait for one of them.
 func (s *Story) createOrdinalPods(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) bool {
 	start, end := ordinals(set)
 	for ordinal := start; ordinal < end && !s.failed; ordinal++ {
@@ -112,6 +122,7 @@ func (s *Story) createOrdinalPods(set *appsv1.StatefulSet, pods map[int]*corev1.
 		case hasEnded(pod):
 			s.deletePod(pod)
 		}
+
 		if !isHealthy(pod) && set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
 			return false
 		}
@@ -121,24 +132,29 @@ func (s *Story) createOrdinalPods(set *appsv1.StatefulSet, pods map[int]*corev1.
 
 // createOrdinalPod creates a pod and its claims.
 func (s *Story) createOrdinalPod(set *appsv1.StatefulSet, ordinal int) {
+	// A pod below the partition comes back with the old template.
 	revision := updateRevision(set)
 	if ordinal < partition(set) && s.templates[set.UID][set.Status.CurrentRevision] != nil {
 		revision = set.Status.CurrentRevision
 	}
+
 	pod := podFromTemplate(s.templates[set.UID][revision], set, statefulSetKind)
 	pod.Name = fmt.Sprintf("%s-%d", set.Name, ordinal)
 	pod.Labels = labels.Merge(pod.Labels, labels.Set{
-		appsv1.StatefulSetPodNameLabel: pod.Name, appsv1.PodIndexLabel: strconv.Itoa(ordinal), appsv1.StatefulSetRevisionLabel: revision,
+		appsv1.StatefulSetPodNameLabel:  pod.Name,
+		appsv1.PodIndexLabel:            strconv.Itoa(ordinal),
+		appsv1.StatefulSetRevisionLabel: revision,
 	})
 	pod.Spec.Hostname = pod.Name
 	pod.Spec.Subdomain = set.Spec.ServiceName
+
 	if s.createAndMountClaims(set, pod) {
 		s.checkWrite(s.cluster.Create(refTo(podResource, pod), pod))
 	}
 }
 
-// deleteSurplusPods deletes the pods that a set does not want, the highest first. It returns false
-// if the set must wait for one of them.
+// deleteSurplusPods deletes the pods that a set does not want, the highest
+// first. It returns false if the set must wait for one of them.
 func (s *Story) deleteSurplusPods(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) bool {
 	for _, ordinal := range slices.Backward(slices.Sorted(maps.Keys(pods))) {
 		if wantsOrdinal(set, ordinal) {
@@ -152,11 +168,13 @@ func (s *Story) deleteSurplusPods(set *appsv1.StatefulSet, pods map[int]*corev1.
 	return true
 }
 
-// replaceOutdatedPod deletes the highest pod of an older template, once those above it are ready.
+// replaceOutdatedPod deletes the highest pod of an older template, once those
+// above it are ready.
 func (s *Story) replaceOutdatedPod(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) {
 	if set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
 		return
 	}
+
 	revision := updateRevision(set)
 	_, end := ordinals(set)
 	for ordinal := end - 1; ordinal >= partition(set); ordinal-- {
@@ -176,7 +194,9 @@ func isHealthy(pod *corev1.Pod) bool {
 	return pod != nil && isActive(pod) && isReady(pod)
 }
 
-func setStatefulSetStatus(status *appsv1.StatefulSetStatus, set *appsv1.StatefulSet, pods map[int]*corev1.Pod) {
+func setStatefulSetStatus(
+	status *appsv1.StatefulSetStatus, set *appsv1.StatefulSet, pods map[int]*corev1.Pod,
+) {
 	var ready int32
 	byRevision := map[string]int32{}
 	for _, pod := range pods {
@@ -187,6 +207,7 @@ func setStatefulSetStatus(status *appsv1.StatefulSetStatus, set *appsv1.Stateful
 			byRevision[pod.Labels[appsv1.StatefulSetRevisionLabel]]++
 		}
 	}
+
 	status.ObservedGeneration = set.Generation
 	status.Replicas = int32(len(pods))
 	status.ReadyReplicas = ready
@@ -194,8 +215,11 @@ func setStatefulSetStatus(status *appsv1.StatefulSetStatus, set *appsv1.Stateful
 	status.UpdateRevision = updateRevision(set)
 	status.UpdatedReplicas = byRevision[status.UpdateRevision]
 	status.CurrentRevision = cmp.Or(status.CurrentRevision, status.UpdateRevision)
+
+	// The update revision becomes the current one when the rollout is complete.
 	want := *set.Spec.Replicas
-	if rolledOut := status.Replicas == want && status.UpdatedReplicas == want && ready == want; rolledOut {
+	if rolledOut := status.Replicas == want && status.UpdatedReplicas == want &&
+		ready == want; rolledOut {
 		status.CurrentRevision = status.UpdateRevision
 	}
 	status.CurrentReplicas = byRevision[status.CurrentRevision]

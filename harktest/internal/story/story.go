@@ -13,13 +13,16 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// Options of a Story. The zero value works; harktest.StoryOptions describes the fields.
+// Options of a Story. The zero value works; harktest.StoryOptions describes the
+// fields.
 type Options struct {
 	Nodes                      int
 	Schedule, Start, Stop, Job time.Duration
-	// Namespace is the time from the deletion of a namespace until that of its contents begins.
+	// Namespace is how long a deleted namespace is left alone before its contents
+	// are deleted.
 	Namespace time.Duration
-	// IsUnroutable gives pods and nodes addresses that are reserved for documentation, so a client that dials one reaches no real host.
+	// IsUnroutable gives pods and nodes addresses that are reserved for
+	// documentation, so a client that dials one reaches no real host.
 	IsUnroutable bool
 	// Before is called with each change before the story reacts to it.
 	Before func(context.Context, schema.GroupVersionResource, metav1.Object)
@@ -28,22 +31,37 @@ type Options struct {
 // Story is the state of the simulated controllers. Only the goroutine of Run uses
 // it.
 type Story struct {
-	cluster  *cluster
-	nodes    []string // their names
-	options  Options
-	queue    delayQueue
-	pods     map[types.UID]*podState
-	owned    map[types.UID]map[Ref]struct{}  // objects by the UIDs of their owners
-	refs     map[Ref][]metav1.OwnerReference // the references that owned contains
-	backoff  map[Ref]time.Duration           // the last wait of the items whose writes fail
-	failed   bool                            // a write of the current item has failed
-	nextNode int                             // of the nodes
-	events   int64                           // Events recorded
-	address  uint16                          // the last pod IP, as an offset
+	cluster *cluster
+	nodes   []string // their names
+	options Options
+	queue   delayQueue
+	pods    map[types.UID]*podState
 
-	// By the UID of a stateful set or job, until it is deleted:
-	templates map[types.UID]map[string]*corev1.PodTemplateSpec // by revision, in place of ControllerRevisions
-	ended     map[types.UID]map[types.UID]*corev1.Pod          // the pods that have succeeded or failed
+	// owned has the dependents of each owner, by the owner's UID. refs has the
+	// references under which each dependent is in owned, so that it can be taken
+	// out again when they change.
+	owned map[types.UID]map[Ref]struct{}
+	refs  map[Ref][]metav1.OwnerReference
+
+	// backoff has the last delay of each item whose writes keep failing.
+	backoff map[Ref]time.Duration
+	// failed is set if the item that is being reconciled needs a retry, usually
+	// because a write has failed. reconcileDue resets it for each item.
+	failed bool
+
+	// nextNode, modulo the number of nodes, is the node for the next pod.
+	nextNode int
+	// events counts the recorded Events.
+	events int64
+	// address is the last pod IP, as an offset in its network.
+	address uint16
+
+	// templates has the pod templates of each stateful set by revision, in place
+	// of ControllerRevisions. An entry is removed with its set.
+	templates map[types.UID]map[string]*corev1.PodTemplateSpec
+	// ended has the pods of each job that have succeeded or failed, even if they
+	// were deleted since. An entry is removed with its job.
+	ended map[types.UID]map[types.UID]*corev1.Pod
 }
 
 // New returns a story over a service.
@@ -53,9 +71,15 @@ func New(s *service.Service, o Options) *Story {
 	o.Stop = cmp.Or(o.Stop, 500*time.Millisecond)
 	o.Job = cmp.Or(o.Job, 2*time.Second)
 	return &Story{
-		cluster: newCluster(s), options: o, queue: delayQueue{items: map[Ref]dueTime{}}, pods: map[types.UID]*podState{},
-		owned: map[types.UID]map[Ref]struct{}{}, refs: map[Ref][]metav1.OwnerReference{}, backoff: map[Ref]time.Duration{},
-		templates: map[types.UID]map[string]*corev1.PodTemplateSpec{}, ended: map[types.UID]map[types.UID]*corev1.Pod{},
+		cluster:   newCluster(s),
+		options:   o,
+		queue:     delayQueue{items: map[Ref]dueTime{}},
+		pods:      map[types.UID]*podState{},
+		owned:     map[types.UID]map[Ref]struct{}{},
+		refs:      map[Ref][]metav1.OwnerReference{},
+		backoff:   map[Ref]time.Duration{},
+		templates: map[types.UID]map[string]*corev1.PodTemplateSpec{},
+		ended:     map[types.UID]map[types.UID]*corev1.Pod{},
 	}
 }
 
@@ -64,6 +88,7 @@ func (s *Story) Run(ctx context.Context) error {
 	if err := s.createNodes(); err != nil {
 		return err
 	}
+
 	for {
 		wake := s.cluster.Poll(func(e Event) { s.handleEvent(ctx, e) })
 		s.reconcileDue()
@@ -73,7 +98,8 @@ func (s *Story) Run(ctx context.Context) error {
 	}
 }
 
-// waitForWork blocks until something changed or something is due.
+// waitForWork blocks until an object has changed or an item is due. It returns
+// false if ctx has ended.
 func (s *Story) waitForWork(ctx context.Context, wake <-chan struct{}) bool {
 	var due <-chan time.Time
 	if at := s.queue.nextDue(); !at.IsZero() {
@@ -81,6 +107,7 @@ func (s *Story) waitForWork(ctx context.Context, wake <-chan struct{}) bool {
 		defer timer.Stop()
 		due = timer.C
 	}
+
 	select {
 	case <-ctx.Done():
 		return false
@@ -96,11 +123,14 @@ func (s *Story) handleEvent(ctx context.Context, e Event) {
 	if s.options.Before != nil {
 		s.options.Before(ctx, e.Resource, m)
 	}
+
 	it := refTo(e.Resource.GroupResource(), m)
 	s.indexOwnersAndEnqueue(it, e)
-	if reconcilers[it.Resource] != nil || m.GetDeletionTimestamp() != nil || len(m.GetOwnerReferences()) > 0 {
+	if reconcilers[it.Resource] != nil || m.GetDeletionTimestamp() != nil ||
+		len(m.GetOwnerReferences()) > 0 {
 		s.queue.add(it, time.Now())
 	}
+
 	if it.Resource == podResource {
 		s.enqueueBudgets(m.GetNamespace())
 	}
@@ -109,7 +139,8 @@ func (s *Story) handleEvent(ctx context.Context, e Event) {
 	}
 }
 
-// reconcilers are the simulated controllers. Each returns when it wants the object again, or 0.
+// reconcilers are the simulated controllers. Each returns when it wants the
+// object again, or 0.
 var reconcilers = map[schema.GroupResource]func(*Story, Ref) time.Duration{
 	podResource:         (*Story).reconcilePod,
 	replicaSetResource:  (*Story).reconcileReplicaSet,
@@ -125,15 +156,18 @@ var reconcilers = map[schema.GroupResource]func(*Story, Ref) time.Duration{
 // The first and the longest wait after a failed write.
 const minBackoff, maxBackoff = 50 * time.Millisecond, 2 * time.Second
 
-// reconcileDue does all that is due. It retries an item if one of its writes has failed.
+// reconcileDue does all that is due. It retries an item if one of its writes has
+// failed.
 func (s *Story) reconcileDue() {
 	for _, it := range s.queue.popDue(time.Now()) {
 		s.failed = false
-		if gone, reconcile := s.collectGarbage(it), reconcilers[it.Resource]; !gone && reconcile != nil {
+		if gone, reconcile := s.collectGarbage(it),
+			reconcilers[it.Resource]; !gone && reconcile != nil {
 			if again := reconcile(s, it); again > 0 {
 				s.queue.add(it, time.Now().Add(again))
 			}
 		}
+
 		if !s.failed {
 			delete(s.backoff, it)
 			continue
@@ -143,7 +177,8 @@ func (s *Story) reconcileDue() {
 	}
 }
 
-// checkWrite reports whether a write has succeeded. Otherwise the current item is retried.
+// checkWrite takes the result of a write, and marks the current item for a retry
+// if it has failed. It returns true for a success.
 func (s *Story) checkWrite(err error) bool {
 	s.failed = s.failed || err != nil
 	return err == nil
