@@ -9,14 +9,16 @@ var ErrOverrun = errors.New("mvcc: the watcher is too slow")
 // ErrReset is returned by Poll when the store was renumbered.
 var ErrReset = errors.New("mvcc: the store was renumbered")
 
-// Cursor reads the events of one resource in their order. It is for one goroutine.
+// Cursor reads the events of one resource in order. It is not safe for
+// concurrent use.
 type Cursor[V Value] struct {
 	store    *Store[V]
 	resource string
-	epoch    uint64
-	seq      uint64 // sequence number of the next event
-	after    uint64 // events up to this version are passed over
-	lag      int
+	// epoch is the store's epoch when the cursor was made.
+	epoch uint64
+	seq   uint64 // sequence number of the next event
+	after uint64 // events up to this version are passed over
+	lag   int
 }
 
 // Watch returns a cursor that reads the events after a version. lag is the maximum
@@ -26,9 +28,11 @@ type Cursor[V Value] struct {
 func (s *Store[V]) Watch(resource string, version uint64, lag int) (*Cursor[V], error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if oldest := s.oldestVersion(resource); version < oldest {
 		return nil, &CompactedError{Version: version, Oldest: oldest}
 	}
+
 	t := s.ensureTable(resource)
 	return s.newCursor(resource, t.first+uint64(t.indexAfter(version)), version, lag), nil
 }
@@ -37,8 +41,10 @@ func (s *Store[V]) Watch(resource string, version uint64, lag int) (*Cursor[V], 
 func (s *Store[V]) WatchNewest(resource string, lag int) (Snapshot[V], *Cursor[V]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	t := s.ensureTable(resource)
-	return s.latestSnapshot(resource), s.newCursor(resource, t.first+uint64(len(t.window)), s.version, lag)
+	return s.latestSnapshot(resource),
+		s.newCursor(resource, t.first+uint64(len(t.window)), s.version, lag)
 }
 
 func (s *Store[V]) newCursor(resource string, seq, after uint64, lag int) *Cursor[V] {
@@ -66,6 +72,7 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 	s := c.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if c.epoch != s.epoch {
 		return Batch[V]{}, ErrReset
 	}
@@ -73,6 +80,7 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 	if end := t.first + uint64(len(t.window)); c.seq < t.first || end-c.seq > uint64(c.lag) {
 		return Batch[V]{}, ErrOverrun
 	}
+
 	pending := t.window[c.seq-t.first:]
 	var batch Batch[V]
 	if s.version >= c.after {
@@ -84,6 +92,9 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 	}
 	c.seq += uint64(len(pending))
 	batch.Events = c.copyEvents(pending)
+
+	// The channel is taken under the same lock as the events, so that no change
+	// can come between the two unnoticed.
 	if len(pending) == 0 {
 		if t.wake == nil {
 			t.wake = make(chan struct{})

@@ -6,9 +6,9 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// Value is a stored value. SetResourceVersion is called once with the value's version, before
-// the value becomes visible. It runs under the store's lock and must be quick. The
-// store never changes a value afterwards.
+// Value is a stored value. SetResourceVersion is called once with the value's
+// version, before the value becomes visible. It runs under the store's lock and
+// must be quick. The store never changes a value afterwards.
 type Value interface{ SetResourceVersion(version uint64) }
 
 // Record is one version of one object. It is immutable.
@@ -57,9 +57,11 @@ func (s Snapshot[V]) Get(k key.Key) *Record[V] {
 // begins after the key start and follows the order of "namespace/name". The zero
 // start is before all keys.
 func (s Snapshot[V]) All(namespace string, start key.Key) iter.Seq[*Record[V]] {
+	// A key without a name comes just before all objects of its namespace.
 	if namespace != "" && compareKeys(start, key.Key{Namespace: namespace}) < 0 {
 		start = key.Key{Namespace: namespace}
 	}
+
 	return func(yield func(*Record[V]) bool) {
 		s.root.AscendGreaterOrEqual(&Record[V]{Key: start}, func(r *Record[V]) bool {
 			return r.Key == start || (namespace == "" || r.Key.Namespace == namespace) && yield(r)

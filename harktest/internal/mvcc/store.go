@@ -25,12 +25,20 @@ type Options struct {
 type Store[V Value] struct {
 	history int
 
-	mu        sync.RWMutex // guards everything below
-	version   uint64
-	compacted uint64 // versions below it can neither be listed nor watched from
-	epoch     uint64 // counts SimulateRestore calls; older cursors get ErrReset
-	tables    map[string]*resourceTable[V]
-	wake      chan struct{} // closed at the next change of any resource; nil while nobody waits
+	mu      sync.RWMutex // guards everything below
+	version uint64
+
+	// compacted is the lowest version that can be listed or watched from. A
+	// table's floor may be higher.
+	compacted uint64
+	// epoch counts the calls of SimulateRestore. Cursors of an earlier epoch get
+	// ErrReset.
+	epoch  uint64
+	tables map[string]*resourceTable[V]
+
+	// wake is closed at the next change of any resource. It is nil while nobody
+	// waits.
+	wake chan struct{}
 }
 
 // New returns an empty store.
@@ -90,18 +98,22 @@ func (s *Store[V]) Commit(c Change[V]) (*Record[V], error) {
 	return record, err
 }
 
-// commit returns the channels to close after the lock is released.
+// commit makes a change under the lock. It returns the wake channels of the
+// table and of the store, for the caller to close. Either may be nil.
 func (s *Store[V]) commit(c Change[V]) (*Record[V], [2]chan struct{}, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	t := s.ensureTable(c.Resource)
 	prev := Snapshot[V]{root: t.root}.Get(c.Key)
 	if at := prev.version(); at != c.Expect || (c.Delete && prev == nil) {
 		return nil, [2]chan struct{}{}, ErrConflict
 	}
+
 	s.version++
 	c.Value.SetResourceVersion(s.version)
 	record := &Record[V]{Key: c.Key, Version: s.version, Value: c.Value}
+
 	wake := s.wake
 	s.wake = nil
 	return record, [2]chan struct{}{t.applyChange(prev, record, c.Delete), wake}, nil
@@ -118,6 +130,7 @@ func (s *Store[V]) Changed() (version uint64, wake <-chan struct{}) {
 	return s.version, s.wake
 }
 
+// version returns the version of a record, or 0 for nil, as in Change.Expect.
 func (r *Record[V]) version() uint64 {
 	if r == nil {
 		return 0
@@ -125,7 +138,8 @@ func (r *Record[V]) version() uint64 {
 	return r.Version
 }
 
-// ensureTable returns the table of a resource; s.mu is held for writing.
+// ensureTable returns the table of a resource, and creates it if it is missing.
+// The caller holds s.mu for writing.
 func (s *Store[V]) ensureTable(resource string) *resourceTable[V] {
 	t := s.tables[resource]
 	if t == nil {
@@ -160,15 +174,19 @@ func (s *Store[V]) latestSnapshot(resource string) Snapshot[V] {
 func (s *Store[V]) SnapshotAt(resource string, version uint64) (Snapshot[V], error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	if err := s.checkVersion(resource, version); err != nil {
 		return Snapshot[V]{}, err
 	}
+
 	if t := s.tables[resource]; t != nil {
 		return Snapshot[V]{Version: version, root: t.rootAt(version)}, nil
 	}
 	return Snapshot[V]{Version: version, root: newTree[V]()}, nil
 }
 
+// checkVersion returns an error if a resource cannot be read at a version. The
+// caller holds s.mu.
 func (s *Store[V]) checkVersion(resource string, version uint64) error {
 	if version > s.version {
 		return &FutureError{Version: version, Current: s.version}
@@ -193,29 +211,35 @@ func (s *Store[V]) oldestVersion(resource string) uint64 {
 func (s *Store[V]) Compact(version uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if version == 0 || version > s.version {
 		version = s.version
 	}
 	s.compacted = max(s.compacted, version)
 }
 
-// SimulateRestore simulates restoring a backup. The newest state is kept, and the objects
-// get the versions start+1, start+2 and so on, in their old order. The history is
-// dropped and all cursors fail with ErrReset. Versions may become lower than
-// clients have seen. copyOf copies a value, so that it can be stamped again.
+// SimulateRestore simulates restoring a backup. The newest state is kept, and
+// the objects get the versions start+1, start+2 and so on, in their old order.
+// The history is dropped and all cursors fail with ErrReset. Versions may become
+// lower than clients have seen. copyOf copies a value, so that it can be stamped
+// again.
 func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
 	s.mu.Lock()
 	fresh := copyWithNewVersions(s.tables, start, s.history, copyOf)
+
+	// All who wait on the old tables must be woken, because these get no more events.
 	wakes := []chan struct{}{s.wake}
 	s.wake = nil
 	for _, t := range s.tables {
 		wakes = append(wakes, t.detachWakeChannel())
 	}
+
 	s.tables = fresh.tables
 	s.version = fresh.version
 	s.compacted = fresh.version
 	s.epoch++
 	s.mu.Unlock()
+
 	for _, wake := range wakes {
 		if wake != nil {
 			close(wake)

@@ -7,12 +7,26 @@ import (
 	"sort"
 )
 
-// resourceTable is one resource: its newest state and its window of events.
-// The store's lock guards it.
+// resourceTable is one resource: its newest state and its window of events. The
+// store's lock guards it.
+//
+// Versions are shared by all resources, so those of one table have gaps. Its
+// sequence numbers have none. With a limit of 2, and after changes at the
+// versions 3, 5 and 9:
+//
+//	sequence number   0       1           2
+//	version           3       5           9
+//	kept as           floor   window[0]   window[1]
+//
+// Here first is 1. A list at version 4 reads floorRoot, one at 7 reads the tree
+// of window[0], and version 2 is too old.
 type resourceTable[V any] struct {
+	// limit is the greatest length of window.
 	limit int
-	root  *tree[V]
-	// window holds the newest events, oldest first; first is the sequence number of window[0].
+	// root is the newest state.
+	root *tree[V]
+	// window holds the newest events, oldest first; first is the sequence number
+	// of window[0].
 	window []historyEntry[V]
 	first  uint64
 	// floor is the version of the last forgotten event, and floorRoot is the state
@@ -31,6 +45,9 @@ type historyEntry[V any] struct {
 // applyChange records a change and returns the channel to close, or nil.
 func (t *resourceTable[V]) applyChange(prev, record *Record[V], remove bool) chan struct{} {
 	event := Event[V]{Type: Updated, Prev: prev, Current: record}
+
+	// Snapshots read the old tree without a lock, so it must not change. The clone
+	// shares its nodes until they are written.
 	t.root = t.root.Clone()
 	if remove {
 		event.Type = Deleted
@@ -38,6 +55,7 @@ func (t *resourceTable[V]) applyChange(prev, record *Record[V], remove bool) cha
 	} else if _, replaced := t.root.ReplaceOrInsert(record); !replaced {
 		event.Type = Created
 	}
+
 	t.window = append(t.window, historyEntry[V]{event, t.root})
 	t.trimHistory()
 	return t.detachWakeChannel()
@@ -50,14 +68,19 @@ func (t *resourceTable[V]) trimHistory() {
 	if excess <= 0 {
 		return
 	}
+
 	last := t.window[excess-1]
 	t.floor = last.event.Version()
 	t.floorRoot = last.root
-	clear(t.window[:excess]) // free the objects now
+
+	// The array outlives the reslicing, and would keep the objects in memory.
+	clear(t.window[:excess])
 	t.window = t.window[excess:]
 	t.first += uint64(excess)
 }
 
+// detachWakeChannel hands the wake channel to the caller, who must close it
+// unless it is nil.
 func (t *resourceTable[V]) detachWakeChannel() chan struct{} {
 	wake := t.wake
 	t.wake = nil
@@ -66,7 +89,9 @@ func (t *resourceTable[V]) detachWakeChannel() chan struct{} {
 
 // indexAfter returns the index in the window of the first event after version.
 func (t *resourceTable[V]) indexAfter(version uint64) int {
-	return sort.Search(len(t.window), func(i int) bool { return t.window[i].event.Version() > version })
+	return sort.Search(len(t.window), func(i int) bool {
+		return t.window[i].event.Version() > version
+	})
 }
 
 // rootAt returns the state at a version that is not below the floor.
@@ -78,7 +103,9 @@ func (t *resourceTable[V]) rootAt(version uint64) *tree[V] {
 }
 
 // copyWithNewVersions returns a store with the same objects under fresh versions.
-func copyWithNewVersions[V Value](tables map[string]*resourceTable[V], start uint64, history int, copyOf func(V) V) *Store[V] {
+func copyWithNewVersions[V Value](
+	tables map[string]*resourceTable[V], start uint64, history int, copyOf func(V) V,
+) *Store[V] {
 	type item struct {
 		resource string
 		record   *Record[V]
@@ -90,8 +117,14 @@ func copyWithNewVersions[V Value](tables map[string]*resourceTable[V], start uin
 			return true
 		})
 	}
-	slices.SortFunc(items, func(a, b item) int { return cmp.Compare(a.record.Version, b.record.Version) })
+	slices.SortFunc(items, func(a, b item) int {
+		return cmp.Compare(a.record.Version, b.record.Version)
+	})
+
 	fresh := New[V](Options{Start: start, History: history})
+
+	// Nobody else sees the new store yet, so it needs no lock, and its trees can
+	// be changed in place.
 	for _, resource := range slices.Sorted(maps.Keys(tables)) {
 		fresh.ensureTable(resource)
 	}
@@ -99,8 +132,13 @@ func copyWithNewVersions[V Value](tables map[string]*resourceTable[V], start uin
 		fresh.version++
 		value := copyOf(it.record.Value)
 		value.SetResourceVersion(fresh.version)
-		fresh.tables[it.resource].root.ReplaceOrInsert(&Record[V]{Key: it.record.Key, Version: fresh.version, Value: value})
+		fresh.tables[it.resource].root.ReplaceOrInsert(&Record[V]{
+			Key:     it.record.Key,
+			Version: fresh.version,
+			Value:   value,
+		})
 	}
+
 	for _, t := range fresh.tables {
 		t.floor = fresh.version
 		t.floorRoot = t.root

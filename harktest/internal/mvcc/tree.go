@@ -8,11 +8,11 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// tree has the records of a resource in the order of their keys. A tree that others can see
-// never changes.
+// tree has the records of a resource in the order of their keys. A tree that
+// others can see never changes.
 type tree[V any] = btree.BTree[*Record[V]]
 
-// degree makes small nodes, because each write copies some.
+// degree keeps the nodes small, because each write copies those on its path.
 const degree = 8
 
 func newTree[V any]() *tree[V] {
