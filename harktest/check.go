@@ -15,13 +15,15 @@ import (
 
 // Report is the result of Check.
 type Report struct {
-	// Plans is the number of faults that were tried. Each fault has a subtest, which plays the scenario again.
+	// Plans is the number of faults that were tried. Each fault has a subtest,
+	// which plays the scenario again.
 	Plans int
 	// Alarms are the defects that were found, including those of Scenario.Accept.
 	Alarms []Alarm
-	// Notes are what was seen and does not fail the test, as the log has them.
+	// Notes are the observations that do not fail the test, as they are logged.
 	Notes []string
-	// Evidence says what the controller has done without a fault: at its start, and in each step.
+	// Evidence says what the controller has done without a fault: at its start,
+	// and in each step.
 	Evidence []string
 }
 
@@ -29,19 +31,23 @@ type Report struct {
 type Alarm struct {
 	// Name is its first symptom, such as "missing secrets/default/tls".
 	Name string
-	// Symptoms has the texts for Scenario.Accept: each symptom with each family of faults that has caused it.
+	// Symptoms has the texts for Scenario.Accept: each symptom with each family of
+	// faults that has caused it.
 	Symptoms []string
-	// Plan is the name of the first subtest that has shown it. It is "" if the defect needs no fault.
+	// Plan is the name of the first subtest that has shown it. It is "" if the
+	// defect needs no fault.
 	Plan string
 	// Text is the report of that subtest.
 	Text string
 }
 
-// Check tests a controller under crashes, failed requests and stale caches. It works for controllers on Hark,
-// controller-runtime and client-go. See https://github.com/gocampus/hark/blob/main/docs/guide/check.md.
+// Check tests a controller under crashes, failed requests and stale caches. It
+// works for controllers on Hark, controller-runtime and client-go. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/check.md.
 //
-// It first plays the scenario without a fault, on a Server with a simulated cluster and in virtual time. Then it plays it
-// again for each fault, as a subtest, and compares the results. These fail the test:
+// It first plays the scenario without a fault, on a Server with a simulated
+// cluster and in virtual time. Then it plays it again for each fault, as a
+// subtest, and compares the results. These fail the test:
 //
 //   - a panic, an error of Scenario.Invariant, or a loop;
 //   - an object that is missing, left over or not replaced;
@@ -49,12 +55,15 @@ type Alarm struct {
 //   - a lost update;
 //   - a controller that keeps failing or changes nothing without a fault, or that cannot run in virtual time.
 //
-// A difference must last for 15 minutes, in at least four more runs. All else that differs is logged as a note, together with what
-// the controller has done in each step. A controller that makes the same mistake with and without a fault passes.
+// A difference must last for 15 minutes, in at least four more runs. All else
+// that differs is logged as a note, together with what the controller has done
+// in each step. A controller that makes the same mistake with and without a
+// fault passes.
 //
-// A panic that neither the controller's library nor utilruntime.HandleCrash recovers from ends the test program. Do not call
-// Check in a testing/synctest bubble. Calls of Check run one at a time, because they take over the handlers of
-// k8s.io/apimachinery/pkg/util/runtime.
+// A panic that neither the controller's library nor utilruntime.HandleCrash
+// recovers from ends the test program. Do not call Check in a testing/synctest
+// bubble. Calls of Check run one at a time, because they take over the handlers
+// of k8s.io/apimachinery/pkg/util/runtime.
 func Check(t *testing.T, s Scenario) Report {
 	t.Helper()
 	if err := s.validate(); err != nil {
@@ -62,6 +71,7 @@ func Check(t *testing.T, s Scenario) Report {
 	}
 	s.Settle = cmp.Or(s.Settle, time.Minute)
 	s.JobDuration = cmp.Or(s.JobDuration, defaultJobDuration)
+
 	prepareResolver()
 	defer takeOverHandlers()()
 	defer collectLessOften()()
@@ -71,10 +81,12 @@ func Check(t *testing.T, s Scenario) Report {
 	if reference == nil {
 		return c.report
 	}
+
 	c.tryAll(t, "", plansOf(&s, reference, c.baseline))
 	for _, steps := range earlyDeletions(&s, reference) {
 		c.tryEarlyDeletion(t, steps)
 	}
+
 	c.summarize(t)
 	return c.report
 }
@@ -84,27 +96,39 @@ type checker struct {
 	*verdicts
 	scenario *Scenario
 	baseline *history.Baseline
-	// patient has the baselines that end with a step, and then wait for patience.
+	// patient caches the results of patientBaseline, by step.
 	patient map[int]*history.Baseline
 	// lateStarts has the results of lateStart, for the steps that have needed one.
 	lateStarts map[int]*history.Run
 }
 
 func newChecker(s *Scenario, v *verdicts) *checker {
-	return &checker{verdicts: v, scenario: s, patient: map[int]*history.Baseline{}, lateStarts: map[int]*history.Run{}}
+	return &checker{
+		verdicts:   v,
+		scenario:   s,
+		patient:    map[int]*history.Baseline{},
+		lateStarts: map[int]*history.Run{},
+	}
 }
 
 const (
-	// patience is the time that a controller gets to repair a difference. It covers the usual periods of RequeueAfter.
+	// patience is the time that a controller gets to repair a difference. It
+	// covers the usual periods of RequeueAfter.
 	patience = 15 * time.Minute
-	// references is the number of runs without a fault. Three tell a random value from one that is sometimes wrong.
+	// references is the number of runs without a fault. It takes three to tell a
+	// random value from one that is sometimes wrong.
 	references = 3
-	// confirmations is the number of runs that must show an alarm again, and of those without a fault that must not show it. A choice by
-	// the order of a Go map comes out the rare way in one of eight runs, and a check has a hundred.
+	// confirmations is the number of runs that must show an alarm again, and also
+	// the number of runs without a fault that must not show it. One would not do:
+	// a choice that depends on the order of a Go map goes the rare way in one of
+	// eight runs, and a check has about a hundred runs.
 	confirmations = 4
-	// confirmationsOfValue is for a field, whose value may depend on which of two objects is reconciled first.
+	// confirmationsOfValue is the number of runs that must show a differing field
+	// again. It is higher, because a value may depend on which of two objects is
+	// reconciled first.
 	confirmationsOfValue = 10
-	// restlessRate is the time between two changes at which a controller counts as restless without a fault.
+	// restlessRate is the time between two changes at which a controller counts as
+	// restless without a fault.
 	restlessRate = 3 * time.Second
 )
 
@@ -116,47 +140,60 @@ func (c *checker) tryAll(t *testing.T, prefix string, plans []plan) {
 			t.Helper()
 			c.try(t, p)
 		})
-		if c.hasStalled { // it may have left a lock behind, on which all further runs would stall
+
+		// A stalled run may have left a lock behind, on which all further runs would
+		// stall. In that case, a run without a fault ends the test here.
+		if c.hasStalled {
 			c.hasStalled = false
 			c.playReference(t, trialOptions{lastStep: len(c.scenario.Steps)})
 		}
 	}
 }
 
-// tryEarlyDeletion lets the last of some steps, a deletion, overtake the work for the creation before it.
+// tryEarlyDeletion tests a deletion that comes while the controller is still
+// working on the creation. These two are the last of the given steps.
 func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 	t.Helper()
 	short := *c.scenario
 	short.Steps = steps
 	other := newChecker(&short, c.verdicts)
+
+	// The shortened scenario needs a baseline of its own.
 	var runs []*history.Run
 	var reference *trial
 	for variant := range references {
 		reference = other.play(t, trialOptions{lastStep: len(steps), variant: variant})
 		if err := cmp.Or(reference.failure, reference.exit); err != nil || reference.isRunaway {
-			c.note("%q was not tried right after the creation, because that fails or loops without a fault (error: %v)", steps[len(steps)-1].Name, err)
+			c.note("%q was not tried right after the creation, because that fails or loops without a fault (error: %v)",
+				steps[len(steps)-1].Name, err)
 			return
 		}
 		runs = append(runs, &reference.history)
 	}
 	other.baseline = history.NewBaseline(runs...)
+
 	isOfOtherSteps := func(p plan) bool { return !p.skipsStep() || p.step != len(steps)-1 }
-	other.tryAll(t, "early-deletion-", slices.DeleteFunc(plansOf(&short, reference, other.baseline), isOfOtherSteps))
+	other.tryAll(t, "early-deletion-",
+		slices.DeleteFunc(plansOf(&short, reference, other.baseline), isOfOtherSteps))
 }
 
-// play plays the scenario once, and raises the alarms that need no confirmation. It ends the test if the clock stops.
+// play plays the scenario once, and raises the alarms that need no confirmation.
+// It ends the test if the clock stops.
 func (c *checker) play(t *testing.T, o trialOptions) *trial {
 	t.Helper()
 	o.isHasty = c.isHasty
 	r := &trial{trialOptions: o, scenario: c.scenario, documents: c.documents}
 	running.Store(r)
 	stall := bubble.Run(t, r.play)
+
 	switch {
 	case stall == nil:
 		for _, f := range problemsOf(r) {
 			c.raise(t, f)
 		}
 	case stall.IsMutex() && !c.isHasty:
+		// The controller may hold a lock during a request. That stops the clock only
+		// if the request takes time, so try again without latency.
 		c.isHasty = true
 		return c.play(t, o)
 	default:
@@ -165,7 +202,8 @@ func (c *checker) play(t *testing.T, o trialOptions) *trial {
 	return r
 }
 
-// giveUp ends a test whose clock has stopped. A plan is only skipped, unless it has caused an endless loop.
+// giveUp ends a test whose clock has stopped. A plan is only skipped, unless it
+// has caused an endless loop.
 func (c *checker) giveUp(t *testing.T, o trialOptions, stall *bubble.StallError) {
 	t.Helper()
 	advice := "It waits for something outside of the test, such as a socket or a channel that was made before Check. " +
@@ -178,6 +216,7 @@ func (c *checker) giveUp(t *testing.T, o trialOptions, stall *bubble.StallError)
 		advice = "It waits for a mutex whose holder sleeps, waits for a slow request or has ended. " +
 			"Hold none during requests, and reset one in a package variable in Scenario.Controller."
 	}
+
 	c.hasStalled = true
 	if o.plan.fault == noFault || stall.IsBusy() {
 		t.Fatalf("harktest: the controller cannot run in virtual time. %s\n%v", advice, stall)
@@ -186,25 +225,34 @@ func (c *checker) giveUp(t *testing.T, o trialOptions, stall *bubble.StallError)
 	t.Skip("the controller has stalled: see the notes")
 }
 
-// try plays one plan. It goes through the steps until one has an alarm that is not accepted, because that disturbs the later ones.
+// try plays one plan, and judges its steps in order. It stops at the first alarm
+// that is not accepted, because that defect disturbs the later steps.
 func (c *checker) try(t *testing.T, p plan) {
 	t.Helper()
-	r := c.play(t, trialOptions{plan: p, lastStep: len(c.scenario.Steps), maxChanges: changeLimit(c.baseline)})
+	r := c.play(t, trialOptions{
+		plan:       p,
+		lastStep:   len(c.scenario.Steps),
+		maxChanges: changeLimit(c.baseline),
+	})
 	if !r.hasFault {
 		c.unreached++
 		t.Skip("the controller has not sent this request in this run")
 	}
+
 	c.report.Plans++
 	if r.failure != nil {
-		c.noteOnce(t, r, "a step has failed, so the later ones were not tested", r.failure.Error(), alone(r).HideSecrets(r.failure.Error()))
+		c.noteOnce(t, r, "a step has failed, so the later ones were not tested",
+			r.failure.Error(), alone(r).HideSecrets(r.failure.Error()))
 	}
 	if slices.ContainsFunc(problemsOf(r), c.hasFailed) {
 		return
 	}
+
 	c.checkForeignChange(t, r)
 	comparison := c.compare(t, r, c.baseline)
 	for step := range r.step + 1 {
 		suspicion := c.find(t, r, comparison, step)
+		// A confirmation takes several runs, so only new symptoms get one.
 		if len(c.withoutKnown(suspicion).symptoms) > 0 {
 			suspicion = c.confirm(t, suspicion)
 		}
@@ -215,24 +263,33 @@ func (c *checker) try(t *testing.T, p plan) {
 	}
 }
 
+// compare returns the comparison of a run with a baseline, under the rules that
+// apply to the run's fault.
 func (c *checker) compare(t *testing.T, r *trial, baseline *history.Baseline) history.Comparison {
-	rules := history.Rules{Ignores: c.ignores, SkipsStep: r.plan.skipsStep(), IsForeground: r.plan.fault == foreground}
+	rules := history.Rules{
+		Ignores:      c.ignores,
+		SkipsStep:    r.plan.skipsStep(),
+		IsForeground: r.plan.fault == foreground,
+	}
 	if r.plan.skipsStates() {
 		rules.LateStart = func(step int) *history.Run { return c.lateStart(t, step) }
 	}
 	return baseline.Compare(&r.history, rules)
 }
 
-// find returns the red differences of a run after a step. It makes notes of the others.
+// find returns the differences after a step that have no excuse. It makes notes
+// of the others.
 func (c *checker) find(t *testing.T, r *trial, comparison history.Comparison, step int) finding {
 	t.Helper()
 	if r.isRunaway && step >= r.step {
 		return runawayOf(r, comparison)
 	}
+
 	f := finding{trial: r, step: step, comparison: comparison, isDifference: true}
 	if _, isCompared := r.history.Checkpoints[step]; !isCompared {
 		return f
 	}
+
 	for _, d := range comparison.At(step) {
 		if d.Excuse != "" {
 			c.noteOnce(t, r, d.Excuse, d.Name(), fmt.Sprintf("after step %d, %v", step, d))
@@ -243,49 +300,72 @@ func (c *checker) find(t *testing.T, r *trial, comparison history.Comparison, st
 	return f
 }
 
-// confirm plays a plan again, up to the step of a suspicion and with patience. It returns what these runs show, if each
-// of them has a new symptom. The symptoms may vary, because the order of a map may decide which object is hit.
+// confirm plays a plan again several times, up to the step of a suspicion, and
+// gives the controller extra time to repair it. If each of these runs has a new
+// symptom, it returns the finding of the first. Otherwise it returns that of the
+// run that went better. The symptoms may vary, because the order of a map may
+// decide which object is hit.
 func (c *checker) confirm(t *testing.T, suspicion finding) finding {
 	t.Helper()
 	p := suspicion.trial.plan
 	step := suspicion.step
 	if p.skipsStep() {
+		// A skipped step has no checkpoint to compare.
 		step = max(step, p.step+1)
 	}
+
 	baseline := c.patientBaseline(t, step)
-	o := trialOptions{plan: p, lastStep: step, patience: patience, maxChanges: changeLimit(baseline), conflictsByVersion: true}
+	o := trialOptions{
+		plan:               p,
+		lastStep:           step,
+		patience:           patience,
+		maxChanges:         changeLimit(baseline),
+		conflictsByVersion: true,
+	}
 	var confirmed finding
-	excuse := fmt.Sprintf("it has lasted for %v, but not for %v more: it is repaired late, or is a race", c.scenario.Settle, patience)
+	excuse := fmt.Sprintf("it has lasted for %v, but not for %v more: it is repaired late, or is a race",
+		c.scenario.Settle, patience)
 	runs := confirmations
 	if strings.HasPrefix(suspicion.symptoms[0].name, "differs ") {
 		runs = confirmationsOfValue
 	}
+
 	for n := range runs {
 		r := c.play(t, o)
 		again := c.find(t, r, c.compare(t, r, baseline), step)
 		if n == 0 {
 			confirmed = again
 		}
-		isAsBad := len(c.withoutKnown(again).symptoms) > 0 && (!c.isAccepted(again) || c.isAccepted(confirmed))
+
+		isAsBad := len(c.withoutKnown(again).symptoms) > 0 &&
+			(!c.isAccepted(again) || c.isAccepted(confirmed))
 		if !isAsBad {
 			confirmed = again
 			break
 		}
 		excuse = "it does not come in each run, so the controller may have a race"
 	}
+
+	// The symptoms that were not confirmed become notes.
 	for _, s := range c.withoutKnown(suspicion).symptoms {
-		if !slices.ContainsFunc(confirmed.symptoms, func(other symptom) bool { return other.name == s.name }) {
-			c.noteOnce(t, suspicion.trial, excuse, s.name, fmt.Sprintf("after step %d, %s", suspicion.step, s.text))
+		if !slices.ContainsFunc(confirmed.symptoms, func(other symptom) bool {
+			return other.name == s.name
+		}) {
+			c.noteOnce(t, suspicion.trial, excuse, s.name,
+				fmt.Sprintf("after step %d, %s", suspicion.step, s.text))
 		}
 	}
 	return confirmed
 }
 
-// matcher returns a function that reports whether a text begins with one of the patterns, followed by an expression.
+// matcher returns a function that reports whether a text begins with one of the
+// patterns, followed by a match of the regular expression end. In a pattern, *
+// stands for any text.
 func matcher(patterns []string, end string) func(string) bool {
 	if len(patterns) == 0 {
 		return func(string) bool { return false }
 	}
+
 	var expressions []string
 	for _, pattern := range patterns {
 		expressions = append(expressions, strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*"))
@@ -293,5 +373,6 @@ func matcher(patterns []string, end string) func(string) bool {
 	return regexp.MustCompile("^(" + strings.Join(expressions, "|") + ")" + end).MatchString
 }
 
-// changeLimit returns how many changes are a loop for sure. Playing that on would take minutes of CPU.
+// changeLimit returns the number of changes beyond which a run is certainly in a
+// loop. Playing such a run to its end would take minutes of CPU time.
 func changeLimit(without *history.Baseline) int { return 300 + 5*without.Changes() }

@@ -19,8 +19,11 @@ func (s *Server) Config() *rest.Config {
 	if s.tls != nil {
 		c.CAData = s.tls.authority
 	}
+
 	if s.options.InMemory {
 		c.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			// The listener is looked up for each connection, because the server gets a
+			// new one when it comes up after GoDown.
 			s.mu.Lock()
 			listener := s.listener.(*pipeListener)
 			s.mu.Unlock()
@@ -40,9 +43,12 @@ func (s *Server) Kubeconfig() []byte {
 	if s.tls != nil {
 		c.Clusters[name].CertificateAuthorityData = s.tls.authority
 	}
-	c.AuthInfos[name] = &clientcmdapi.AuthInfo{Token: cmp.Or(s.options.Token, name)} // without one kubectl would ask for a password
+
+	// Without a token, kubectl would ask for a password.
+	c.AuthInfos[name] = &clientcmdapi.AuthInfo{Token: cmp.Or(s.options.Token, name)}
 	c.Contexts[name] = &clientcmdapi.Context{Cluster: name, AuthInfo: name, Namespace: "default"}
 	c.CurrentContext = name
+
 	data, err := clientcmd.Write(*c)
 	if err != nil {
 		panic("harktest: a kubeconfig does not encode: " + err.Error())
@@ -50,8 +56,8 @@ func (s *Server) Kubeconfig() []byte {
 	return data
 }
 
-// WriteKubeconfig writes Kubeconfig to a file with mode 0600. It returns an error if the file
-// cannot be written.
+// WriteKubeconfig writes Kubeconfig to a file with mode 0600. It returns an
+// error if the file cannot be written.
 func (s *Server) WriteKubeconfig(path string) error {
 	if err := os.WriteFile(path, s.Kubeconfig(), 0o600); err != nil {
 		return fmt.Errorf("harktest: kubeconfig: %w", err)

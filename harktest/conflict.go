@@ -19,22 +19,33 @@ func (r *trial) causeConflict(info httpapi.RequestInfo) {
 	if kind == nil {
 		return
 	}
+
 	change := addForeignAnnotation
 	if r.conflictsByVersion {
 		change = func(metav1.Object) {}
 	}
-	target := service.Target{Kind: kind, Namespace: info.Namespace, Name: info.Name, Author: service.Cluster}
-	_ = r.server.service.Touch(target, change) // if the object is gone, the write fails anyway
+
+	// The error is ignored: if the object is gone, the controller's write fails
+	// anyway.
+	target := service.Target{
+		Kind:      kind,
+		Namespace: info.Namespace,
+		Name:      info.Name,
+		Author:    service.Cluster,
+	}
+	_ = r.server.service.Touch(target, change)
 }
 
 // addForeignAnnotation gives each object its own value. A controller may copy the
 // annotations of an owner to its child, and that must not look as if it had kept
 // those of the child.
 func addForeignAnnotation(o metav1.Object) {
-	o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{history.ForeignAnnotation: string(o.GetUID())}))
+	o.SetAnnotations(labels.Merge(o.GetAnnotations(),
+		labels.Set{history.ForeignAnnotation: string(o.GetUID())}))
 }
 
-// undoesForeignChange reports whether the controller has removed or replaced that annotation of an object.
+// undoesForeignChange reports whether c is a write by the controller that
+// removes or replaces the annotation of addForeignAnnotation.
 func undoesForeignChange(c history.Change) bool {
 	if c.Author != service.Controller || c.Old == nil || c.New == nil {
 		return false
@@ -45,7 +56,9 @@ func undoesForeignChange(c history.Change) bool {
 	return before == string(c.Old.Meta().GetUID()) && after != before
 }
 
-// foreignChangeUndoneBy returns the first such change to the resource of a conflict, or nil.
+// foreignChangeUndoneBy returns the first write that undoes the foreign change
+// in the resource of the plan's conflict. It returns nil if there is none, or if
+// the plan has another fault.
 func (r *trial) foreignChangeUndoneBy() *history.Change {
 	resource, _, _ := strings.Cut(r.plan.request.resource, "/")
 	for _, c := range r.history.Changes {
@@ -56,25 +69,41 @@ func (r *trial) foreignChangeUndoneBy() *history.Change {
 	return nil
 }
 
+// removesForeignChangeOf reports whether the controller has undone the foreign
+// change of any object of a resource.
 func (r *trial) removesForeignChangeOf(resource string) bool {
-	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool { return c.Resource == resource && undoesForeignChange(c) })
+	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
+		return c.Resource == resource && undoesForeignChange(c)
+	})
 }
 
-// checkForeignChange raises an alarm if the controller has undone the change that caused a conflict. It may do so on
-// purpose: a run in which the objects have that change from the start shows whether it does.
+// checkForeignChange raises an alarm if the controller has undone the change
+// that caused a conflict. It may do so on purpose: a run in which the objects
+// have that change from the start shows whether it does.
 func (c *checker) checkForeignChange(t *testing.T, r *trial) {
 	t.Helper()
 	undoing := r.foreignChangeUndoneBy()
 	if undoing == nil {
 		return
 	}
+
 	subject := alone(r).Canonical(undoing.Resource+"/"+undoing.Key.String()) + " metadata.annotations"
-	s := symptom{"overwritten " + subject, subject + ": the annotation of the other client is gone; read the object again after a conflict"}
+	s := symptom{"overwritten " + subject,
+		subject + ": the annotation of the other client is gone; read the object again after a conflict"}
 	switch {
 	case c.ignores(subject):
-	case c.play(t, trialOptions{lastStep: undoing.Step, annotatesAll: true}).removesForeignChangeOf(undoing.Resource):
-		c.noteOnce(t, r, "the controller also removes foreign annotations without a conflict", s.name, subject)
+	case c.play(t, trialOptions{
+		lastStep:     undoing.Step,
+		annotatesAll: true,
+	}).removesForeignChangeOf(undoing.Resource):
+		c.noteOnce(t, r, "the controller also removes foreign annotations without a conflict",
+			s.name, subject)
 	default:
-		c.raise(t, finding{trial: r, step: undoing.Step, comparison: alone(r), symptoms: []symptom{s}})
+		c.raise(t, finding{
+			trial:      r,
+			step:       undoing.Step,
+			comparison: alone(r),
+			symptoms:   []symptom{s},
+		})
 	}
 }

@@ -29,6 +29,7 @@ type connections struct {
 // add is the server's ConnContext hook, called with each new connection.
 func (c *connections) add(ctx context.Context, conn net.Conn) context.Context {
 	ctx, cancel := context.WithCancelCause(ctx)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open == nil {
@@ -44,10 +45,12 @@ func (c *connections) trackState(conn net.Conn, state http.ConnState) {
 	if state != http.StateClosed && state != http.StateHijacked {
 		return
 	}
+
 	c.mu.Lock()
 	cancel, found := c.open[conn]
 	delete(c.open, conn)
 	c.mu.Unlock()
+
 	if found {
 		cancel(net.ErrClosed)
 		c.served.Done()
@@ -59,10 +62,14 @@ func (c *connections) closeAll() {
 	c.mu.Lock()
 	broken := maps.Clone(c.open)
 	c.mu.Unlock()
+
 	for conn, cancel := range broken {
 		cancel(errBroken)
+
+		// A process that dies does not close its connections in an orderly way. So
+		// skip the TLS close message, and make TCP send a reset.
 		if secure, ok := conn.(*tls.Conn); ok {
-			conn = secure.NetConn() // skip the TLS close message
+			conn = secure.NetConn()
 		}
 		if tcp, ok := conn.(*net.TCPConn); ok {
 			_ = tcp.SetLinger(0)

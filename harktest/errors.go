@@ -20,7 +20,8 @@ import (
 
 // This file collects the errors and panics of a controller under Check.
 
-// controllerError is an error that the controller has reported, or a write that the server has rejected.
+// controllerError is an error that the controller has reported, or a write that
+// the server has rejected.
 type controllerError struct {
 	step int
 	at   time.Duration // since the start of the run
@@ -29,8 +30,9 @@ type controllerError struct {
 	isResponse bool
 }
 
-// withErrorReports returns the context for the controller. Hark reports its failed reconciles to it, whatever its logger is.
-// Others do if they log to the logger of the context.
+// withErrorReports returns the context for the controller. Hark reports its
+// failed reconciles through this context, whichever logger it uses. The errors
+// of other libraries are seen if they are logged to the context's logger.
 func (r *trial) withErrorReports(ctx context.Context) context.Context {
 	return logs.WithFailureReport(logr.NewContext(ctx, logr.New(errorSink{r})), func(err error) {
 		if p, ok := errors.AsType[*workqueue.PanicError](err); ok {
@@ -40,7 +42,7 @@ func (r *trial) withErrorReports(ctx context.Context) context.Context {
 	})
 }
 
-// noteError records an error, or else a message. One that is reported in two ways counts once.
+// noteError records err, or message if err is nil.
 func (r *trial) noteError(err error, message string) {
 	if err != nil {
 		message = err.Error()
@@ -48,31 +50,43 @@ func (r *trial) noteError(err error, message string) {
 	r.addError(controllerError{text: message})
 }
 
+// addError records an error with the current step and time. An error that is
+// reported twice at the same instant, as through two channels, counts once.
 func (r *trial) addError(e controllerError) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.step = r.step
 	e.at = time.Since(r.began)
+
 	isRepeated := len(r.errors) > 0 && r.errors[len(r.errors)-1] == e
 	if !r.isOver && !isRepeated {
 		r.errors = append(r.errors, e)
 	}
 }
 
-// noteResponse records a write that the server has rejected. Controllers expect "already exists", and "not found" for a deletion.
+// noteResponse records a write that the server has rejected. Controllers expect
+// "already exists", and "not found" for a deletion.
 func (r *trial) noteResponse(sent sentRequest, code int) {
-	isExpected := sent.id.verb == "create" && code == http.StatusConflict || sent.id.verb == "delete" && code == http.StatusNotFound
+	isExpected := sent.id.verb == "create" && code == http.StatusConflict ||
+		sent.id.verb == "delete" && code == http.StatusNotFound
 	if code >= http.StatusBadRequest && !isExpected {
-		r.addError(controllerError{text: fmt.Sprintf("the server has answered %v with %d %s", sent.id, code, http.StatusText(code)), isResponse: true})
+		r.addError(controllerError{
+			text: fmt.Sprintf("the server has answered %v with %d %s",
+				sent.id, code, http.StatusText(code)),
+			isResponse: true,
+		})
 	}
 }
 
 func (r *trial) errorsIn(step int) []controllerError {
-	return slices.DeleteFunc(slices.Clone(r.errors), func(e controllerError) bool { return e.step != step })
+	return slices.DeleteFunc(slices.Clone(r.errors), func(e controllerError) bool {
+		return e.step != step
+	})
 }
 
-// errorAfterRestart returns the last error that the controller has reported after trialOptions.restartsAtEnd. It returns ""
-// if there is none, or if a successful write has followed.
+// errorAfterRestart returns the last error that the controller has reported
+// after trialOptions.restartsAtEnd. It returns "" if there is none, or if a
+// successful write has followed.
 func (r *trial) errorAfterRestart() string {
 	since := r.restartedAt
 	for _, c := range r.history.Changes {
@@ -80,9 +94,14 @@ func (r *trial) errorAfterRestart() string {
 			since = max(since, c.At)
 		}
 	}
+
+	// An error that also came at the first start says nothing about the steps.
 	ofEachStart := r.errorsIn(0)
 	for _, e := range slices.Backward(r.errors) {
-		isExpected := e.isResponse || slices.ContainsFunc(ofEachStart, func(other controllerError) bool { return other.text == e.text })
+		isExpected := e.isResponse ||
+			slices.ContainsFunc(ofEachStart, func(other controllerError) bool {
+				return other.text == e.text
+			})
 		if e.at >= since && !isExpected {
 			return e.text
 		}
@@ -90,7 +109,8 @@ func (r *trial) errorAfterRestart() string {
 	return ""
 }
 
-// hasUnfinishedDeletion reports whether an object that a step has deleted is still there.
+// hasUnfinishedDeletion reports whether an object that a step has deleted is
+// still there.
 func (r *trial) hasUnfinishedDeletion() bool {
 	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
 		return c.IsDeletionByUser() && !r.isGone[c.Old.Meta().GetUID()]
@@ -102,9 +122,12 @@ var callInStack = regexp.MustCompile(`(?m)^(?:\S*/)?(\S+)\(.*\)$`)
 
 // notePanic records a panic under the name of its function.
 func (r *trial) notePanic(value any, stack string) {
+	// The frames above the call of panic belong to the code that has recovered.
 	if at := strings.LastIndex(stack, "\npanic("); at >= 0 {
 		stack = stack[at+1:]
 	}
+
+	// The name is that of the innermost function outside of the runtime.
 	name := "panic"
 	for _, call := range callInStack.FindAllStringSubmatch(stack, -1) {
 		if call[1] != "panic" && !strings.HasPrefix(call[1], "runtime.") {
@@ -112,11 +135,13 @@ func (r *trial) notePanic(value any, stack string) {
 			break
 		}
 	}
+
 	lines := strings.Split(stack, "\n")
 	r.noteProblem(name, fmt.Sprintf("%v\n%s", value, strings.Join(lines[:min(len(lines), 14)], "\n")))
 }
 
-// errorSink is the logger in the context of the controller. It prints nothing, because hundreds of runs would repeat it.
+// errorSink is the logger in the context of the controller. It prints nothing,
+// because hundreds of runs would repeat it.
 type errorSink struct{ trial *trial }
 
 func (errorSink) Init(logr.RuntimeInfo)            {}
@@ -129,7 +154,8 @@ func (s errorSink) WithName(string) logr.LogSink   { return s }
 func (s errorSink) Error(err error, message string, keysAndValues ...any) {
 	s.trial.noteError(err, message)
 	for pair := range slices.Chunk(keysAndValues, 2) {
-		if stack := fmt.Sprint(pair[len(pair)-1]); pair[0] == "stack" && strings.Contains(stack, "\npanic(") {
+		if stack := fmt.Sprint(pair[len(pair)-1]); pair[0] == "stack" &&
+			strings.Contains(stack, "\npanic(") {
 			s.trial.notePanic(err, stack)
 		}
 	}

@@ -56,18 +56,20 @@ type Fault struct {
 	// CutAfterBytes breaks the connection after this many bytes of the body.
 	CutAfterBytes int
 
-	// RemovalDelay pauses a delete or deletecollection that has read an object and found no
-	// finalizer. After this time, or when the fault is lifted, the request removes the object's
-	// newest version. It checks the preconditions again, but not the finalizers. So an object
-	// that got a finalizer meanwhile disappears: its DELETED event has the finalizer and no
-	// deletionTimestamp. A real server has this race (kubernetes/kubernetes#77988). Pods are
-	// not affected, because the server marks them first.
+	// RemovalDelay pauses a delete or deletecollection that has read an object and
+	// found no finalizer. After this time, or when the fault is lifted, the
+	// request removes the object's newest version. It checks the preconditions
+	// again, but not the finalizers. So an object that got a finalizer meanwhile
+	// disappears: its DELETED event has the finalizer and no deletionTimestamp. A
+	// real server has this race (kubernetes/kubernetes#77988). Pods are not
+	// affected, because the server marks them first.
 	RemovalDelay time.Duration
 
-	// EventDelay makes watches late: each event and bookmark arrives this long after its change, in
-	// order. Initial events are not delayed. Unlike other faults, it also applies to watches that are
-	// open already, so it cannot be combined with Skip, Times or AfterEvents. The longest of several
-	// delays applies. Lifting the fault sends the events that wait.
+	// EventDelay makes watches late: each event and bookmark arrives this long
+	// after its change, in order. Initial events are not delayed. Unlike other
+	// faults, it also applies to watches that are open already, so it cannot be
+	// combined with Skip, Times or AfterEvents. The longest of several delays
+	// applies. Lifting the fault sends the events that wait.
 	EventDelay time.Duration
 
 	// AfterEvents is the number of events that a watch delivers before the fault
@@ -113,18 +115,26 @@ func (f Fault) validate() error {
 	if f.EventDelay > 0 && max(f.Skip, f.Times, f.AfterEvents) > 0 {
 		return errors.New("EventDelay cannot be combined with Skip, Times or AfterEvents")
 	}
+
 	status := 0
 	if f.Status != nil {
 		status = int(f.Status.Code)
 	}
 	return cmp.Or(
-		validateHTTPCode("Code", f.Code), validateHTTPCode("Status.Code", status),
-		validateNonNegative("Skip", f.Skip), validateNonNegative("Times", f.Times),
-		validateNonNegative("RetryAfter", f.RetryAfter), validateNonNegative("Delay", f.Delay),
-		validateNonNegative("BytesPerSecond", f.BytesPerSecond), validateNonNegative("CutAfterBytes", f.CutAfterBytes),
-		validateNonNegative("RemovalDelay", f.RemovalDelay), validateNonNegative("EventDelay", f.EventDelay),
-		validateNonNegative("AfterEvents", f.AfterEvents), validateNonNegative("DropEvents", f.DropEvents),
-		validateNonNegative("DoubleEvents", f.DoubleEvents), validateNonNegative("ReplayEvents", f.ReplayEvents),
+		validateHTTPCode("Code", f.Code),
+		validateHTTPCode("Status.Code", status),
+		validateNonNegative("Skip", f.Skip),
+		validateNonNegative("Times", f.Times),
+		validateNonNegative("RetryAfter", f.RetryAfter),
+		validateNonNegative("Delay", f.Delay),
+		validateNonNegative("BytesPerSecond", f.BytesPerSecond),
+		validateNonNegative("CutAfterBytes", f.CutAfterBytes),
+		validateNonNegative("RemovalDelay", f.RemovalDelay),
+		validateNonNegative("EventDelay", f.EventDelay),
+		validateNonNegative("AfterEvents", f.AfterEvents),
+		validateNonNegative("DropEvents", f.DropEvents),
+		validateNonNegative("DoubleEvents", f.DoubleEvents),
+		validateNonNegative("ReplayEvents", f.ReplayEvents),
 	)
 }
 
@@ -136,8 +146,8 @@ func validateHTTPCode(field string, code int) error {
 	return nil
 }
 
-// FaultsMet returns how often an injected fault was applied to a request. A test can use it to check that its fault has
-// happened.
+// FaultsMet returns how often an injected fault was applied to a request. A test
+// can use it to check that its fault has happened.
 func (s *Server) FaultsMet() int { return s.faults.AppliedCount() }
 
 // Compact forgets all past versions. A list or watch from one of them gets 410.
@@ -165,6 +175,7 @@ func (s *Server) Restart(o RestartOptions) {
 	if err := validateStartVersion(o.StartVersion); err != nil {
 		panic("harktest: Restart: " + err.Error())
 	}
+
 	switch {
 	case o.Renumber:
 		s.store.SimulateRestore(o.StartVersion, copyForNewVersion)
@@ -185,6 +196,9 @@ func (s *Server) GoDown() (up func() error) {
 	if listener == nil {
 		panic("harktest: GoDown: the server is not up yet")
 	}
+
+	// Wait until the listener accepts nothing more, or a connection that is just
+	// being accepted would survive.
 	_ = listener.Close()
 	<-accepted
 	s.conns.closeAll()

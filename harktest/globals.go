@@ -11,25 +11,31 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 )
 
-// prepareResolver makes package net create its channels outside of a bubble. It does so at the first lookup of a host. If that is
-// in one run, a lookup in the next run ends the test program.
+// prepareResolver makes package net create its channels outside of a synctest
+// bubble. It creates them at the first lookup of a host. If that happened within
+// a run, they would belong to its bubble, and a lookup in the next run would end
+// the test program.
 var prepareResolver = sync.OnceFunc(func() {
-	_, _ = net.DefaultResolver.LookupHost(context.Background(), "localhost") // only the side effect matters
+	// Only the side effect matters.
+	_, _ = net.DefaultResolver.LookupHost(context.Background(), "localhost")
 })
 
 var (
 	// checking is held during a call of Check.
 	checking sync.Mutex
-	// running is the run that gets the panics of utilruntime, or nil outside of Check.
+	// running is the run that gets the panics of utilruntime, or nil outside of
+	// Check.
 	running atomic.Pointer[trial]
 )
 
-// takeOverHandlers directs the panics that client-go and controller-runtime recover from to the running trial, until restore is called.
+// takeOverHandlers directs the panics that client-go and controller-runtime
+// recover from to the running trial, until restore is called.
 func takeOverHandlers() (restore func()) {
 	checking.Lock()
 	installHandlers()
 	reallyCrash := utilruntime.ReallyCrash
 	utilruntime.ReallyCrash = false
+
 	return func() {
 		utilruntime.ReallyCrash = reallyCrash
 		running.Store(nil)
@@ -37,11 +43,17 @@ func takeOverHandlers() (restore func()) {
 	}
 }
 
-// installHandlers wraps the handlers once, because goroutines of other tests may read the variables. One of the handlers of errors
-// compares the time with that of the program's start, and so would sleep for years in a bubble.
+// installHandlers wraps utilruntime's handlers of errors and panics. It does so
+// only once, because goroutines of other tests may read the variables.
+//
+// The original handlers are not called during a run. One of them compares the
+// time with that of the program's start, and so would sleep for years in a
+// bubble.
 var installHandlers = sync.OnceFunc(func() {
 	onError, onPanic := utilruntime.ErrorHandlers, utilruntime.PanicHandlers
-	utilruntime.ErrorHandlers = []utilruntime.ErrorHandler{func(ctx context.Context, err error, message string, keysAndValues ...any) {
+
+	utilruntime.ErrorHandlers = []utilruntime.ErrorHandler{func(ctx context.Context,
+		err error, message string, keysAndValues ...any) {
 		if r := running.Load(); r != nil {
 			r.noteError(err, message)
 			return
@@ -50,6 +62,7 @@ var installHandlers = sync.OnceFunc(func() {
 			handle(ctx, err, message, keysAndValues...)
 		}
 	}}
+
 	utilruntime.PanicHandlers = []func(context.Context, any){func(ctx context.Context, value any) {
 		if r := running.Load(); r != nil {
 			r.notePanic(value, string(debug.Stack()))
@@ -61,8 +74,9 @@ var installHandlers = sync.OnceFunc(func() {
 	}}
 })
 
-// collectLessOften lets the heap grow fivefold between collections until restore is called, unless GOGC is set. Runs make much garbage
-// and keep little, so the default costs a sixth of the CPU.
+// collectLessOften lets the heap grow fivefold between collections until restore
+// is called, unless GOGC is set. Runs make much garbage and keep little, so the
+// default costs a sixth of the CPU.
 func collectLessOften() (restore func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}

@@ -36,16 +36,26 @@ type Kind struct {
 // have a kind with that name or plural.
 func (s *Server) Register(k Kind) error {
 	added := &kind.Kind{
-		GVK: k.GroupVersionKind, Plural: cmp.Or(k.Plural, strings.ToLower(k.Kind)+"s"),
-		Short: k.ShortNames, Categories: k.Categories, Namespaced: !k.ClusterScoped,
-		Status: !k.NoStatus, Generation: true, Custom: true,
+		GVK:        k.GroupVersionKind,
+		Plural:     cmp.Or(k.Plural, strings.ToLower(k.Kind)+"s"),
+		Short:      k.ShortNames,
+		Categories: k.Categories,
+		Namespaced: !k.ClusterScoped,
+		Status:     !k.NoStatus,
+		Generation: true,
+		Custom:     true,
 	}
 	if k.Scale {
-		added.Scale = &kind.Scale{Spec: "spec.replicas", Status: "status.replicas", Selector: "status.selector"}
+		added.Scale = &kind.Scale{
+			Spec:     "spec.replicas",
+			Status:   "status.replicas",
+			Selector: "status.selector",
+		}
 	}
 	if k.Object != nil {
 		added.SetType(k.Object)
 	}
+
 	if err := s.kinds.Add(added); err != nil {
 		return fmt.Errorf("harktest: %w", err)
 	}

@@ -22,6 +22,8 @@ const yamlBuffer = 4096
 // CustomResourceDefinition must come before its objects. Load returns the number
 // of stored objects, and stops at the first error.
 func (s *Server) Load(in io.Reader) (int, error) {
+	// The documents before a syntax error are still stored. Each is copied,
+	// because the cache shares it with later runs.
 	documents, parseErr := s.documents.parse(in)
 	stored := 0
 	for _, document := range documents {
@@ -31,13 +33,15 @@ func (s *Server) Load(in io.Reader) (int, error) {
 			return stored, fmt.Errorf("harktest: %w", err)
 		}
 	}
+
 	if parseErr != nil {
 		return stored, fmt.Errorf("harktest: load: object %d: %w", stored+1, parseErr)
 	}
 	return stored, nil
 }
 
-// documentCache has the parsed inputs of Load, so that the runs of a Check parse their CRDs once. A nil one keeps nothing.
+// documentCache keeps the parsed inputs of Load, so that the runs of a Check
+// parse their CRDs only once. A nil documentCache is valid, and keeps nothing.
 type documentCache struct {
 	byText sync.Map // of []*unstructured.Unstructured, which nobody modifies
 }
@@ -47,6 +51,7 @@ func (c *documentCache) parse(in io.Reader) ([]*unstructured.Unstructured, error
 	if c == nil {
 		return parseDocuments(in)
 	}
+
 	text, err := io.ReadAll(in)
 	if err != nil {
 		return nil, err
@@ -54,6 +59,7 @@ func (c *documentCache) parse(in io.Reader) ([]*unstructured.Unstructured, error
 	if known, ok := c.byText.Load(string(text)); ok {
 		return known.([]*unstructured.Unstructured), nil
 	}
+
 	documents, err := parseDocuments(bytes.NewReader(text))
 	if err == nil {
 		c.byText.Store(string(text), documents)
@@ -76,10 +82,13 @@ func parseDocuments(in io.Reader) (documents []*unstructured.Unstructured, err e
 	}
 }
 
+// loadOne stores a document, and returns the number of stored objects.
 func (s *Server) loadOne(u *unstructured.Unstructured) (int, error) {
+	// A registered kind may have a field "items" without being a list.
 	if items, ok := u.Object["items"].([]any); ok && s.kinds.ByKind(u.GroupVersionKind()) == nil {
 		return s.loadItems(u, items)
 	}
+
 	u.SetResourceVersion("")
 	if err := s.preload(u); err != nil {
 		return 0, err
@@ -104,11 +113,14 @@ func (s *Server) loadItems(list *unstructured.Unstructured, items []any) (int, e
 	return stored, nil
 }
 
-// listItemWithKind returns an item of a list. Items of a typed list have no kind of their
-// own and get it from the list.
-func listItemWithKind(list *unstructured.Unstructured, fields map[string]any) *unstructured.Unstructured {
+// listItemWithKind returns an item of a list. Items of a typed list have no kind
+// of their own and get it from the list.
+func listItemWithKind(
+	list *unstructured.Unstructured, fields map[string]any,
+) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: fields}
-	if of, typed := strings.CutSuffix(list.GetKind(), "List"); typed && of != "" && u.GetKind() == "" && u.GetAPIVersion() == "" {
+	if of, typed := strings.CutSuffix(list.GetKind(), "List"); typed &&
+		of != "" && u.GetKind() == "" && u.GetAPIVersion() == "" {
 		u.SetKind(of)
 		u.SetAPIVersion(list.GetAPIVersion())
 	}

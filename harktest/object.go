@@ -29,20 +29,24 @@ type Object interface {
 // directManager is the field manager of direct access.
 const directManager = "harktest"
 
-// copyForNewVersion is a copy of a version that gets a new resourceVersion.
+// copyForNewVersion returns a copy of v that can be given a new resourceVersion.
 func copyForNewVersion(v *object.Version) *object.Version { return object.New(v.Kind(), v.Copy()) }
 
-// accessObject is the common part of all direct access: it finds the kind, calls do, and
-// copies the result to obj.
-func (s *Server) accessObject(ctx context.Context, obj Object, do func(service.Target) (*object.Version, error)) error {
+// accessObject is the common part of all direct access: it finds the kind, calls
+// do, and copies the result to obj.
+func (s *Server) accessObject(
+	ctx context.Context, obj Object, do func(service.Target) (*object.Version, error),
+) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
+
 	t, err := s.resolveTarget(obj)
 	if err != nil {
 		return err
 	}
 	t.Author = service.AuthorOf(ctx)
+
 	version, err := do(t)
 	if err != nil {
 		return err
@@ -57,11 +61,15 @@ func copyInto(obj Object, k *kind.Kind, version *object.Version) error {
 		return err
 	}
 	answer = answer.DeepCopyObject()
+
 	if u, ok := obj.(*unstructured.Unstructured); ok {
 		return copyIntoUnstructured(u, k, answer)
 	}
+
 	to, from := reflect.ValueOf(obj).Elem(), reflect.ValueOf(answer).Elem()
 	if u, ok := answer.(*unstructured.Unstructured); ok {
+		// obj is the caller's Go type for a custom resource, which the server stores
+		// as unstructured.
 		to.SetZero()
 		return runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, obj)
 	}
@@ -92,20 +100,22 @@ func toTyped(k *kind.Kind, obj Object) (runtime.Object, error) {
 	if reflect.TypeOf(obj) == reflect.TypeOf(out) {
 		return obj.DeepCopyObject(), nil
 	}
+
 	u, ok := obj.(*unstructured.Unstructured)
 	if !ok && !k.IsUnstructured() {
 		return nil, fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, out)
 	} else if !ok {
 		return out, copyIntoUnstructured(out.(*unstructured.Unstructured), k, obj)
 	}
+
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, out); err != nil {
 		return nil, apierrors.NewBadRequest(decodeErrorMessage(k, u, err))
 	}
 	return out, nil
 }
 
-// decodeErrorMessage returns the error of an object that does not fit its kind. The JSON
-// decoder's error names the field, which the converter's does not.
+// decodeErrorMessage returns the error of an object that does not fit its kind.
+// The JSON decoder's error names the field, which the converter's does not.
 func decodeErrorMessage(k *kind.Kind, u *unstructured.Unstructured, err error) string {
 	raw, encoding := json.Marshal(u.Object)
 	if encoding != nil {
@@ -118,8 +128,8 @@ func decodeErrorMessage(k *kind.Kind, u *unstructured.Unstructured, err error) s
 }
 
 // Create stores a new object, as a POST does, and sets obj to the result. It
-// returns the API's errors, so apierrors.IsAlreadyExists and the like work. It also fails if the
-// kind is unknown or ctx has ended.
+// returns the API's errors, so apierrors.IsAlreadyExists and the like work. It
+// also fails if the kind is unknown or ctx has ended.
 func (s *Server) Create(ctx context.Context, obj Object) error {
 	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
 		created, err := toTyped(t.Kind, obj)
@@ -130,20 +140,21 @@ func (s *Server) Create(ctx context.Context, obj Object) error {
 	})
 }
 
-// Get reads an object into obj, which names it by type, namespace and name. It returns errors as
-// Create does, such as NotFound.
+// Get reads an object into obj, which names it by type, namespace and name. It
+// returns errors as Create does, such as NotFound.
 func (s *Server) Get(ctx context.Context, obj Object) error {
 	return s.accessObject(ctx, obj, s.service.Get)
 }
 
-// Update replaces an object, as a PUT does, and sets obj to the result. If obj has
-// a resourceVersion, it must be the newest one. Update returns errors as Create does, such as
-// NotFound, Conflict and Invalid.
+// Update replaces an object, as a PUT does, and sets obj to the result. If obj
+// has a resourceVersion, it must be the newest one. Update returns errors as
+// Create does, such as NotFound, Conflict and Invalid.
 func (s *Server) Update(ctx context.Context, obj Object) error {
 	return s.update(ctx, obj, "")
 }
 
-// UpdateStatus replaces an object's status and sets obj to the result. It returns the errors of Update.
+// UpdateStatus replaces an object's status and sets obj to the result. It
+// returns the errors of Update.
 func (s *Server) UpdateStatus(ctx context.Context, obj Object) error {
 	return s.update(ctx, obj, "status")
 }
@@ -172,7 +183,9 @@ func (s *Server) ChangeStatus(ctx context.Context, obj Object, change func()) er
 	return s.readModifyWrite(ctx, obj, "status", change)
 }
 
-func (s *Server) readModifyWrite(ctx context.Context, obj Object, subresource string, change func()) error {
+func (s *Server) readModifyWrite(
+	ctx context.Context, obj Object, subresource string, change func(),
+) error {
 	for {
 		if err := s.Get(ctx, obj); err != nil {
 			return err
@@ -181,9 +194,14 @@ func (s *Server) readModifyWrite(ctx context.Context, obj Object, subresource st
 		if err != nil {
 			return err
 		}
+
 		read := obj.GetResourceVersion()
 		change()
-		if err := s.update(ctx, obj, subresource); !apierrors.IsConflict(err) || s.hasResourceVersion(t, read) {
+
+		// If the object is still at the version that was read, change itself has
+		// caused the conflict, and would do so in each retry.
+		if err := s.update(ctx, obj, subresource); !apierrors.IsConflict(err) ||
+			s.hasResourceVersion(t, read) {
 			return err
 		}
 	}
@@ -195,10 +213,12 @@ func (s *Server) hasResourceVersion(t service.Target, resourceVersion string) bo
 	return err == nil && version.Meta().GetResourceVersion() == resourceVersion
 }
 
-// Patch applies a JSON, merge, strategic merge or apply patch to the object named
-// by obj, and sets obj to the result. It returns the errors of Update, and an error for a patch
-// that cannot be applied.
-func (s *Server) Patch(ctx context.Context, obj Object, patchType types.PatchType, patch []byte) error {
+// Patch applies a JSON, merge, strategic merge or apply patch to the object
+// named by obj, and sets obj to the result. It returns the errors of Update, and
+// an error for a patch that cannot be applied.
+func (s *Server) Patch(
+	ctx context.Context, obj Object, patchType types.PatchType, patch []byte,
+) error {
 	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
 		o := service.WriteOptions{Manager: directManager}
 		if patchType == types.ApplyYAMLPatchType {
@@ -212,17 +232,20 @@ func (s *Server) Patch(ctx context.Context, obj Object, patchType types.PatchTyp
 // Delete deletes the object named by obj. Without options the API's defaults
 // apply: a pod on a node gets its grace period. A pod without a grace period is
 // deleted with a single event. A client's request over the API marks the pod
-// first, as on a real server. At most one value of options is allowed. Delete returns errors as
-// Create does, such as NotFound, or Conflict for a failed precondition.
+// first, as on a real server. At most one value of options is allowed. Delete
+// returns errors as Create does, such as NotFound, or Conflict for a failed
+// precondition.
 func (s *Server) Delete(ctx context.Context, obj Object, options ...metav1.DeleteOptions) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
+
 	t, err := s.resolveTarget(obj)
 	if err != nil {
 		return err
 	}
 	t.Author = service.AuthorOf(ctx)
+
 	switch len(options) {
 	case 0:
 		return s.service.DeleteInOneStep(t, metav1.DeleteOptions{})
@@ -233,10 +256,11 @@ func (s *Server) Delete(ctx context.Context, obj Object, options ...metav1.Delet
 }
 
 // Preload stores objects quickly and unchecked, including their status, as the
-// initial state of a test. Names are required. Missing namespaces are created, and
-// existing ones are replaced. Missing defaults, UIDs, times, generations and pod
-// phases are filled in. The server owns the objects from then on. Preload stops with an error at
-// the first object that exists, has an unknown kind, or has an invalid name.
+// initial state of a test. Names are required. Missing namespaces are created,
+// and existing ones are replaced. Missing defaults, UIDs, times, generations and
+// pod phases are filled in. The server owns the objects from then on. Preload
+// stops with an error at the first object that exists, has an unknown kind, or
+// has an invalid name.
 func (s *Server) Preload(objects ...Object) error {
 	for _, obj := range objects {
 		if err := s.preload(obj); err != nil {
@@ -251,6 +275,7 @@ func (s *Server) preload(obj Object) error {
 	if err != nil {
 		return err
 	}
+
 	loaded := runtime.Object(obj)
 	if t.Kind.IsUnstructured() || reflect.TypeOf(obj) != reflect.TypeOf(t.Kind.New()) {
 		loaded, err = toTyped(t.Kind, obj)
@@ -264,23 +289,27 @@ func (s *Server) preload(obj Object) error {
 	return nil
 }
 
-// List returns the objects of a type in a namespace, or in all namespaces for "",
-// in the order of the API: List[*corev1.Pod](server, "default"). It returns an error if T is not a
-// pointer to a kind that the server stores.
+// List returns the objects of a type in a namespace, or in all namespaces for
+// "", in the order of the API: List[*corev1.Pod](server, "default"). It returns
+// an error if T is not a pointer to a kind that the server stores.
 func List[T Object](s *Server, namespace string) ([]T, error) {
 	of := reflect.TypeFor[T]()
 	if of.Kind() != reflect.Pointer {
 		return nil, fmt.Errorf("harktest: List: %v is not a pointer to an object", of)
 	}
-	prototype := reflect.New(of.Elem()).Interface().(T) // of is a pointer type, so the new value is a T
+
+	// The assertion holds, because T is a pointer type.
+	prototype := reflect.New(of.Elem()).Interface().(T)
 	k, err := s.kindOf(prototype)
 	if err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
+
 	list, err := s.service.List(service.Target{Kind: k, Namespace: namespace}, service.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
+
 	result := make([]T, 0, len(list.Records))
 	for _, record := range list.Records {
 		obj := reflect.New(of.Elem()).Interface().(T)

@@ -49,8 +49,8 @@ type Options struct {
 	// accepts it.
 	NoCompression bool
 	// TrackManagedFields records managedFields for every write, as a real server
-	// does. This costs more than the write itself. By default they are recorded only for objects changed
-	// by server-side apply.
+	// does. This costs more than the write itself. By default they are recorded
+	// only for objects changed by server-side apply.
 	TrackManagedFields bool
 	// Version is the server's version. Default "v1.37.2".
 	Version string
@@ -86,13 +86,16 @@ const maxStartVersion = 1 << 62
 func (o Options) validate() error {
 	err := cmp.Or(
 		validateStartVersion(o.StartVersion),
-		validateNonNegative("History", o.History), validateNonNegative("WatchBuffer", o.WatchBuffer),
-		validateNonNegative("BookmarkInterval", o.BookmarkInterval), validateNonNegative("WatchTimeout", o.WatchTimeout),
+		validateNonNegative("History", o.History),
+		validateNonNegative("WatchBuffer", o.WatchBuffer),
+		validateNonNegative("BookmarkInterval", o.BookmarkInterval),
+		validateNonNegative("WatchTimeout", o.WatchTimeout),
 		validateNonNegative("RequestLimit", o.RequestLimit),
 	)
 	if err != nil {
 		return fmt.Errorf("Options: %w", err)
 	}
+
 	if o.Story != nil {
 		return o.Story.validate()
 	}

@@ -20,10 +20,13 @@ type plan struct {
 	step  int
 	// request is set for the faults from refused to overtaken.
 	request requestID
-	// resource is that of the watch, for lateWatch and brokenWatch. With lostResponse and overtaken, its watch is late too.
+	// resource is the resource whose watch is affected by lateWatch or
+	// brokenWatch. If it is set with lostResponse or overtaken, its watch is late
+	// in addition to that fault.
 	resource string
 }
 
+// faultType says what goes wrong in a plan. plan.describe explains each value.
 type faultType uint8
 
 const (
@@ -73,12 +76,14 @@ func (r *trial) describeFault() string {
 	return text
 }
 
+// faultNames has the names of the faults in subtests, indexed by faultType.
 var faultNames = []string{
 	"none", "refuse", "conflict", "lose-response", "crash-before", "crash-after", "next-step-before",
 	"late-watch", "broken-watch", "down", "down-for-two-steps", "foreground-deletion",
 }
 
-// requestID finds a request of one step again in another run.
+// requestID identifies a request within a step, so that it can be found again in
+// another run: for example, the second update of the Secret "tls".
 type requestID struct {
 	verb     string
 	resource string // with its subresource: "sites.example.com/status"
@@ -102,6 +107,7 @@ var notInTestName = regexp.MustCompile(`[^A-Za-z0-9]+`)
 func (p plan) name() string {
 	words := []any{"step", p.step, faultNames[p.fault]}
 	if p.fault == lateWatch {
+		// A late watch lasts for the whole run, so its name has no step.
 		words = words[2:]
 	}
 	if p.request.nth > 0 {
@@ -112,6 +118,7 @@ func (p plan) name() string {
 	} else {
 		words = append(words, p.resource)
 	}
+
 	return strings.Trim(notInTestName.ReplaceAllString(fmt.Sprintln(words...), "-"), "-")
 }
 
@@ -122,23 +129,31 @@ func (p plan) describe(s *Scenario) string {
 	case refused:
 		return in + fmt.Sprintf("the server refuses %v once, with the status 500.", p.request)
 	case conflict:
-		return in + fmt.Sprintf("another client adds an annotation to the object just before %v.", p.request)
+		return in + fmt.Sprintf("another client adds an annotation to the object just before %v.",
+			p.request)
 	case lostResponse:
 		return in + fmt.Sprintf("the server carries out %v, but answers with a timeout.", p.request)
 	case crashBefore:
-		return in + fmt.Sprintf("the process crashes just before %v, and starts again %v later.", p.request, restartDelay)
+		return in + fmt.Sprintf("the process crashes just before %v, and starts again %v later.",
+			p.request, restartDelay)
 	case crashAfter:
-		return in + fmt.Sprintf("the process crashes just after %v, and starts again %v later.", p.request, restartDelay)
+		return in + fmt.Sprintf("the process crashes just after %v, and starts again %v later.",
+			p.request, restartDelay)
 	case overtaken:
-		return in + fmt.Sprintf("the user goes on with %s just before %v.", s.describeStep(p.step+1), p.request)
+		return in + fmt.Sprintf("the user goes on with %s just before %v.",
+			s.describeStep(p.step+1), p.request)
 	case lateWatch:
-		return fmt.Sprintf("The watch of %s is %v late, so the controller's cache is stale.", p.resource, watchDelay)
+		return fmt.Sprintf("The watch of %s is %v late, so the controller's cache is stale.",
+			p.resource, watchDelay)
 	case brokenWatch:
-		return in + fmt.Sprintf("the watch of %s is broken for %v. The controller then lists again, and sees only the newest state.", p.resource, watchOutage)
+		return in + fmt.Sprintf("the watch of %s is broken for %v. The controller then lists again, and sees only the newest state.",
+			p.resource, watchOutage)
 	case downForOneStep:
-		return fmt.Sprintf("The process is down during %s, and starts %v later.", s.describeStep(p.step), restartDelay)
+		return fmt.Sprintf("The process is down during %s, and starts %v later.",
+			s.describeStep(p.step), restartDelay)
 	case downForTwoSteps:
-		return fmt.Sprintf("The process is down during %s and %s, so it sees only the result of both.", s.describeStep(p.step), s.describeStep(p.step+1))
+		return fmt.Sprintf("The process is down during %s and %s, so it sees only the result of both.",
+			s.describeStep(p.step), s.describeStep(p.step+1))
 	case foreground:
 		return in + "the deletion is in the foreground, as by kubectl delete --cascade=foreground. The owner stays until its children are gone."
 	}
@@ -151,14 +166,17 @@ func (p plan) skipsStep() bool { return p.fault == overtaken || p.fault == downF
 // delaysWatch reports whether the watch of the plan's resource is late in all steps.
 func (p plan) delaysWatch() bool { return p.resource != "" && p.fault != brokenWatch }
 
-// skipsStates reports whether the controller may miss a state that it sees without the fault.
+// skipsStates reports whether the controller may miss a state that it sees
+// without the fault.
 func (p plan) skipsStates() bool { return p.skipsStep() || p.fault == brokenWatch }
 
-// plansOf returns all plans for a run without a fault.
+// plansOf derives all plans from a run without a fault, in the order of their
+// steps: the faults of each request, of each watch, and of each step.
 func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans []plan) {
 	for _, sent := range reference.requests {
 		plans = append(plans, plansForRequest(s, reference, baseline, sent)...)
 	}
+
 	changed := changedResources(reference)
 	for _, resource := range slices.Sorted(maps.Keys(changed)) {
 		plans = append(plans, plan{fault: lateWatch, resource: resource})
@@ -166,6 +184,7 @@ func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans [
 			plans = append(plans, plan{fault: brokenWatch, step: step, resource: resource})
 		}
 	}
+
 	for step := 1; step <= len(s.Steps); step++ {
 		plans = append(plans, plan{fault: downForOneStep, step: step})
 		if step < len(s.Steps) {
@@ -175,39 +194,59 @@ func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans [
 			plans = append(plans, plan{fault: foreground, step: step})
 		}
 	}
+
 	slices.SortStableFunc(plans, func(a, b plan) int { return cmp.Compare(a.step, b.step) })
 	return plans
 }
 
 // plansForRequest returns the faults of one request.
-func plansForRequest(s *Scenario, reference *trial, baseline *history.Baseline, sent sentRequest) (plans []plan) {
+func plansForRequest(
+	s *Scenario, reference *trial, baseline *history.Baseline, sent sentRequest,
+) (plans []plan) {
+	// A random name does not come again in the next run, so such a request is
+	// identified only by its position.
 	hasRandomName := !baseline.IsStableName(sent.id.name)
 	if hasRandomName {
 		sent.id = sent.anyName
 	}
+
 	add := func(fault faultType, lateResource string) {
-		plans = append(plans, plan{fault: fault, step: sent.step, request: sent.id, resource: lateResource})
+		plans = append(plans, plan{
+			fault:    fault,
+			step:     sent.step,
+			request:  sent.id,
+			resource: lateResource,
+		})
 	}
+
+	// A request that has changed nothing is only refused. That is not tried at the
+	// start, when a process may exit after any error.
 	if !sent.hasChanged {
-		if sent.step > 0 && !sent.isPoll { // at its start, a process may exit after any error
+		if sent.step > 0 && !sent.isPoll {
 			add(refused, "")
 		}
 		return plans
 	}
+
 	for _, fault := range []faultType{crashAfter, crashBefore, refused, lostResponse} {
 		add(fault, "")
 	}
 	if sent.hasPrecondition {
 		add(conflict, "")
 	}
+
 	resource, _, _ := strings.Cut(sent.id.resource, "/")
 	isCached := reference.watched[resource]
 	if sent.step > 0 && sent.step < len(s.Steps) {
 		add(overtaken, "")
-		if isCached { // so the next step meets a cache that lacks this write
+		if isCached {
+			// With a late watch, the next step meets a cache that lacks this write.
 			add(overtaken, resource)
 		}
 	}
+
+	// If neither the response nor the cache shows a new object, the controller may
+	// create it again. With a random name, the server does not reject that.
 	createsRandomName := sent.hasGenerateName || hasRandomName && sent.id.verb == "create"
 	if createsRandomName && isCached {
 		add(lostResponse, resource)
@@ -215,7 +254,9 @@ func plansForRequest(s *Scenario, reference *trial, baseline *history.Baseline, 
 	return plans
 }
 
-// earlyDeletions returns the steps up to each creation, followed at once by the later step that deletes the object.
+// earlyDeletions returns shortened scenarios, in which a creation is followed at
+// once by the later step that deletes the object. For example, the steps
+// "create, scale, upgrade, delete" yield "create, delete".
 func earlyDeletions(s *Scenario, reference *trial) (stories [][]Step) {
 	createdIn := map[types.UID]int{}
 	hasStory := map[int]bool{}
@@ -243,18 +284,21 @@ func (r *trial) deletesIn(step int) bool {
 	})
 }
 
-// changedResources returns the steps in which the objects of each watched resource have changed.
+// changedResources returns the steps in which the objects of each watched
+// resource have changed.
 func changedResources(reference *trial) map[string][]int {
 	steps := map[string][]int{}
 	for _, c := range reference.history.Changes {
-		if c.Step > 0 && reference.watched[c.Resource] && !slices.Contains(steps[c.Resource], c.Step) {
+		if c.Step > 0 && reference.watched[c.Resource] &&
+			!slices.Contains(steps[c.Resource], c.Step) {
 			steps[c.Resource] = append(steps[c.Resource], c.Step)
 		}
 	}
 	return steps
 }
 
-// deletesOwner reports whether the user deletes an object in a step that has had children.
+// deletesOwner reports whether, in a step, the user deletes an object that has
+// had children.
 func deletesOwner(changes []history.Change, step int) bool {
 	isOwner := map[types.UID]bool{}
 	for _, c := range changes {

@@ -25,8 +25,8 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 )
 
-// process is one life of the controller, from its start to its crash. It is the transport of all its clients, so it
-// injects the faults of their requests.
+// process is one life of the controller, from its start to its crash. It is the
+// transport of all its clients, so it injects the faults of their requests.
 type process struct {
 	*trial
 	cancel context.CancelFunc
@@ -37,6 +37,7 @@ type process struct {
 func (r *trial) startProcess() {
 	ctx, cancel := context.WithCancel(r.withErrorReports(r.ctx))
 	p := &process{trial: r, cancel: cancel}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.isOver {
@@ -44,6 +45,7 @@ func (r *trial) startProcess() {
 		return
 	}
 	r.process = p
+
 	go func() {
 		defer func() {
 			if value := recover(); value != nil {
@@ -51,7 +53,12 @@ func (r *trial) startProcess() {
 				p.crash()
 			}
 		}()
-		if err := r.scenario.Controller(ctx, &rest.Config{Host: "http://" + pipeHost, QPS: -1, Transport: p}); err != nil && ctx.Err() == nil {
+
+		if err := r.scenario.Controller(ctx, &rest.Config{
+			Host:      "http://" + pipeHost,
+			QPS:       -1,
+			Transport: p,
+		}); err != nil && ctx.Err() == nil {
 			r.mu.Lock()
 			r.exit = err
 			r.mu.Unlock()
@@ -82,8 +89,9 @@ func (p *process) crash() {
 
 var errCrashed = errors.New("harktest: the process has crashed")
 
-// exitIfDead ends the calling goroutine after a crash. With an error it would go on, and might undo what it has done outside of
-// the cluster. A real crash leaves no time for that.
+// exitIfDead ends the calling goroutine after a crash. If the goroutine got an
+// error instead, it would go on, and might undo what it has done outside of the
+// cluster. A real crash leaves no time for that.
 func (p *process) exitIfDead() {
 	if p.isDead.Load() {
 		runtime.Goexit()
@@ -95,6 +103,7 @@ func (p *process) RoundTrip(request *http.Request) (*http.Response, error) {
 	info := httpapi.InfoOf(request)
 	resource := info.GVR().GroupResource().String()
 	isTracked := info.IsResourceRequest() && !isBookkeeping(resource)
+
 	switch {
 	case isTracked && request.Method != http.MethodGet:
 		return p.write(request, info)
@@ -108,24 +117,30 @@ func (p *process) RoundTrip(request *http.Request) (*http.Response, error) {
 	return p.send(request)
 }
 
-// CloseIdleConnections does nothing, because there are no connections. Without it client-go would log a warning in each run.
+// CloseIdleConnections does nothing, because there are no connections. Without
+// it client-go would log a warning in each run.
 func (*process) CloseIdleConnections() {}
 
+// send passes a request to the server, with the controller as its author.
 func (p *process) send(request *http.Request) (*http.Response, error) {
 	if err := context.Cause(request.Context()); err != nil {
 		return nil, err
 	}
+
 	ctx := service.WithAuthor(request.Context(), service.Controller)
 	return direct.RoundTrip(http.HandlerFunc(p.server.serve), request.WithContext(ctx))
 }
 
-// While a request takes its virtual time, all other goroutines run until they wait. So the controller's caches have each write
-// before its response arrives, unless a fault delays them, and runs do not depend on the scheduler.
+// While a request takes its virtual time, all other goroutines run until they
+// wait. So the controller's caches have each write before its response arrives,
+// unless a fault delays them, and runs do not depend on the scheduler.
 const (
 	readLatency  = time.Millisecond
 	writeLatency = 2 * time.Millisecond // before and after it is stored
-	// orphanLatency is for the creation of a child whose owner is gone. While the controller's cache has the owner, it takes
-	// turns with the garbage collector. No controller can avoid that, so it must not look like a hot loop.
+	// orphanLatency is for the creation of a child whose owner is gone. As long as
+	// its cache has the owner, the controller creates the child again whenever the
+	// garbage collector has deleted it. No controller can avoid that, so it must
+	// not look like a hot loop.
 	orphanLatency = time.Second
 )
 
@@ -136,16 +151,17 @@ type burst struct {
 }
 
 const (
-	// maxBurst requests with less than burstGap between them are a hot loop. The run ends then, because virtual minutes of it
-	// would take real ones.
+	// maxBurst requests with less than burstGap between them are a hot loop. The
+	// run ends then, because virtual minutes of it would take real ones.
 	maxBurst = 4000
 	burstGap = 100 * time.Millisecond
-	// hastyRequests take as long as one if latency is left out.
+	// In a run that skips latency, only one in hastyRequests takes its time.
 	hastyRequests = 100
 )
 
-// pause lets a part of a request take its time. A hasty run leaves most of that out: if the controller holds a lock during
-// a request, another goroutine that waits for the lock stops the clock.
+// pause lets a part of a request take its virtual time, and detects hot loops.
+// With isHasty it rarely sleeps: if the controller holds a lock during a
+// request, another goroutine that waits for the lock stops the clock.
 func (r *trial) pause(latency time.Duration) {
 	r.mu.Lock()
 	if time.Since(r.burst.last) >= burstGap {
@@ -154,6 +170,7 @@ func (r *trial) pause(latency time.Duration) {
 	r.burst.requests++
 	r.burst.last = time.Now()
 	requests := r.burst.requests
+
 	isExcessive := requests >= maxBurst || r.maxChanges > 0 && r.changes > r.maxChanges
 	if isExcessive && !r.isRunaway && !r.isOver {
 		r.isRunaway = true
@@ -161,8 +178,10 @@ func (r *trial) pause(latency time.Duration) {
 	}
 	isSlowed := r.isRunaway || r.isOver && requests > maxBurst
 	r.mu.Unlock()
+
 	switch {
 	case isSlowed:
+		// Slow the loop down, so that the rest of the run costs little CPU time.
 		time.Sleep(time.Second)
 	case !r.isHasty || requests%hastyRequests == 0:
 		time.Sleep(latency)
@@ -172,16 +191,21 @@ func (r *trial) pause(latency time.Duration) {
 // sentRequest is a request of the controller for objects, other than a watch.
 type sentRequest struct {
 	step int
-	// id and anyName both identify it.
-	id, anyName     requestID
+	// id counts the request among those for the same name, and anyName among those
+	// for any name. A plan may use either.
+	id, anyName requestID
+	// hasChanged is set if the request has changed an object.
 	hasChanged      bool
 	hasPrecondition bool // it fails if the object has another resourceVersion
 	hasGenerateName bool
-	// isPoll is set if the same request was sent in an earlier second, and no object has changed since.
+	// isPoll is set if the same request was sent in an earlier second, and no
+	// object has changed since.
 	isPoll bool
 }
 
-// faultOf returns the fault of the plan if that is for a request. The caller must inject it.
+// faultOf returns the plan's fault if it is meant for this request, and
+// otherwise noFault. It records the fault as injected, so the caller must inject
+// it.
 func (r *trial) faultOf(sent sentRequest) faultType {
 	isOfPlan := r.plan.request == sent.id || r.plan.request == sent.anyName
 	if r.plan.step != sent.step || !isOfPlan {
@@ -196,8 +220,10 @@ func (p *process) read(request *http.Request, info httpapi.RequestInfo) (*http.R
 	p.pause(readLatency)
 	sent := p.describeRequest(request, info)
 	if p.faultOf(sent) == refused {
-		return failedResponse(request, http.StatusInternalServerError, metav1.StatusReasonInternalError), nil
+		return failedResponse(request, http.StatusInternalServerError,
+			metav1.StatusReasonInternalError), nil
 	}
+
 	p.record(sent)
 	return p.send(request)
 }
@@ -210,27 +236,35 @@ func (r *trial) record(sent sentRequest) {
 	}
 }
 
-// write sends a write, with the fault of the plan if that is for this one.
+// write sends a write request, and injects the plan's fault if it is meant for
+// this request.
 func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.Response, error) {
 	p.exitIfDead()
+
+	// Writes pass one at a time, so that sendWrite can tell which changes a
+	// request has made. The process may crash while this one waits.
 	p.writing <- struct{}{}
 	defer func() { <-p.writing }()
 	p.pause(writeLatency)
 	p.exitIfDead()
+
 	w := p.describeRequest(request, info)
 	fault := p.faultOf(w)
 	switch fault {
 	case refused:
-		return failedResponse(request, http.StatusInternalServerError, metav1.StatusReasonInternalError), nil
+		return failedResponse(request, http.StatusInternalServerError,
+			metav1.StatusReasonInternalError), nil
 	case crashBefore:
 		p.crash()
 		p.exitIfDead()
 	case conflict:
 		p.causeConflict(info)
 	case overtaken:
+		// The step may be waiting for the controller, so the write is held back for
+		// a second at most.
 		select {
 		case <-p.do(w.step + 1):
-		case <-time.After(time.Second): // the step waits for something
+		case <-time.After(time.Second):
 		}
 		p.pause(writeLatency)
 	}
@@ -239,6 +273,7 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	if err != nil {
 		return nil, err
 	}
+
 	if fault == crashAfter {
 		p.crash()
 	}
@@ -250,9 +285,15 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	return response, nil
 }
 
-// describeRequest counts a request.
+// describeRequest counts a request, and returns its description with the
+// resulting IDs.
 func (r *trial) describeRequest(request *http.Request, info httpapi.RequestInfo) sentRequest {
-	id := requestID{verb: info.Verb, resource: strings.TrimSuffix(info.GVR().GroupResource().String()+"/"+info.Subresource, "/")}
+	id := requestID{
+		verb:     info.Verb,
+		resource: strings.TrimSuffix(info.GVR().GroupResource().String()+"/"+info.Subresource, "/"),
+	}
+
+	// Preconditions and the name of a new object are only found in the body.
 	hasPrecondition := info.Verb == "update"
 	switch {
 	case info.Verb == "patch":
@@ -266,6 +307,7 @@ func (r *trial) describeRequest(request *http.Request, info httpapi.RequestInfo)
 		decodeBody(request, &object)
 		info.Name = object.Name
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	count := func(id requestID) requestID {
@@ -273,12 +315,14 @@ func (r *trial) describeRequest(request *http.Request, info httpapi.RequestInfo)
 		id.nth = r.counts[id]
 		return id
 	}
+
 	w := sentRequest{step: r.step, anyName: count(id), hasPrecondition: hasPrecondition}
 	w.id = w.anyName
 	if info.Name != "" {
 		id.name = info.Name
 		w.id = count(id)
 	}
+
 	if r.firstSent[id].IsZero() {
 		r.firstSent[id] = time.Now()
 	}
@@ -291,6 +335,7 @@ func bodyOf(request *http.Request) []byte {
 	if request.GetBody == nil {
 		return nil
 	}
+
 	body, err := request.GetBody()
 	if err != nil {
 		return nil
@@ -299,7 +344,8 @@ func bodyOf(request *http.Request) []byte {
 	return data
 }
 
-// decodeBody decodes a body in JSON or protobuf. It ignores errors, because the server answers them.
+// decodeBody decodes a body in JSON or protobuf. It ignores errors, because the
+// server answers them.
 func decodeBody(request *http.Request, into interface{ Unmarshal([]byte) error }) {
 	body := bodyOf(request)
 	var envelope apiruntime.Unknown
@@ -310,12 +356,14 @@ func decodeBody(request *http.Request, into interface{ Unmarshal([]byte) error }
 	}
 }
 
-// sendWrite sends a write, and records what it has done. The body of the response is in memory.
+// sendWrite sends a write, and records what it has done. The body of the
+// response is in memory.
 func (p *process) sendWrite(request *http.Request, w sentRequest) (*http.Response, error) {
 	p.mu.Lock()
 	changesBefore := p.changes
 	first := len(p.history.Changes)
 	p.mu.Unlock()
+
 	response, err := p.send(request)
 	if err != nil {
 		return nil, err
@@ -331,10 +379,14 @@ func (p *process) sendWrite(request *http.Request, w sentRequest) (*http.Respons
 		if c.Author == service.Controller && c.Old == nil {
 			created := c.New.Meta()
 			w.hasGenerateName = created.GetGenerateName() != ""
-			isOrphan = slices.ContainsFunc(created.GetOwnerReferences(), func(owner metav1.OwnerReference) bool { return p.isGone[owner.UID] })
+			isOrphan = slices.ContainsFunc(created.GetOwnerReferences(),
+				func(owner metav1.OwnerReference) bool {
+					return p.isGone[owner.UID]
+				})
 		}
 	}
 	p.mu.Unlock()
+
 	p.record(w)
 	p.noteResponse(w, response.StatusCode)
 	if w.hasChanged {
@@ -346,10 +398,14 @@ func (p *process) sendWrite(request *http.Request, w sentRequest) (*http.Respons
 	return response, err
 }
 
+// failedResponse returns the response of an injected failure.
 func failedResponse(request *http.Request, code int, reason metav1.StatusReason) *http.Response {
 	const status = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"fault injected by harktest.Check","reason":%q,"code":%d}`
 	return &http.Response{
-		StatusCode: code, Status: http.StatusText(code), Request: request, Header: http.Header{"Content-Type": {"application/json"}},
+		StatusCode:    code,
+		Status:        http.StatusText(code),
+		Request:       request,
+		Header:        http.Header{"Content-Type": {"application/json"}},
 		ContentLength: -1, Body: io.NopCloser(strings.NewReader(fmt.Sprintf(status, reason, code))),
 	}
 }
@@ -363,18 +419,21 @@ type openWatch struct {
 	ended <-chan struct{}
 }
 
-// Read ends a broken watch, or that of a dead process, as a server does at its timeout. It does the same for one that its client has ended, because client-go
+// Read ends a broken watch, or that of a dead process, as a server does at its
+// timeout. It does the same for one that its client has ended, because client-go
 // would log a warning for that.
 func (w *openWatch) Read(data []byte) (int, error) {
 	n, err := w.ReadCloser.Read(data)
 	isCut := w.isBroken.Load() || w.process.isDead.Load()
 	if isCut || chans.IsClosed(w.ended) {
-		return 0, io.EOF // the server may have sent one more event
+		// Drop what was read, because the server may have sent one more event.
+		return 0, io.EOF
 	}
 	return n, err
 }
 
-// watch opens a watch. While the plan breaks those of its resource, it waits.
+// watch opens a watch. During an outage of the resource's watches, it first
+// waits for the end of the outage.
 func (p *process) watch(request *http.Request, resource string) (*http.Response, error) {
 	mayBreak := p.plan.fault == brokenWatch && p.plan.resource == resource
 	p.mu.Lock()
@@ -383,12 +442,14 @@ func (p *process) watch(request *http.Request, resource string) (*http.Response,
 	}
 	outage := p.outage
 	p.mu.Unlock()
+
 	if mayBreak && outage != nil {
 		select {
 		case <-outage:
 		case <-request.Context().Done():
 		}
 	}
+
 	if p.plan.delaysWatch() && p.plan.resource == resource {
 		request = request.WithContext(httpapi.WithEventDelay(request.Context(), watchDelay))
 	}
@@ -396,6 +457,7 @@ func (p *process) watch(request *http.Request, resource string) (*http.Response,
 	if err != nil {
 		return nil, err
 	}
+
 	w := &openWatch{ReadCloser: response.Body, process: p, ended: request.Context().Done()}
 	response.Body = w
 	if mayBreak {
@@ -406,7 +468,8 @@ func (p *process) watch(request *http.Request, resource string) (*http.Response,
 	return response, nil
 }
 
-// breakWatches ends the watches of the plan's resource. When they work again, the server has forgotten the changes in between.
+// breakWatches ends the watches of the plan's resource. When they work again,
+// the server has forgotten the changes in between.
 func (r *trial) breakWatches() {
 	outage := make(chan struct{})
 	r.mu.Lock()
@@ -416,6 +479,7 @@ func (r *trial) breakWatches() {
 		w.isBroken.Store(true)
 		_ = w.Close()
 	}
+
 	time.AfterFunc(watchOutage, func() {
 		r.server.Compact()
 		close(outage)

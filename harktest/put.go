@@ -4,11 +4,12 @@ import (
 	"fmt"
 )
 
-// Put stores objects exactly as they are, including status and deletionTimestamp,
-// and replaces existing ones. It is meant to set up a state that requests cannot create.
-// Nothing is validated, and finalizers are ignored. Missing namespaces are
-// created. The stored objects get new resourceVersions; the arguments are not
-// changed. Put stops with an error at the first object that has an unknown kind or cannot be stored.
+// Put stores objects exactly as they are, including status and
+// deletionTimestamp, and replaces existing ones. It is meant to set up a state
+// that requests cannot create. Nothing is validated, and finalizers are ignored.
+// Missing namespaces are created. The stored objects get new resourceVersions;
+// the arguments are not changed. Put stops with an error at the first object
+// that has an unknown kind or cannot be stored.
 func (s *Server) Put(objects ...Object) error {
 	for _, obj := range objects {
 		t, err := s.resolveTarget(obj)
@@ -19,6 +20,7 @@ func (s *Server) Put(objects ...Object) error {
 		if err != nil {
 			return err
 		}
+
 		if err := s.service.LoadOrReplace(t, stored); err != nil {
 			return fmt.Errorf("harktest: put of %s %s: %w", t.Kind.GVK.Kind, t.Key(), err)
 		}
@@ -27,7 +29,8 @@ func (s *Server) Put(objects ...Object) error {
 }
 
 // Drop removes objects at once, without a grace period and despite finalizers.
-// Objects that do not exist are ignored. Drop stops with an error at the first object of an unknown kind.
+// Objects that do not exist are ignored. Drop stops with an error at the first
+// object of an unknown kind.
 func (s *Server) Drop(objects ...Object) error {
 	for _, obj := range objects {
 		t, err := s.resolveTarget(obj)

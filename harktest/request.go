@@ -45,19 +45,36 @@ type requestLog struct {
 	list []*Request
 }
 
-// recordRequest records a new request and returns a function that records its outcome.
-func (l *requestLog) recordRequest(r *http.Request, info httpapi.RequestInfo) func(code int, ended bool) {
+// recordRequest records a new request and returns a function that records its
+// outcome.
+func (l *requestLog) recordRequest(
+	r *http.Request, info httpapi.RequestInfo,
+) func(code int, ended bool) {
 	request := &Request{
-		Method: r.Method, Path: r.URL.Path, Query: r.URL.Query(), UserAgent: r.UserAgent(),
-		Verb: info.Verb, Group: info.Group, Version: info.Version, Resource: info.Resource,
-		Namespace: info.Namespace, Name: info.Name, Subresource: info.Subresource, Start: time.Now(),
+		Method:      r.Method,
+		Path:        r.URL.Path,
+		Query:       r.URL.Query(),
+		UserAgent:   r.UserAgent(),
+		Verb:        info.Verb,
+		Group:       info.Group,
+		Version:     info.Version,
+		Resource:    info.Resource,
+		Namespace:   info.Namespace,
+		Name:        info.Name,
+		Subresource: info.Subresource,
+		Start:       time.Now(),
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.list) >= 2*l.limit { // rarely, so an addition is cheap on average
+
+	// The list is trimmed only at twice its limit, so that an addition is cheap on
+	// average.
+	if len(l.list) >= 2*l.limit {
 		l.list = slices.Delete(l.list, 0, len(l.list)-l.limit)
 	}
 	l.list = append(l.list, request)
+
 	return func(code int, ended bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -74,6 +91,7 @@ func (s *Server) Requests() []Request {
 	l := &s.requests
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	last := l.list[max(0, len(l.list)-l.limit):]
 	requests := make([]Request, len(last))
 	for i, r := range last {

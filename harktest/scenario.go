@@ -11,47 +11,60 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Scenario describes a test for Check: the controller, and the steps that a user takes, such as creating and changing an
-// object. Controller and Steps are required.
+// Scenario describes a test for Check: the controller, and the steps that a user
+// takes, such as creating and changing an object. Controller and Steps are
+// required.
 //
-// Check plays a scenario hundreds of times, one run after the other. So its functions must not keep anything from an earlier
-// run: make the state that they share in Setup.
+// Check plays a scenario hundreds of times, one run after the other. So its
+// functions must not keep anything from an earlier run: make the state that they
+// share in Setup.
 type Scenario struct {
-	// Setup is called before each run, on a new server. It loads CRDs and the objects that exist from the start, and
-	// resets the state of Outside. It may be nil.
+	// Setup is called before each run, on a new server. It loads CRDs and the
+	// objects that exist from the start, and resets the state of Outside. It may
+	// be nil.
 	Setup func(*Server) error
-	// Controller runs the controller until ctx ends, as main would. All its clients must be made from config. It is called
-	// again after a crash, so it must create all its in-memory state anew. If it returns an error, that counts as the exit
-	// of the process.
+	// Controller runs the controller until ctx ends, as main would. All its
+	// clients must be made from config. It is called again after a crash, so it
+	// must create all its in-memory state anew. If it returns an error, that
+	// counts as the exit of the process.
 	//
-	// It runs in virtual time, so it must not open a socket, as for metrics or probes. For controller-runtime set
-	// Metrics.BindAddress to "0", and Controller.SkipNameValidation. Also set Logger to klog.FromContext(ctx), so that
-	// Check sees the errors of Reconcile.
+	// It runs in virtual time, so it must not open a socket, as for metrics or
+	// probes. For controller-runtime set Metrics.BindAddress to "0", and
+	// Controller.SkipNameValidation. Also set Logger to klog.FromContext(ctx), so
+	// that Check sees the errors of Reconcile.
 	Controller func(ctx context.Context, config *rest.Config) error
-	// Steps are what the user does, in this order. The controller gets the time of Settle after its start, and after each
-	// step. The clock begins at 2000-01-01 00:00:23 UTC, or up to 5 s later.
+	// Steps are what the user does, in this order. The controller gets the time of
+	// Settle after its start, and after each step. The clock begins at 2000-01-01
+	// 00:00:23 UTC, or up to 5 s later.
 	Steps []Step
 
-	// Outside returns the state outside of the cluster, such as the resources of a fake cloud. It is compared like an object, as JSON.
-	// Keys that are new in each run are compared without their random words, as "app-*", and counted. It may be nil.
+	// Outside returns the state outside of the cluster, such as the resources of a
+	// fake cloud. It is compared like an object, as JSON. Keys that are new in
+	// each run are compared without their random words, as "app-*", and counted.
+	// It may be nil.
 	Outside func() any
-	// Invariant returns an error for a state that must never occur. It is called after each change by the controller, and at the
-	// end of each step. It may be nil.
+	// Invariant returns an error for a state that must never occur. It is called
+	// after each change by the controller, and at the end of each step. It may be
+	// nil.
 	Invariant func(*Server) error
-	// Others runs your stand-ins for controllers that the simulated cluster lacks, such as that of another operator, until
-	// ctx ends. No faults are injected into it. It may be nil.
+	// Others runs your stand-ins for controllers that the simulated cluster lacks,
+	// such as that of another operator, until ctx ends. No faults are injected
+	// into it. It may be nil.
 	Others func(ctx context.Context, s *Server)
-	// Settle is the virtual time from one step to the next, which must be enough for the controller to finish its work. 0
-	// means 1 minute.
+	// Settle is the virtual time from one step to the next, which must be enough
+	// for the controller to finish its work. 0 means 1 minute.
 	Settle time.Duration
-	// JobDuration is how long the pod of a Job runs until it succeeds. 0 means 25 s. For Jobs that keep running, set some hours.
+	// JobDuration is how long the pod of a Job runs until it succeeds. 0 means 25
+	// s. For Jobs that keep running, set some hours.
 	JobDuration time.Duration
 
-	// Ignore has objects and fields that may differ, as a report names them: "configmaps/default/history", or
-	// "sites.example.com/* status.restarts". * stands for any text, and a field includes those below it.
+	// Ignore has objects and fields that may differ, as a report names them:
+	// "configmaps/default/history", or "sites.example.com/* status.restarts". *
+	// stands for any text, and a field includes those below it.
 	Ignore []string
-	// Accept has known defects, as a report gives them: one symptom under one family of faults, such as
-	// "missing secrets/default/tls after a crash". They are logged, and do not fail the test. * stands for any text.
+	// Accept has known defects, as a report gives them: one symptom under one
+	// family of faults, such as "missing secrets/default/tls after a crash". They
+	// are logged, and do not fail the test. * stands for any text.
 	Accept []string
 }
 
@@ -59,16 +72,20 @@ type Scenario struct {
 type Step struct {
 	// Name describes the step in reports, such as "scale to 3".
 	Name string
-	// Do must use new objects each time, because the server's methods write into them. It should not wait for the controller.
+	// Do must use new objects each time, because the server's methods write into
+	// them. It should not wait for the controller.
 	Do func(ctx context.Context, s *Server) error
 }
 
 // CreateStep returns a step that creates a copy of an object.
 func CreateStep(object Object) Step {
-	return Step{"create " + nameOf(object), func(ctx context.Context, s *Server) error { return s.Create(ctx, copyOf(object)) }}
+	return Step{"create " + nameOf(object), func(ctx context.Context, s *Server) error {
+		return s.Create(ctx, copyOf(object))
+	}}
 }
 
-// ChangeStep returns a step that changes the newest version of an object, as Server.Change does.
+// ChangeStep returns a step that changes the newest version of an object, as
+// Server.Change does.
 func ChangeStep[T Object](name string, object T, change func(T)) Step {
 	return Step{name, func(ctx context.Context, s *Server) error {
 		newest := copyOf(object)
@@ -78,7 +95,9 @@ func ChangeStep[T Object](name string, object T, change func(T)) Step {
 
 // DeleteStep returns a step that deletes an object.
 func DeleteStep(object Object) Step {
-	return Step{"delete " + nameOf(object), func(ctx context.Context, s *Server) error { return s.Delete(ctx, copyOf(object)) }}
+	return Step{"delete " + nameOf(object), func(ctx context.Context, s *Server) error {
+		return s.Delete(ctx, copyOf(object))
+	}}
 }
 
 func copyOf[T Object](object T) T { return object.DeepCopyObject().(T) }
@@ -101,10 +120,12 @@ func (s *Scenario) validate() error {
 	case slices.ContainsFunc(s.Steps, func(step Step) bool { return step.Do == nil }):
 		return errors.New("a step of Scenario.Steps has no Do")
 	}
-	return errors.Join(validateNonNegative("Scenario.Settle", s.Settle), validateNonNegative("Scenario.JobDuration", s.JobDuration))
+	return errors.Join(validateNonNegative("Scenario.Settle", s.Settle),
+		validateNonNegative("Scenario.JobDuration", s.JobDuration))
 }
 
-// describeStep names a step in a report. Steps count from 1, and 0 is the start of the controller.
+// describeStep names a step in a report. Steps count from 1, and 0 is the start
+// of the controller.
 func (s *Scenario) describeStep(step int) string {
 	if step == 0 {
 		return "the start"

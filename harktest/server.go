@@ -55,12 +55,14 @@ type Server struct {
 // Setup fails, or the address is not available.
 func New(o Options) (*Server, error) { return newServer(o, service.Options{}) }
 
-// newServer is New with the hooks of a service.
+// newServer is like New, but also installs the hooks through which Check
+// observes and changes writes.
 func newServer(o Options, hooks service.Options) (*Server, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
 	o = o.withDefaults()
+
 	s := &Server{
 		options: o,
 		kinds:   kind.NewRegistry(),
@@ -70,14 +72,22 @@ func newServer(o Options, hooks service.Options) (*Server, error) {
 	s.requests.limit = o.RequestLimit
 	hooks.TrackFields = o.TrackManagedFields
 	s.service = service.New(s.kinds, s.store, hooks)
-	if err := s.service.CreateNamespaces("default", "kube-node-lease", "kube-public", "kube-system"); err != nil {
+	if err := s.service.CreateNamespaces("default", "kube-node-lease",
+		"kube-public", "kube-system"); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
+
 	s.handler = httpapi.New(s.service, httpapi.Options{
 		BookmarkInterval: o.BookmarkInterval, WatchTimeout: o.WatchTimeout, WatchLag: o.WatchBuffer,
-		NoCompression: o.NoCompression, NoStreamingLists: o.NoStreamingLists, NoAggregatedDiscovery: o.NoAggregatedDiscovery,
-		Token: o.Token, Version: versionInfo(o.Version), Faults: s.faults, Record: s.requests.recordRequest,
+		NoCompression:         o.NoCompression,
+		NoStreamingLists:      o.NoStreamingLists,
+		NoAggregatedDiscovery: o.NoAggregatedDiscovery,
+		Token:                 o.Token,
+		Version:               versionInfo(o.Version),
+		Faults:                s.faults,
+		Record:                s.requests.recordRequest,
 	})
+
 	if o.TLS {
 		var err error
 		s.tls, err = newCertificate()
@@ -86,6 +96,7 @@ func newServer(o Options, hooks service.Options) (*Server, error) {
 		}
 	}
 	s.http = s.newHTTP()
+
 	story, endStory := context.WithCancel(context.Background())
 	s.endStory = endStory
 	if o.Setup != nil {
@@ -93,6 +104,7 @@ func newServer(o Options, hooks service.Options) (*Server, error) {
 			return nil, err
 		}
 	}
+
 	if err := s.listenAndServe(o.Addr); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
@@ -111,23 +123,28 @@ func (s *Server) startStory(ctx context.Context) {
 	})
 }
 
-// Start starts a server with default options and closes it when the test ends. In a
-// testing/synctest bubble use StartWith and Options.InMemory; otherwise the test hangs.
+// Start starts a server with default options and closes it when the test ends.
+// In a testing/synctest bubble use StartWith and Options.InMemory; otherwise the
+// test hangs.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	return StartWith(t, Options{})
 }
 
-// StartWith starts a server and closes it when the test ends. If the server cannot start, the test fails.
+// StartWith starts a server and closes it when the test ends. If the server
+// cannot start, the test fails.
 //
-// In a testing/synctest bubble, code that ends with t.Context can first send its last requests, such as
-// the release of a Lease. If it needs time to end, the test must wait for it.
+// In a testing/synctest bubble, code that ends with t.Context can first send its
+// last requests, such as the release of a Lease. If it needs time to end, the
+// test must wait for it.
 func StartWith(t testing.TB, o Options) *Server {
 	t.Helper()
 	s, err := New(o)
 	if err != nil {
 		t.Fatalf("harktest: %v", err)
 	}
+
+	// Cleanups run in reverse order, so the server is still up during the wait.
 	t.Cleanup(s.Close)
 	if o.InMemory {
 		t.Cleanup(waitInBubble)
@@ -137,16 +154,23 @@ func StartWith(t testing.TB, o Options) *Server {
 
 // waitInBubble is synctest.Wait, but does nothing outside of a bubble.
 func waitInBubble() {
-	defer func() { _ = recover() }() // only the panic tells that there is none
+	// Only the panic of Wait tells that there is no bubble.
+	defer func() { _ = recover() }()
 	synctest.Wait()
 }
 
+// versionInfo returns the content of /version for a version such as "v1.37.2".
 func versionInfo(gitVersion string) version.Info {
 	major, minor, _ := strings.Cut(strings.TrimPrefix(gitVersion, "v"), ".")
 	minor, _, _ = strings.Cut(minor, ".")
 	return version.Info{
-		Major: major, Minor: minor, GitVersion: gitVersion, GitTreeState: "clean",
-		GoVersion: runtime.Version(), Compiler: runtime.Compiler, Platform: runtime.GOOS + "/" + runtime.GOARCH,
+		Major:        major,
+		Minor:        minor,
+		GitVersion:   gitVersion,
+		GitTreeState: "clean",
+		GoVersion:    runtime.Version(),
+		Compiler:     runtime.Compiler,
+		Platform:     runtime.GOOS + "/" + runtime.GOARCH,
 	}
 }
 
@@ -155,6 +179,7 @@ func (s *Server) newHTTP() *http.Server {
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
+
 	server := &http.Server{
 		Handler:     http.HandlerFunc(s.serve),
 		Protocols:   protocols,
@@ -166,6 +191,7 @@ func (s *Server) newHTTP() *http.Server {
 		ReadTimeout:       time.Minute, // for the body; it does not end a watch
 		IdleTimeout:       -1,          // none; 0 would mean ReadTimeout
 	}
+
 	if s.options.InMemory {
 		server.Handler = closingAfterWatches(server.Handler)
 	}
@@ -175,8 +201,10 @@ func (s *Server) newHTTP() *http.Server {
 	return server
 }
 
-// closingAfterWatches tells HTTP/1 clients not to use the connection of a watch again. Otherwise net/http since Go 1.27 reads on for
-// 50 ms when a watch is stopped. It waits for a mutex meanwhile, so in a testing/synctest bubble that time would never pass.
+// closingAfterWatches tells HTTP/1 clients not to use the connection of a watch
+// again. Otherwise net/http since Go 1.27 reads on for 50 ms when a watch is
+// stopped. It waits for a mutex meanwhile, so in a testing/synctest bubble that
+// time would never pass.
 func closingAfterWatches(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 1 && httpapi.InfoOf(r).Verb == "watch" {
@@ -186,8 +214,9 @@ func closingAfterWatches(next http.Handler) http.Handler {
 	})
 }
 
-// panicLogFilter filters the HTTP server's log. Broken connections are the work of
-// faults; panics are bugs of this package.
+// panicLogFilter drops all of the HTTP server's log except panics. Broken
+// connections are expected, because faults cause them, but a panic is a bug in
+// this package.
 type panicLogFilter struct{}
 
 // Write implements io.Writer.
@@ -198,8 +227,9 @@ func (panicLogFilter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// serve counts the running requests, which Close waits for.
+// serve handles a request, and counts it so that Close can wait for it.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+	// The lock ensures that no request is added once Close has begun to wait.
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
@@ -207,6 +237,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	s.serving.Add(1)
 	s.mu.Unlock()
+
 	defer s.serving.Done()
 	s.handler.ServeHTTP(w, r)
 }
@@ -217,12 +248,14 @@ func (s *Server) listenAndServe(addr string) error {
 	if err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		_ = listener.Close()
 		return net.ErrClosed
 	}
+
 	accepted := make(chan struct{})
 	s.listener = listener
 	s.accepted = accepted
@@ -254,12 +287,16 @@ func (s *Server) Close() {
 	s.closed = true
 	accepted := s.accepted
 	s.mu.Unlock()
+
+	// Stop accepting before the connections are broken, so that none is missed.
+	// Closing fails harmlessly if the listener is already closed.
 	s.endStory()
-	_ = s.http.Close() // it may fail because the listener is already closed
+	_ = s.http.Close()
 	if accepted != nil {
 		<-accepted
 	}
 	s.conns.closeAll()
+
 	s.serving.Wait()
 	s.conns.served.Wait()
 }

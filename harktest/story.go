@@ -24,12 +24,15 @@ type StoryOptions struct {
 	// StopDelay is the time that a deleted pod takes to end, or its grace period if
 	// that is shorter. Default 500 ms.
 	StopDelay time.Duration
-	// JobDuration is the time that the pod of a Job runs until it succeeds. Default 2 s.
+	// JobDuration is the time that the pod of a Job runs until it succeeds.
+	// Default 2 s.
 	JobDuration time.Duration
-	// BeforeReaction is called with each change before the simulated cluster reacts to it. The simulation waits until it
-	// returns, so a demonstration can show a cause before its effects. ctx ends with the simulation. The object is shared
-	// and must not be changed. All calls come from one goroutine.
-	BeforeReaction func(ctx context.Context, resource schema.GroupVersionResource, object metav1.Object)
+	// BeforeReaction is called with each change before the simulated cluster
+	// reacts to it. The simulation waits until it returns, so a demonstration can
+	// show a cause before its effects. ctx ends with the simulation. The object is
+	// shared and must not be changed. All calls come from one goroutine.
+	BeforeReaction func(ctx context.Context, resource schema.GroupVersionResource,
+		object metav1.Object)
 
 	// Check sets these: see story.Options.
 	isUnroutable   bool
@@ -38,8 +41,10 @@ type StoryOptions struct {
 
 func (o StoryOptions) validate() error {
 	err := cmp.Or(
-		validateNonNegative("Nodes", o.Nodes), validateNonNegative("ScheduleDelay", o.ScheduleDelay),
-		validateNonNegative("StartDelay", o.StartDelay), validateNonNegative("StopDelay", o.StopDelay),
+		validateNonNegative("Nodes", o.Nodes),
+		validateNonNegative("ScheduleDelay", o.ScheduleDelay),
+		validateNonNegative("StartDelay", o.StartDelay),
+		validateNonNegative("StopDelay", o.StopDelay),
 		validateNonNegative("JobDuration", o.JobDuration),
 	)
 	if err != nil {
@@ -49,32 +54,41 @@ func (o StoryOptions) validate() error {
 }
 
 // RunStory simulates nodes and some controllers of a cluster until ctx ends, and
-// returns its cause. Pods are scheduled, become Running with an address and ready
-// containers, and end within their grace period. Deployments get replica sets, and
-// these get pods. Disruption budgets count their pods. Ready nodes lose their
-// taint. Owned objects are deleted with their owners, and deleted namespaces are
-// emptied. Watches see a new pod as ADDED, MODIFIED (scheduled, Pending) and
-// MODIFIED (Running), and a deleted one as MODIFIED (twice) and DELETED. RunStory fails at
-// once if an option is negative.
+// returns its cause. Pods are scheduled, become Running with an address and
+// ready containers, and end within their grace period. Deployments get replica
+// sets, and these get pods. Disruption budgets count their pods. Ready nodes
+// lose their taint. Owned objects are deleted with their owners, and deleted
+// namespaces are emptied. Watches see a new pod as ADDED, MODIFIED (scheduled,
+// Pending) and MODIFIED (Running), and a deleted one as MODIFIED (twice) and
+// DELETED. RunStory fails at once if an option is negative.
 //
-// A StatefulSet gets its pods and their PersistentVolumeClaims, and adopts orphaned pods. It follows
-// its podManagementPolicy, its updateStrategy and its retention policy for claims. It updates one pod
-// at a time, ignores minReadySeconds, and has no ControllerRevisions. Every claim becomes Bound at
-// once, with the capacity that it requests, but without a PersistentVolume. A claim can be deleted
-// while a pod uses it.
+// A StatefulSet gets its pods and their PersistentVolumeClaims, and adopts
+// orphaned pods. It follows its podManagementPolicy, its updateStrategy and its
+// retention policy for claims. It updates one pod at a time, ignores
+// minReadySeconds, and has no ControllerRevisions. Every claim becomes Bound at
+// once, with the capacity that it requests, but without a PersistentVolume. A
+// claim can be deleted while a pod uses it.
 //
-// A Job follows parallelism, completions, completionMode and suspend. Its pods succeed after
-// JobDuration. To make it fail, set the phase of more pods than its backoffLimit to Failed. Deadlines,
-// ttlSecondsAfterFinished, and success and failure policies are ignored.
+// A Job follows parallelism, completions, completionMode and suspend. Its pods
+// succeed after JobDuration. To make it fail, set the phase of more pods than
+// its backoffLimit to Failed. Deadlines, ttlSecondsAfterFinished, and success
+// and failure policies are ignored.
 //
 // DaemonSets get no pods, and CronJobs no Jobs.
 func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {
 	if err := o.validate(); err != nil {
 		return fmt.Errorf("harktest: %w", err)
 	}
+
 	played := story.Options{
-		Nodes: o.Nodes, Schedule: o.ScheduleDelay, Start: o.StartDelay, Stop: o.StopDelay, Job: o.JobDuration,
-		Namespace: o.namespaceDelay, IsUnroutable: o.isUnroutable, Before: o.BeforeReaction,
+		Nodes:        o.Nodes,
+		Schedule:     o.ScheduleDelay,
+		Start:        o.StartDelay,
+		Stop:         o.StopDelay,
+		Job:          o.JobDuration,
+		Namespace:    o.namespaceDelay,
+		IsUnroutable: o.isUnroutable,
+		Before:       o.BeforeReaction,
 	}
 	return story.New(s.service, played).Run(ctx)
 }

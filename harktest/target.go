@@ -26,12 +26,14 @@ func (s *Server) resolveTarget(obj Object) (service.Target, error) {
 	return t, nil
 }
 
-// resolveTargetUnprefixed is like resolveTarget, but its errors do not begin with the package's name.
+// resolveTargetUnprefixed is like resolveTarget, but its errors do not begin
+// with the package's name.
 func (s *Server) resolveTargetUnprefixed(obj Object) (service.Target, error) {
 	k, err := s.kindOf(obj)
 	if err != nil {
 		return service.Target{}, err
 	}
+
 	t := service.Target{Kind: k, Name: obj.GetName()}
 	if k.Namespaced {
 		t.Namespace = cmp.Or(obj.GetNamespace(), metav1.NamespaceDefault)
@@ -44,22 +46,30 @@ func (s *Server) kindOf(obj Object) (*kind.Kind, error) {
 	if v := reflect.ValueOf(obj); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 		return nil, errors.New("the object is nil")
 	}
+
 	k := s.kinds.ByObject(obj)
 	if k == nil && obj.GetObjectKind().GroupVersionKind().Empty() {
+		// The Go type of a custom resource need not be registered. Without
+		// apiVersion and kind, it is found by its name.
 		k = s.customKindNamed(reflect.Indirect(reflect.ValueOf(obj)).Type().Name())
 	}
 	if k == nil {
 		return nil, unknownKindError(obj)
 	}
+
 	if !k.SupportsVerb("get") {
-		return nil, fmt.Errorf("%s: the server does not store this kind: create it with a client", describeTarget(k.GVK.Kind, obj))
+		return nil, fmt.Errorf("%s: the server does not store this kind: create it with a client",
+			describeTarget(k.GVK.Kind, obj))
 	}
 	return k, nil
 }
 
-// customKindNamed returns the custom kind of a name, or nil unless exactly one group and version serves it.
+// customKindNamed returns the custom kind of a name, or nil unless exactly one
+// group and version serves it.
 func (s *Server) customKindNamed(name string) *kind.Kind {
-	named := slices.DeleteFunc(s.kinds.All(), func(k *kind.Kind) bool { return !k.Custom || k.Unserved || k.GVK.Kind != name })
+	named := slices.DeleteFunc(s.kinds.All(), func(k *kind.Kind) bool {
+		return !k.Custom || k.Unserved || k.GVK.Kind != name
+	})
 	if len(named) != 1 {
 		return nil
 	}
@@ -71,16 +81,18 @@ func describeTarget(kind string, obj Object) string {
 	return cmp.Or(strings.TrimSpace(kind+" "+obj.GetName()), "object")
 }
 
-// unknownKindError returns the error for an unknown kind. For unstructured objects it has
-// the same text as kubectl's error.
+// unknownKindError returns the error for an unknown kind. For unstructured
+// objects it has the same text as kubectl's error.
 func unknownKindError(obj Object) error {
 	gvk := obj.GetObjectKind().GroupVersionKind()
 	if _, ok := obj.(*unstructured.Unstructured); !ok {
-		return fmt.Errorf("kind of %T %q is not registered or not unique: load its CustomResourceDefinition, and set apiVersion and kind", obj, gvk)
+		return fmt.Errorf("kind of %T %q is not registered or not unique: load its CustomResourceDefinition, and set apiVersion and kind",
+			obj, gvk)
 	}
 	if gvk.Kind == "" || gvk.Version == "" {
 		return fmt.Errorf("%s: apiVersion and kind are required", describeTarget(gvk.Kind, obj))
 	}
+
 	err := &meta.NoKindMatchError{GroupKind: gvk.GroupKind(), SearchedVersions: []string{gvk.Version}}
 	return fmt.Errorf("%s: %w", describeTarget(gvk.Kind, obj), err)
 }

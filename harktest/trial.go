@@ -25,46 +25,60 @@ import (
 
 // The times of a run, which are all virtual.
 const (
-	restartDelay = 10 * time.Second // the kubelet's first pause
-	watchDelay   = 3 * time.Second
-	watchOutage  = 20 * time.Second
-	// clockOffset keeps the ends of steps away from full minutes, at which a controller with a schedule is at work. A bubble
-	// begins at midnight.
+	// restartDelay is how long a crashed process stays down. It is the kubelet's
+	// first backoff.
+	restartDelay = 10 * time.Second
+	// watchDelay is how far a late watch lags behind.
+	watchDelay = 3 * time.Second
+	// watchOutage is how long a broken watch stays broken.
+	watchOutage = 20 * time.Second
+	// clockOffset keeps the ends of steps away from full minutes, at which a
+	// controller with a schedule is at work. A bubble begins at midnight.
 	clockOffset = 23 * time.Second
-	// defaultJobDuration outlasts each fault, so the controller sees every Job running, as it would in a cluster.
+	// defaultJobDuration outlasts each fault, so the controller sees every Job
+	// running, as it would in a cluster.
 	defaultJobDuration = watchOutage + 5*time.Second
-	// namespaceDelay is how long Kubernetes leaves a deleted namespace alone, so that all caches see it terminating.
+	// namespaceDelay is how long Kubernetes leaves a deleted namespace alone, so
+	// that all caches see it terminating.
 	namespaceDelay = 5 * time.Second
 	// stepLimit ends a step that waits for something.
 	stepLimit = 10 * time.Minute
-	// clusterLag is the time that the simulated cluster takes for each change. So a cache has a change before its effects. It
-	// is odd, so that the cluster rarely acts at the same instant as the controller.
+	// clusterLag is the time that the simulated cluster takes for each change. So
+	// a cache has a change before its effects. It is odd, so that the cluster
+	// rarely acts at the same instant as the controller.
 	clusterLag = 101 * time.Microsecond
 )
 
 // trialOptions say how a scenario is played.
 type trialOptions struct {
 	plan plan
-	// lastStep ends the run. After it the run waits for patience longer than usual.
+	// lastStep is the step with which the run ends.
 	lastStep int
+	// patience is the extra time that the controller gets after lastStep.
 	patience time.Duration
-	// startsLate keeps the controller down until the last step is done. Steps that need it then fail, which is ignored.
+	// startsLate keeps the controller down until the last step is done. Steps that
+	// need it then fail, which is ignored.
 	startsLate bool
-	// restartsAtEnd starts the controller again after the last step, and gives it the time of one more.
+	// restartsAtEnd restarts the controller after the last step, and then waits
+	// for Scenario.Settle once more.
 	restartsAtEnd bool
-	// maxChanges ends the run as a hot loop if the controller makes more; 0 means no limit.
+	// maxChanges ends the run as a hot loop if the controller makes more; 0 means
+	// no limit.
 	maxChanges int
-	// variant shifts the clock and the resourceVersions.
+	// variant shifts the clock and the resourceVersions, which reveals the fields
+	// that are derived from them.
 	variant int
 	// isHasty leaves out the latency of requests: see trial.pause.
 	isHasty bool
-	// conflictsByVersion leaves the annotation out of a conflict, because a controller may rightly pass it on to children.
+	// conflictsByVersion leaves the annotation out of a conflict, because a
+	// controller may rightly pass it on to children.
 	conflictsByVersion bool
-	// annotatesAll gives each new object that annotation.
+	// annotatesAll gives each new object the annotation of a conflict.
 	annotatesAll bool
 }
 
-// trial is one run of a scenario. It lives in a bubble. Its results may be read when play has returned.
+// trial is one run of a scenario. It lives in a bubble. Its results may be read
+// when play has returned.
 type trial struct {
 	trialOptions
 	scenario  *Scenario
@@ -72,24 +86,42 @@ type trial struct {
 	server    *Server
 	ctx       context.Context // ends with the run
 	began     time.Time
-	// writing lets the controller's writes pass one at a time. Waiting for a mutex would stop the clock.
+	// writing lets the controller's writes pass one at a time. Waiting for a mutex
+	// would stop the clock.
 	writing chan struct{}
-	// runaway is closed when the controller has sent maxBurst requests without a pause, or has exceeded maxChanges.
+	// runaway is closed when the controller has sent maxBurst requests without a
+	// pause, or has exceeded maxChanges.
 	runaway chan struct{}
 
-	mu        sync.Mutex
-	step      int
-	stepped   map[int]chan struct{}   // of the steps that have begun; closed when they have returned
-	inStep    bool                    // a Step.Do is running
-	process   *process                // nil while the controller is down
-	isOver    bool                    // the results are complete
-	counts    map[requestID]int       // of the requests in this step; nth is 0
-	firstSent map[requestID]time.Time // since the last change; nth is 0
+	// mu guards the fields below while the run is in progress.
+	mu   sync.Mutex
+	step int
+	// stepped has a channel for each step that has begun. It is closed when the
+	// step has returned.
+	stepped map[int]chan struct{}
+	inStep  bool     // a Step.Do is running
+	process *process // nil while the controller is down
+
+	// isOver is set when the results are complete. What the controller does while
+	// it shuts down is not recorded.
+	isOver bool
+
+	// counts has the number of requests in this step, and firstSent the time at
+	// which each was first sent since the last change of any object. In their
+	// keys, nth is 0.
+	counts    map[requestID]int
+	firstSent map[requestID]time.Time
 	burst     burst
-	outage    chan struct{} // closed when the broken watch works again; nil outside of that time
-	watches   map[*openWatch]bool
-	changes   int // by the controller
-	isGone    map[types.UID]bool
+
+	// outage is nil until the watches break, and is closed when they work again.
+	outage chan struct{}
+	// watches has the watches that the plan may break.
+	watches map[*openWatch]bool
+
+	// changes counts the controller's changes.
+	changes int
+	// isGone has the objects that were removed.
+	isGone map[types.UID]bool
 
 	// These are the results.
 	history  history.Run
@@ -101,7 +133,8 @@ type trial struct {
 	hasFault bool
 	// restartedAt is set by restartsAtEnd.
 	restartedAt time.Duration
-	// failure is set if a step, Setup or Outside has failed, and exit if the controller has returned an error.
+	// failure is set if a step, Setup or Outside has failed, and exit if the
+	// controller has returned an error.
 	failure, exit error
 	// problems has the panics and the violations of the invariant, each name once.
 	problems  []problem
@@ -117,6 +150,7 @@ type problem struct {
 // play runs the scenario. Call it in a bubble.
 func (r *trial) play() {
 	time.Sleep(clockOffset + time.Duration(r.variant)*time.Second)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	r.ctx = ctx
 	r.began = time.Now()
@@ -129,17 +163,21 @@ func (r *trial) play() {
 	r.firstSent = map[requestID]time.Time{}
 	r.counts = map[requestID]int{}
 	r.history.Checkpoints = map[int]history.Checkpoint{}
+
 	if err := r.startServer(); err != nil {
 		r.failure = fmt.Errorf("Scenario.Setup: %w", err)
 		cancel()
 		return
 	}
+
 	defer func() {
 		r.mu.Lock()
 		r.isOver = true
 		r.mu.Unlock()
 		cancel()
-		time.Sleep(time.Minute) // for the controller to stop
+
+		// Give the controller time to stop while the server is still up.
+		time.Sleep(time.Minute)
 		r.server.Close()
 	}()
 
@@ -154,6 +192,7 @@ func (r *trial) play() {
 	}
 	for step := 0; step <= r.lastStep && r.playStep(step); step++ {
 	}
+
 	if r.restartsAtEnd {
 		r.killProcess()
 		time.Sleep(restartDelay)
@@ -163,13 +202,25 @@ func (r *trial) play() {
 	}
 }
 
+// startServer starts the server of the run, with a simulated cluster.
 func (r *trial) startServer() (err error) {
-	lag := func(context.Context, schema.GroupVersionResource, metav1.Object) { time.Sleep(clusterLag) }
+	lag := func(context.Context, schema.GroupVersionResource, metav1.Object) {
+		time.Sleep(clusterLag)
+	}
 	options := Options{
 		InMemory: true, NoCompression: true, StartVersion: uint64(r.variant) * 1000, Setup: r.setUp,
-		Story: &StoryOptions{BeforeReaction: lag, JobDuration: r.scenario.JobDuration, isUnroutable: true, namespaceDelay: namespaceDelay},
+		Story: &StoryOptions{
+			BeforeReaction: lag,
+			JobDuration:    r.scenario.JobDuration,
+			isUnroutable:   true,
+			namespaceDelay: namespaceDelay,
+		},
 	}
-	r.server, err = newServer(options, service.Options{BeforeStore: r.admit, OnChange: r.noteChange, BeforeDelete: r.choosePropagation})
+	r.server, err = newServer(options, service.Options{
+		BeforeStore:  r.admit,
+		OnChange:     r.noteChange,
+		BeforeDelete: r.choosePropagation,
+	})
 	return err
 }
 
@@ -181,7 +232,8 @@ func (r *trial) setUp(s *Server) error {
 	return r.scenario.Setup(s)
 }
 
-// admit is service.Options.BeforeStore.
+// admit completes an object before it is stored. It is the hook
+// service.Options.BeforeStore.
 func (r *trial) admit(next, old runtime.Object) {
 	assignClusterIP(next, old)
 	if r.annotatesAll && old == nil {
@@ -189,8 +241,9 @@ func (r *trial) admit(next, old runtime.Object) {
 	}
 }
 
-// assignClusterIP gives a Service an address that is reserved for documentation. It follows from the name, so it is the same in each run.
-// An update without an address keeps the old one.
+// assignClusterIP gives a Service an address that is reserved for documentation.
+// It follows from the name, so it is the same in each run. An update without an
+// address keeps the old one.
 func assignClusterIP(next, old runtime.Object) {
 	s, isService := next.(*corev1.Service)
 	if !isService {
@@ -202,12 +255,15 @@ func assignClusterIP(next, old runtime.Object) {
 		s.Spec.IPFamilies = nil
 		return
 	}
+
 	if before, isUpdate := old.(*corev1.Service); isUpdate {
 		s.Spec.ClusterIP = cmp.Or(s.Spec.ClusterIP, before.Spec.ClusterIP)
 	}
 	if s.Spec.ClusterIP == "" {
-		s.Spec.ClusterIP = fmt.Sprintf("198.51.100.%d", crc32.ChecksumIEEE([]byte(s.Namespace+"/"+s.Name))%254+1)
+		s.Spec.ClusterIP = fmt.Sprintf("198.51.100.%d",
+			crc32.ChecksumIEEE([]byte(s.Namespace+"/"+s.Name))%254+1)
 	}
+
 	if len(s.Spec.ClusterIPs) == 0 {
 		s.Spec.ClusterIPs = []string{s.Spec.ClusterIP}
 	}
@@ -216,16 +272,19 @@ func assignClusterIP(next, old runtime.Object) {
 	}
 }
 
-// playStep does a step with its faults, and waits for the controller. It reports whether the run goes on.
+// playStep does a step with its faults, and waits for the controller. It returns
+// false if the run must end.
 func (r *trial) playStep(step int) bool {
 	r.mu.Lock()
 	r.step = step
 	clear(r.counts)
 	r.mu.Unlock()
+
 	r.injectBefore(step)
 	if step > 0 {
 		<-r.do(step)
 	}
+
 	r.mu.Lock()
 	hasFailed := r.failure != nil
 	r.mu.Unlock()
@@ -239,8 +298,11 @@ func (r *trial) playStep(step int) bool {
 	}
 	lastQuarter := r.settle(wait)
 	if r.plan.skipsStep() && step == r.plan.step {
+		// The state after a skipped step cannot be that of a run without a fault, so
+		// it gets no checkpoint.
 		return !r.hasRunAway()
 	}
+
 	r.checkInvariant()
 	r.addCheckpoint(step, lastQuarter)
 	return !r.hasRunAway()
@@ -254,6 +316,7 @@ func (r *trial) injectBefore(step int) {
 		r.noteFault()
 		r.killProcess()
 	}
+
 	lastMissed := p.step
 	if p.fault == downForTwoSteps {
 		lastMissed++
@@ -261,13 +324,15 @@ func (r *trial) injectBefore(step int) {
 	if isDown && step == lastMissed || r.startsLate && step == r.lastStep {
 		time.AfterFunc(restartDelay, r.startProcess)
 	}
+
 	if p.fault == brokenWatch && step == p.step {
 		r.noteFault()
 		r.breakWatches()
 	}
 }
 
-// settle gives the controller the time of a step, and returns the index of the first change in the last quarter of that.
+// settle gives the controller the time of a step, and returns the index of the
+// first change in the last quarter of that.
 func (r *trial) settle(wait time.Duration) (lastQuarter int) {
 	r.wait(wait * 3 / 4)
 	r.mu.Lock()
@@ -277,6 +342,7 @@ func (r *trial) settle(wait time.Duration) (lastQuarter int) {
 	return lastQuarter
 }
 
+// wait sleeps for d, or until the run turns out to be a hot loop.
 func (r *trial) wait(d time.Duration) {
 	select {
 	case <-time.After(d):
@@ -290,20 +356,26 @@ func (r *trial) hasRunAway() bool {
 	return r.isRunaway
 }
 
-// do begins a step, unless that has begun already. The result is closed when it has returned.
+// do begins a step, unless a fault has already begun it early. The returned
+// channel is closed when the step has returned.
 func (r *trial) do(step int) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if done := r.stepped[step]; done != nil {
 		return done
 	}
+
 	done := make(chan struct{})
 	r.stepped[step] = done
 	r.inStep = true
+
 	go func() {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(r.ctx, stepLimit)
 		defer cancel()
+
+		// If Do calls runtime.Goexit, err keeps this value, and only deferred
+		// functions run.
 		err := errors.New("it has ended its goroutine, as t.Fatal does: return an error instead")
 		defer func() {
 			r.mu.Lock()
@@ -318,19 +390,23 @@ func (r *trial) do(step int) <-chan struct{} {
 	return done
 }
 
+// addCheckpoint records the end of a step, with the state outside of the cluster.
 func (r *trial) addCheckpoint(step, lastQuarter int) {
 	end := history.Checkpoint{LastQuarter: lastQuarter}
 	var err error
 	if r.scenario.Outside != nil {
 		var encoded []byte
 		if encoded, err = json.Marshal(r.scenario.Outside()); err == nil {
-			end.Outside = map[string]any{} // for null, so that the state exists
+			// A state of null becomes an empty map, because nil would mean that the
+			// scenario has no such state.
+			end.Outside = map[string]any{}
 			if string(encoded) != "null" {
 				end.Outside = nil
 				err = json.Unmarshal(encoded, &end.Outside)
 			}
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -340,12 +416,14 @@ func (r *trial) addCheckpoint(step, lastQuarter int) {
 	r.history.Checkpoints[step] = end
 }
 
-// isBookkeeping reports whether a resource gets no faults and is not compared: it depends on times and on chance.
+// isBookkeeping reports whether a resource gets no faults and is not compared:
+// it depends on times and on chance.
 func isBookkeeping(resource string) bool {
-	return resource == "events" || resource == "events.events.k8s.io" || resource == "leases.coordination.k8s.io"
+	return resource == "events" || resource == "events.events.k8s.io" ||
+		resource == "leases.coordination.k8s.io"
 }
 
-// noteChange is service.Options.OnChange.
+// noteChange adds a change to the history. It is the hook service.Options.OnChange.
 func (r *trial) noteChange(t service.Target, old, next *object.Version) {
 	resource := t.Kind.StorageName()
 	r.mu.Lock()
@@ -353,6 +431,7 @@ func (r *trial) noteChange(t service.Target, old, next *object.Version) {
 	if r.isOver || isBookkeeping(resource) {
 		return
 	}
+
 	clear(r.firstSent)
 	if t.Author == service.Controller {
 		r.changes++
@@ -360,26 +439,40 @@ func (r *trial) noteChange(t service.Target, old, next *object.Version) {
 	if next == nil {
 		r.isGone[old.Meta().GetUID()] = true
 	}
+
 	r.history.Add(history.Change{
-		At: time.Since(r.began), Step: r.step, Author: t.Author, Resource: resource, Subresource: t.Subresource, Key: t.Key(), Old: old, New: next,
+		At:          time.Since(r.began),
+		Step:        r.step,
+		Author:      t.Author,
+		Resource:    resource,
+		Subresource: t.Subresource,
+		Key:         t.Key(),
+		Old:         old,
+		New:         next,
 	})
 }
 
-// choosePropagation is service.Options.BeforeDelete.
+// choosePropagation injects the fault foreground into the user's deletions,
+// unless they ask for another policy than the default. It is the hook
+// service.Options.BeforeDelete.
 func (r *trial) choosePropagation(t service.Target, o *metav1.DeleteOptions) {
 	if r.plan.fault != foreground || t.Author != service.User {
 		return
 	}
+
 	r.mu.Lock()
 	isOfThePlan := r.inStep && r.step == r.plan.step
 	r.mu.Unlock()
-	isDefault := o.PropagationPolicy == nil || *o.PropagationPolicy == metav1.DeletePropagationBackground
+
+	isDefault := o.PropagationPolicy == nil ||
+		*o.PropagationPolicy == metav1.DeletePropagationBackground
 	if isOfThePlan && isDefault && o.OrphanDependents == nil { //nolint:staticcheck // the server still accepts it
 		o.PropagationPolicy = new(metav1.DeletePropagationForeground)
 		r.noteFault()
 	}
 }
 
+// noteFault records the time at which the plan's fault was first injected.
 func (r *trial) noteFault() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -389,15 +482,19 @@ func (r *trial) noteFault() {
 	}
 }
 
-// maxProblems bounds those of a run, in case the text of an invariant has a counter.
+// maxProblems bounds the problems of a run. If the error of an invariant
+// contains a counter, each violation has a new name.
 const maxProblems = 5
 
+// noteProblem records a panic or a violation of the invariant, once for each name.
 func (r *trial) noteProblem(name, text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	isKnown := slices.ContainsFunc(r.problems, func(p problem) bool { return p.name == name })
 	if !isKnown && !r.isOver && len(r.problems) < maxProblems {
-		r.problems = append(r.problems, problem{name, fmt.Sprintf("at %v: %s", time.Since(r.began).Round(time.Millisecond), text), r.step})
+		r.problems = append(r.problems,
+			problem{name, fmt.Sprintf("at %v: %s", time.Since(r.began).Round(time.Millisecond), text),
+				r.step})
 	}
 }
 
