@@ -38,8 +38,8 @@ func (d Difference) Name() string {
 	if d.Verdict == Surplus {
 		d.Object = numberedSuffix.ReplaceAllString(d.Object, "-*")
 	}
-	return []string{"surplus", "restless", "missing", "kept",
-		"differs"}[d.Verdict] + " " + d.subject()
+	verdicts := []string{"surplus", "restless", "missing", "kept", "differs"}
+	return verdicts[d.Verdict] + " " + d.subject()
 }
 
 // numberedSuffix matches the last parts of a name that have a digit, or are
@@ -59,8 +59,12 @@ func compareDifferences(a, b Difference) int {
 		}
 		return d.Verdict
 	}
-	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Object, b.Object),
-		cmp.Compare(a.Path, b.Path), cmp.Compare(a.Excuse, b.Excuse))
+	return cmp.Or(
+		cmp.Compare(rank(a), rank(b)),
+		cmp.Compare(a.Object, b.Object),
+		cmp.Compare(a.Path, b.Path),
+		cmp.Compare(a.Excuse, b.Excuse),
+	)
 }
 
 // Baseline holds some runs without a fault, which all have the same checkpoints.
@@ -79,11 +83,8 @@ type Baseline struct {
 // these are found.
 func NewBaseline(runs ...*Run) *Baseline {
 	words := vocabularyOf(runs)
-	return (&Baseline{
-		words:    words,
-		keys:     outsideKeysOf(runs, words),
-		isRandom: map[string]bool{},
-	}).With(runs...)
+	empty := &Baseline{words: words, keys: outsideKeysOf(runs, words), isRandom: map[string]bool{}}
+	return empty.With(runs...)
 }
 
 // With returns the baseline of other runs of the same controller. It keeps what
@@ -126,6 +127,7 @@ func (b *Baseline) findRandomFields(step int) {
 // NeverReady returns the conditions Ready and Available of the user's objects
 // that are not True at any checkpoint.
 func (b *Baseline) NeverReady() []string {
+	conditions := []string{"status.conditions[Ready]", "status.conditions[Available]"}
 	run := b.runs[0]
 	wasTrue := map[string]bool{}
 	for step := range run.Checkpoints {
@@ -133,11 +135,10 @@ func (b *Baseline) NeverReady() []string {
 			if !g.isOfUser || !g.matters {
 				continue
 			}
-			for _, condition := range []string{"status.conditions[Ready]",
-				"status.conditions[Available]"} {
+			for _, condition := range conditions {
 				if status := run.fieldsOf(g)[condition+".status"]; status != nil {
-					wasTrue[id+" "+condition] = wasTrue[id+" "+condition] ||
-						slices.Contains(status, `"True"`)
+					subject := id + " " + condition
+					wasTrue[subject] = wasTrue[subject] || slices.Contains(status, `"True"`)
 				}
 			}
 		}

@@ -150,16 +150,15 @@ func (p pair) compareCounts(id string, got, want *group) Difference {
 		mayStay := !got.isOfUser || p.rules.SkipsStep
 		lateHasIt := len(p.lateStart().groupAt(p.step, id).objects) >= have
 		hasAnotherName := skipsStates && want.changes == nil &&
-			p.run.stateAt(p.step).count(got.resource) <= p.reference.stateAt(p.step).count(got.resource)
-		return Difference{
-			Verdict: Surplus,
-			Text:    exist,
-			Excuse:  excuseIf(mayStay && lateHasIt || hasAnotherName, byLateStart),
-		}
+			p.run.stateAt(p.step).count(got.resource) <=
+				p.reference.stateAt(p.step).count(got.resource)
+		isExplained := mayStay && lateHasIt || hasAnotherName
+		return Difference{Verdict: Surplus, Text: exist, Excuse: excuseIf(isExplained, byLateStart)}
 	case isReplaced && got.lastCreation < p.step:
 		// The count is right, but a pod that was not restarted, for example, still
 		// runs with an old configuration.
-		const text = "the old one is still there; without the fault the controller deletes it, and a new one is created"
+		const text = "the old one is still there; " +
+			"without the fault the controller deletes it, and a new one is created"
 		return Difference{Verdict: Kept, Text: text, Excuse: excuseIf(skipsStates, byLateStart)}
 	case got.created > want.created:
 		text := fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)
@@ -169,12 +168,8 @@ func (p pair) compareCounts(id string, got, want *group) Difference {
 			Excuse:  excuseIf(!p.rules.IsForeground, byCount),
 		}
 	case got.deleted > want.deleted:
-		return Difference{
-			Verdict: Surplus,
-			Text: fmt.Sprintf("the controller has deleted %d instead of %d",
-				got.deleted, want.deleted),
-			Excuse: byCount,
-		}
+		text := fmt.Sprintf("the controller has deleted %d instead of %d", got.deleted, want.deleted)
+		return Difference{Verdict: Surplus, Text: text, Excuse: byCount}
 	}
 	return Difference{}
 }
@@ -217,9 +212,9 @@ func (p pair) compareFields(id string, got, want map[string][]string) (found []D
 }
 
 var (
-	// redPath matches the fields in which a different value is not just another
-	// valid choice.
-	redPath = regexp.MustCompile(`^(status\.|metadata\.finalizers|metadata\.deletionTimestamp)`)
+	// alarmingPath matches the fields in which a different value is not just
+	// another valid choice.
+	alarmingPath = regexp.MustCompile(`^(status\.|metadata\.finalizers|metadata\.deletionTimestamp)`)
 	// recordPath matches the fields in which controllers keep records of earlier
 	// states.
 	recordPath = regexp.MustCompile(`^status\.|(^|\.)metadata\.(annotations|labels)\.`)
@@ -242,7 +237,7 @@ func (p pair) excuseOfField(id, path, item string) string {
 		return ""
 	case writer == service.Cluster && p.run.lastWrite(p.step, id, path).Author == service.Cluster:
 		return byCluster
-	case id != outsideID && !redPath.MatchString(path) && !isLostUpdate:
+	case id != outsideID && !alarmingPath.MatchString(path) && !isLostUpdate:
 		return byChoice
 	case isMessage, p.run.hasEnded(p.step, id, item), p.reference.hasEnded(p.step, id, item):
 		return byWording

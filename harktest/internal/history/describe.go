@@ -23,9 +23,8 @@ const maxShownFields = 4
 // its new value.
 func (v *view) changedFields(c *Change) (paths []string, values map[string][]string) {
 	old, values := v.fieldsOfObject(c.Old), v.fieldsOfObject(c.New)
-	return slices.DeleteFunc(keysOfBoth(old, values), func(path string) bool {
-		return slices.Equal(old[path], values[path])
-	}), values
+	isUnchanged := func(path string) bool { return slices.Equal(old[path], values[path]) }
+	return slices.DeleteFunc(keysOfBoth(old, values), isUnchanged), values
 }
 
 // verbOf returns what a change does to its object.
@@ -57,8 +56,8 @@ func (c Comparison) describe(v *view, change *Change) string {
 
 	var shown []string
 	for _, path := range paths[:min(len(paths), maxShownFields)] {
-		shown = append(shown,
-			path+"="+showValues(c.withoutSecrets(c.words.idOf(change), path, values)[path]))
+		redacted := c.withoutSecrets(c.words.idOf(change), path, values)
+		shown = append(shown, path+"="+showValues(redacted[path]))
 	}
 	if more := len(paths) - len(shown); more > 0 {
 		shown = append(shown, fmt.Sprintf("and %d more", more))
@@ -148,8 +147,11 @@ func (c Comparison) describeWithTime(v *view, change *Change) string {
 }
 
 // shownAuthors has the authors whose changes a timeline shows.
-var shownAuthors = map[service.Author]string{service.User: "user",
-	service.Controller: "controller", service.Others: "others"}
+var shownAuthors = map[service.Author]string{
+	service.User:       "user",
+	service.Controller: "controller",
+	service.Others:     "others",
+}
 
 // Timeline describes the changes since a step and a time, without those of the
 // simulated cluster.
@@ -172,8 +174,8 @@ func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 func (c Comparison) LastChanges() (lines []string) {
 	changes := c.run.Changes
 	for i := max(0, len(changes)-maxTimeline); i < len(changes); i++ {
-		lines = append(lines,
-			c.timelineLine(&changes[i], cmp.Or(shownAuthors[changes[i].Author], "cluster")))
+		who := cmp.Or(shownAuthors[changes[i].Author], "cluster")
+		lines = append(lines, c.timelineLine(&changes[i], who))
 	}
 	return lines
 }
@@ -204,8 +206,8 @@ func (c Comparison) Effects(step int) (effects []string) {
 		}
 	}
 
-	if step > 0 && !reflect.DeepEqual(c.run.Checkpoints[step].Outside,
-		c.run.Checkpoints[step-1].Outside) {
+	ends := c.run.Checkpoints
+	if step > 0 && !reflect.DeepEqual(ends[step].Outside, ends[step-1].Outside) {
 		effects = append(effects, "change the outside")
 	}
 	return effects
@@ -268,9 +270,8 @@ func itemOnlyIn(fields, others map[string][]string, path string) string {
 	paths := slices.Collect(maps.Keys(others))
 	for i := range len(path) {
 		item := path[:i+1]
-		if path[i] == ']' && !slices.ContainsFunc(paths, func(other string) bool {
-			return strings.HasPrefix(other, item)
-		}) {
+		isInItem := func(other string) bool { return strings.HasPrefix(other, item) }
+		if path[i] == ']' && !slices.ContainsFunc(paths, isInItem) {
 			return item
 		}
 	}

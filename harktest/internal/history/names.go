@@ -28,8 +28,8 @@ func vocabularyOf(runs []*Run) vocabulary {
 		own := vocabulary{}
 		for i := range r.Changes {
 			c := &r.Changes[i]
-			for _, w := range word.FindAllString(c.Key.Namespace+"/"+c.Key.Name+"/"+c.metadata().GetGenerateName(),
-				-1) {
+			names := c.Key.Namespace + "/" + c.Key.Name + "/" + c.metadata().GetGenerateName()
+			for _, w := range word.FindAllString(names, -1) {
 				if (common == nil || common[w]) && !timestamp.MatchString(w) {
 					own[w] = true
 				}
@@ -95,8 +95,9 @@ func outsideKeysOf(runs []*Run, names vocabulary) outsideKeys {
 	for _, keys := range keysOfRuns {
 		own := map[string]bool{}
 		for key := range keys {
-			if name := k.words.canonical(key); runsWithKey[key] == 1 &&
-				(k.isRandom == nil || k.isRandom[name]) {
+			name := k.words.canonical(key)
+			isRandomSoFar := k.isRandom == nil || k.isRandom[name]
+			if runsWithKey[key] == 1 && isRandomSoFar {
 				own[name] = true
 			}
 		}
@@ -125,8 +126,8 @@ func (v vocabulary) canonicalName(c *Change) string {
 	// of it.
 	base := c.metadata().GetGenerateName()
 	cut := len(c.Key.Name) - generatedLength
-	if isGenerated := cut > 0 && cut <= len(base) &&
-		base[:cut] == c.Key.Name[:cut]; isGenerated && !v[c.Key.Name[cut:]] {
+	isGenerated := cut > 0 && cut <= len(base) && base[:cut] == c.Key.Name[:cut]
+	if isGenerated && !v[c.Key.Name[cut:]] {
 		return v.canonical(base) + "*"
 	}
 	return v.canonical(c.Key.Name)
@@ -145,8 +146,11 @@ var (
 	// timestamp matches RFC 3339 in the years around virtual time, so a date that
 	// a step has set counts. It also matches the other usual forms of the first
 	// day of virtual time: RFC 1123, digits alone, and Unix time.
-	timestamp = regexp.MustCompile(`(1999|20[01]\d)-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?|01 Jan 2000 [\d:]+|\b20000101T?\d+|\b946[67]\d{5}(\d{3}){0,3}\b`)
-	uid       = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	timestamp = regexp.MustCompile(`(1999|20[01]\d)-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?` +
+		`|01 Jan 2000 [\d:]+` +
+		`|\b20000101T?\d+` +
+		`|\b946[67]\d{5}(\d{3}){0,3}\b`)
+	uid = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 )
 
 // textCleaner returns a function that removes from a text what is random in a

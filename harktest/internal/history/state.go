@@ -214,8 +214,10 @@ func (v *view) lastWrite(step int, id, path string) Change {
 		return Change{Author: service.Controller, Step: step}
 	}
 	for _, c := range slices.Backward(v.groupAt(step, id).changes) {
-		if c.New != nil && !slices.Equal(v.fieldsOfObject(c.Old)[path],
-			v.fieldsOfObject(c.New)[path]) {
+		if c.New == nil {
+			continue
+		}
+		if !slices.Equal(v.fieldsOfObject(c.Old)[path], v.fieldsOfObject(c.New)[path]) {
 			return *c
 		}
 	}
@@ -268,8 +270,9 @@ func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
 	delete(content, "apiVersion")
 	delete(content, "kind")
 	if metadata, isMap := content["metadata"].(map[string]any); isMap {
-		for _, field := range []string{"name", "managedFields", "uid",
-			"creationTimestamp", "resourceVersion", "generation"} {
+		for _, field := range []string{
+			"name", "managedFields", "uid", "creationTimestamp", "resourceVersion", "generation",
+		} {
 			delete(metadata, field)
 		}
 	}
@@ -279,8 +282,8 @@ func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
 	// observedGeneration, it only counts whether it is up to date.
 	generation := []string{strconv.FormatInt(version.Meta().GetGeneration(), 10)}
 	for path, values := range fields {
-		if strings.HasPrefix(path, "status.") && strings.HasSuffix(path, "Generation") &&
-			slices.Equal(values, generation) {
+		isGeneration := strings.HasPrefix(path, "status.") && strings.HasSuffix(path, "Generation")
+		if isGeneration && slices.Equal(values, generation) {
 			fields[path] = []string{"the current generation"}
 		}
 	}
@@ -342,7 +345,7 @@ func (v *view) flatten(
 		}
 	}
 
-	walk("", root, false)
+	walk("", root, false /* isCounted */)
 	for _, values := range fields {
 		slices.Sort(values)
 	}
