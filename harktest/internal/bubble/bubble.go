@@ -67,7 +67,7 @@ func Run(t *testing.T, f func()) *StallError {
 		defer close(done)
 		defer ignoreLeftGoroutines()
 		synctest.Test(t, func(t *testing.T) {
-			name.Store(bubbleName.FindString(stacks(false)))
+			name.Store(bubbleName.FindString(stacks(false /* all */)))
 			go func() {
 				for sleep.For(t.Context(), tick) == nil {
 					ticks.Add(1)
@@ -108,8 +108,9 @@ func Run(t *testing.T, f func()) *StallError {
 // ignoreLeftGoroutines recovers from synctest's panic about goroutines that are
 // left in a bubble, and passes any other panic on. It must be deferred.
 func ignoreLeftGoroutines() {
-	if failure := recover(); failure != nil &&
-		!strings.Contains(fmt.Sprint(failure), "main bubble goroutine has exited") {
+	const leftGoroutines = "main bubble goroutine has exited"
+	failure := recover()
+	if failure != nil && !strings.Contains(fmt.Sprint(failure), leftGoroutines) {
 		panic(failure)
 	}
 }
@@ -134,13 +135,13 @@ func stacks(all bool) string {
 // it.
 func findStall(bubble string) *StallError {
 	var found []*StallError
-	for stack := range strings.SplitSeq(stacks(true), "\n\n") {
+	for stack := range strings.SplitSeq(stacks(true /* all */), "\n\n") {
 		first, _, _ := strings.Cut(stack, "\n")
 		state := header.FindStringSubmatch(first)
 
 		// A durably blocked goroutine does not hold up the clock.
-		if state != nil && bubble != "" && bubbleName.FindString(first) == bubble &&
-			!strings.Contains(state[1], "(durable)") {
+		isInBubble := state != nil && bubble != "" && bubbleName.FindString(first) == bubble
+		if isInBubble && !strings.Contains(state[1], "(durable)") {
 			found = append(found, &StallError{State: state[1], Stack: stack})
 		}
 	}
