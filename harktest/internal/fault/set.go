@@ -56,7 +56,8 @@ func (s *Set) Match(q Request) []Effect {
 
 	var effects []Effect
 	for _, in := range s.rules {
-		if !in.matches(q) || in.Times > 0 && in.left == 0 {
+		isUsedUp := in.Times > 0 && in.left == 0
+		if !in.matches(q) || isUsedUp {
 			continue
 		}
 		if in.skip > 0 {
