@@ -37,7 +37,8 @@ func (s *Story) reconcileBudget(it Ref) time.Duration {
 
 	// A pod that was evicted but is not being deleted yet stays in DisruptedPods,
 	// and does not count as healthy.
-	expected, healthy, leaving := int32(0), int32(0), map[string]metav1.Time{}
+	var expected, healthy int32
+	leaving := map[string]metav1.Time{}
 	sets := map[types.UID]bool{}
 	for _, ref := range s.cluster.List(podResource, budget.Namespace) {
 		pod := getObject[corev1.Pod](s, ref)
@@ -93,10 +94,8 @@ func (s *Story) expectedPodsFor(pod *corev1.Pod, sets map[types.UID]bool) int32 
 		return 1
 	}
 
-	set := getObject[appsv1.ReplicaSet](s, Ref{replicaSetResource, key.Key{
-		Namespace: pod.Namespace,
-		Name:      owner.Name,
-	}})
+	setKey := key.Key{Namespace: pod.Namespace, Name: owner.Name}
+	set := getObject[appsv1.ReplicaSet](s, Ref{replicaSetResource, setKey})
 	switch {
 	case set == nil || set.UID != owner.UID:
 		return 1
@@ -109,12 +108,13 @@ func (s *Story) expectedPodsFor(pod *corev1.Pod, sets map[types.UID]bool) int32 
 
 // desiredHealthy returns the number of healthy pods that a budget requires.
 func desiredHealthy(b *policyv1.PodDisruptionBudget, expected int) (int32, error) {
-	if b.Spec.MaxUnavailable != nil {
-		unavailable, err := intstr.GetScaledValueFromIntOrPercent(b.Spec.MaxUnavailable,
-			expected, true)
+	const roundUp = true
+	if limit := b.Spec.MaxUnavailable; limit != nil {
+		unavailable, err := intstr.GetScaledValueFromIntOrPercent(limit, expected, roundUp)
 		return int32(max(0, expected-unavailable)), err
 	}
-	available, err := intstr.GetScaledValueFromIntOrPercent(intstr.ValueOrDefault(b.Spec.MinAvailable,
-		intstr.FromInt32(1)), expected, true)
+
+	minAvailable := intstr.ValueOrDefault(b.Spec.MinAvailable, intstr.FromInt32(1))
+	available, err := intstr.GetScaledValueFromIntOrPercent(minAvailable, expected, roundUp)
 	return int32(available), err
 }

@@ -16,8 +16,8 @@ import (
 // reconcileClaim makes a claim Bound, with the capacity that it requests. It
 // creates no volume.
 func (s *Story) reconcileClaim(it Ref) time.Duration {
-	if claim := getObject[corev1.PersistentVolumeClaim](s, it); claim == nil ||
-		claim.DeletionTimestamp != nil {
+	claim := getObject[corev1.PersistentVolumeClaim](s, it)
+	if claim == nil || claim.DeletionTimestamp != nil {
 		return 0
 	}
 
@@ -48,7 +48,7 @@ func (s *Story) createAndMountClaims(set *appsv1.StatefulSet, pod *corev1.Pod) b
 			if set.Spec.Selector != nil {
 				claim.Labels = labels.Merge(claim.Labels, set.Spec.Selector.MatchLabels)
 			}
-			s.checkWrite(s.cluster.Create(ref, claim))
+			s.recordWrite(s.cluster.Create(ref, claim))
 		case old.GetDeletionTimestamp() != nil ||
 			slices.ContainsFunc(old.GetOwnerReferences(), isPodReference):
 			// The old claim is being deleted, or will be with its pod. Ask for a
@@ -60,10 +60,11 @@ func (s *Story) createAndMountClaims(set *appsv1.StatefulSet, pod *corev1.Pod) b
 		pod.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
 			return v.Name == template.Name
 		})
-		pod.Spec.Volumes = append(pod.Spec.Volumes,
-			corev1.Volume{Name: template.Name, VolumeSource: corev1.VolumeSource{
-				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: ref.Key.Name},
-			}})
+		source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: ref.Key.Name}
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
+			Name:         template.Name,
+			VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source},
+		})
 	}
 	return !s.failed
 }
@@ -75,14 +76,14 @@ func isPodReference(ref metav1.OwnerReference) bool {
 // applyRetentionPolicy gives the claims of a pod the owner with which they are
 // to be deleted: the pod, the set, or none.
 func (s *Story) applyRetentionPolicy(set *appsv1.StatefulSet, ordinal int, pod *corev1.Pod) {
+	const deleteClaims = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
 	var wanted []metav1.OwnerReference
 	switch policy := set.Spec.PersistentVolumeClaimRetentionPolicy; {
 	case policy == nil:
-	case policy.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType &&
-		!wantsOrdinal(set, ordinal):
-		wanted = append(wanted,
-			*metav1.NewControllerRef(pod, corev1.SchemeGroupVersion.WithKind("Pod")))
-	case policy.WhenDeleted == appsv1.DeletePersistentVolumeClaimRetentionPolicyType:
+	case policy.WhenScaled == deleteClaims && !wantsOrdinal(set, ordinal):
+		podKind := corev1.SchemeGroupVersion.WithKind("Pod")
+		wanted = append(wanted, *metav1.NewControllerRef(pod, podKind))
+	case policy.WhenDeleted == deleteClaims:
 		wanted = append(wanted, *metav1.NewControllerRef(set, statefulSetKind))
 	}
 
@@ -93,14 +94,15 @@ func (s *Story) applyRetentionPolicy(set *appsv1.StatefulSet, ordinal int, pod *
 			continue
 		}
 
-		owners := slices.DeleteFunc(slices.Clone(claim.GetOwnerReferences()),
-			func(owner metav1.OwnerReference) bool {
-				return owner.UID == set.UID || owner.UID == pod.UID
-			})
-		if slices.ContainsFunc(owners, func(owner metav1.OwnerReference) bool {
+		owners := slices.Clone(claim.GetOwnerReferences())
+		owners = slices.DeleteFunc(owners, func(owner metav1.OwnerReference) bool {
+			return owner.UID == set.UID || owner.UID == pod.UID
+		})
+		hasOtherController := slices.ContainsFunc(owners, func(owner metav1.OwnerReference) bool {
 			return owner.Controller != nil && *owner.Controller
-		}) {
-			continue // the claim has another controller
+		})
+		if hasOtherController {
+			continue
 		}
 
 		owners = append(owners, wanted...)

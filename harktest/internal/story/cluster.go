@@ -170,8 +170,8 @@ func (c *cluster) ResourceOf(
 
 // List returns the objects of a resource in a namespace.
 func (c *cluster) List(resource schema.GroupResource, namespace string) (refs []Ref) {
-	for record := range c.service.Store().LatestSnapshot(resource.String()).All(namespace,
-		key.Key{}) {
+	snapshot := c.service.Store().LatestSnapshot(resource.String())
+	for record := range snapshot.All(namespace, key.Key{}) {
 		refs = append(refs, Ref{Resource: resource, Key: record.Key})
 	}
 	return refs
@@ -237,9 +237,10 @@ func getObject[T any](s *Story, ref Ref) *T {
 	return obj
 }
 
-// update is cluster.Update for an object of a Go type, with the result of checkWrite.
+// update is cluster.Update for an object of a Go type, with the result of
+// recordWrite.
 func update[T metav1.Object](s *Story, ref Ref, subresource string, change func(T)) bool {
-	return s.checkWrite(s.cluster.Update(ref, subresource, func(obj metav1.Object) {
+	return s.recordWrite(s.cluster.Update(ref, subresource, func(obj metav1.Object) {
 		change(obj.(T))
 	}))
 }

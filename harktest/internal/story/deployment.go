@@ -72,7 +72,7 @@ func (s *Story) reconcileDeployment(it Ref) time.Duration {
 // deployment's status has the reason.
 func (s *Story) createRolloutReplicaSet(it Ref, d *appsv1.Deployment, hash string, revision int) {
 	name := replicaSetName(d.Name, hash)
-	if err := s.createReplicaSet(d, name, hash, revision); !s.checkWrite(err) {
+	if err := s.createReplicaSet(d, name, hash, revision); !s.recordWrite(err) {
 		s.reportDeploymentFailure(it,
 			fmt.Sprintf("Failed to create new replica set %q: %v", name, err))
 	}
@@ -81,8 +81,8 @@ func (s *Story) createRolloutReplicaSet(it Ref, d *appsv1.Deployment, hash strin
 // replicaSetName returns the name of a replica set. It cuts the deployment's name if
 // there is no room for the hash, as the controller does.
 func replicaSetName(deployment, hash string) string {
-	return deployment[:min(len(deployment),
-		validation.DNS1123SubdomainMaxLength-len(hash)-1)] + "-" + hash
+	room := validation.DNS1123SubdomainMaxLength - len(hash) - 1
+	return deployment[:min(len(deployment), room)] + "-" + hash
 }
 
 // replicaSetsOf returns the replica sets that a deployment controls and that are
@@ -93,8 +93,8 @@ func (s *Story) replicaSetsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
 		if dependent.Resource != replicaSetResource {
 			continue
 		}
-		if set := getObject[appsv1.ReplicaSet](s, dependent); set != nil &&
-			set.DeletionTimestamp == nil && metav1.IsControlledBy(set, d) {
+		set := getObject[appsv1.ReplicaSet](s, dependent)
+		if set != nil && set.DeletionTimestamp == nil && metav1.IsControlledBy(set, d) {
 			sets = append(sets, set)
 		}
 	}
@@ -145,14 +145,14 @@ func (s *Story) createReplicaSet(d *appsv1.Deployment, name, hash string, revisi
 		return m
 	}
 
+	owner := metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment"))
 	set := &appsv1.ReplicaSet{
 		ObjectMeta: metav1.ObjectMeta{
-			Name:        name,
-			Namespace:   d.Namespace,
-			Labels:      label(d.Spec.Template.Labels),
-			Annotations: map[string]string{revisionAnnotation: strconv.Itoa(revision)},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(d,
-				appsv1.SchemeGroupVersion.WithKind("Deployment"))},
+			Name:            name,
+			Namespace:       d.Namespace,
+			Labels:          label(d.Spec.Template.Labels),
+			Annotations:     map[string]string{revisionAnnotation: strconv.Itoa(revision)},
+			OwnerReferences: []metav1.OwnerReference{*owner},
 		},
 		Spec: appsv1.ReplicaSetSpec{
 			Replicas:        new(*d.Spec.Replicas),
@@ -193,42 +193,44 @@ func (s *Story) updateDeploymentStatus(it Ref, newest *appsv1.ReplicaSet, sets [
 		status.ObservedGeneration = d.Generation
 
 		available := status.AvailableReplicas >= *d.Spec.Replicas
-		setDeploymentCondition(status, appsv1.DeploymentAvailable, available, map[bool]string{
-			true:  "MinimumReplicasAvailable",
-			false: "MinimumReplicasUnavailable",
-		}[available], "")
-		complete := available && newest.Status.ReadyReplicas == *d.Spec.Replicas
-		setDeploymentCondition(status, appsv1.DeploymentProgressing, true, map[bool]string{
-			true:  "NewReplicaSetAvailable",
-			false: "ReplicaSetUpdated",
-		}[complete], "")
+		reason := "MinimumReplicasUnavailable"
+		if available {
+			reason = "MinimumReplicasAvailable"
+		}
+		setDeploymentCondition(status, appsv1.DeploymentAvailable, available, reason, "")
+
+		reason = "ReplicaSetUpdated"
+		if available && newest.Status.ReadyReplicas == *d.Spec.Replicas {
+			reason = "NewReplicaSetAvailable"
+		}
+		setDeploymentCondition(status, appsv1.DeploymentProgressing, true /* holds */, reason, "")
 	})
 }
 
-// setFailed is the reason in a condition and an Event when a replica set cannot be
-// created.
-const setFailed = "ReplicaSetCreateError"
+// reasonCreateError is the reason in a condition and an Event when a replica set
+// cannot be created.
+const reasonCreateError = "ReplicaSetCreateError"
 
 // reportDeploymentFailure writes the reason of a failure to the deployment's
 // status, and to one Event.
 func (s *Story) reportDeploymentFailure(it Ref, message string) {
 	d := getObject[appsv1.Deployment](s, it)
-	if d == nil || slices.ContainsFunc(d.Status.Conditions, func(c appsv1.DeploymentCondition) bool {
-		return c.Reason == setFailed && c.Message == message
-	}) {
+	isReported := func(c appsv1.DeploymentCondition) bool {
+		return c.Reason == reasonCreateError && c.Message == message
+	}
+	if d == nil || slices.ContainsFunc(d.Status.Conditions, isReported) {
 		return
 	}
 
 	exists := update(s, it, "status", func(failed *appsv1.Deployment) {
 		setDeploymentCondition(&failed.Status, appsv1.DeploymentProgressing,
-			false, setFailed, message)
+			false /* holds */, reasonCreateError, message)
 		failed.Status.ObservedGeneration = failed.Generation
 	})
 	if exists {
-		s.recordEvent(involvedObject{
-			kind:   appsv1.SchemeGroupVersion.WithKind("Deployment"),
-			object: d,
-		}, corev1.EventTypeWarning, setFailed, "deployment-controller", message)
+		about := involvedObject{kind: appsv1.SchemeGroupVersion.WithKind("Deployment"), object: d}
+		s.recordEvent(about, corev1.EventTypeWarning, reasonCreateError,
+			"deployment-controller", message)
 	}
 }
 

@@ -58,8 +58,8 @@ func (s *Story) enqueueDependents(owner types.UID) {
 // ownerOf returns the object that ref, an owner reference of it, points to.
 // served is false for an unknown kind.
 func (s *Story) ownerOf(it Ref, ref metav1.OwnerReference) (owner Ref, served bool) {
-	resource, namespaced, served := s.cluster.ResourceOf(schema.FromAPIVersionAndKind(ref.APIVersion,
-		ref.Kind))
+	gvk := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
+	resource, namespaced, served := s.cluster.ResourceOf(gvk)
 	owner = Ref{resource, key.Key{Name: ref.Name}}
 	if namespaced {
 		owner.Key.Namespace = it.Key.Namespace
@@ -118,12 +118,12 @@ func isDeletingInForeground(m metav1.Object) bool {
 // never deleted, nor is a ring of objects that are all being deleted in the
 // foreground.
 func (s *Story) hasBlockingDependents(owner types.UID) bool {
+	blocksOwner := func(ref metav1.OwnerReference) bool {
+		return ref.UID == owner && blocksOwnerDeletion(ref)
+	}
 	for dependent := range s.owned[owner] {
 		m := s.cluster.Get(dependent)
-		if m != nil && slices.ContainsFunc(m.GetOwnerReferences(),
-			func(ref metav1.OwnerReference) bool {
-				return ref.UID == owner && blocksOwnerDeletion(ref)
-			}) {
+		if m != nil && slices.ContainsFunc(m.GetOwnerReferences(), blocksOwner) {
 			return true
 		}
 	}
@@ -162,7 +162,7 @@ func (s *Story) collectDependent(it Ref, m metav1.Object) {
 		}
 		options.PropagationPolicy = new(metav1.DeletePropagationForeground)
 	}
-	s.checkWrite(s.cluster.Delete(it, options))
+	s.recordWrite(s.cluster.Delete(it, options))
 }
 
 // existingOwners returns the references to existing owners, and whether another owner
@@ -212,20 +212,17 @@ func (s *Story) unblockOwners(it Ref) {
 // orphanDependents removes an owner from the objects that it owns.
 func (s *Story) orphanDependents(m metav1.Object) {
 	uid := m.GetUID()
+	isOwner := func(ref metav1.OwnerReference) bool { return ref.UID == uid }
 	for dependent := range s.owned[uid] {
 		update(s, dependent, "", func(object metav1.Object) {
-			object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(),
-				func(ref metav1.OwnerReference) bool {
-					return ref.UID == uid
-				}))
+			object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), isOwner))
 		})
 	}
 }
 
 func (s *Story) removeFinalizer(it Ref, finalizer string) {
+	matches := func(f string) bool { return f == finalizer }
 	update(s, it, "", func(object metav1.Object) {
-		object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), func(f string) bool {
-			return f == finalizer
-		}))
+		object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), matches))
 	})
 }

@@ -115,7 +115,7 @@ func (s *Story) createJobPods(job *batchv1.Job, pods jobPods, n int) {
 		if *job.Spec.CompletionMode == batchv1.IndexedCompletion {
 			setCompletionIndex(pod, strconv.Itoa(index))
 		}
-		s.checkWrite(s.cluster.Create(refTo(podResource, pod), pod))
+		s.recordWrite(s.cluster.Create(refTo(podResource, pod), pod))
 		n--
 	}
 }
@@ -187,14 +187,17 @@ func setJobStatus(status *batchv1.JobStatus, job *batchv1.Job, pods jobPods) {
 	switch needed := cmp.Or(job.Spec.Completions, new(int32(1))); {
 	case status.Active > 0:
 	case exceedsBackoffLimit(job, pods):
-		for _, kind := range []batchv1.JobConditionType{batchv1.JobFailureTarget, batchv1.JobFailed} {
+		for _, kind := range []batchv1.JobConditionType{
+			batchv1.JobFailureTarget, batchv1.JobFailed,
+		} {
 			setJobCondition(status, kind, corev1.ConditionTrue,
 				batchv1.JobReasonBackoffLimitExceeded, "Job has reached the specified backoff limit")
 		}
 	case status.Succeeded >= *needed:
 		status.CompletionTime = new(now())
-		for _, kind := range []batchv1.JobConditionType{batchv1.JobSuccessCriteriaMet,
-			batchv1.JobComplete} {
+		for _, kind := range []batchv1.JobConditionType{
+			batchv1.JobSuccessCriteriaMet, batchv1.JobComplete,
+		} {
 			setJobCondition(status, kind, corev1.ConditionTrue,
 				batchv1.JobReasonCompletionsReached, "Reached expected number of succeeded pods")
 		}
@@ -220,9 +223,9 @@ func setJobCondition(
 		LastProbeTime:      now(),
 		LastTransitionTime: now(),
 	}
-	switch i := slices.IndexFunc(status.Conditions, func(c batchv1.JobCondition) bool {
-		return c.Type == kind
-	}); {
+
+	hasType := func(c batchv1.JobCondition) bool { return c.Type == kind }
+	switch i := slices.IndexFunc(status.Conditions, hasType); {
 	case i < 0:
 		status.Conditions = append(status.Conditions, condition)
 	case status.Conditions[i].Status != value:

@@ -22,15 +22,15 @@ func (s *Story) reconcileNamespace(it Ref) time.Duration {
 		return 0
 	}
 
-	if wait := time.Until(namespace.DeletionTimestamp.Add(s.options.Namespace)); s.options.Namespace > 0 &&
-		wait > 0 {
+	wait := time.Until(namespace.DeletionTimestamp.Add(s.options.Namespace))
+	if s.options.Namespace > 0 && wait > 0 {
 		return wait
 	}
 
 	left := 0
 	for _, resource := range s.cluster.Resources() {
 		for _, ref := range s.cluster.List(resource, namespace.Name) {
-			s.checkWrite(s.cluster.Delete(ref, metav1.DeleteOptions{}))
+			s.recordWrite(s.cluster.Delete(ref, metav1.DeleteOptions{}))
 		}
 		left += len(s.cluster.List(resource, namespace.Name))
 	}

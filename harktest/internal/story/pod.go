@@ -27,9 +27,9 @@ const (
 	stageStopping
 )
 
-// timeLeftInStage moves a pod into a stage, unless it is there already, and
-// returns how much of the stage's whole duration is left.
-func (s *Story) timeLeftInStage(uid types.UID, stage podStage, whole time.Duration) time.Duration {
+// enterStage moves a pod into a stage, unless it is there already, and returns
+// how much of the stage's whole duration is left.
+func (s *Story) enterStage(uid types.UID, stage podStage, whole time.Duration) time.Duration {
 	state := s.pods[uid]
 	if state == nil || state.stage != stage {
 		state = &podState{stage, time.Now()}
@@ -45,9 +45,10 @@ func (s *Story) reconcilePod(it Ref) time.Duration {
 	case pod == nil:
 		return 0
 	case pod.Spec.NodeName == "":
-		if pod.DeletionTimestamp != nil ||
-			pod.Spec.SchedulerName != corev1.DefaultSchedulerName ||
-			len(pod.Spec.SchedulingGates) > 0 {
+		isSchedulable := pod.DeletionTimestamp == nil &&
+			pod.Spec.SchedulerName == corev1.DefaultSchedulerName &&
+			len(pod.Spec.SchedulingGates) == 0
+		if !isSchedulable {
 			return 0
 		}
 		return s.schedulePod(it, pod)
@@ -66,7 +67,7 @@ func (s *Story) reconcilePod(it Ref) time.Duration {
 
 // schedulePod binds a pod to a node once its delay has passed. The nodes take turns.
 func (s *Story) schedulePod(it Ref, pod *corev1.Pod) time.Duration {
-	if left := s.timeLeftInStage(pod.UID, stageNew, s.options.Schedule); left > 0 {
+	if left := s.enterStage(pod.UID, stageNew, s.options.Schedule); left > 0 {
 		return left
 	}
 
@@ -76,7 +77,7 @@ func (s *Story) schedulePod(it Ref, pod *corev1.Pod) time.Duration {
 		ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID},
 		Target:     corev1.ObjectReference{Kind: "Node", Name: node},
 	}
-	if !s.checkWrite(s.cluster.Bind(it, binding)) {
+	if !s.recordWrite(s.cluster.Bind(it, binding)) {
 		return 0
 	}
 
@@ -87,11 +88,12 @@ func (s *Story) schedulePod(it Ref, pod *corev1.Pod) time.Duration {
 
 // startPod makes a scheduled pod Running once its delay has passed.
 func (s *Story) startPod(it Ref, pod *corev1.Pod) time.Duration {
-	if left := s.timeLeftInStage(pod.UID, stageScheduled, s.options.Start); left > 0 {
+	if left := s.enterStage(pod.UID, stageScheduled, s.options.Start); left > 0 {
 		return left
 	}
 
-	ip, host := s.nextIP(), s.hostIP(slices.Index(s.nodes, pod.Spec.NodeName))
+	ip := s.nextIP()
+	host := s.hostIP(slices.Index(s.nodes, pod.Spec.NodeName))
 	if !update(s, it, "status", func(started *corev1.Pod) { setRunningStatus(started, ip, host) }) {
 		return 0
 	}
@@ -131,9 +133,8 @@ func setRunningStatus(p *corev1.Pod, ip, host string) {
 		corev1.PodReadyToStartContainers, corev1.PodInitialized,
 		corev1.PodReady, corev1.ContainersReady, corev1.PodScheduled,
 	} {
-		if !slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-			return c.Type == t
-		}) {
+		hasType := func(c corev1.PodCondition) bool { return c.Type == t }
+		if !slices.ContainsFunc(p.Status.Conditions, hasType) {
 			p.Status.Conditions = append(p.Status.Conditions, corev1.PodCondition{
 				Type:               t,
 				Status:             corev1.ConditionTrue,
@@ -181,7 +182,7 @@ func belongsToJob(pod *corev1.Pod) bool {
 
 // completePod lets the pod of a job succeed when it has run for long enough.
 func (s *Story) completePod(it Ref, pod *corev1.Pod) time.Duration {
-	if left := s.timeLeftInStage(pod.UID, stageRunning, s.options.Job); left > 0 {
+	if left := s.enterStage(pod.UID, stageRunning, s.options.Job); left > 0 {
 		return left
 	}
 	update(s, it, "status", setSucceededStatus)
@@ -192,8 +193,8 @@ func setSucceededStatus(p *corev1.Pod) {
 	at := now()
 	p.Status.Phase = corev1.PodSucceeded
 	for i := range p.Status.Conditions {
-		if c := &p.Status.Conditions[i]; c.Type == corev1.PodReady ||
-			c.Type == corev1.ContainersReady {
+		c := &p.Status.Conditions[i]
+		if c.Type == corev1.PodReady || c.Type == corev1.ContainersReady {
 			c.Status = corev1.ConditionFalse
 			c.Reason = "PodCompleted"
 			c.LastTransitionTime = at
@@ -222,7 +223,7 @@ func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 	// The Events are recorded only when the pod enters the stage, which must be
 	// checked before the next call moves it there.
 	first := s.pods[pod.UID] == nil || s.pods[pod.UID].stage != stageStopping
-	left := s.timeLeftInStage(pod.UID, stageStopping, grace)
+	left := s.enterStage(pod.UID, stageStopping, grace)
 	if first {
 		for _, c := range pod.Spec.Containers {
 			s.recordPodEvent(pod, "Killing", "kubelet", "Stopping container "+c.Name)
@@ -232,7 +233,7 @@ func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 		return left
 	}
 
-	s.checkWrite(s.cluster.Delete(it, metav1.DeleteOptions{
+	s.recordWrite(s.cluster.Delete(it, metav1.DeleteOptions{
 		GracePeriodSeconds: new(int64),
 		Preconditions:      metav1.NewUIDPreconditions(string(pod.UID)),
 	}))
@@ -255,7 +256,7 @@ func podFromTemplate(
 // deletePod deletes a pod, unless it is being deleted already.
 func (s *Story) deletePod(pod *corev1.Pod) {
 	if pod.DeletionTimestamp == nil {
-		s.checkWrite(s.cluster.Delete(refTo(podResource, pod), metav1.DeleteOptions{}))
+		s.recordWrite(s.cluster.Delete(refTo(podResource, pod), metav1.DeleteOptions{}))
 	}
 }
 
@@ -270,6 +271,6 @@ func isActive(pod *corev1.Pod) bool {
 
 // recordPodEvent records an Event about a pod. kubectl describe shows it.
 func (s *Story) recordPodEvent(pod *corev1.Pod, reason, source, message string) {
-	s.recordEvent(involvedObject{corev1.SchemeGroupVersion.WithKind("Pod"), pod, pod.Spec.NodeName},
-		corev1.EventTypeNormal, reason, source, message)
+	about := involvedObject{corev1.SchemeGroupVersion.WithKind("Pod"), pod, pod.Spec.NodeName}
+	s.recordEvent(about, corev1.EventTypeNormal, reason, source, message)
 }

@@ -52,8 +52,11 @@ func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 	}
 
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int {
-		if x, y := isReady(a), isReady(b); x != y {
-			return map[bool]int{true: 1, false: -1}[x]
+		switch {
+		case isReady(a) && !isReady(b):
+			return 1
+		case !isReady(a) && isReady(b):
+			return -1
 		}
 		return cmp.Or(b.CreationTimestamp.Compare(a.CreationTimestamp.Time),
 			cmp.Compare(b.Name, a.Name))
@@ -74,7 +77,7 @@ func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
 	for range want - len(pods) {
 		pod := podFromTemplate(&set.Spec.Template, set,
 			appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
-		if !s.checkWrite(s.cluster.Create(refTo(podResource, pod), pod)) {
+		if !s.recordWrite(s.cluster.Create(refTo(podResource, pod), pod)) {
 			return
 		}
 	}

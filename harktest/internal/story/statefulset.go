@@ -149,7 +149,7 @@ func (s *Story) createOrdinalPod(set *appsv1.StatefulSet, ordinal int) {
 	pod.Spec.Subdomain = set.Spec.ServiceName
 
 	if s.createAndMountClaims(set, pod) {
-		s.checkWrite(s.cluster.Create(refTo(podResource, pod), pod))
+		s.recordWrite(s.cluster.Create(refTo(podResource, pod), pod))
 	}
 }
 
@@ -218,8 +218,8 @@ func setStatefulSetStatus(
 
 	// The update revision becomes the current one when the rollout is complete.
 	want := *set.Spec.Replicas
-	if rolledOut := status.Replicas == want && status.UpdatedReplicas == want &&
-		ready == want; rolledOut {
+	rolledOut := status.Replicas == want && status.UpdatedReplicas == want && ready == want
+	if rolledOut {
 		status.CurrentRevision = status.UpdateRevision
 	}
 	status.CurrentReplicas = byRevision[status.CurrentRevision]

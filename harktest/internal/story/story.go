@@ -126,8 +126,8 @@ func (s *Story) handleEvent(ctx context.Context, e Event) {
 
 	it := refTo(e.Resource.GroupResource(), m)
 	s.indexOwnersAndEnqueue(it, e)
-	if reconcilers[it.Resource] != nil || m.GetDeletionTimestamp() != nil ||
-		len(m.GetOwnerReferences()) > 0 {
+	concernsCollector := m.GetDeletionTimestamp() != nil || len(m.GetOwnerReferences()) > 0
+	if reconcilers[it.Resource] != nil || concernsCollector {
 		s.queue.add(it, time.Now())
 	}
 
@@ -161,8 +161,8 @@ const minBackoff, maxBackoff = 50 * time.Millisecond, 2 * time.Second
 func (s *Story) reconcileDue() {
 	for _, it := range s.queue.popDue(time.Now()) {
 		s.failed = false
-		if gone, reconcile := s.collectGarbage(it),
-			reconcilers[it.Resource]; !gone && reconcile != nil {
+		gone := s.collectGarbage(it)
+		if reconcile := reconcilers[it.Resource]; !gone && reconcile != nil {
 			if again := reconcile(s, it); again > 0 {
 				s.queue.add(it, time.Now().Add(again))
 			}
@@ -177,9 +177,9 @@ func (s *Story) reconcileDue() {
 	}
 }
 
-// checkWrite takes the result of a write, and marks the current item for a retry
-// if it has failed. It returns true for a success.
-func (s *Story) checkWrite(err error) bool {
+// recordWrite takes the result of a write, and marks the current item for a
+// retry if it has failed. It returns true for a success.
+func (s *Story) recordWrite(err error) bool {
 	s.failed = s.failed || err != nil
 	return err == nil
 }
