@@ -43,8 +43,8 @@ func (s *Store[V]) WatchNewest(resource string, lag int) (Snapshot[V], *Cursor[V
 	defer s.mu.Unlock()
 
 	t := s.ensureTable(resource)
-	return s.latestSnapshot(resource),
-		s.newCursor(resource, t.first+uint64(len(t.window)), s.version, lag)
+	end := t.first + uint64(len(t.window))
+	return s.latestSnapshot(resource), s.newCursor(resource, end, s.version, lag)
 }
 
 func (s *Store[V]) newCursor(resource string, seq, after uint64, lag int) *Cursor[V] {
@@ -77,7 +77,9 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 		return Batch[V]{}, ErrReset
 	}
 	t := s.tables[c.resource]
-	if end := t.first + uint64(len(t.window)); c.seq < t.first || end-c.seq > uint64(c.lag) {
+	end := t.first + uint64(len(t.window))
+	hasLostEvents := c.seq < t.first
+	if hasLostEvents || end-c.seq > uint64(c.lag) {
 		return Batch[V]{}, ErrOverrun
 	}
 

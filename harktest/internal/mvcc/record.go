@@ -64,7 +64,14 @@ func (s Snapshot[V]) All(namespace string, start key.Key) iter.Seq[*Record[V]] {
 
 	return func(yield func(*Record[V]) bool) {
 		s.root.AscendGreaterOrEqual(&Record[V]{Key: start}, func(r *Record[V]) bool {
-			return r.Key == start || (namespace == "" || r.Key.Namespace == namespace) && yield(r)
+			if r.Key == start {
+				return true
+			}
+
+			// The keys of a namespace are adjacent, so the first key of another one
+			// ends the iteration.
+			isInNamespace := namespace == "" || r.Key.Namespace == namespace
+			return isInNamespace && yield(r)
 		})
 	}
 }
