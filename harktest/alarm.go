@@ -31,10 +31,13 @@ type verdicts struct {
 	// unreached counts the plans whose request was not sent.
 	unreached int
 
-	// isHasty is set once a run has stalled on a lock. All later runs then leave
-	// out most of the latency of requests: see trial.pause.
-	isHasty, hasStalled bool
-	documents           *documentCache
+	// skipsLatency is set once a run has stalled on a lock. All later runs then
+	// leave out most of the latency of requests: see trial.pause.
+	skipsLatency bool
+	// hasStalled is set when a plan is given up, until tryAll has seen that.
+	hasStalled bool
+
+	documents *documentCache
 }
 
 func newVerdicts(s *Scenario) *verdicts {
@@ -74,8 +77,8 @@ func (v *verdicts) raise(t *testing.T, f finding) {
 		if v.shownBy[name] == nil {
 			v.shownBy[name] = map[faultType]string{}
 		}
-		v.shownBy[name][f.trial.plan.fault] = cmp.Or(v.shownBy[name][f.trial.plan.fault],
-			path.Base(t.Name()))
+		fault := f.trial.plan.fault
+		v.shownBy[name][fault] = cmp.Or(v.shownBy[name][fault], path.Base(t.Name()))
 	}
 
 	if len(news.symptoms) == 0 {
@@ -137,12 +140,12 @@ func (c *checker) summarize(t *testing.T) {
 		c.note("%d plans were skipped, because the controller did not send their requests again",
 			c.unreached)
 	}
-	if c.isHasty {
+	if c.skipsLatency {
 		c.note("requests took no time, because the controller holds a lock during them; so runs may vary")
 	}
 	for _, pattern := range c.scenario.Accept {
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(c.shownBy)),
-			matcher([]string{pattern}, "$")) {
+		matches := matcher([]string{pattern}, "$")
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(c.shownBy)), matches) {
 			c.note("%q of Scenario.Accept matches no symptom with its family of faults", pattern)
 		}
 	}

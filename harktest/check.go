@@ -53,7 +53,8 @@ type Alarm struct {
 //   - an object that is missing, left over or not replaced;
 //   - another status, finalizer or state of Scenario.Outside;
 //   - a lost update;
-//   - a controller that keeps failing or changes nothing without a fault, or that cannot run in virtual time.
+//   - a controller that keeps failing or changes nothing without a fault, or
+//     that cannot run in virtual time.
 //
 // A difference must last for 15 minutes, in at least four more runs. All else
 // that differs is logged as a note, together with what the controller has done
@@ -164,7 +165,8 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 	for variant := range references {
 		reference = other.play(t, trialOptions{lastStep: len(steps), variant: variant})
 		if err := cmp.Or(reference.failure, reference.exit); err != nil || reference.isRunaway {
-			c.note("%q was not tried right after the creation, because that fails or loops without a fault (error: %v)",
+			c.note("%q was not tried right after the creation, "+
+				"because that fails or loops without a fault (error: %v)",
 				steps[len(steps)-1].Name, err)
 			return
 		}
@@ -181,7 +183,7 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 // It ends the test if the clock stops.
 func (c *checker) play(t *testing.T, o trialOptions) *trial {
 	t.Helper()
-	o.isHasty = c.isHasty
+	o.skipsLatency = c.skipsLatency
 	r := &trial{trialOptions: o, scenario: c.scenario, documents: c.documents}
 	running.Store(r)
 	stall := bubble.Run(t, r.play)
@@ -191,10 +193,10 @@ func (c *checker) play(t *testing.T, o trialOptions) *trial {
 		for _, f := range problemsOf(r) {
 			c.raise(t, f)
 		}
-	case stall.IsMutex() && !c.isHasty:
+	case stall.IsMutex() && !c.skipsLatency:
 		// The controller may hold a lock during a request. That stops the clock only
 		// if the request takes time, so try again without latency.
-		c.isHasty = true
+		c.skipsLatency = true
 		return c.play(t, o)
 	default:
 		c.giveUp(t, o, stall)
@@ -206,8 +208,10 @@ func (c *checker) play(t *testing.T, o trialOptions) *trial {
 // has caused an endless loop.
 func (c *checker) giveUp(t *testing.T, o trialOptions, stall *bubble.StallError) {
 	t.Helper()
-	advice := "It waits for something outside of the test, such as a socket or a channel that was made before Check. " +
-		"Turn off the controller's servers for metrics, probes and webhooks, and give it fakes for other services and for its pods. " +
+	advice := "It waits for something outside of the test, " +
+		"such as a socket or a channel that was made before Check. " +
+		"Turn off the controller's servers for metrics, probes and webhooks, " +
+		"and give it fakes for other services and for its pods. " +
 		"If it uses wait.NeverStop, set that variable to ctx.Done() in Scenario.Controller."
 	switch {
 	case stall.IsBusy():
@@ -242,7 +246,7 @@ func (c *checker) try(t *testing.T, p plan) {
 	c.report.Plans++
 	if r.failure != nil {
 		c.noteOnce(t, r, "a step has failed, so the later ones were not tested",
-			r.failure.Error(), alone(r).HideSecrets(r.failure.Error()))
+			r.failure.Error(), selfComparison(r).HideSecrets(r.failure.Error()))
 	}
 	if slices.ContainsFunc(problemsOf(r), c.hasFailed) {
 		return
@@ -337,8 +341,8 @@ func (c *checker) confirm(t *testing.T, suspicion finding) finding {
 			confirmed = again
 		}
 
-		isAsBad := len(c.withoutKnown(again).symptoms) > 0 &&
-			(!c.isAccepted(again) || c.isAccepted(confirmed))
+		hasNewSymptom := len(c.withoutKnown(again).symptoms) > 0
+		isAsBad := hasNewSymptom && (!c.isAccepted(again) || c.isAccepted(confirmed))
 		if !isAsBad {
 			confirmed = again
 			break
@@ -348,9 +352,8 @@ func (c *checker) confirm(t *testing.T, suspicion finding) finding {
 
 	// The symptoms that were not confirmed become notes.
 	for _, s := range c.withoutKnown(suspicion).symptoms {
-		if !slices.ContainsFunc(confirmed.symptoms, func(other symptom) bool {
-			return other.name == s.name
-		}) {
+		isSame := func(other symptom) bool { return other.name == s.name }
+		if !slices.ContainsFunc(confirmed.symptoms, isSame) {
 			c.noteOnce(t, suspicion.trial, excuse, s.name,
 				fmt.Sprintf("after step %d, %s", suspicion.step, s.text))
 		}

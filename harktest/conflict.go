@@ -87,23 +87,27 @@ func (c *checker) checkForeignChange(t *testing.T, r *trial) {
 		return
 	}
 
-	subject := alone(r).Canonical(undoing.Resource+"/"+undoing.Key.String()) + " metadata.annotations"
-	s := symptom{"overwritten " + subject,
-		subject + ": the annotation of the other client is gone; read the object again after a conflict"}
-	switch {
-	case c.ignores(subject):
-	case c.play(t, trialOptions{
-		lastStep:     undoing.Step,
-		annotatesAll: true,
-	}).removesForeignChangeOf(undoing.Resource):
-		c.noteOnce(t, r, "the controller also removes foreign annotations without a conflict",
-			s.name, subject)
-	default:
-		c.raise(t, finding{
-			trial:      r,
-			step:       undoing.Step,
-			comparison: alone(r),
-			symptoms:   []symptom{s},
-		})
+	name := selfComparison(r).Canonical(undoing.Resource + "/" + undoing.Key.String())
+	subject := name + " metadata.annotations"
+	s := symptom{
+		name: "overwritten " + subject,
+		text: subject + ": the annotation of the other client is gone; " +
+			"read the object again after a conflict",
 	}
+	if c.ignores(subject) {
+		return
+	}
+
+	annotated := c.play(t, trialOptions{lastStep: undoing.Step, annotatesAll: true})
+	if annotated.removesForeignChangeOf(undoing.Resource) {
+		const excuse = "the controller also removes foreign annotations without a conflict"
+		c.noteOnce(t, r, excuse, s.name, subject)
+		return
+	}
+	c.raise(t, finding{
+		trial:      r,
+		step:       undoing.Step,
+		comparison: selfComparison(r),
+		symptoms:   []symptom{s},
+	})
 }

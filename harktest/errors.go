@@ -67,14 +67,13 @@ func (r *trial) addError(e controllerError) {
 // noteResponse records a write that the server has rejected. Controllers expect
 // "already exists", and "not found" for a deletion.
 func (r *trial) noteResponse(sent sentRequest, code int) {
-	isExpected := sent.id.verb == "create" && code == http.StatusConflict ||
-		sent.id.verb == "delete" && code == http.StatusNotFound
+	alreadyExists := sent.id.verb == "create" && code == http.StatusConflict
+	alreadyGone := sent.id.verb == "delete" && code == http.StatusNotFound
+	isExpected := alreadyExists || alreadyGone
 	if code >= http.StatusBadRequest && !isExpected {
-		r.addError(controllerError{
-			text: fmt.Sprintf("the server has answered %v with %d %s",
-				sent.id, code, http.StatusText(code)),
-			isResponse: true,
-		})
+		text := fmt.Sprintf("the server has answered %v with %d %s",
+			sent.id, code, http.StatusText(code))
+		r.addError(controllerError{text: text, isResponse: true})
 	}
 }
 
@@ -98,10 +97,8 @@ func (r *trial) errorAfterRestart() string {
 	// An error that also came at the first start says nothing about the steps.
 	ofEachStart := r.errorsIn(0)
 	for _, e := range slices.Backward(r.errors) {
-		isExpected := e.isResponse ||
-			slices.ContainsFunc(ofEachStart, func(other controllerError) bool {
-				return other.text == e.text
-			})
+		isSame := func(other controllerError) bool { return other.text == e.text }
+		isExpected := e.isResponse || slices.ContainsFunc(ofEachStart, isSame)
 		if e.at >= since && !isExpected {
 			return e.text
 		}
@@ -136,8 +133,10 @@ func (r *trial) notePanic(value any, stack string) {
 		}
 	}
 
+	const maxLines = 14
 	lines := strings.Split(stack, "\n")
-	r.noteProblem(name, fmt.Sprintf("%v\n%s", value, strings.Join(lines[:min(len(lines), 14)], "\n")))
+	top := strings.Join(lines[:min(len(lines), maxLines)], "\n")
+	r.noteProblem(name, fmt.Sprintf("%v\n%s", value, top))
 }
 
 // errorSink is the logger in the context of the controller. It prints nothing,
@@ -154,8 +153,8 @@ func (s errorSink) WithName(string) logr.LogSink   { return s }
 func (s errorSink) Error(err error, message string, keysAndValues ...any) {
 	s.trial.noteError(err, message)
 	for pair := range slices.Chunk(keysAndValues, 2) {
-		if stack := fmt.Sprint(pair[len(pair)-1]); pair[0] == "stack" &&
-			strings.Contains(stack, "\npanic(") {
+		stack := fmt.Sprint(pair[len(pair)-1])
+		if pair[0] == "stack" && strings.Contains(stack, "\npanic(") {
 			s.trial.notePanic(err, stack)
 		}
 	}

@@ -41,9 +41,11 @@ func (f finding) fullNames() (names []string) {
 // problemsOf returns the panics and the violations of the invariant in a run.
 func problemsOf(r *trial) (found []finding) {
 	for _, p := range r.problems {
-		comparison := alone(r)
-		s := symptom{comparison.Canonical(comparison.HideSecrets(p.name)),
-			comparison.HideSecrets(p.text)}
+		comparison := selfComparison(r)
+		s := symptom{
+			name: comparison.Canonical(comparison.HideSecrets(p.name)),
+			text: comparison.HideSecrets(p.text),
+		}
 		found = append(found, finding{
 			trial:      r,
 			step:       p.step,
@@ -64,8 +66,10 @@ func runawayOf(r *trial, comparison history.Comparison) finding {
 		}
 	}
 
-	s := symptom{"restless requests",
-		"the controller keeps sending requests that change nothing, without a pause"}
+	s := symptom{
+		name: "restless requests",
+		text: "the controller keeps sending requests that change nothing, without a pause",
+	}
 	if len(last) > 0 {
 		d := comparison.Restless(last)
 		s = symptom{d.Name(), d.String()}
@@ -93,8 +97,9 @@ func (f finding) describe(test string) string {
 		lines = append(lines, s.text)
 	}
 
-	from, timelineTitle := r.plan.step,
-		fmt.Sprintf("The changes from the fault at %v on:", r.faultAt.Round(time.Millisecond))
+	from := r.plan.step
+	timelineTitle := fmt.Sprintf("The changes from the fault at %v on:",
+		r.faultAt.Round(time.Millisecond))
 	if r.plan.fault == lateWatch {
 		// The watch is late in all steps, and the earlier ones have ended well.
 		from = f.step
@@ -104,8 +109,9 @@ func (f finding) describe(test string) string {
 	text.WriteString(f.fullName(f.symptoms[0]))
 	section("The fault:", r.describeFault())
 	if f.isDifference {
-		section(fmt.Sprintf("%.0f minutes after %s:",
-			patience.Minutes(), r.scenario.describeStep(f.step)), lines...)
+		title := fmt.Sprintf("%.0f minutes after %s:",
+			patience.Minutes(), r.scenario.describeStep(f.step))
+		section(title, lines...)
 		extra, lacking := f.comparison.FirstWrites(from, f.step)
 		section("The first write that differs:", extra)
 		section("The first write that is left out:", lacking)

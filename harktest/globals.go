@@ -52,8 +52,7 @@ func takeOverHandlers() (restore func()) {
 var installHandlers = sync.OnceFunc(func() {
 	onError, onPanic := utilruntime.ErrorHandlers, utilruntime.PanicHandlers
 
-	utilruntime.ErrorHandlers = []utilruntime.ErrorHandler{func(ctx context.Context,
-		err error, message string, keysAndValues ...any) {
+	handleError := func(ctx context.Context, err error, message string, keysAndValues ...any) {
 		if r := running.Load(); r != nil {
 			r.noteError(err, message)
 			return
@@ -61,7 +60,8 @@ var installHandlers = sync.OnceFunc(func() {
 		for _, handle := range onError {
 			handle(ctx, err, message, keysAndValues...)
 		}
-	}}
+	}
+	utilruntime.ErrorHandlers = []utilruntime.ErrorHandler{handleError}
 
 	utilruntime.PanicHandlers = []func(context.Context, any){func(ctx context.Context, value any) {
 		if r := running.Load(); r != nil {

@@ -99,7 +99,8 @@ func (s *Server) loadOne(u *unstructured.Unstructured) (int, error) {
 func (s *Server) loadItems(list *unstructured.Unstructured, items []any) (int, error) {
 	stored := 0
 	for i, item := range items {
-		n, err := 0, error(nil)
+		var n int
+		var err error
 		if fields, ok := item.(map[string]any); ok {
 			n, err = s.loadOne(listItemWithKind(list, fields))
 		} else {
@@ -119,9 +120,10 @@ func listItemWithKind(
 	list *unstructured.Unstructured, fields map[string]any,
 ) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: fields}
-	if of, typed := strings.CutSuffix(list.GetKind(), "List"); typed &&
-		of != "" && u.GetKind() == "" && u.GetAPIVersion() == "" {
-		u.SetKind(of)
+	itemKind, isList := strings.CutSuffix(list.GetKind(), "List")
+	isTypedList := isList && itemKind != ""
+	if isTypedList && u.GetKind() == "" && u.GetAPIVersion() == "" {
+		u.SetKind(itemKind)
 		u.SetAPIVersion(list.GetAPIVersion())
 	}
 	return u

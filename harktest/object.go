@@ -200,8 +200,8 @@ func (s *Server) readModifyWrite(
 
 		// If the object is still at the version that was read, change itself has
 		// caused the conflict, and would do so in each retry.
-		if err := s.update(ctx, obj, subresource); !apierrors.IsConflict(err) ||
-			s.hasResourceVersion(t, read) {
+		err = s.update(ctx, obj, subresource)
+		if !apierrors.IsConflict(err) || s.hasResourceVersion(t, read) {
 			return err
 		}
 	}

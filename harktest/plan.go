@@ -146,7 +146,8 @@ func (p plan) describe(s *Scenario) string {
 		return fmt.Sprintf("The watch of %s is %v late, so the controller's cache is stale.",
 			p.resource, watchDelay)
 	case brokenWatch:
-		return in + fmt.Sprintf("the watch of %s is broken for %v. The controller then lists again, and sees only the newest state.",
+		return in + fmt.Sprintf("the watch of %s is broken for %v. "+
+			"The controller then lists again, and sees only the newest state.",
 			p.resource, watchOutage)
 	case downForOneStep:
 		return fmt.Sprintf("The process is down during %s, and starts %v later.",
@@ -155,7 +156,9 @@ func (p plan) describe(s *Scenario) string {
 		return fmt.Sprintf("The process is down during %s and %s, so it sees only the result of both.",
 			s.describeStep(p.step), s.describeStep(p.step+1))
 	case foreground:
-		return in + "the deletion is in the foreground, as by kubectl delete --cascade=foreground. The owner stays until its children are gone."
+		return in + "the deletion is in the foreground, " +
+			"as by kubectl delete --cascade=foreground. " +
+			"The owner stays until its children are gone."
 	}
 	return "This is an ordinary run, without a fault."
 }

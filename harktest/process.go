@@ -54,11 +54,8 @@ func (r *trial) startProcess() {
 			}
 		}()
 
-		if err := r.scenario.Controller(ctx, &rest.Config{
-			Host:      "http://" + pipeHost,
-			QPS:       -1,
-			Transport: p,
-		}); err != nil && ctx.Err() == nil {
+		config := &rest.Config{Host: "http://" + pipeHost, QPS: -1, Transport: p}
+		if err := r.scenario.Controller(ctx, config); err != nil && ctx.Err() == nil {
 			r.mu.Lock()
 			r.exit = err
 			r.mu.Unlock()
@@ -155,12 +152,12 @@ const (
 	// run ends then, because virtual minutes of it would take real ones.
 	maxBurst = 4000
 	burstGap = 100 * time.Millisecond
-	// In a run that skips latency, only one in hastyRequests takes its time.
-	hastyRequests = 100
+	// In a run that skips latency, only one in requestsPerPause takes its time.
+	requestsPerPause = 100
 )
 
 // pause lets a part of a request take its virtual time, and detects hot loops.
-// With isHasty it rarely sleeps: if the controller holds a lock during a
+// With skipsLatency it rarely sleeps: if the controller holds a lock during a
 // request, another goroutine that waits for the lock stops the clock.
 func (r *trial) pause(latency time.Duration) {
 	r.mu.Lock()
@@ -171,7 +168,8 @@ func (r *trial) pause(latency time.Duration) {
 	r.burst.last = time.Now()
 	requests := r.burst.requests
 
-	isExcessive := requests >= maxBurst || r.maxChanges > 0 && r.changes > r.maxChanges
+	hasTooManyChanges := r.maxChanges > 0 && r.changes > r.maxChanges
+	isExcessive := requests >= maxBurst || hasTooManyChanges
 	if isExcessive && !r.isRunaway && !r.isOver {
 		r.isRunaway = true
 		close(r.runaway)
@@ -183,7 +181,7 @@ func (r *trial) pause(latency time.Duration) {
 	case isSlowed:
 		// Slow the loop down, so that the rest of the run costs little CPU time.
 		time.Sleep(time.Second)
-	case !r.isHasty || requests%hastyRequests == 0:
+	case !r.skipsLatency || requests%requestsPerPause == 0:
 		time.Sleep(latency)
 	}
 }
@@ -203,10 +201,10 @@ type sentRequest struct {
 	isPoll bool
 }
 
-// faultOf returns the plan's fault if it is meant for this request, and
+// takeFault returns the plan's fault if it is meant for this request, and
 // otherwise noFault. It records the fault as injected, so the caller must inject
 // it.
-func (r *trial) faultOf(sent sentRequest) faultType {
+func (r *trial) takeFault(sent sentRequest) faultType {
 	isOfPlan := r.plan.request == sent.id || r.plan.request == sent.anyName
 	if r.plan.step != sent.step || !isOfPlan {
 		return noFault
@@ -218,8 +216,8 @@ func (r *trial) faultOf(sent sentRequest) faultType {
 // read sends a get or a list, unless the plan refuses it.
 func (p *process) read(request *http.Request, info httpapi.RequestInfo) (*http.Response, error) {
 	p.pause(readLatency)
-	sent := p.describeRequest(request, info)
-	if p.faultOf(sent) == refused {
+	sent := p.countRequest(request, info)
+	if p.takeFault(sent) == refused {
 		return failedResponse(request, http.StatusInternalServerError,
 			metav1.StatusReasonInternalError), nil
 	}
@@ -248,8 +246,8 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	p.pause(writeLatency)
 	p.exitIfDead()
 
-	w := p.describeRequest(request, info)
-	fault := p.faultOf(w)
+	w := p.countRequest(request, info)
+	fault := p.takeFault(w)
 	switch fault {
 	case refused:
 		return failedResponse(request, http.StatusInternalServerError,
@@ -263,7 +261,7 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 		// The step may be waiting for the controller, so the write is held back for
 		// a second at most.
 		select {
-		case <-p.do(w.step + 1):
+		case <-p.beginStep(w.step + 1):
 		case <-time.After(time.Second):
 		}
 		p.pause(writeLatency)
@@ -285,13 +283,10 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	return response, nil
 }
 
-// describeRequest counts a request, and returns its description with the
-// resulting IDs.
-func (r *trial) describeRequest(request *http.Request, info httpapi.RequestInfo) sentRequest {
-	id := requestID{
-		verb:     info.Verb,
-		resource: strings.TrimSuffix(info.GVR().GroupResource().String()+"/"+info.Subresource, "/"),
-	}
+// countRequest counts a request, and returns its description with the resulting IDs.
+func (r *trial) countRequest(request *http.Request, info httpapi.RequestInfo) sentRequest {
+	resource := info.GVR().GroupResource().String()
+	id := requestID{verb: info.Verb, resource: strings.TrimSuffix(resource+"/"+info.Subresource, "/")}
 
 	// Preconditions and the name of a new object are only found in the body.
 	hasPrecondition := info.Verb == "update"
@@ -379,10 +374,8 @@ func (p *process) sendWrite(request *http.Request, w sentRequest) (*http.Respons
 		if c.Author == service.Controller && c.Old == nil {
 			created := c.New.Meta()
 			w.hasGenerateName = created.GetGenerateName() != ""
-			isOrphan = slices.ContainsFunc(created.GetOwnerReferences(),
-				func(owner metav1.OwnerReference) bool {
-					return p.isGone[owner.UID]
-				})
+			isGone := func(owner metav1.OwnerReference) bool { return p.isGone[owner.UID] }
+			isOrphan = slices.ContainsFunc(created.GetOwnerReferences(), isGone)
 		}
 	}
 	p.mu.Unlock()
@@ -400,7 +393,8 @@ func (p *process) sendWrite(request *http.Request, w sentRequest) (*http.Respons
 
 // failedResponse returns the response of an injected failure.
 func failedResponse(request *http.Request, code int, reason metav1.StatusReason) *http.Response {
-	const status = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"fault injected by harktest.Check","reason":%q,"code":%d}`
+	const status = `{"kind":"Status","apiVersion":"v1","status":"Failure",` +
+		`"message":"fault injected by harktest.Check","reason":%q,"code":%d}`
 	return &http.Response{
 		StatusCode:    code,
 		Status:        http.StatusText(code),

@@ -16,18 +16,21 @@ import (
 func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
 	t.Helper()
 	r := c.play(t, o)
+	hasDuplicateName := r.exit != nil && strings.Contains(r.exit.Error(), "name") &&
+		strings.Contains(r.exit.Error(), "already exists")
+
 	switch {
-	case r.exit != nil && strings.Contains(r.exit.Error(), "name") &&
-		strings.Contains(r.exit.Error(), "already exists"):
-		t.Fatalf("harktest: the controller cannot start twice: %v\nSet Controller.SkipNameValidation in the manager's options.",
-			r.exit)
+	case hasDuplicateName:
+		t.Fatalf("harktest: the controller cannot start twice: %v\n"+
+			"Set Controller.SkipNameValidation in the manager's options.", r.exit)
 	case r.exit != nil:
 		// This comes before r.failure, because a step may have failed as a result.
 		t.Fatalf("harktest: without any fault, the controller has returned an error: %v",
-			alone(r).HideSecrets(errors.Join(r.exit, r.failure).Error()))
+			selfComparison(r).HideSecrets(errors.Join(r.exit, r.failure).Error()))
 	case r.failure != nil:
 		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s",
-			alone(r).HideSecrets(r.failure.Error()), strings.Join(alone(r).LastChanges(), "\n    "))
+			selfComparison(r).HideSecrets(r.failure.Error()),
+			strings.Join(selfComparison(r).LastChanges(), "\n    "))
 	}
 	return r
 }
@@ -89,18 +92,20 @@ func (c *checker) collectEvidence(t *testing.T, r *trial) {
 				name)
 		}
 		if late := r.history.LateChanges(step); len(late) > 0 {
-			c.note("the controller is not at rest when %s ends; unless it follows a schedule, raise Scenario.Settle\n    %v",
+			c.note("the controller is not at rest when %s ends; "+
+				"unless it follows a schedule, raise Scenario.Settle\n    %v",
 				name, comparison.Restless(late))
 		}
 	}
 
 	for _, name := range c.baseline.NeverReady() {
-		c.note("%s is never True, also without a fault; so the controller may wait for something that Scenario.Others must provide",
-			name)
+		c.note("%s is never True, also without a fault; "+
+			"so the controller may wait for something that Scenario.Others must provide", name)
 	}
 
 	if !hasEffect {
-		t.Error("harktest: the controller has changed nothing, so no write got a fault: does it use the config that it gets, and watch the objects of the steps? " +
+		t.Error("harktest: the controller has changed nothing, so no write got a fault: " +
+			"does it use the config that it gets, and watch the objects of the steps? " +
 			"If it follows a schedule, see Scenario.Steps for the clock.")
 	}
 }
@@ -129,7 +134,7 @@ func (c *checker) checkRecovery(t *testing.T, r *trial, step int) {
 	}
 	mustSucceed := step == lastToBuild || step == r.lastStep && longer.hasUnfinishedDeletion()
 
-	comparison := alone(longer)
+	comparison := selfComparison(longer)
 	text := comparison.HideSecrets(longer.errorAfterRestart())
 	if text == "" || !mustSucceed {
 		c.note("after %s, the errors go on for a while: %s",
@@ -160,8 +165,9 @@ func (c *checker) patientBaseline(t *testing.T, step int) *history.Baseline {
 	return c.patient[step]
 }
 
-// alone returns the comparison of a run with itself, which can describe its changes.
-func alone(r *trial) history.Comparison {
+// selfComparison returns the comparison of a run with itself, which can describe
+// its changes.
+func selfComparison(r *trial) history.Comparison {
 	return history.NewBaseline(&r.history, &r.history).Compare(&r.history, history.Rules{})
 }
 
@@ -174,7 +180,7 @@ func (c *checker) findLoop(t *testing.T, r *trial) finding {
 		return len(r.history.LateChanges(step)) >= max(int(wait/4/restlessRate), 3)
 	}
 	if r.isRunaway {
-		return runawayOf(r, alone(r))
+		return runawayOf(r, selfComparison(r))
 	}
 
 	for step := range r.lastStep + 1 {
@@ -185,19 +191,19 @@ func (c *checker) findLoop(t *testing.T, r *trial) finding {
 		// A longer run tells a loop from a controller that is merely slow.
 		longer := c.playReference(t, trialOptions{lastStep: step, patience: patience})
 		if longer.isRunaway {
-			return runawayOf(longer, alone(longer))
+			return runawayOf(longer, selfComparison(longer))
 		}
 		if !isBusy(longer, step, c.scenario.Settle+patience) {
 			t.Fatalf("harktest: %v after %s the controller is still at work: raise Scenario.Settle",
 				c.scenario.Settle, c.scenario.describeStep(step))
 		}
 
-		d := alone(longer).Restless(longer.history.LateChanges(step))
+		d := selfComparison(longer).Restless(longer.history.LateChanges(step))
 		return finding{
 			trial:      longer,
 			step:       step,
 			symptoms:   []symptom{{d.Name(), d.String()}},
-			comparison: alone(longer),
+			comparison: selfComparison(longer),
 		}
 	}
 	return finding{}

@@ -72,8 +72,8 @@ func newServer(o Options, hooks service.Options) (*Server, error) {
 	s.requests.limit = o.RequestLimit
 	hooks.TrackFields = o.TrackManagedFields
 	s.service = service.New(s.kinds, s.store, hooks)
-	if err := s.service.CreateNamespaces("default", "kube-node-lease",
-		"kube-public", "kube-system"); err != nil {
+	namespaces := []string{"default", "kube-node-lease", "kube-public", "kube-system"}
+	if err := s.service.CreateNamespaces(namespaces...); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
 

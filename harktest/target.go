@@ -86,8 +86,8 @@ func describeTarget(kind string, obj Object) string {
 func unknownKindError(obj Object) error {
 	gvk := obj.GetObjectKind().GroupVersionKind()
 	if _, ok := obj.(*unstructured.Unstructured); !ok {
-		return fmt.Errorf("kind of %T %q is not registered or not unique: load its CustomResourceDefinition, and set apiVersion and kind",
-			obj, gvk)
+		return fmt.Errorf("kind of %T %q is not registered or not unique: "+
+			"load its CustomResourceDefinition, and set apiVersion and kind", obj, gvk)
 	}
 	if gvk.Kind == "" || gvk.Version == "" {
 		return fmt.Errorf("%s: apiVersion and kind are required", describeTarget(gvk.Kind, obj))

@@ -68,8 +68,8 @@ type trialOptions struct {
 	// variant shifts the clock and the resourceVersions, which reveals the fields
 	// that are derived from them.
 	variant int
-	// isHasty leaves out the latency of requests: see trial.pause.
-	isHasty bool
+	// skipsLatency leaves out the latency of requests: see trial.pause.
+	skipsLatency bool
 	// conflictsByVersion leaves the annotation out of a conflict, because a
 	// controller may rightly pass it on to children.
 	conflictsByVersion bool
@@ -190,7 +190,11 @@ func (r *trial) play() {
 	if !r.startsLate {
 		r.startProcess()
 	}
-	for step := 0; step <= r.lastStep && r.playStep(step); step++ {
+
+	for step := 0; step <= r.lastStep; step++ {
+		if !r.playStep(step) {
+			break
+		}
 	}
 
 	if r.restartsAtEnd {
@@ -282,7 +286,7 @@ func (r *trial) playStep(step int) bool {
 
 	r.injectBefore(step)
 	if step > 0 {
-		<-r.do(step)
+		<-r.beginStep(step)
 	}
 
 	r.mu.Lock()
@@ -321,7 +325,8 @@ func (r *trial) injectBefore(step int) {
 	if p.fault == downForTwoSteps {
 		lastMissed++
 	}
-	if isDown && step == lastMissed || r.startsLate && step == r.lastStep {
+	startsInStep := isDown && step == lastMissed || r.startsLate && step == r.lastStep
+	if startsInStep {
 		time.AfterFunc(restartDelay, r.startProcess)
 	}
 
@@ -356,9 +361,9 @@ func (r *trial) hasRunAway() bool {
 	return r.isRunaway
 }
 
-// do begins a step, unless a fault has already begun it early. The returned
-// channel is closed when the step has returned.
-func (r *trial) do(step int) <-chan struct{} {
+// beginStep begins a step, unless a fault has already begun it early. The
+// returned channel is closed when the step has returned.
+func (r *trial) beginStep(step int) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if done := r.stepped[step]; done != nil {
@@ -492,9 +497,8 @@ func (r *trial) noteProblem(name, text string) {
 	defer r.mu.Unlock()
 	isKnown := slices.ContainsFunc(r.problems, func(p problem) bool { return p.name == name })
 	if !isKnown && !r.isOver && len(r.problems) < maxProblems {
-		r.problems = append(r.problems,
-			problem{name, fmt.Sprintf("at %v: %s", time.Since(r.began).Round(time.Millisecond), text),
-				r.step})
+		at := time.Since(r.began).Round(time.Millisecond)
+		r.problems = append(r.problems, problem{name, fmt.Sprintf("at %v: %s", at, text), r.step})
 	}
 }
 
