@@ -18,19 +18,24 @@ const (
 	Own
 )
 
-// fieldManager is the name under which the program writes. It is safe for concurrent use.
+// fieldManager is the name under which the program writes. It is safe for
+// concurrent use.
 type fieldManager struct {
 	name string
-	// confirmed is set once the program is known to write under name. Until then a change of another
-	// manager may be its own.
+
+	// confirmed is set once the program is known to write under name. Until
+	// then a change of another manager may be its own.
 	confirmed atomic.Bool
 }
 
-// authorOf returns the author of a cause. It decodes the metadata of a change.
+// authorOf returns the author of a cause, for which it decodes the metadata of
+// the change. The first change that only the program has written sets
+// confirmed.
 func (m *fieldManager) authorOf(cause *observe.Cause) Author {
 	if !cause.IsChange() {
 		return Foreign
 	}
+
 	writers, certain := cause.Writers()
 	own := 0
 	for _, w := range writers {
@@ -38,6 +43,7 @@ func (m *fieldManager) authorOf(cause *observe.Cause) Author {
 			own++
 		}
 	}
+
 	switch {
 	case len(writers) == 0:
 		return Unknown
@@ -45,17 +51,22 @@ func (m *fieldManager) authorOf(cause *observe.Cause) Author {
 		m.confirmed.Store(true)
 		return Own
 	case !m.confirmed.Load(), own > 0 && !certain:
+		// The program may write under another name, or it is one of several
+		// managers that may have made the change.
 		return Unknown
 	}
 	return Foreign
 }
 
-// ownWriteWindow is how long after a run its own changes may arrive. It is much shorter than the rest of a hot loop. So
-// a busy writer that is taken for the program also changes the object outside of the window, which ends that mistake.
+// ownWriteWindow is how long after a run its own changes may arrive. It is much
+// shorter than the pause between two runs of a hot loop. A busy writer that is
+// mistaken for the program therefore also changes the object outside the
+// window, which corrects the mistake.
 const ownWriteWindow = 250 * time.Millisecond
 
-// queueAuthor returns the author of a change for the work queue. It is never certain that a change is a key's own, because
-// all runs and all replicas share the field manager.
+// queueAuthor returns the author of a change for the work queue. It is never
+// certain that a change is a key's own, because all runs and all replicas share
+// the field manager.
 func (b *mailbox) queueAuthor(cause *observe.Cause, author Author) workqueue.Author {
 	if author == Own || author == Unknown && b.lastRun.mayHaveCaused(cause) {
 		return workqueue.PerhapsSelf

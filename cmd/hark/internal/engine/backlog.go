@@ -8,32 +8,41 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// backlog counts the removed objects of one namespace that wait for their first run. It lasts from the first
-// such object until none is left.
+// backlog counts the removed objects of one namespace that wait for their first
+// run. It lasts from the first such object until none is left.
 //
-// Objects that are older than the backlog take no more memory than they did in the cache, so even the deletion of
-// a whole cache loses no run. But objects that come and go faster than the program runs could take all memory.
-// So their bytes have a bound. It is for each namespace, so that one tenant cannot use up that of another.
+// Objects that are older than the backlog take no more memory than they did in
+// the cache, so even the deletion of a whole cache loses no run. But objects
+// that come and go faster than the program runs could take all memory. So their
+// bytes have a bound. It is for each namespace, so that one tenant cannot use
+// up that of another.
 type backlog struct {
 	removals int
 	bytes    int // the sum of their instance.backlogBytes
 }
 
-// maxBacklogBytes bounds backlog.bytes. Above it, the removal of an object that is younger than the backlog gets no run.
+// maxBacklogBytes bounds backlog.bytes. Above it, the removal of an object that
+// is younger than the backlog gets no run.
 const maxBacklogBytes = 64 << 20
 
 var errBacklogFull = errors.New("objects of this namespace are created and deleted faster than the program runs")
 
-// admitRemoval returns why the removal of an object gets no run, or nil. The caller holds mu, as for recountBacklog.
+// admitRemoval decides whether the removal of an object gets a run. If so, it
+// sets inst.backlogBytes and returns nil. Otherwise it returns the reason. The
+// caller holds mu.
 func (e *Engine) admitRemoval(k controller.Key, box *mailbox, inst *instance) error {
 	if len(box.removed) > maxRemovals {
 		return errTooManyRemovals
 	}
+
+	// Only objects that were created during the current backlog count against
+	// its bound.
 	inst.backlogBytes = 0
 	b := e.backlogs[k.Namespace]
 	if b == nil || inst.createdDuring != b {
 		return nil
 	}
+
 	if b.bytes >= maxBacklogBytes {
 		return errBacklogFull
 	}
@@ -43,19 +52,23 @@ func (e *Engine) admitRemoval(k controller.Key, box *mailbox, inst *instance) er
 
 // objectBytes returns the size of the states that an instance keeps in memory.
 func (inst *instance) objectBytes() (bytes int) {
+	// Consecutive causes share a state, which must count only once.
 	states := map[*watch.Object]bool{inst.object: true}
 	for _, c := range inst.causes {
 		states[c.Old] = true
 		states[c.New] = true
 	}
 	delete(states, nil)
+
 	for object := range states {
 		bytes += (*wire.Object)(object).Size()
 	}
 	return bytes
 }
 
-// recountBacklog brings the share of a mailbox in the backlog of its namespace up to date.
+// recountBacklog updates the share that a mailbox has in the backlog of its
+// namespace. It creates the backlog for the first removal, and deletes it after
+// the last. The caller holds mu.
 func (e *Engine) recountBacklog(k controller.Key, box *mailbox) {
 	var share backlog
 	for _, inst := range box.removed {
@@ -67,14 +80,17 @@ func (e *Engine) recountBacklog(k controller.Key, box *mailbox) {
 	if share == box.backlogShare {
 		return
 	}
+
 	b := e.backlogs[k.Namespace]
 	if b == nil {
 		b = &backlog{}
 		e.backlogs[k.Namespace] = b
 	}
+
 	b.removals += share.removals - box.backlogShare.removals
 	b.bytes += share.bytes - box.backlogShare.bytes
 	box.backlogShare = share
+
 	if b.removals == 0 {
 		delete(e.backlogs, k.Namespace)
 	}

@@ -18,18 +18,32 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// The engine does not see the requests of a program. So a barrier stands between two runs of a key: the second run
-// gets only objects that are as new as the server was when the first run ended. snapshot.go compares the cache with
-// the server. Neither the stores nor the mailboxes change by that, so events still come from the watch alone.
+// The engine does not see the requests of a program, so it cannot tell whether
+// the cache has caught up with its writes. A barrier therefore stands between
+// two runs of a key: the second run only gets objects that are at least as new
+// as the server's were when the first run ended.
+//
+// For example, a run creates a pod for its object, and the next run is due
+// before the watch has delivered that pod. Given the cache alone, the program
+// would create a second pod. The barrier lists the metadata of the pods, finds
+// one that the cache lacks, and fetches it for this run.
+//
+// snapshot.go has that comparison. It changes neither the stores nor the
+// mailboxes, so events still come from the watch alone.
 
-// runNumber counts the runs of the program in the order of their ends. 0 stands for no run.
+// runNumber counts the runs of the program in the order of their ends. 0 stands
+// for no run.
 type runNumber uint64
 
 // runLog knows the last run of each key. Engine.mu guards it.
 type runLog struct {
 	newest runNumber
-	byKey  map[controller.Key]runNumber // also of deleted objects, because their names may return
-	// forgotten is the newest run when byKey was last emptied. It stands for the last run of all other keys.
+
+	// byKey includes deleted objects, because their names may be used again.
+	byKey map[controller.Key]runNumber
+
+	// forgotten is the newest run when byKey was last emptied. It stands for
+	// the last run of all other keys.
 	forgotten runNumber
 }
 
@@ -40,19 +54,26 @@ const maxDeletedKeys = 4096
 func (e *Engine) logRun(k controller.Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
+	// Forgetting is safe, because it only makes the barriers stricter.
 	log := &e.runLog
 	if len(log.byKey) > e.mailboxes.Len()+maxDeletedKeys {
 		clear(log.byKey)
 		log.forgotten = log.newest
 	}
+
 	log.newest++
 	log.byKey[k] = log.newest
 }
 
 // barrier is what a run must wait for.
 type barrier struct {
-	previous runNumber // the last run of the key; the input must have its writes
-	newest   runNumber // the last run of any key; a request that is sent now sees its writes
+	// previous is the last run of the key. The input must include its writes.
+	previous runNumber
+
+	// newest is the last run of any key. A request that is sent now sees its
+	// writes.
+	newest runNumber
 }
 
 func (e *Engine) barrierOf(k controller.Key) barrier {
@@ -61,10 +82,12 @@ func (e *Engine) barrierOf(k controller.Key) barrier {
 	return barrier{previous: max(e.runLog.byKey[k], e.runLog.forgotten), newest: e.runLog.newest}
 }
 
-// errOutdated says that the object of a run is gone, unselected or left to the finalizer. Its event is on the way.
+// errOutdated says that the object of a run is gone, unselected or left to the
+// finalizer. Its event is on the way.
 var errOutdated = errors.New("the mailbox lacks the removal of the object")
 
-// errKindGone says that a list of the barrier has found an optional kind missing, before the informer.
+// errKindGone says that a list of the barrier has found an optional kind to be
+// missing before the informer has noticed.
 var errKindGone = errors.New("the optional type has just been removed")
 
 // relatedGroup has the related objects of one source, in a fixed order.
@@ -76,17 +99,20 @@ type relatedGroup struct {
 	isMissing bool   // the server lacks the optional kind
 }
 
-// repeats reports whether two groups have the same objects. A missing kind gets a source for each namespace, and may
-// then turn out to have no namespaces.
+// repeats reports whether two groups have the same objects. A missing kind gets
+// a source for each namespace, and may then turn out to have no namespaces.
 func (g relatedGroup) repeats(other relatedGroup) bool {
 	if g.optional == "" || len(g.objects) == 0 {
 		return false
 	}
 	isSameList := g.relation == other.relation && g.optional == other.optional
-	return isSameList && slices.EqualFunc(g.objects, other.objects, func(a, b *watch.Object) bool { return a.Key() == b.Key() })
+	return isSameList && slices.EqualFunc(g.objects, other.objects, func(a, b *watch.Object) bool {
+		return a.Key() == b.Key()
+	})
 }
 
-// passBarrier brings the object of a reconcile up to date, and returns its related objects. It may return errOutdated.
+// passBarrier brings the object of a reconcile up to date, and returns its
+// related objects. It may return errOutdated.
 func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]relatedGroup, error) {
 	if e.options.OnCheck != nil {
 		defer e.options.OnCheck()()
@@ -94,10 +120,12 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 	if r.NotYet != nil && !e.options.Once {
 		return nil, r.NotYet
 	}
+
 	b := e.barrierOf(r.Key)
 	if err := e.updateObject(ctx, b, r); err != nil {
 		return nil, err
 	}
+
 	primary := cmp.Or(r.Object, r.Last)
 	var groups []relatedGroup
 	for _, relation := range e.options.Relations {
@@ -108,8 +136,17 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 			if err != nil && !isMissing {
 				return nil, err
 			}
-			objects = slices.DeleteFunc(objects, func(o *watch.Object) bool { return !hasName(o.Key().Name) })
-			group := relatedGroup{relation: relation, kind: s.selection.Kind(), objects: objects, optional: s.optional, isMissing: isMissing}
+
+			objects = slices.DeleteFunc(objects, func(o *watch.Object) bool {
+				return !hasName(o.Key().Name)
+			})
+			group := relatedGroup{
+				relation:  relation,
+				kind:      s.selection.Kind(),
+				objects:   objects,
+				optional:  s.optional,
+				isMissing: isMissing,
+			}
 			if !slices.ContainsFunc(groups, group.repeats) {
 				groups = append(groups, group)
 			}
@@ -118,7 +155,8 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 	return groups, nil
 }
 
-// updateObject replaces Object, or Last of a clean-up, if the server has a newer state.
+// updateObject replaces r.Object, or r.Last for a cleanup, if the server has a
+// newer state.
 func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reconcile) error {
 	s := e.sourceOf(r.Key)
 	switch {
@@ -138,10 +176,14 @@ func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reco
 		r.Object = object
 	case e.isCleanup(r):
 		last, err := s.currentObject(ctx, b, r.Last)
+
+		// An object that has left the selectors still needs its cleanup.
 		if err == nil && last == nil && s.selection.SelectsByContent() {
 			last, err = s.fetchUnselected(ctx, r.Last)
 		}
-		if last != nil { // otherwise it is gone despite its finalizer
+
+		// If the object is gone despite its finalizer, the last known state stays.
+		if last != nil {
 			r.Last = last
 		}
 		return err
@@ -149,8 +191,9 @@ func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reco
 	return nil
 }
 
-// sourceOf returns the primary source that covers a key, or nil. It does not ask the mailbox, which may have
-// been dropped since the reconcile has taken its object.
+// sourceOf returns the primary source that covers a key, or nil. It does not
+// ask the mailbox, which may have been dropped since the reconcile has taken
+// its object.
 func (e *Engine) sourceOf(k controller.Key) *source {
 	for _, s := range e.primarySources() {
 		if s.selection.Kind().String() == k.Resource && s.selection.Covers(k.Key) {
@@ -160,19 +203,26 @@ func (e *Engine) sourceOf(k controller.Key) *source {
 	return nil
 }
 
-// currentObject returns a state of a primary object that has passed the barrier, or nil if the source has lost it.
-func (s *source) currentObject(ctx context.Context, b barrier, cached *watch.Object) (*watch.Object, error) {
+// currentObject returns a state of a primary object that has passed the
+// barrier, or nil if the source has lost it.
+func (s *source) currentObject(
+	ctx context.Context, b barrier, cached *watch.Object,
+) (*watch.Object, error) {
 	k := cached.Key()
-	objects, err := s.currentGroup(ctx, b, k, s.groupOf(cached), func() []*watch.Object { return []*watch.Object{cached} })
+	objects, err := s.currentGroup(ctx, b, k, s.groupOf(cached), func() []*watch.Object {
+		return []*watch.Object{cached}
+	})
 	return sameObject(objects[k], cached), err
 }
 
-// fetchUnselected returns the newest state of an object whatever the selectors say, or nil.
+// fetchUnselected returns the newest state of an object whatever the selectors
+// say, or nil.
 func (s *source) fetchUnselected(ctx context.Context, known *watch.Object) (*watch.Object, error) {
 	k := known.Key()
 	o := s.selection.Options()
 	o.LabelSelector = ""
 	o.FieldSelector = ""
+
 	objects := map[watch.Key]*watch.Object{}
 	err := s.fetch(ctx, listwatch.Narrow(o, k, ""), s.groupOf(known), objects)
 	return sameObject(objects[k], known), err
@@ -186,67 +236,88 @@ func sameObject(object, known *watch.Object) *watch.Object {
 	return object
 }
 
-// relatedObjects is like currentObjects, but lets the informer decide whether a kind is missing. Otherwise the kind
-// could return without an event, and no further run would get it.
-func (r Relation) relatedObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
+// relatedObjects is like currentObjects, but lets the informer decide whether a
+// kind is missing. Otherwise the kind could return without an event, and no
+// further run would get it.
+func (r Relation) relatedObjects(
+	ctx context.Context, b barrier, s *source, primary *watch.Object,
+) ([]*watch.Object, error) {
 	objects, err := r.currentObjects(ctx, b, s, primary)
 	if !errors.Is(err, errKindGone) {
 		return objects, err
 	}
+
 	if err := s.informer.CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	return r.currentObjects(ctx, b, s, primary)
 }
 
-// currentObjects returns the objects of a source that belong to a primary object, sorted by key. It may
-// return informer.ErrKindMissing or errKindGone.
-func (r Relation) currentObjects(ctx context.Context, b barrier, s *source, primary *watch.Object) ([]*watch.Object, error) {
+// currentObjects returns the objects of a source that belong to a primary
+// object, sorted by key. It may return informer.ErrKindMissing or errKindGone.
+func (r Relation) currentObjects(
+	ctx context.Context, b barrier, s *source, primary *watch.Object,
+) ([]*watch.Object, error) {
 	namespace := r.namespaceOf(primary)
 	if namespace != "" && !s.selection.CoversNamespace(namespace) {
 		return nil, nil
 	}
+
 	end, err := s.beginRead(ctx, namespace)
 	if err != nil {
 		return nil, fmt.Errorf("the related objects are not known: %s: %w", s.selection.Kind(), err)
 	}
 	defer end()
+
 	group := r.primaryValue(primary)
 	var all []*watch.Object
 	for _, target := range s.listTargets(namespace) {
-		isForeign := func(o *watch.Object) bool { return !r.allows(primary, o) || !s.isInTarget(target, o.Key().Namespace) }
+		isForeign := func(o *watch.Object) bool {
+			return !r.allows(primary, o) || !s.isInTarget(target, o.Key().Namespace)
+		}
 		objects, err := s.currentGroup(ctx, b, target, group, func() []*watch.Object {
-			return slices.DeleteFunc(slices.Collect(s.informer.Store().Indexed(string(r), group)), isForeign)
+			return slices.DeleteFunc(slices.Collect(s.informer.Store().Indexed(string(r), group)),
+				isForeign)
 		})
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, slices.DeleteFunc(slices.Collect(maps.Values(objects)), isForeign)...)
 	}
+
 	slices.SortFunc(all, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
 	return all, nil
 }
 
-// recheckPause is the time until the next look at an outdated object, unless its event comes first.
+// recheckPause is the time until the next look at an outdated object, unless
+// its event comes first.
 const recheckPause = 10 * time.Second
 
-// stopAtBarrier ends a reconcile whose program cannot run. The causes return to the mailbox.
-func (e *Engine) stopAtBarrier(ctx context.Context, r *controller.Reconcile, err error) (workqueue.Result, error) {
+// stopAtBarrier ends a reconcile whose program cannot run. The causes return to
+// the mailbox.
+func (e *Engine) stopAtBarrier(
+	ctx context.Context, r *controller.Reconcile, err error,
+) (workqueue.Result, error) {
 	if !errors.Is(err, errOutdated) {
 		return workqueue.Result{}, e.waitAtBarrier(ctx, r, err)
 	}
-	if e.options.Once { // it runs for no later event
+	if e.options.Once {
+		// Later events cause no runs, so there is nothing to wait for.
 		return skip()
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	box := e.mailboxOf(r.Key)
 	inst := box.running.instance
 	if inst == box.present || inst.awaitsRemovalRun() {
 		inst.causes = controller.AppendCauses(box.running.causes, inst.causes...)
 		inst.requeue = len(inst.causes) == 0
 		inst.changedBy = max(inst.changedBy, changedByUnknown)
-		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: recheckPause}) // the object may return unnoticed
+
+		// The object may return without an event, so look again after a while.
+		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: recheckPause})
 	}
 	return skip()
 }

@@ -10,14 +10,16 @@ import (
 	"github.com/gocampus/hark/observe"
 )
 
-// count adds the result of a removed object to the summary. The caller holds mu, as for the
-// functions up to requestLookup.
+// count adds the result of a removed object to the summary. The caller holds mu.
 func (e *Engine) count(k controller.Key, box *mailbox, inst *instance) {
 	if inst.result == done {
 		e.finished++
 		e.markProvisional(k, inst)
 		return
 	}
+
+	// A failure only matters while its object exists. That is still possible if
+	// the object has merely left the selectors.
 	mayExist := box.selectsByContent() && inst.absence != observe.Deleted
 	if !inst.hasFailed() || !mayExist {
 		return
@@ -25,13 +27,16 @@ func (e *Engine) count(k controller.Key, box *mailbox, inst *instance) {
 	if inst.object.Deleting() {
 		return
 	}
+
+	// The failure counts until a lookup shows that the object was deleted.
 	e.abandonRemoved(k, inst)
 	if inst.absence != observe.Unselected {
 		e.requestLookup(lookup{key: k, uid: inst.object.UID(), selection: box.selection})
 	}
 }
 
-// abandonRemoved counts the failure of an object that has left the cache.
+// abandonRemoved counts the failure of an object that has left the cache. The
+// caller holds mu.
 func (e *Engine) abandonRemoved(k controller.Key, inst *instance) {
 	f := inst.failure
 	f.UID = inst.object.UID()
@@ -43,23 +48,32 @@ func (e *Engine) abandonRemoved(k controller.Key, inst *instance) {
 const maxAbandoned = 1000
 
 // abandon remembers work that is given up, for the summary and the dashboard.
+// It keeps the newest maxAbandoned entries. The caller holds mu.
 func (e *Engine) abandon(f Failure) {
 	f.Parked = time.Now()
 	e.abandoned = append(e.abandoned[max(0, len(e.abandoned)-maxAbandoned+1):], f)
 }
 
-// dropAbandoned takes the failures of an object out of the summary.
+// dropAbandoned takes the failures of an object out of the summary. The caller
+// holds mu.
 func (e *Engine) dropAbandoned(k controller.Key, uid string) {
-	e.abandoned = slices.DeleteFunc(e.abandoned, func(f Failure) bool { return f.Key == k && f.UID == uid })
+	e.abandoned = slices.DeleteFunc(e.abandoned, func(f Failure) bool {
+		return f.Key == k && f.UID == uid
+	})
 }
 
-// provisionalCount is the counted result of an object that has left the cache before its clean-up.
+// provisionalCount is the counted result of an object that has left the cache
+// before its clean-up.
 type provisionalCount struct {
-	uid  string
-	done bool // it is in Engine.finished, and otherwise in Engine.abandoned
+	uid string
+
+	// done is set if the result is counted in Engine.finished. Otherwise it is
+	// in Engine.abandoned.
+	done bool
 }
 
-// markProvisional notes that a clean-up may replace the result which has just been counted.
+// markProvisional notes that a cleanup may replace the result that has just
+// been counted. The caller holds mu.
 func (e *Engine) markProvisional(k controller.Key, inst *instance) {
 	if e.finalizer == nil || inst.object == nil {
 		return
@@ -69,12 +83,14 @@ func (e *Engine) markProvisional(k controller.Key, inst *instance) {
 	}
 }
 
-// uncount takes the provisional result of a key out of the summary, because that of its clean-up counts.
+// uncount takes the provisional result of a key out of the summary, because the
+// result of its cleanup replaces it. The caller holds mu.
 func (e *Engine) uncount(k controller.Key) {
 	counted, exists := e.provisional[k]
 	if !exists {
 		return
 	}
+
 	delete(e.provisional, k)
 	if counted.done {
 		e.finished--
@@ -82,14 +98,17 @@ func (e *Engine) uncount(k controller.Key) {
 	e.dropAbandoned(k, counted.uid)
 }
 
-// lookup is a failed object that has left the selectors. A watch does not say whether it was deleted.
+// lookup is a failed object that has left the selectors. A watch does not say
+// whether it was deleted.
 type lookup struct {
 	key       controller.Key
 	uid       string
 	selection *listwatch.Source
 }
 
-// requestLookup passes an object to runLookups. If too many wait, it goes on counting as parked.
+// requestLookup passes an object to runLookups without blocking. If too many
+// lookups are waiting, the object goes on counting as parked. The caller holds
+// mu.
 func (e *Engine) requestLookup(l lookup) {
 	select {
 	case e.lookups <- l:
@@ -98,12 +117,14 @@ func (e *Engine) requestLookup(l lookup) {
 	}
 }
 
-// LookupFailed is the first argument of Options.OnProblem if the server does not say whether a failed object exists.
+// LookupFailed is the first argument of Options.OnProblem if the server does
+// not say whether a failed object exists.
 const LookupFailed = "cannot tell whether a failed object was deleted, so it counts as parked"
 
 const lookupTimeout = 10 * time.Second
 
-// runLookups takes the failures of deleted objects out of the summary, until ctx ends.
+// runLookups takes the failures of deleted objects out of the summary, until
+// ctx ends.
 func (e *Engine) runLookups(ctx context.Context) {
 	for {
 		select {
@@ -111,6 +132,7 @@ func (e *Engine) runLookups(ctx context.Context) {
 			return
 		case l := <-e.lookups:
 			deleted := e.isDeleted(ctx, l)
+
 			e.mu.Lock()
 			if deleted {
 				e.dropAbandoned(l.key, l.uid)
@@ -125,6 +147,7 @@ func (e *Engine) runLookups(ctx context.Context) {
 func (e *Engine) isDeleted(ctx context.Context, l lookup) bool {
 	request, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+
 	uid, exists, err := l.selection.Lookup(request, l.key.Key)
 	if err != nil {
 		if ctx.Err() == nil {
@@ -135,7 +158,8 @@ func (e *Engine) isDeleted(ctx context.Context, l lookup) bool {
 	return !exists || uid != l.uid
 }
 
-// keepCount makes the provisional result of a key final, because its object gets no clean-up.
+// keepCount makes the provisional result of a key final, because its object
+// gets no clean-up.
 func (e *Engine) keepCount(k controller.Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -1,11 +1,14 @@
-// Package engine runs a program as a controller. It is a client of package controller.
+// Package engine runs a program as a controller. It is a client of package
+// controller.
 //
-// The controller knows only that a key is dirty, but a program wants to know what has happened. So each key
-// has a mailbox. Events pass --on and --when into the mailbox, and make the key dirty: see post.go. A
-// reconcile takes the next work from the mailbox, and runs the program: see run.go. The queue alone
-// decides when: order, debounce, pace and retries are its options. Between two runs of a key stands a
-// barrier: see barrier.go. A key whose input is not known waits: see wait.go. Namespaces may
-// enter and leave the sources: see scope.go.
+// The controller knows only that a key is dirty, but a program wants to know
+// what has happened. So each key has a mailbox. Events pass --on and --when
+// into the mailbox, and make the key dirty: see post.go. A reconcile takes the
+// next work from the mailbox, and runs the program: see run.go. The queue alone
+// decides when: order, debounce, pace and retries are its options. Between two
+// runs of a key stands a barrier: see barrier.go. A key whose input is not
+// known waits: see wait.go. Namespaces may enter and leave the sources: see
+// scope.go.
 package engine
 
 import (
@@ -29,59 +32,91 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Program handles one object. It must be safe for concurrent use, and end soon after ctx.
+// Program handles one object. It must be safe for concurrent use, and end soon
+// after ctx.
 type Program interface {
 	// Run returns hook.ErrAgain to be run again without a failure, and a
 	// *hook.ParkError to park the key. Any other error is a failure.
 	Run(ctx context.Context, r *hook.Request) (hook.Result, error)
 }
 
-// Options of an Engine. Program and the functions whose names begin with On are required.
+// Options of an Engine. Program and the functions whose names begin with On are
+// required.
 type Options struct {
-	// Options of the controller. The engine sets Reconcile, OnEnd and Lane, and calls AfterEnd only for runs.
+	// Options of the controller. The engine sets Reconcile, OnEnd and Lane, and
+	// calls AfterEnd only for runs.
 	controller.Options
+
 	Program Program
+
 	// On has the types of changes that cause runs.
 	On map[watch.EventType]bool
-	// When selects the changes that cause runs, by the states after and before. A state is nil if
-	// the object does not exist. A nil When selects all.
+
+	// When selects the changes that cause runs, by the states after and before.
+	// A state is nil if the object does not exist. A nil When selects all.
 	When func(object, old map[string]any) (bool, error)
-	// EdgeTriggered says that On and When select changes which a list of the objects does not show.
+
+	// EdgeTriggered says that On and When select changes which a list of the
+	// objects does not show.
 	EdgeTriggered bool
+
 	// Relations has the relations of all calls of AddRelated and AddOptional.
 	Relations []Relation
-	// Finalizer and FormerFinalizers are the names of finalizer.Options; "" means none.
+
+	// Finalizer and FormerFinalizers are the names of finalizer.Options; ""
+	// means none.
 	Finalizer        string
 	FormerFinalizers []string
-	// LaneLabel is the label whose value is the lane of an object. Objects without it get the lane of Queue.Lane.
+
+	// LaneLabel is the label whose value is the lane of an object. Objects
+	// without it get the lane of Queue.Lane.
 	LaneLabel string
-	// Resync is that of informer.HandlerOptions.
+
+	// Resync is passed on as informer.HandlerOptions.Resync.
 	Resync time.Duration
+
 	// ManagerNamed says that the program certainly writes under FieldManager.
 	ManagerNamed bool
-	// Once ends Run when the objects of the first lists are done or parked. RequeueAfter is then ignored, or
-	// fails a clean-up. Every try counts for MaxTries, so that no program can keep the engine running.
+
+	// Once ends Run when the objects of the first lists are done or parked.
+	// RequeueAfter is then ignored, or fails a clean-up. Every try counts for
+	// MaxTries, so that no program can keep the engine running.
 	Once bool
-	// WaitsForNamespaces makes Once wait for the namespaces whose lists are forbidden.
+
+	// WaitsForNamespaces makes Once wait for the namespaces whose lists are
+	// forbidden.
 	WaitsForNamespaces bool
+
 	// ManagedFields keeps metadata.managedFields in requests.
 	ManagedFields bool
+
 	// State is the state that an earlier engine saved, or nil.
 	State *State
-	// Save is called with the changed state, at most once a second and at the end. It may be nil.
+
+	// Save is called with the changed state, at most once a second and at the
+	// end. It may be nil.
 	Save func(*State) error
 
-	// OnCheck is called before the input of a run is checked with the server. The function that it returns is called after
-	// the check. OnCheck may be nil.
+	// OnCheck is called before the input of a run is checked with the server.
+	// The function that it returns is called after the check. OnCheck may be
+	// nil.
 	OnCheck func() (done func())
-	// OnPatch is finalizer.Options.OnPatch.
+
+	// OnPatch is passed on as finalizer.Options.OnPatch.
 	OnPatch func() (done func())
-	// OnLeft is called with keys whose changes were not run, and which no other process may see.
+
+	// OnLeft is called with keys whose changes were not run, and which no other
+	// process may see.
 	OnLeft func([]controller.Key)
-	// OnFinalizersLeft is finalizer.Options.OnLeftScope.
+
+	// OnFinalizersLeft is passed on as finalizer.Options.OnLeftScope.
 	OnFinalizersLeft func([]controller.Key)
-	OnWhenError      func(controller.Key, error)
-	OnSaveError      func(error)
+
+	// OnWhenError is called with each error of When.
+	OnWhenError func(controller.Key, error)
+
+	// OnSaveError is called when a periodic Save fails.
+	OnSaveError func(error)
 }
 
 // Engine runs a program for the changes of its sources.
@@ -100,28 +135,42 @@ type Engine struct {
 	following context.Context // ends after the last run
 	watches   sync.WaitGroup  // of the goroutines that AddPrimary starts
 
-	adding   sync.Mutex // guards the fields below
-	primary  []*source
-	related  map[Relation][]*source
-	required []*informer.Informer // of requireNamespaces, also those of the finalizer
+	adding  sync.Mutex // guards the fields below
+	primary []*source
+	related map[Relation][]*source
 
-	// mu guards the fields below, and all mailboxes. Under it the engine calls the controller, but
-	// neither the program nor Options.When.
+	// required has the informers that were passed to requireNamespaces,
+	// including those of the finalizer.
+	required []*informer.Informer
+
+	// mu guards the fields below, and all mailboxes. Under it the engine calls
+	// the controller, but neither the program nor Options.When.
 	mu        sync.Mutex
 	mailboxes controller.KeyMap[*mailbox]
 	backlogs  map[string]*backlog        // by namespace
 	terms     []*controller.Term         // that have begun and not ended
 	restored  map[controller.Key]Failure // of Options.State, until their objects arrive
 	finished  int                        // objects that are gone, and whose last run has succeeded
-	// waitingCleanups has the terminating objects that a stop without replicas has left.
+
+	// waitingCleanups has the terminating objects that were not cleaned up when
+	// the engine stopped. It is only set without replicas.
 	waitingCleanups map[controller.Key]bool
-	abandoned       []Failure // work that was given up: the newest maxAbandoned
-	// provisional has the counted results of objects whose clean-ups the finalizer owes. An entry ends with
-	// the beginning of that clean-up, or with the finalizer's record.
+
+	// abandoned has the newest maxAbandoned pieces of work that were given up.
+	abandoned []Failure
+
+	// provisional has the counted results of objects whose clean-ups the
+	// finalizer owes. An entry ends with the beginning of that clean-up, or
+	// with the finalizer's record.
 	provisional map[controller.Key]provisionalCount
-	// pendingLookups is the number of look-ups that are requested and have not ended.
+
+	// pendingLookups is the number of look-ups that are requested and have not
+	// ended.
 	pendingLookups int
-	runLog         runLog
+
+	// runLog tells the barrier which run a key must wait for.
+	runLog runLog
+
 	// unlisted has the namespaces that were not listed when the work ended.
 	unlisted []string
 }
@@ -132,14 +181,18 @@ type source struct {
 	informer  *informer.Informer
 	handler   *informer.Handler // nil for a related source
 	sorter    *listSorter       // nil for a related source
+
 	// optional is the name of an optional type in a request, or "".
 	optional string
-	// groupOf has one value for the objects that a run gets together. It reads only metadata.
+
+	// groupOf returns the same value for all objects that a run gets together.
+	// It reads only metadata.
 	groupOf   func(*watch.Object) string
 	snapshots snapshots
 }
 
-// errPanicked is wrapped by the error of Run after a panic, which is a bug of the tool.
+// errPanicked is wrapped by the error of Run after a panic, which is a bug of
+// the tool.
 var errPanicked = errors.New("engine: a run panicked")
 
 // New returns an engine. It does nothing before Run.
@@ -156,6 +209,7 @@ func New(o Options) *Engine {
 		restored:    o.State.failures(),
 	}
 	e.manager.confirmed.Store(o.ManagerNamed)
+
 	core := o.Options
 	core.Reconcile = e.reconcile
 	core.OnEnd = e.endReconcile
@@ -164,7 +218,10 @@ func New(o Options) *Engine {
 		core.Lane = func(k controller.Key) string { return e.laneOf(e.core.Object(k)) }
 	}
 	e.core = controller.New(core)
-	if o.Finalizer != "" { // it listens first: the mailboxes must not be older than its records
+
+	// The finalizer begins to listen before the engine does, because the
+	// mailboxes must not be older than its records.
+	if o.Finalizer != "" {
 		e.finalizer = finalizer.New(e.core, finalizer.Options{
 			Name:        o.Finalizer,
 			Former:      o.FormerFinalizers,
@@ -176,17 +233,21 @@ func New(o Options) *Engine {
 			OnLost:      func(keys []controller.Key, _ error) { e.reportLostCleanups(keys) },
 		})
 	}
+
 	e.core.Listen(e)
 	e.core.ListenToScope(e)
 	return e
 }
 
-// Run works until ctx ends, or with Options.Once until all is done. feed adds the sources, calls Sync, and
-// runs the informers until its context ends. Run returns the errors of feed and of the last Save. The
-// summary has the unfinished work.
+// Run works until ctx ends, or with Options.Once until all is done. feed adds
+// the sources, calls Sync, and runs the informers until its context ends. Run
+// returns the errors of feed and of the last Save. The summary has the
+// unfinished work.
 func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Summary, error) {
+	// The informers outlive ctx, because the last runs still need them.
 	following, stopFollowing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopFollowing()
+
 	caller := ctx
 	ctx, e.fail = context.WithCancelCause(ctx)
 	defer e.fail(nil)
@@ -197,12 +258,16 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	var goroutines sync.WaitGroup
 	var feedErr error
 	goroutines.Go(func() {
-		if e.sourcesAreIndependent() { // the controller would wait for a source that it has at its start
+		// The controller waits for all sources that it has at its start. Let it
+		// start without any, so that a missing type does not hold up the
+		// others.
+		if e.sourcesAreIndependent() {
 			select {
 			case <-e.core.Synced():
 			case <-following.Done():
 			}
 		}
+
 		err := feed(following)
 		if caller.Err() == nil && following.Err() == nil {
 			feedErr = err
@@ -217,10 +282,16 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	if e.options.Once {
 		goroutines.Go(func() { e.stopWhenDone(ctx) })
 	}
-	coreErr := e.core.Run(ctx, e.awaitSources) // the summary says what is incomplete or interrupted
+
+	// The controller's error is not returned, because the summary says what is
+	// incomplete or was interrupted.
+	coreErr := e.core.Run(ctx, e.awaitSources)
 	if errors.Is(coreErr, informer.ErrStopped) {
-		<-ctx.Done() // the feed has stopped an informer, and is about to say why
+		// The feed has stopped an informer, and is about to say why.
+		<-ctx.Done()
 	}
+
+	// The last run has ended, so the informers can stop too.
 	e.fail(nil)
 	e.recordUnlisted(e.unlistedNamespaces())
 	stopFollowing()
@@ -237,16 +308,18 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	return e.Summary(), err
 }
 
-// isStopping reports whether Run has begun to end. The Elector follows the caller's context, and so may end a
-// term before the engine's own context has ended.
+// isStopping reports whether Run has begun to end. The Elector follows the
+// caller's context, and so may end a term before the engine's own context has
+// ended.
 func (e *Engine) isStopping() bool { return chans.IsClosed(e.stopped) || chans.IsClosed(e.ended) }
 
-// sourcesAreIndependent reports whether each type can run while another one is missing.
+// sourcesAreIndependent reports whether each type can run while another one is
+// missing.
 func (e *Engine) sourcesAreIndependent() bool {
 	return e.options.Replicas == nil && e.finalizer == nil && len(e.options.Relations) == 0
 }
 
-// awaitSources lets the controller start.
+// awaitSources blocks until the controller may start.
 func (e *Engine) awaitSources(ctx context.Context) error {
 	if e.sourcesAreIndependent() {
 		return nil
@@ -259,33 +332,45 @@ func (e *Engine) awaitSources(ctx context.Context) error {
 	}
 }
 
-// AddPrimary adds an informer for whose objects the program runs. Call it before Sync.
+// AddPrimary adds an informer for whose objects the program runs. Call it
+// before Sync.
 func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) error {
 	for _, r := range e.options.Relations {
 		if err := r.addIndex(i, r.primaryValue); err != nil {
 			return err
 		}
 	}
+
 	e.core.AddSource(&controller.Source{Informer: i, Selection: selection, Primary: true})
 	e.requireNamespaces(i)
+
 	options := informer.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
 	if e.finalizer != nil {
 		options.OnMissedChanges = e.core.RequeueAll
-		err := e.finalizer.AddSource(selection, func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
-			return e.watch(listwatch.New(selection.Client(), selection.Kind(), o), i.Scope())
-		})
+		err := e.finalizer.AddSource(selection,
+			func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
+				return e.watch(listwatch.New(selection.Client(), selection.Kind(), o), i.Scope())
+			})
 		if err != nil {
 			return err
 		}
 	}
-	sorter := &listSorter{deliver: func(event informer.Event) { e.deliver(new(selection.Kind()), selection, event) }}
+
+	sorter := &listSorter{
+		deliver: func(event informer.Event) { e.deliver(new(selection.Kind()), selection, event) },
+	}
 	handler, err := i.Handle(sorter.handle, options)
 	if err != nil {
 		return err
 	}
+
 	s := &source{selection: selection, informer: i, handler: handler, sorter: sorter}
 	s.groupOf = func(o *watch.Object) string { return o.Key().String() }
-	e.watches.Go(func() { _ = s.waitSync(e.following) }) // it does not wait for other sources; Sync reports the error
+
+	// The first list is released as soon as it is complete, without waiting for
+	// the other sources. Sync reports the error.
+	e.watches.Go(func() { _ = s.waitSync(e.following) })
+
 	e.adding.Lock()
 	defer e.adding.Unlock()
 	e.primary = append(e.primary, s)
@@ -301,17 +386,22 @@ func (s *source) waitSync(ctx context.Context) error {
 	return nil
 }
 
-// FinalizerFailed is the first argument of Options.OnProblem if the finalizer's own watch fails.
+// FinalizerFailed is the first argument of Options.OnProblem if the finalizer's
+// own watch fails.
 const FinalizerFailed = "a request for the finalizer failed, retrying"
 
 // watch runs an informer for the finalizer until the last run has ended.
-func (e *Engine) watch(selection *listwatch.Source, scope informer.Scope) (*listwatch.Source, *informer.Informer) {
+func (e *Engine) watch(
+	selection *listwatch.Source, scope informer.Scope,
+) (*listwatch.Source, *informer.Informer) {
 	onStatus := func(status watch.Status) {
 		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
 			return
 		}
 		e.options.OnProblem(FinalizerFailed, status.Reason)
-		if scope.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden { // the other namespaces go on
+
+		// One forbidden namespace does not stop the others.
+		if scope.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden {
 			return
 		}
 		hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries
@@ -319,8 +409,12 @@ func (e *Engine) watch(selection *listwatch.Source, scope informer.Scope) (*list
 			e.fail(nil) // the summary is incomplete
 		}
 	}
+
 	i := informer.New(selection, informer.Options{
-		Scope: scope, AllowStale: selection.Options().AllowStale, Restores: selection.Restores(), Reflector: reflector.Options{OnStatus: onStatus},
+		Scope:      scope,
+		AllowStale: selection.Options().AllowStale,
+		Restores:   selection.Restores(),
+		Reflector:  reflector.Options{OnStatus: onStatus},
 	})
 	e.requireNamespaces(i)
 	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
@@ -333,8 +427,8 @@ func (e *Engine) primarySources() []*source {
 	return e.primary
 }
 
-// Sync waits until the mailboxes have all objects. Call it once, after the last source was added. If ctx ends
-// first, the error says what is missing.
+// Sync waits until the mailboxes have all objects. Call it once, after the last
+// source was added. If ctx ends first, the error says what is missing.
 func (e *Engine) Sync(ctx context.Context) error {
 	for _, s := range e.primarySources() {
 		if err := s.waitSync(ctx); err != nil {
@@ -344,9 +438,11 @@ func (e *Engine) Sync(ctx context.Context) error {
 	if err := e.followRelated(ctx); err != nil {
 		return err
 	}
+
 	close(e.synced)
 	select {
-	case <-e.core.Synced(): // without replicas the term is open, so no later change is missed
+	case <-e.core.Synced():
+		// Without replicas the term is open by now, so no later change is missed.
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -375,10 +471,14 @@ func (e *Engine) stopWhenDone(ctx context.Context) {
 		if !e.Synced() {
 			continue
 		}
-		unlisted := e.unlistedNamespaces() // first: the objects of a list that ends later may not be in the mailboxes
+
+		// Look at the namespaces before the flush. The objects of a list that
+		// ends after it may not be in the mailboxes yet.
+		unlisted := e.unlistedNamespaces()
 		if slices.ContainsFunc(unlisted, e.isAwaited) || e.flushScoped(ctx) != nil {
 			continue
 		}
+
 		if e.isIdle() {
 			e.recordUnlisted(unlisted)
 			e.fail(nil)
@@ -386,13 +486,18 @@ func (e *Engine) stopWhenDone(ctx context.Context) {
 	}
 }
 
+// isIdle reports whether no work is queued, running or about to be queued.
 func (e *Engine) isIdle() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	queue := e.core.Status().Queue
 	if queue.Queued+queue.Delayed+queue.Processing > 0 || e.pendingLookups > 0 {
 		return false
 	}
+
+	// A key can have work without being queued, while it waits for the event of
+	// the finalizer's patch.
 	for k, box := range e.mailboxes.All() {
 		if box.hasWork() && e.core.HasNamespace(k) { // it waits for the event of the finalizer's patch
 			return false

@@ -9,12 +9,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// listSorter passes the events of a source on. It buffers those of the first list, and passes them on newest
-// first. The controller sorts only the objects that it has when a term begins. It is safe for concurrent use.
+// listSorter passes on the events of a source. It buffers those of the first
+// list, and delivers them with the newest object first. That is needed because
+// the controller only sorts the objects that it has when a term begins. It is
+// safe for concurrent use.
 type listSorter struct {
 	deliver func(informer.Event)
 
-	mu sync.Mutex // guards the fields below; held during release, so that no later event overtakes
+	// mu guards the fields below. It is held throughout release, so that no
+	// later event overtakes the list.
+	mu sync.Mutex
+
 	// listed has the initial events. It is nil once released is set.
 	listed   []informer.Event
 	released bool
@@ -25,14 +30,17 @@ func (s *listSorter) handle(event informer.Event) {
 	if event.Cause == watch.CauseInitial && s.buffer(event) {
 		return
 	}
+
+	// Any other event means that the first list is complete.
 	s.release()
 	s.deliver(event)
 }
 
-// buffer keeps an event, unless the list was released.
+// buffer keeps an event and returns true, unless the list has been released.
 func (s *listSorter) buffer(event informer.Event) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.released {
 		return false
 	}
@@ -44,10 +52,14 @@ func (s *listSorter) buffer(event informer.Event) bool {
 func (s *listSorter) release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	slices.SortFunc(s.listed, func(a, b informer.Event) int { return controller.CompareNewestFirst(a.New, b.New) })
+
+	slices.SortFunc(s.listed, func(a, b informer.Event) int {
+		return controller.CompareNewestFirst(a.New, b.New)
+	})
 	for _, event := range s.listed {
 		s.deliver(event)
 	}
+
 	s.listed = nil
 	s.released = true
 }

@@ -10,50 +10,82 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// mailbox has what has happened to one key. Engine.mu guards it. It exists while its key has an object or work.
+// mailbox records what has happened to one key. It exists while its key has an
+// object or work. Engine.mu guards it.
+//
+// A name can stand for several objects in turn. If the pod "web" is deleted and
+// created again while all workers are busy, removed holds the old pod and
+// present the new one. The program then runs twice: first for the deletion, and
+// then for the new pod.
 type mailbox struct {
 	kind      *kube.Kind
 	selection *listwatch.Source // nil if only the finalizer knows the key
 
-	// removed has the objects of this name that have left the cache and still matter, the oldest first.
-	// Their runs come before those of present.
+	// removed has the objects of this name that have left the cache and still
+	// matter, the oldest first. Their runs come before those of present.
 	removed []*instance
+
 	// present is the object as of the last event, or nil.
 	present *instance
+
 	// running is the run that has taken causes from this mailbox, or nil.
 	running *run
 
 	lastRun span
-	// backlogShare is what the backlog of the namespace has counted for removed. dropFinished updates it.
+
+	// backlogShare is what the backlog of the namespace has counted for
+	// removed. dropFinished updates it.
 	backlogShare backlog
 }
 
 // instance is one object, from its first event until its last run.
 type instance struct {
-	object *watch.Object   // the newest or the last state; nil if only the finalizer knows the object
-	causes []observe.Cause // since the last success or parking
+	// object is the newest state, or the last one of a removed object. It is
+	// nil if only the finalizer knows the object.
+	object *watch.Object
+
+	// causes has the changes since the last run that succeeded or parked the
+	// key. A run takes them, and puts them back if it is to be retried.
+	causes []observe.Cause
+
 	// selected is set once a change has passed --on and --when.
 	selected bool
+
 	// requeue is set while a success with RequeueAfter waits for its next run.
 	requeue bool
+
 	// changedBy says who has added causes since the last run began.
 	changedBy changeAuthor
-	// removal says whether the program runs for the removal. It is set when the instance enters mailbox.removed.
+
+	// removal says whether the program runs for the removal. It is set when the
+	// instance enters mailbox.removed.
 	removal removalState
-	absence observe.Absence // Deleted or Unselected, once that is known
-	// createdDuring is the backlog that the namespace had when the object was created, or nil.
+
+	// absence is Deleted or Unselected, once that is known.
+	absence observe.Absence
+
+	// createdDuring is the backlog that the namespace had when the object was
+	// created, or nil.
 	createdDuring *backlog
-	// backlogBytes is the size of a removed object and its causes, if it was created during the same backlog.
+
+	// backlogBytes is the size of a removed object and its causes, if it was
+	// created during the same backlog.
 	backlogBytes int
 
 	result  result
 	failure Failure // if result is failing or parked
-	// requestFailed is set if the failure is that of a request of the finalizer, and not the program's.
+
+	// requestFailed is set if the failure is that of a request of the
+	// finalizer, and not the program's.
 	requestFailed bool
-	// restoring is set until the controller has got a failure of Options.State.
+
+	// restoring is set while a failure from Options.State has yet to be passed
+	// to the controller.
 	restoring bool
 }
 
+// changeAuthor says who has changed an object. The values are ordered, so that
+// max combines two of them.
 type changeAuthor uint8
 
 const (
@@ -62,6 +94,7 @@ const (
 	changedByOther
 )
 
+// removalState says how far the program has got with the removal of an object.
 type removalState uint8
 
 const (
@@ -88,7 +121,8 @@ type run struct {
 	causes   []observe.Cause
 	removal  bool // the run is for the removal of the object
 
-	// before has what the run has changed by beginning. It returns if the key waits and the program does not start.
+	// before has the values that the start of the run has overwritten. They are
+	// restored if the key has to wait and the program does not start.
 	before struct {
 		lastRun   span
 		changedBy changeAuthor
@@ -96,7 +130,8 @@ type run struct {
 	}
 }
 
-// is reports whether the instance is that of an object. Both may be nil, and then it is not.
+// is reports whether the instance belongs to an object, by its UID. It returns
+// false if either is nil.
 func (inst *instance) is(object *watch.Object) bool {
 	if inst == nil || inst.object == nil {
 		return false
@@ -119,15 +154,18 @@ func (inst *instance) hasChanges() bool {
 	return len(inst.causes) > 0
 }
 
-// staysParked reports whether the instance is parked, and nobody has changed its object since.
+// staysParked reports whether the instance is parked, and nobody has changed
+// its object since.
 func (inst *instance) staysParked() bool {
 	return inst.result == parked && inst.changedBy == changedByNobody
 }
 
-// isEmpty reports whether the mailbox has no object, neither a present nor a removed one.
+// isEmpty reports whether the mailbox has no object, neither a present nor a
+// removed one.
 func (b *mailbox) isEmpty() bool { return b.present == nil && len(b.removed) == 0 }
 
-// hasRun reports whether the program has run for the key, in this process or before Options.State was saved.
+// hasRun reports whether the program has run for the key, in this process or
+// before Options.State was saved.
 func (b *mailbox) hasRun() bool {
 	if !b.lastRun.started.IsZero() {
 		return true
@@ -167,8 +205,8 @@ func (b *mailbox) selectsByContent() bool {
 	return b.selection != nil && b.selection.SelectsByContent()
 }
 
-// mailboxOf returns the mailbox of a key, and makes it if necessary. The caller holds mu, as for all
-// functions below.
+// mailboxOf returns the mailbox of a key, and creates it if necessary. The
+// caller holds mu.
 func (e *Engine) mailboxOf(k controller.Key) *mailbox {
 	box := e.mailboxes.At(k)
 	if box == nil {
@@ -178,7 +216,8 @@ func (e *Engine) mailboxOf(k controller.Key) *mailbox {
 	return box
 }
 
-// dropFinished counts and drops the removed objects that need no further run, and then an empty mailbox.
+// dropFinished counts and drops the removed objects that need no further run.
+// It also drops the mailbox if nothing is left in it. The caller holds mu.
 func (e *Engine) dropFinished(k controller.Key, box *mailbox) {
 	for i, inst := range slices.Backward(box.removed) {
 		isLast := i == len(box.removed)-1 && box.present == nil
@@ -188,17 +227,20 @@ func (e *Engine) dropFinished(k controller.Key, box *mailbox) {
 		e.count(k, box, inst)
 		box.removed = slices.Delete(box.removed, i, i+1)
 	}
+
 	e.recountBacklog(k, box)
 	if box.isEmpty() && box.running == nil {
 		e.mailboxes.Delete(k)
 	}
 }
 
-// needsRun reports whether a removed object stays in its mailbox. isLast says that no object has followed it.
+// needsRun reports whether a removed object stays in its mailbox. isLast says
+// that no object has followed it.
 func (e *Engine) needsRun(inst *instance, isLast bool) bool {
 	switch {
 	case inst.removal == repeated:
-		return isLast // a new object does not wait for RequeueAfter
+		// A new object does not wait for the RequeueAfter of its predecessor.
+		return isLast
 	case inst.object == nil:
 		finalizerHasWork := inst.result != done && inst.result != notRun
 		return isLast && finalizerHasWork

@@ -14,7 +14,8 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// view implements observe.Controller.
+// view shows the engine, or one of its kinds, to an observer. It implements
+// observe.Controller.
 type view struct {
 	engine   *Engine
 	resource string // "" means all
@@ -22,11 +23,14 @@ type view struct {
 
 func (v view) includes(resource string) bool { return v.resource == "" || v.resource == resource }
 
-// Attach adds an observer, before or during Run. With a resource it sees only that kind, as a controller
-// of that name. Without one it gets no keys. The counts in its status are always those of all kinds.
+// Attach adds an observer, before or during Run. With a resource it sees only
+// that kind, as a controller of that name. Without one it gets no keys. The
+// counts in its status are always those of all kinds.
 func (e *Engine) Attach(observer observe.Observer, resource string) {
 	v := view{e, resource}
 	own := observer.Attach(v)
+
+	// Wrap each hook, so that it skips the other primary kinds.
 	hooks := own
 	if own.Started != nil {
 		hooks.Started = func(ctx context.Context, r *observe.Reconcile) context.Context {
@@ -57,11 +61,14 @@ func (e *Engine) Attach(observer observe.Observer, resource string) {
 			}
 		}
 	}
+
 	e.core.Observe(hooks)
 }
 
 func (e *Engine) isPrimaryKind(kind *kube.Kind) bool {
-	return slices.ContainsFunc(e.primarySources(), func(p *source) bool { return p.selection.Kind().GVK == kind.GVK })
+	return slices.ContainsFunc(e.primarySources(), func(p *source) bool {
+		return p.selection.Kind().GVK == kind.GVK
+	})
 }
 
 // Status returns the state of all kinds together.
@@ -71,6 +78,7 @@ func (e *Engine) Status() observe.Status { return view{engine: e}.Status() }
 func (v view) Status() observe.Status {
 	s := v.engine.core.Status()
 	s.Synced = v.engine.Synced()
+
 	if v.resource != "" {
 		s.Name = v.resource
 		for _, p := range v.engine.primarySources() {
@@ -79,14 +87,22 @@ func (v view) Status() observe.Status {
 				s.Kind = kind
 				continue
 			}
-			s.Informers = slices.DeleteFunc(s.Informers, func(i observe.Informer) bool { return i.Name == p.selection.Name() })
+			s.Informers = slices.DeleteFunc(s.Informers, func(i observe.Informer) bool {
+				return i.Name == p.selection.Name()
+			})
 		}
-		isListing := slices.ContainsFunc(s.Informers, func(i observe.Informer) bool { return !i.Reflector.Synced })
+
+		// One kind is synced as soon as its own informers are, whatever the
+		// other kinds do.
+		isListing := slices.ContainsFunc(s.Informers, func(i observe.Informer) bool {
+			return !i.Reflector.Synced
+		})
 		hasListed := len(s.Informers) > 0 && !isListing
 		if hasListed && chans.IsClosed(v.engine.core.Synced()) {
 			s.Synced = true // it does not wait for the other kinds
 		}
 	}
+
 	if !s.Synced {
 		s.Waiting = controller.WaitingFor(s.Informers)
 	}
@@ -100,8 +116,10 @@ const showAbandoned = time.Hour
 func (v view) Keys() []observe.KeyStatus {
 	e := v.engine
 	keys := e.core.Keys(v.resource)
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	listed := map[watch.Key]bool{}
 	for i := range keys {
 		s := &keys[i]
@@ -110,18 +128,31 @@ func (v view) Keys() []observe.KeyStatus {
 		if box == nil {
 			continue
 		}
+
+		// The controller may not know a failure that comes from Options.State.
 		hasFailed := box.present != nil && box.present.hasFailed()
 		if hasFailed && s.Error == "" { // it comes from Options.State
 			s.Error = box.present.failure.Error
 		}
 	}
+
+	// Add the keys that the controller does not list. Work that was given up
+	// comes first, with the newest failure of each key.
 	isMissing := func(k controller.Key) bool { return k.Resource == v.resource && !listed[k.Key] }
 	for _, f := range slices.Backward(e.abandoned) {
 		if isMissing(f.Key) && time.Since(f.Parked) < showAbandoned {
 			listed[f.Key.Key] = true
-			keys = append(keys, observe.KeyStatus{Key: f.Key.Key, State: observe.Parked, Since: f.Parked, Tries: f.Tries, Error: f.Error})
+			keys = append(keys, observe.KeyStatus{
+				Key:   f.Key.Key,
+				State: observe.Parked,
+				Since: f.Parked,
+				Tries: f.Tries,
+				Error: f.Error,
+			})
 		}
 	}
+
+	// Then come the objects of which the filters have selected no change.
 	for k, box := range e.mailboxes.All() {
 		isFiltered := box.present != nil && !box.present.selected
 		if isMissing(k) && isFiltered {
@@ -151,10 +182,13 @@ func (v view) Requeue(k watch.Key) error {
 	return v.engine.Requeue(controller.Key{Resource: v.resource, Key: k})
 }
 
-// Requeue runs the program for a key now. A program that no change of the object has reached does not run.
+// Requeue runs the program for a key now. It returns an error if this process
+// does not work on the key, if there is no such object, or if the filters have
+// selected none of its changes.
 func (e *Engine) Requeue(k controller.Key) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	box := e.mailboxes.At(k)
 	cause := controller.CauseWithoutObject(observe.ReasonProgram)
 	switch {

@@ -28,14 +28,21 @@ type Relation string
 const (
 	Owned     Relation = "owned"     // those that it controls
 	Namespace Relation = "namespace" // those of its namespace; for a Namespace, those in it
-	// Referenced is like Namespace, but has only those whose name is a string in the primary object. Each update
-	// must pass Options.On and Options.When as a creation would: a related change finds no reference that the cache
-	// still lacks, so the run for the update that brings it must make up for that.
+
+	// Referenced is like Namespace, but has only the objects whose name occurs
+	// as a string in the primary object.
+	//
+	// Each update must pass Options.On and Options.When as a creation would. A
+	// related change cannot find a reference that has not reached the cache
+	// yet, so the run for the update that adds the reference must make up for
+	// it.
 	Referenced Relation = "referenced"
-	All        Relation = "all"
+
+	All Relation = "all"
 )
 
-// IsByNamespace reports whether the relation joins objects of one namespace, whoever owns them.
+// IsByNamespace reports whether the relation joins objects of one namespace,
+// whoever owns them.
 func (r Relation) IsByNamespace() bool { return r == Namespace || r == Referenced }
 
 // primaryValue and relatedValue are equal for objects that belong together.
@@ -56,7 +63,8 @@ func (r Relation) relatedValue(o *watch.Object) string {
 	return r.primaryValue(o)
 }
 
-// namespaceOf returns the namespace of the objects that belong to a primary object, or "" if any can have them.
+// namespaceOf returns the namespace of the objects that belong to a primary
+// object, or "" if any can have them.
 func (r Relation) namespaceOf(primary *watch.Object) string {
 	switch r {
 	case Owned:
@@ -67,29 +75,35 @@ func (r Relation) namespaceOf(primary *watch.Object) string {
 	return ""
 }
 
-// allows rejects an owner in another namespace, as the garbage collector does.
+// allows reports whether two objects may belong together. It rejects an owner
+// in another namespace, as the garbage collector does.
 func (r Relation) allows(primary, related *watch.Object) bool {
-	return r != Owned || primary.Key().Namespace == "" || primary.Key().Namespace == related.Key().Namespace
+	return r != Owned || primary.Key().Namespace == "" ||
+		primary.Key().Namespace == related.Key().Namespace
 }
 
-// namesIn returns a test for the names of the related objects that a primary object can have. All names pass for an
-// object that cannot be decoded, because its run reports that.
+// namesIn returns a test for the names of the related objects that a primary
+// object can have. All names pass for an object that cannot be decoded, because
+// its run reports that.
 func (r Relation) namesIn(kind kube.Kind, primary *watch.Object) func(name string) bool {
 	everyName := func(string) bool { return true }
 	if r != Referenced {
 		return everyName
 	}
+
 	object, err := follow.Decode(kind, primary)
 	if err != nil {
 		return everyName
 	}
+
 	unstructured.RemoveNestedField(object, "metadata", "managedFields")
 	found := map[string]bool{}
 	collectStrings(object, found)
 	return func(name string) bool { return found[name] }
 }
 
-// collectStrings adds the strings in a JSON value to a set, without the names of fields.
+// collectStrings adds the strings in a JSON value to a set, without the names
+// of fields.
 func collectStrings(value any, set map[string]bool) {
 	switch value := value.(type) {
 	case string:
@@ -106,7 +120,9 @@ func collectStrings(value any, set map[string]bool) {
 }
 
 func (r Relation) addIndex(i *informer.Informer, value func(*watch.Object) string) error {
-	return i.AddIndex(string(r), func(dst []string, o *watch.Object) ([]string, error) { return append(dst, value(o)), nil })
+	return i.AddIndex(string(r), func(dst []string, o *watch.Object) ([]string, error) {
+		return append(dst, value(o)), nil
+	})
 }
 
 // AddRelated adds an informer for one of Options.Relations. Call it before Sync.
@@ -114,20 +130,34 @@ func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *informer
 	return e.addRelated(r, &source{selection: selection, informer: i, groupOf: r.relatedValue})
 }
 
-// AddOptional is like AddRelated for an informer with informer.Options.Optional. The program gets its objects under a name.
-func (e *Engine) AddOptional(r Relation, name string, selection *listwatch.Source, i *informer.Informer) error {
-	return e.addRelated(r, &source{selection: selection, informer: i, groupOf: r.relatedValue, optional: name})
+// AddOptional is like AddRelated for an informer with
+// informer.Options.Optional. The program gets its objects under a name.
+func (e *Engine) AddOptional(
+	r Relation, name string, selection *listwatch.Source, i *informer.Informer,
+) error {
+	return e.addRelated(r, &source{
+		selection: selection,
+		informer:  i,
+		groupOf:   r.relatedValue,
+		optional:  name,
+	})
 }
 
 func (e *Engine) addRelated(r Relation, s *source) error {
 	if err := r.addIndex(s.informer, r.relatedValue); err != nil {
 		return err
 	}
+
 	e.core.AddSource(&controller.Source{Informer: s.informer, Selection: s.selection})
 	e.requireNamespaces(s.informer)
+
 	e.adding.Lock()
 	defer e.adding.Unlock()
+
 	e.related[r] = append(e.related[r], s)
+
+	// Sources are added in any order, but the program gets their objects in a
+	// fixed one.
 	slices.SortFunc(e.related[r], func(a, b *source) int {
 		x, y := a.selection.Options(), b.selection.Options()
 		return cmp.Or(cmp.Compare(a.selection.Kind().String(), b.selection.Kind().String()),
@@ -136,18 +166,27 @@ func (e *Engine) addRelated(r Relation, s *source) error {
 	return nil
 }
 
-// followRelated waits for the related sources, and passes their changes to the mailboxes from then on.
+// followRelated waits for the related sources, and passes their changes to the
+// mailboxes from then on.
 func (e *Engine) followRelated(ctx context.Context) error {
 	for r, sources := range e.related {
 		for _, s := range sources {
 			if err := s.informer.WaitSync(ctx); err != nil {
 				return err
 			}
-			onMissedChanges := func() { e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(observe.ReasonRequeueAll)) }
+
+			onMissedChanges := func() {
+				e.postRelated(e.core.ObjectKeys(),
+					controller.CauseWithoutObject(observe.ReasonRequeueAll))
+			}
 			handle := func(event informer.Event) {
 				switch event.Cause {
-				case watch.CauseInitial: // no work has begun, or an optional kind has appeared and onMissedChanges follows
-				case watch.CauseScope: // the object was neither created nor deleted
+				case watch.CauseInitial:
+					// Either no work has begun yet, or an optional kind has appeared and
+					// onMissedChanges follows.
+				case watch.CauseScope:
+					// The object was neither created nor deleted, so the cause does not
+					// name it.
 					cause := controller.CauseWithoutObject(observe.ReasonScope)
 					cause.Received = event.Received
 					e.postRelated(e.keysRelatedTo(r, event), cause)
@@ -157,7 +196,10 @@ func (e *Engine) followRelated(ctx context.Context) error {
 					e.postRelated(e.keysRelatedTo(r, event), cause)
 				}
 			}
-			if _, err := s.informer.Handle(handle, informer.HandlerOptions{Name: e.options.Name, OnMissedChanges: onMissedChanges}); err != nil {
+
+			if _, err := s.informer.Handle(handle,
+				informer.HandlerOptions{Name: e.options.Name,
+					OnMissedChanges: onMissedChanges}); err != nil {
 				return err
 			}
 		}
@@ -165,13 +207,17 @@ func (e *Engine) followRelated(ctx context.Context) error {
 	return nil
 }
 
-// keysRelatedTo returns the keys of the primary objects that either state of an event belongs to.
+// keysRelatedTo returns the keys of the primary objects that either state of an
+// event belongs to.
 func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Key {
 	var keys []controller.Key
 	states := []*watch.Object{event.Old, event.New}
-	if r == Referenced { // both have the same name, and each would decode the primary objects
+	if r == Referenced {
+		// Both states have the same name, and looking at each would decode the
+		// primary objects twice.
 		states = []*watch.Object{cmp.Or(event.New, event.Old)}
 	}
+
 	for _, related := range states {
 		if related == nil {
 			continue
@@ -179,7 +225,9 @@ func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Ke
 		for _, p := range e.primarySources() {
 			resource := p.selection.Kind().String()
 			for o := range p.informer.Store().Indexed(string(r), r.relatedValue(related)) {
-				if !r.allows(o, related) || o.UID() == related.UID() { // its own change has its own event
+				// An object is not related to itself: its primary source has an
+				// event for the change too.
+				if !r.allows(o, related) || o.UID() == related.UID() {
 					continue
 				}
 				if r == Referenced && !mayContain(o, event.Key.Name) {
@@ -191,6 +239,7 @@ func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Ke
 			}
 		}
 	}
+
 	slices.SortFunc(keys, controller.CompareKeys)
 	return slices.Compact(keys)
 }
@@ -198,16 +247,20 @@ func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Ke
 // plainName matches the names that JSON and protobuf both write as they are.
 var plainName = regexp.MustCompile(`^[\w.:-]+$`)
 
-// mayContain reports whether an object may have a name as a value. It is far quicker than decoding the object.
+// mayContain reports whether an object may have a name as a value. It is far
+// quicker than decoding the object.
 func mayContain(o *watch.Object, name string) bool {
-	return !plainName.MatchString(name) || bytes.Contains((*wire.Object)(o).AppendBytes(nil), []byte(name))
+	return !plainName.MatchString(name) ||
+		bytes.Contains((*wire.Object)(o).AppendBytes(nil), []byte(name))
 }
 
-// postRelated adds a cause for those keys whose objects exist, and would pass the filters at a start.
+// postRelated adds a cause for those keys whose objects exist, and would pass
+// the filters at a start.
 func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 	if len(keys) == 0 || e.options.Once {
 		return
 	}
+
 	author := e.manager.authorOf(&cause)
 	batch := controller.BatchOf(cause, len(keys))
 	for _, k := range keys {
@@ -215,6 +268,8 @@ func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 		if object == nil || !e.causesRun(kind, controller.InitialEvent(object)) {
 			continue
 		}
+
+		// Options.When has run without the lock, so the object may be gone by now.
 		e.mu.Lock()
 		box := e.mailboxes.At(k)
 		exists := box != nil && box.present.is(object)
@@ -222,15 +277,18 @@ func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 			e.mu.Unlock()
 			continue
 		}
+
 		e.post(k, box, cause, author, batch)
 		queueAuthor := box.queueAuthor(&cause, author)
 		e.mu.Unlock()
+
 		e.core.DetectFight(k, cause, queueAuthor)
 	}
 }
 
-// mayHaveMissed reports whether a related change needs a run. The objects of a namespace that enters need none
-// if the key's last run has begun later, or its first run is still to come.
+// mayHaveMissed reports whether a related change needs a run. The objects of a
+// namespace that enters need none if the key's last run has begun later, or its
+// first run is still to come.
 func (b *mailbox) mayHaveMissed(cause *observe.Cause) bool {
 	if cause.Reason != observe.ReasonScope {
 		return true
@@ -242,6 +300,7 @@ func (b *mailbox) mayHaveMissed(cause *observe.Cause) bool {
 func (e *Engine) presentObject(k controller.Key) (*kube.Kind, *watch.Object) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	box := e.mailboxes.At(k)
 	if box == nil {
 		return nil, nil
@@ -249,11 +308,12 @@ func (e *Engine) presentObject(k controller.Key) (*kube.Kind, *watch.Object) {
 	return box.kind, box.object()
 }
 
-// addRelatedTo adds the related objects to a request. It fails if one cannot be decoded, because the program
-// would take it as absent.
+// addRelatedTo adds the related objects to a request. It fails if one cannot be
+// decoded, because the program would take it as absent.
 func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) error {
 	request.Related = map[string][]map[string]any{}
 	request.Optional = map[string]map[string][]map[string]any{}
+
 	for _, g := range groups {
 		lists := request.Related
 		name := string(g.relation)
@@ -264,11 +324,15 @@ func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) erro
 			lists = request.Optional[name]
 			name = g.optional
 		}
+
+		// The list is nil if any source has found the type to be missing.
+		// Otherwise it is not nil, even if it is empty.
 		list, exists := lists[name]
 		if g.isMissing || exists && list == nil { // one source of the type is enough to know that
 			lists[name] = nil
 			continue
 		}
+
 		if !exists {
 			list = []map[string]any{}
 		}

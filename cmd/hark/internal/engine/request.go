@@ -15,34 +15,54 @@ import (
 )
 
 // buildRequest makes the program's input.
-func (e *Engine) buildRequest(ctx context.Context, r *controller.Reconcile, groups []relatedGroup) (*hook.Request, error) {
+func (e *Engine) buildRequest(
+	ctx context.Context, r *controller.Reconcile, groups []relatedGroup,
+) (*hook.Request, error) {
 	object, err := e.decode(*r.Kind, r.Object)
 	if err != nil {
 		return nil, err
 	}
+
+	// A last state that cannot be decoded only fails a cleanup. Without a
+	// finalizer nobody can repair the object, and its deletion still needs a
+	// run.
 	last, err := e.decode(*r.Kind, r.Last)
 	if err != nil && e.isCleanup(r) { // without a finalizer nobody can repair it, and the deletion still counts
 		return nil, err
 	}
+
+	// Merged is the number of changes minus one, so it starts at -1.
 	request := &hook.Request{
-		Schema: hook.Schema, Type: TypeOf(r), Object: object, Last: last, Attempt: r.Tries, Merged: -1,
-		Key: requestKey(r.Kind, r.Item),
+		Schema:  hook.Schema,
+		Type:    TypeOf(r),
+		Object:  object,
+		Last:    last,
+		Attempt: r.Tries,
+		Merged:  -1,
+		Key:     requestKey(r.Kind, r.Item),
 	}
 	if err := e.addRelatedTo(request, groups); err != nil {
 		return nil, err
 	}
+
 	for _, c := range r.Causes {
-		if c.Kind == nil { // nothing has changed
+		// A cause without a change, such as a requeue, is shown as a
+		// modification that changes nothing.
+		if c.Kind == nil {
 			c.Old = cmp.Or(r.Object, r.Last)
 			c.New = r.Object
 			c.Type = watch.EventModified
 		}
+
+		// The watch reports each removal as a deletion, but the object may only
+		// have left the selectors.
 		if c.New == nil && !isRelated(&c, r) {
 			c.Type = request.Type
 		}
 		request.Causes = append(request.Causes, e.describeCause(&c, r))
 		request.Merged += 1 + c.Merged
 	}
+
 	if deadline, ok := ctx.Deadline(); ok {
 		request.Deadline = new(deadline.UTC())
 	}
@@ -61,7 +81,9 @@ func TypeOf(r *controller.Reconcile) watch.EventType {
 		return hook.Unselected
 	case r.Object == nil:
 		return watch.EventDeleted
-	case slices.ContainsFunc(r.Causes, func(c observe.Cause) bool { return c.Type == watch.EventAdded && !isRelated(&c, r) }):
+	case slices.ContainsFunc(r.Causes, func(c observe.Cause) bool {
+		return c.Type == watch.EventAdded && !isRelated(&c, r)
+	}):
 		return watch.EventAdded
 	}
 	return watch.EventModified
@@ -69,7 +91,12 @@ func TypeOf(r *controller.Reconcile) watch.EventType {
 
 // describeCause returns a cause as the program gets it.
 func (e *Engine) describeCause(c *observe.Cause, r *controller.Reconcile) hook.Cause {
-	described := hook.Cause{Type: c.Type, Cause: string(c.Reason), Time: c.Received.UTC(), Own: e.manager.authorOf(c) == Own}
+	described := hook.Cause{
+		Type:  c.Type,
+		Cause: string(c.Reason),
+		Time:  c.Received.UTC(),
+		Own:   e.manager.authorOf(c) == Own,
+	}
 	if c.Reason == observe.ReasonProgram {
 		described.Cause = string(observe.ReasonRequeue)
 	}
@@ -79,6 +106,9 @@ func (e *Engine) describeCause(c *observe.Cause, r *controller.Reconcile) hook.C
 	if isRelated(c, r) {
 		described.Key = new(requestKey(c.Kind, c.Key))
 	}
+
+	// Only a modification of the object itself has a diff, and only if both
+	// states can be decoded.
 	if c.Type != watch.EventModified || described.Key != nil {
 		return described
 	}
@@ -96,5 +126,11 @@ func isRelated(c *observe.Cause, r *controller.Reconcile) bool {
 }
 
 func requestKey(kind *kube.Kind, k watch.Key) hook.Key {
-	return hook.Key{APIVersion: kind.GVK.GroupVersion().String(), Kind: kind.GVK.Kind, Resource: kind.String(), Namespace: k.Namespace, Name: k.Name}
+	return hook.Key{
+		APIVersion: kind.GVK.GroupVersion().String(),
+		Kind:       kind.GVK.Kind,
+		Resource:   kind.String(),
+		Namespace:  k.Namespace,
+		Name:       k.Name,
+	}
 }

@@ -16,27 +16,41 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
+// skip returns the result of a reconcile in which the program did not run.
 func skip() (workqueue.Result, error) { return workqueue.Result{}, outcome.ErrSkipped }
 
-// reconcile is the function of the controller. It does the oldest work in the mailbox of a key.
+// reconcile is the function of the controller. It does the oldest work in the
+// mailbox of a key.
 func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	if err := e.flushScoped(ctx); err != nil {
 		return workqueue.Result{}, err
 	}
+
 	cleanupIsDue := e.finalizer != nil && e.finalizer.IsDue(r.Key)
 	e.mu.Lock()
 	box := e.mailboxOf(r.Key)
-	if cleanupIsDue { // it takes the place of a run for leaving the selection, which could delay it for ever
+
+	// A cleanup takes the place of the run for leaving the selection, which
+	// could otherwise delay it forever.
+	if cleanupIsDue {
 		for _, inst := range box.removed {
 			inst.removal = ignored
 		}
 	}
+
 	if box.kind != nil {
 		r.Kind = box.kind
 	}
-	r.Object = box.object() // the store may be ahead of the causes
+
+	// The object comes from the mailbox, because the store may be ahead of the
+	// causes.
+	r.Object = box.object()
 	r.Absence = observe.Present
-	removed := slices.IndexFunc(box.removed, func(inst *instance) bool { return inst.removal != ignored })
+
+	// Earlier objects of this name come before the present one.
+	removed := slices.IndexFunc(box.removed, func(inst *instance) bool {
+		return inst.removal != ignored
+	})
 	if removed >= 0 {
 		inst := box.removed[removed]
 		e.take(box, inst, r)
@@ -44,13 +58,22 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 		e.mu.Unlock()
 		return e.runRemoval(ctx, r, box, inst)
 	}
+
+	// A saved failure is passed to the controller in place of a run, so that it
+	// continues where the last process stopped.
 	if inst := box.present; inst != nil && inst.restoring {
 		inst.restoring = false
 		saved := inst.failure
 		e.mu.Unlock()
-		return workqueue.Result{}, &outcome.Restored{Tries: saved.Tries, Failures: saved.Failures, Err: errors.New(saved.Error), Parked: saved.Parked}
+		return workqueue.Result{}, &outcome.Restored{
+			Tries:    saved.Tries,
+			Failures: saved.Failures,
+			Err:      errors.New(saved.Error),
+			Parked:   saved.Parked,
+		}
 	}
 	e.mu.Unlock()
+
 	if e.finalizer != nil {
 		return e.runFinalizer(ctx, r)
 	}
@@ -64,10 +87,12 @@ func (e *Engine) take(box *mailbox, inst *instance, r *controller.Reconcile) {
 	box.running.before.changedBy = inst.changedBy
 	box.running.before.removal = inst.removal
 	box.lastRun = span{started: r.Started}
+
 	r.Causes = inst.causes
 	if len(r.Causes) == 0 {
 		r.Causes = []observe.Cause{controller.CauseWithoutObject(observe.ReasonRequeue)}
 	}
+
 	inst.causes = nil
 	inst.requeue = false
 	inst.changedBy = changedByNobody
@@ -82,16 +107,27 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 		e.mu.Unlock()
 		return skip()
 	}
+
 	if !inst.hasChanges() && !inst.requeue {
 		defer e.mu.Unlock()
-		if inst.result == parked { // the key was dirty for another reason, and stays parked
-			return workqueue.Result{}, &outcome.Restored{Tries: inst.failure.Tries, Failures: inst.failure.Failures, Err: errors.New(inst.failure.Error), Parked: inst.failure.Parked}
+
+		// The key was dirty for another reason, and stays parked.
+		if inst.result == parked {
+			return workqueue.Result{}, &outcome.Restored{
+				Tries:    inst.failure.Tries,
+				Failures: inst.failure.Failures,
+				Err:      errors.New(inst.failure.Error),
+				Parked:   inst.failure.Parked,
+			}
 		}
 		return skip()
 	}
-	if inst.result == notRun { // the failures of an earlier object do not count
+
+	// The failures of an earlier object of this name do not count.
+	if inst.result == notRun {
 		e.core.ResetTries(r)
 	}
+
 	e.take(box, inst, r)
 	r.Object = inst.object
 	e.mu.Unlock()
@@ -104,13 +140,25 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	box := e.mailboxOf(r.Key)
 	inst := box.present
 	if !inst.is(r.Last) {
-		box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool { return inst.is(r.Last) }) // it counts once
+		// Drop the removed instance, so that the object counts only once.
+		box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool {
+			return inst.is(r.Last)
+		})
 		inst = box.instanceWithoutObject()
 	}
+
 	e.uncount(r.Key)
 	e.take(box, inst, r)
 	now := time.Now()
-	r.Causes = []observe.Cause{{Reason: observe.ReasonWatch, Received: now, Queued: now, Kind: r.Kind, Key: r.Item, Type: watch.EventDeleted, Old: r.Last}}
+	r.Causes = []observe.Cause{{
+		Reason:   observe.ReasonWatch,
+		Received: now,
+		Queued:   now,
+		Kind:     r.Kind,
+		Key:      r.Item,
+		Type:     watch.EventDeleted,
+		Old:      r.Last,
+	}}
 	e.mu.Unlock()
 
 	result, err := e.runProgram(ctx, r)
@@ -120,9 +168,11 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	return result, err
 }
 
-// instanceWithoutObject returns the instance that has the results for an object which only the finalizer knows.
+// instanceWithoutObject returns the instance that has the results for an object
+// which only the finalizer knows.
 func (b *mailbox) instanceWithoutObject() *instance {
-	if at := slices.IndexFunc(b.removed, func(inst *instance) bool { return inst.object == nil }); at >= 0 {
+	if at := slices.IndexFunc(b.removed,
+		func(inst *instance) bool { return inst.object == nil }); at >= 0 {
 		return b.removed[at]
 	}
 	inst := &instance{absence: observe.Deleted}
@@ -130,11 +180,14 @@ func (b *mailbox) instanceWithoutObject() *instance {
 	return inst
 }
 
-// newObjectPatience is how long a failing removal may keep a new object of its name waiting.
+// newObjectPatience is how long a failing removal may keep a new object of its
+// name waiting.
 const newObjectPatience = time.Minute
 
 // runRemoval runs the program for an object that has left the cache.
-func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *mailbox, inst *instance) (workqueue.Result, error) {
+func (e *Engine) runRemoval(
+	ctx context.Context, r *controller.Reconcile, box *mailbox, inst *instance,
+) (workqueue.Result, error) {
 	e.mu.Lock()
 	isFirstTry := inst.removal == awaited
 	r.Object = nil
@@ -148,22 +201,28 @@ func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *m
 		inst.removal = tried
 	}
 	e.mu.Unlock()
+
 	if isFirstTry {
 		e.core.ResetTries(r)
 	}
 
 	if r.Absence != observe.Deleted {
 		r.Absence = observe.Deleted
-		if byContent { // a watch reports an object that leaves its selectors as deleted
+
+		// A watch reports an object that leaves its selectors as deleted, so
+		// ask the server whether it still exists.
+		if byContent {
 			uid, exists, err := selection.Lookup(ctx, r.Item)
 			if err != nil {
-				return workqueue.Result{}, e.waitForServer(ctx, r, fmt.Errorf("cannot tell whether the object was deleted: %w", err))
+				return workqueue.Result{}, e.waitForServer(ctx, r,
+					fmt.Errorf("cannot tell whether the object was deleted: %w", err))
 			}
 			if exists && uid == r.Last.UID() {
 				r.Absence = observe.Unselected
 			}
 		}
 	}
+
 	e.mu.Lock()
 	inst.absence = r.Absence
 	hasReturned := box.present.is(r.Last)
@@ -179,7 +238,8 @@ func (e *Engine) runRemoval(ctx context.Context, r *controller.Reconcile, box *m
 	return result, err
 }
 
-// runsFor reports whether the program runs for a removal. With a finalizer, the clean-up is the run for a deletion.
+// runsFor reports whether the program runs for a removal. With a finalizer, the
+// clean-up is the run for a deletion.
 func (e *Engine) runsFor(absence observe.Absence) bool {
 	if absence == observe.Unselected {
 		return e.options.On[hook.Unselected]
@@ -187,8 +247,8 @@ func (e *Engine) runsFor(absence observe.Absence) bool {
 	return e.options.On[watch.EventDeleted] && e.finalizer == nil
 }
 
-// newObjectWaited returns how long the later objects of the name have waited behind the first removal. ok is
-// false if none waits.
+// newObjectWaited returns how long the later objects of the name have waited
+// behind the first removal. ok is false if none waits.
 func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
 	instances := b.instances()
 	for _, inst := range instances[min(1, len(instances)):] {
@@ -199,19 +259,24 @@ func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
 	return 0, false
 }
 
-// runProgram runs the program, and gives its errors the meanings of package workqueue.
+// runProgram runs the program, and gives its errors the meanings of package
+// workqueue.
 func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	related, err := e.passBarrier(ctx, r)
 	if err != nil {
 		return e.stopAtBarrier(ctx, r, err)
 	}
+
 	request, err := e.buildRequest(ctx, r, related)
 	if err != nil {
 		return workqueue.Result{}, workqueue.Permanent(err)
 	}
 	request.TraceParent = tracing.Parent(ctx)
+
+	// A run that fails may have written too, so the barrier is told of every run.
 	answer, err := e.options.Program.Run(ctx, request)
 	e.logRun(r.Key)
+
 	switch _, parks := errors.AsType[*hook.ParkError](err); {
 	case err == nil:
 		if e.options.Once && !e.isCleanup(r) {
@@ -229,11 +294,15 @@ func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workq
 	case errors.Is(err, hook.ErrAgain) && !e.options.Once:
 		err = &markedError{err, outcome.ErrAgain}
 	}
+
+	// The text of the error goes into the summary and the state file, so it
+	// must not contain the values of a Secret.
 	r.Secrets.Add(r.Kind, r.Object, r.Last)
 	return workqueue.Result{}, r.Secrets.Hide(err) // the text goes into the summary and the state file
 }
 
-// markedError wraps a second error, which its text does not name.
+// markedError is an error that also matches mark in errors.Is, without a change
+// to its text.
 type markedError struct {
 	error
 	mark error
@@ -245,6 +314,7 @@ func (e *markedError) Unwrap() []error { return []error{e.error, e.mark} }
 func (e *Engine) endReconcile(r *controller.Reconcile) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	box := e.mailboxOf(r.Key)
 	ended := box.running
 	box.running = nil
@@ -254,6 +324,7 @@ func (e *Engine) endReconcile(r *controller.Reconcile) {
 	} else if e.finalizer != nil {
 		e.recordFinalizerStep(r, box)
 	}
+
 	e.dropFinished(r.Key, box)
 	if ended != nil {
 		e.enqueueNextWork(r, box, ended)
@@ -286,19 +357,24 @@ func (inst *instance) setResult(r *controller.Reconcile) {
 	}
 }
 
-// recordRun updates the instance of a run that has ended. The caller holds mu, as for the functions below.
+// recordRun updates the instance of a run that has ended. The caller holds mu.
 func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 	inst := ended.instance
 	inst.setResult(r)
 	inst.requestFailed = false
+
 	isDropped := inst != box.present && inst.removal == ignored
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
+		// The next try gets the same causes, followed by those that have
+		// arrived since.
 		if !isDropped {
 			inst.causes = controller.AppendCauses(controller.MarkTried(ended.causes), inst.causes...)
 			inst.requeue = len(inst.causes) == 0
 		}
 	case observe.OutcomeWaiting:
+		// The program has not started, so undo what the beginning of the run
+		// has changed.
 		box.lastRun = ended.before.lastRun
 		if !isDropped {
 			inst.causes = controller.AppendCauses(ended.causes, inst.causes...)
@@ -317,7 +393,10 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 		if ended.removal {
 			e.abandonRemoved(r.Key, inst)
 			inst.removal = ignored
-			inst.result = notRun // it is counted
+
+			// abandonRemoved has counted the failure, and count must not do so
+			// again.
+			inst.result = notRun
 		}
 	default:
 		if ended.removal {
@@ -326,13 +405,17 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 	}
 }
 
-// recordFinalizerStep records a reconcile in which the finalizer has not run the program.
+// recordFinalizerStep records a reconcile in which the finalizer has not run
+// the program. The caller holds mu.
 func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	inst := box.present
-	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored || r.Outcome == observe.OutcomeWaiting {
+	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored ||
+		r.Outcome == observe.OutcomeWaiting {
 		return
 	}
-	if r.Outcome != observe.OutcomeSkipped { // a request has failed
+
+	// Any outcome but a skip means that a request of the finalizer has failed.
+	if r.Outcome != observe.OutcomeSkipped {
 		if inst == nil {
 			e.uncount(r.Key)
 			inst = box.instanceWithoutObject()
@@ -342,11 +425,17 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 		inst.changedBy = changedByNobody
 		return
 	}
-	box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool { return inst.object == nil })
+
+	// The step has succeeded, which ends the failures of earlier requests.
+	box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool {
+		return inst.object == nil
+	})
+
 	if inst == nil {
 		return
 	}
-	if inst.object.Deleting() { // the program gets no changes of a terminating object
+	if inst.object.Deleting() {
+		// The program gets no changes of a terminating object.
 		inst.causes = nil
 	}
 	if inst.requestFailed { // that failure has ended
@@ -356,21 +445,27 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 }
 
 // enqueueNextWork makes a key dirty for the work that has waited behind a run.
+// The caller holds mu.
 func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *run) {
 	isRetried := r.Outcome == workqueue.Retried || r.Outcome == workqueue.Interrupted
 	hasOnlyRepeats := box.present == nil && !box.hasRemovals()
 	mayHaveWork := box.hasWork() || e.finalizer != nil
 	switch {
-	case r.Outcome == observe.OutcomeWaiting: // the end of the wait queues the key
+	case r.Outcome == observe.OutcomeWaiting:
+		// The end of the wait queues the key.
 	case isRetried && ended.removal:
+		// The backoff must not keep a new object waiting beyond newObjectPatience.
 		if waited, ok := box.newObjectWaited(); ok {
 			e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})
 		}
 	case isRetried:
 		if box.isEmpty() && e.finalizer == nil {
-			e.core.Forget(r.Key) // a filter has dropped the removal
+			// The object is gone and a filter has dropped its removal, so there
+			// is nothing to retry.
+			e.core.Forget(r.Key)
 		}
-	case ended.instance.removal == repeated && hasOnlyRepeats: // RequeueAfter has set its time
+	case ended.instance.removal == repeated && hasOnlyRepeats:
+		// RequeueAfter has already set the time of the next run.
 	case ended.removal && mayHaveWork:
 		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{})
 	}

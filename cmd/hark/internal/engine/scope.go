@@ -16,12 +16,17 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Namespaces may enter and leave the sources: see informer.Scope. The objects of a namespace that enters come like those of a first
-// list. Those of a namespace that leaves go without a run. Only events change mailbox.present, because
-// a namespace can leave and return without any. The controller drops a key that is due while a source lacks its
-// namespace. The work stays in the mailbox until PartOpened or PartLeft.
+// Namespaces may enter and leave the sources: see informer.Scope. The objects
+// of a namespace that enters are treated like those of a first list. The
+// objects of a namespace that leaves are dropped without a run.
+//
+// Only events change mailbox.present, because a namespace can leave and return
+// without causing any. If a key is due while a source lacks its namespace, the
+// controller drops it, but its work stays in the mailbox until PartOpened or
+// PartLeft.
 
-// AddNamespaces shows the informer that decides the scope to observers. Call it before Sync.
+// AddNamespaces shows the informer that decides the scope to observers. Call it
+// before Sync.
 func (e *Engine) AddNamespaces(selection *listwatch.Source, i *informer.Informer) {
 	e.core.AddSource(&controller.Source{Informer: i, Selection: selection})
 }
@@ -33,8 +38,9 @@ func (e *Engine) requireNamespaces(i *informer.Informer) {
 	e.required = append(e.required, i)
 }
 
-// flushScoped is like flush for the sources that namespaces can enter. A reconcile begins with it. The controller and the finalizer
-// learn of a new namespace from the stores, and an empty mailbox would look like a deletion.
+// flushScoped is like flush for the sources that namespaces can enter. A
+// reconcile begins with it. The controller and the finalizer learn of a new
+// namespace from the stores, and an empty mailbox would look like a deletion.
 func (e *Engine) flushScoped(ctx context.Context) error {
 	for _, s := range e.primarySources() {
 		if s.informer.Scope().IsAll() {
@@ -47,10 +53,12 @@ func (e *Engine) flushScoped(ctx context.Context) error {
 	return nil
 }
 
-// PartOpened implements controller.ScopeListener. The controller itself queues the keys that have objects.
+// PartOpened implements controller.ScopeListener. The controller itself queues
+// the keys that have objects.
 func (e *Engine) PartOpened(p controller.Part) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	for _, k := range e.mailboxes.In(p) {
 		if len(e.mailboxes.At(k).removed) > 0 {
 			e.enqueue(k, observe.Cause{}, workqueue.AddOptions{})
@@ -61,22 +69,29 @@ func (e *Engine) PartOpened(p controller.Part) {
 // notRunBeforeLeaving is the error of work that is given up with its namespace.
 const notRunBeforeLeaving = "not run, and its namespace is no longer watched"
 
-// PartLeft implements controller.ScopeListener. It gives up the removed objects of the part, and names them.
+// PartLeft implements controller.ScopeListener. It gives up the removed objects
+// of the part, and names them.
 func (e *Engine) PartLeft(p controller.Part) {
 	if e.flushScoped(e.following) != nil {
-		return // at a stop the mailboxes stay, for the summary
+		// The engine is stopping, and the summary needs the mailboxes.
+		return
 	}
+
 	var left []controller.Key
 	e.mu.Lock()
-	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool { return !e.core.Covers(k) })
+	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool {
+		return !e.core.Covers(k)
+	})
 	for _, k := range e.mailboxes.In(p) {
 		box := e.mailboxes.At(k)
 		if len(box.removed) == 0 || e.core.Covers(k) {
 			continue
 		}
-		if e.core.IsRunning(k) { // its part leaves after that reconcile
+		if e.core.IsRunning(k) {
+			// The part of this key leaves after its reconcile has ended.
 			continue
 		}
+
 		if box.hasRemovals() {
 			e.abandon(Failure{Key: k, Error: notRunBeforeLeaving})
 			left = append(left, k)
@@ -85,24 +100,29 @@ func (e *Engine) PartLeft(p controller.Part) {
 		e.dropFinished(k, box)
 	}
 	e.mu.Unlock()
+
 	if len(left) > 0 {
 		e.options.OnLeft(left)
 	}
 }
 
-// dropLeavingObject handles an object whose namespace is no longer in its source. The object exists, so the
-// program does not run.
+// dropLeavingObject handles an object whose namespace is no longer in its
+// source. The object exists, so the program does not run.
 func (e *Engine) dropLeavingObject(k controller.Key) {
 	e.core.ForgetIfOutside(k)
+
 	e.mu.Lock()
 	box := e.mailboxes.At(k)
 	if box == nil || box.present == nil {
 		e.mu.Unlock()
 		return
 	}
+
 	l := box.present
 	box.present = nil
-	isAlone := e.options.Replicas == nil // otherwise another process may get the namespace
+
+	// With replicas, another process may get the namespace and retry a failure.
+	isAlone := e.options.Replicas == nil
 	losesChanges := l.hasChanges() && (e.options.Once || e.options.EdgeTriggered)
 	switch {
 	case l.hasFailed() && isAlone:
@@ -112,34 +132,45 @@ func (e *Engine) dropLeavingObject(k controller.Key) {
 	case losesChanges:
 		e.abandon(Failure{Key: k, Error: notRunBeforeLeaving})
 	}
+
 	if box.isEmpty() && e.finalizer == nil {
 		e.core.Forget(k)
 	}
 	e.dropFinished(k, box)
 	e.mu.Unlock()
+
 	if losesChanges {
 		e.options.OnLeft([]controller.Key{k})
 	}
 }
 
-// awaitsNamespace reports whether the namespace of a key is in the scope, but not listed.
+// awaitsNamespace reports whether the namespace of a key is in the scope, but
+// not listed.
 func (e *Engine) awaitsNamespace(k controller.Key) bool {
 	return e.core.Covers(k) && !e.core.HasNamespace(k)
 }
 
-// unlistedNamespaces returns an error for each namespace of the scope that a source lacks. With replicas it returns
-// none, because what is not done is left to the next process.
+// unlistedNamespaces returns an error for each namespace of the scope that a
+// source lacks. With replicas it returns none, because what is not done is left
+// to the next process.
 func (e *Engine) unlistedNamespaces() (unlisted []*watch.NotYetError) {
 	if e.options.Replicas != nil {
 		return nil
 	}
+
 	e.adding.Lock()
 	informers := e.required
 	e.adding.Unlock()
+
 	for _, i := range informers {
 		for namespace, failure := range i.Unlisted() {
-			if namespace != "" { // see Synced
-				unlisted = append(unlisted, &watch.NotYetError{Reason: watch.NotSynced, Key: watch.Key{Namespace: namespace}, Failure: failure})
+			// Synced covers the list of all namespaces.
+			if namespace != "" {
+				unlisted = append(unlisted, &watch.NotYetError{
+					Reason:  watch.NotSynced,
+					Key:     watch.Key{Namespace: namespace},
+					Failure: failure,
+				})
 			}
 		}
 	}
@@ -156,6 +187,7 @@ func (e *Engine) isAwaited(unlisted *watch.NotYetError) bool {
 func (e *Engine) recordUnlisted(unlisted []*watch.NotYetError) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	for _, err := range unlisted {
 		e.unlisted = append(e.unlisted, err.Key.Namespace)
 	}
@@ -163,7 +195,8 @@ func (e *Engine) recordUnlisted(unlisted []*watch.NotYetError) {
 	e.unlisted = slices.Compact(e.unlisted)
 }
 
-// beginRead is informer.Informer.BeginRead for a namespace, or for all if that is "". It waits for a list that is running.
+// beginRead is informer.Informer.BeginRead for a namespace, or for all if that
+// is "". It waits for a list that is running.
 func (s *source) beginRead(ctx context.Context, namespace string) (end func(), err error) {
 	for {
 		end, err := s.informer.BeginRead(ctx, informer.Read{Key: watch.Key{Namespace: namespace}})
@@ -178,8 +211,9 @@ func (s *source) beginRead(ctx context.Context, namespace string) (end func(), e
 // listedInterval is the time between two checks of beginRead.
 const listedInterval = 20 * time.Millisecond
 
-// listTargets returns what the barrier lists for a namespace, or for all if that is "". The
-// process may have rights only in each namespace.
+// listTargets returns what the barrier lists for a namespace, or for all if
+// that is "". Unless a cluster-wide watch works, a scope is listed namespace by
+// namespace, because the process may have no permission for more.
 func (s *source) listTargets(namespace string) []watch.Key {
 	watchesAll := func(w watch.PartStatus) bool { return w.Namespace == "" && w.Reason == nil }
 	if namespace != "" || s.informer.Scope().IsAll() {
@@ -188,6 +222,7 @@ func (s *source) listTargets(namespace string) []watch.Key {
 	if slices.ContainsFunc(s.informer.Watches(), watchesAll) {
 		return []watch.Key{{}}
 	}
+
 	var targets []watch.Key
 	for _, name := range s.informer.Parts() {
 		if s.informer.InScope(name) {
@@ -197,7 +232,8 @@ func (s *source) listTargets(namespace string) []watch.Key {
 	return targets
 }
 
-// isInTarget reports whether a namespace belongs to the target of a list. A list may also have other namespaces.
+// isInTarget reports whether a namespace belongs to the target of a list. A
+// list may also have other namespaces.
 func (s *source) isInTarget(target watch.Key, namespace string) bool {
 	if target.Namespace == "" {
 		return s.informer.InScope(namespace)

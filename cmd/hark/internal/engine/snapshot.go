@@ -15,7 +15,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// snapshot has the versions of a consistent list of metadata. It serves all keys whose runs ended before it began.
+// snapshot has the resourceVersions from a consistent list of metadata. It
+// serves all keys whose runs ended before the list began.
+//
+// For example, a list at version 20 compares with the cache like this:
+//
+//	object  cached  listed  the run gets
+//	a       12      12      the cached object
+//	b       13      18      the server's, because the cache is behind
+//	c       -       19      the server's, because the cache lacks it
+//	d       14      -       nothing, once a fetch confirms that it is gone
+//	e       21      15      the cached object, which is newer than the list
 type snapshot struct {
 	after runNumber     // this run and all earlier ones had ended when the list began
 	done  chan struct{} // closed when the fields below are final
@@ -33,24 +43,39 @@ type objectVersion struct {
 // snapshots has the newest snapshots of a source.
 type snapshots struct {
 	mu sync.Mutex
-	// byNamespace has the snapshot of the whole source under "". A new one of those replaces all others.
+
+	// byNamespace has the snapshot of the whole source under "". A new one of
+	// those replaces all others.
 	byNamespace map[string]*snapshot
+
 	// targetLists is the number of lists since the last one of the whole source.
 	targetLists int
 }
 
 const (
-	// objectsPerList is about how many objects' metadata cost as much as a request. When the narrowed lists have
-	// cost as much as one of the whole source, the next list is whole. So a backlog of keys needs few requests.
+	// objectsPerList is about how many objects' metadata cost as much as a
+	// request. When the narrowed lists have cost as much as one of the whole
+	// source, the next list is whole. So a backlog of keys needs few requests.
 	objectsPerList = 100
-	// maxFetchesByName is the most objects that a run reads one by one. For more it lists their target.
+
+	// maxFetchesByName is the most objects that a run reads one by one. For
+	// more it lists their target.
 	maxFetchesByName = 4
 )
 
-// currentGroup returns the objects of a group, at least as new as the barrier demands. target contains the group: see
-// listwatch.Narrow. cached returns what the cache has of the group. A cached object is used if a
-// snapshot confirms it. All others come from the server.
-func (s *source) currentGroup(ctx context.Context, b barrier, target watch.Key, group string, cached func() []*watch.Object) (map[watch.Key]*watch.Object, error) {
+// currentGroup returns the objects of a group, at least as new as the barrier
+// demands. A cached object is used if a snapshot confirms it, and all others
+// are fetched from the server.
+//
+// target is a part of the source that contains the group, as for
+// listwatch.Narrow. cached returns the group's objects in the cache.
+func (s *source) currentGroup(
+	ctx context.Context,
+	b barrier,
+	target watch.Key,
+	group string,
+	cached func() []*watch.Object,
+) (map[watch.Key]*watch.Object, error) {
 	objects := map[watch.Key]*watch.Object{}
 	if b.previous == 0 || s.servesStale(target.Namespace) {
 		for _, o := range cached() {
@@ -58,11 +83,15 @@ func (s *source) currentGroup(ctx context.Context, b barrier, target watch.Key, 
 		}
 		return objects, nil
 	}
+
 	snap, err := s.snapshotFor(ctx, b, target)
 	if err != nil {
 		return nil, err
 	}
-	doubtful := map[watch.Key]string{} // with the listed version
+
+	// An object is in doubt until the cache and the snapshot agree on it. The
+	// values are the listed versions.
+	doubtful := map[watch.Key]string{}
 	for _, listed := range snap.groups[group] {
 		if s.isInTarget(target, listed.key.Namespace) {
 			doubtful[listed.key] = listed.version
@@ -76,6 +105,8 @@ func (s *source) currentGroup(ctx context.Context, b barrier, target watch.Key, 
 			doubtful[o.Key()] = ""
 		}
 	}
+
+	// The server settles the rest.
 	if len(doubtful) > maxFetchesByName {
 		clear(objects)
 		return objects, s.fetch(ctx, s.optionsFor(target), group, objects)
@@ -88,8 +119,9 @@ func (s *source) currentGroup(ctx context.Context, b barrier, target watch.Key, 
 	return objects, nil
 }
 
-// servesStale reports whether the cache of a namespace is stale, and may be used all the same. "" stands for any
-// namespace. The barrier then sends no request, because runs must go on without the server.
+// servesStale reports whether the cache of a namespace is stale, and may be
+// used all the same. "" stands for any namespace. The barrier then sends no
+// request, because runs must go on without the server.
 func (s *source) servesStale(namespace string) bool {
 	if !s.selection.Options().AllowStale {
 		return false
@@ -100,7 +132,8 @@ func (s *source) servesStale(namespace string) bool {
 	})
 }
 
-// confirms reports whether an object is as new as the snapshot. listed is "" if the snapshot lacks the object.
+// confirms reports whether an object is as new as the snapshot. listed is "" if
+// the snapshot lacks the object.
 func (snap *snapshot) confirms(o *watch.Object, listed string) bool {
 	if listed != "" && listed == o.ResourceVersion() {
 		return true
@@ -109,7 +142,12 @@ func (snap *snapshot) confirms(o *watch.Object, listed string) bool {
 }
 
 // fetch lists whole objects, and adds those of a group to objects.
-func (s *source) fetch(ctx context.Context, o kube.SourceOptions, group string, objects map[watch.Key]*watch.Object) error {
+func (s *source) fetch(
+	ctx context.Context,
+	o kube.SourceOptions,
+	group string,
+	objects map[watch.Key]*watch.Object,
+) error {
 	_, err := s.list(ctx, o, func(object *watch.Object) {
 		if s.groupOf(object) == group {
 			object = (*watch.Object)((*wire.Object)(object).Clone())
@@ -123,10 +161,14 @@ func (s *source) optionsFor(target watch.Key) kube.SourceOptions {
 	return listwatch.Narrow(s.selection.Options(), target, "")
 }
 
-// list takes a consistent list. The workers limit its rate. A kind that was removed has no objects, unless
+// list takes a consistent list. It needs no rate limit, because the number of
+// workers limits the requests. A kind that was removed has no objects, unless
 // it is optional: the error is then errKindGone.
-func (s *source) list(ctx context.Context, o kube.SourceOptions, visit func(*watch.Object)) (version string, err error) {
-	version, err = listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).Fetch(ctx, visit)
+func (s *source) list(
+	ctx context.Context, o kube.SourceOptions, visit func(*watch.Object),
+) (version string, err error) {
+	version, err = listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).Fetch(ctx,
+		visit)
 	switch {
 	case !s.selection.IsKindGone(ctx, err):
 		return version, err
@@ -136,7 +178,8 @@ func (s *source) list(ctx context.Context, o kube.SourceOptions, visit func(*wat
 	return "", nil
 }
 
-// snapshotFor returns a snapshot that contains a target, and has begun after the previous run.
+// snapshotFor returns a snapshot that contains a target, and has begun after
+// the previous run.
 func (s *source) snapshotFor(ctx context.Context, b barrier, target watch.Key) (*snapshot, error) {
 	for {
 		snap, toList, isNew := s.snapshots.findOrAdd(b, target, s.informer)
@@ -144,40 +187,56 @@ func (s *source) snapshotFor(ctx context.Context, b barrier, target watch.Key) (
 			s.fillSnapshot(ctx, snap, toList)
 			return snap, snap.err
 		}
+
 		select {
 		case <-snap.done:
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
-		if snap.err == nil { // a failure may be due to the context of another run
+
+		// Another run has taken this list. If it failed, try again, because the
+		// context of that run may be the reason.
+		if snap.err == nil {
 			return snap, nil
 		}
 	}
 }
 
-// findOrAdd returns a snapshot for a target in an informer. The caller must fill a new one with toList.
-func (all *snapshots) findOrAdd(b barrier, target watch.Key, i *informer.Informer) (snap *snapshot, toList watch.Key, isNew bool) {
+// findOrAdd returns a snapshot for a target in an informer. If isNew is set,
+// the caller must fill it by listing toList, and other runs may wait for that.
+func (all *snapshots) findOrAdd(
+	b barrier, target watch.Key, i *informer.Informer,
+) (snap *snapshot, toList watch.Key, isNew bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+
 	for _, namespace := range []string{"", target.Namespace} {
 		if snap := all.byNamespace[namespace]; snap != nil && snap.serves(b) {
 			return snap, watch.Key{}, false
 		}
 	}
+
 	snap = &snapshot{after: b.newest, done: make(chan struct{}), groups: map[string][]objectVersion{}}
 	all.targetLists++
 	needsLargerList := all.targetLists*objectsPerList >= i.Store().Len()
-	if needsLargerList && !i.Scope().IsAll() { // a list of all namespaces may be forbidden, or much larger than the scope
+	if needsLargerList && !i.Scope().IsAll() {
+		// A list of all namespaces may be forbidden, or be much larger than the
+		// scope, so widen the list only to the target's namespace.
 		needsLargerList = false
 		all.targetLists = 0
 		target.Name = ""
-		maps.DeleteFunc(all.byNamespace, func(namespace string, _ *snapshot) bool { return !i.InScope(namespace) })
+		maps.DeleteFunc(all.byNamespace, func(namespace string, _ *snapshot) bool {
+			return !i.InScope(namespace)
+		})
 	}
+
 	if target == (watch.Key{}) || needsLargerList {
 		all.targetLists = 0
 		all.byNamespace = map[string]*snapshot{"": snap}
 		return snap, watch.Key{}, true
 	}
+
+	// The list of a namespace can serve other keys. That of one name is not kept.
 	if all.byNamespace == nil {
 		all.byNamespace = map[string]*snapshot{}
 	}
@@ -187,7 +246,8 @@ func (all *snapshots) findOrAdd(b barrier, target watch.Key, i *informer.Informe
 	return snap, target, true
 }
 
-// serves reports whether a snapshot is new enough for a barrier, and has not failed.
+// serves reports whether a snapshot is new enough for a barrier, and has not
+// failed.
 func (snap *snapshot) serves(b barrier) bool {
 	hasFailed := chans.IsClosed(snap.done) && snap.err != nil
 	return snap.after >= b.previous && !hasFailed
@@ -195,12 +255,15 @@ func (snap *snapshot) serves(b barrier) bool {
 
 func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, target watch.Key) {
 	defer close(snap.done)
+
 	o := s.optionsFor(target)
 	o.MetadataOnly = true
 	o.JSON = false
+
 	version, err := s.list(ctx, o, func(object *watch.Object) {
 		group := strings.Clone(s.groupOf(object))
-		snap.groups[group] = append(snap.groups[group], objectVersion{object.Key().Clone(), strings.Clone(object.ResourceVersion())})
+		snap.groups[group] = append(snap.groups[group],
+			objectVersion{object.Key().Clone(), strings.Clone(object.ResourceVersion())})
 	})
 	snap.version = wire.ParseVersion(version).Number()
 	snap.err = err

@@ -28,7 +28,8 @@ type Scope struct {
 	NamespaceSelector string `json:"namespaceSelector,omitempty"`
 }
 
-// Words returns the values that tell one job from another in a cluster. Names of Leases and field managers depend on them.
+// Words returns the values that tell one job from another in a cluster. Names
+// of Leases and field managers depend on them.
 func (s Scope) Words() []string {
 	words := []string{s.Types, s.Namespace, s.Selector, s.FieldSelector}
 	if s.NamespaceSelector != "" {
@@ -42,8 +43,10 @@ func (s Scope) Words() []string {
 func (s Scope) Difference(other Scope) (what, value, otherValue string) {
 	for _, c := range [...]struct{ what, a, b string }{
 		{"cluster", s.Cluster, other.Cluster}, {"types", s.Types, other.Types},
-		{"namespaceSelector", s.NamespaceSelector, other.NamespaceSelector}, {"namespace", s.Namespace, other.Namespace},
-		{"selector", s.Selector, other.Selector}, {"fieldSelector", s.FieldSelector, other.FieldSelector},
+		{"namespaceSelector", s.NamespaceSelector, other.NamespaceSelector},
+		{"namespace", s.Namespace, other.Namespace},
+		{"selector", s.Selector, other.Selector},
+		{"fieldSelector", s.FieldSelector, other.FieldSelector},
 	} {
 		if c.a != c.b {
 			return c.what, c.a, c.b
@@ -69,12 +72,16 @@ type SavedKey struct {
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
 	UID       string `json:"uid,omitempty"`
-	// ResourceVersion of the newest state at the time of saving.
+
+	// ResourceVersion is that of the newest state at the time of saving.
 	ResourceVersion string `json:"resourceVersion,omitempty"`
-	// Tries since the last success, and how many of them were failures.
+
+	// Tries counts the tries since the last success, and Failures those of them
+	// that have failed.
 	Tries    int    `json:"tries"`
 	Failures int    `json:"failures,omitempty"`
 	Error    string `json:"error,omitempty"`
+
 	// Parked is the time at which the key was parked, or zero if it is retried.
 	Parked time.Time `json:"parked,omitzero"`
 }
@@ -84,34 +91,52 @@ func (s *State) failures() map[controller.Key]Failure {
 	if s == nil {
 		return nil
 	}
+
 	all := map[controller.Key]Failure{}
 	for _, kept := range s.Keys {
-		k := controller.Key{Resource: kept.Resource, Key: watch.Key{Namespace: kept.Namespace, Name: kept.Name}}
+		k := controller.Key{
+			Resource: kept.Resource,
+			Key:      watch.Key{Namespace: kept.Namespace, Name: kept.Name},
+		}
 		all[k] = Failure{
-			Key: k, UID: kept.UID, ResourceVersion: kept.ResourceVersion, Tries: kept.Tries, Failures: kept.Failures, Error: kept.Error, Parked: kept.Parked,
+			Key:             k,
+			UID:             kept.UID,
+			ResourceVersion: kept.ResourceVersion,
+			Tries:           kept.Tries,
+			Failures:        kept.Failures,
+			Error:           kept.Error,
+			Parked:          kept.Parked,
 		}
 	}
 	return all
 }
 
+// stateOf converts failures to the form in which they are saved.
 func stateOf(failures []Failure) *State {
 	s := &State{Keys: []SavedKey{}}
 	for _, f := range failures {
 		s.Keys = append(s.Keys, SavedKey{
-			Resource: f.Key.Resource, Namespace: f.Key.Namespace, Name: f.Key.Name, UID: f.UID, ResourceVersion: f.ResourceVersion,
-			Tries: f.Tries, Failures: f.Failures, Error: truncate(f.Error), Parked: f.Parked,
+			Resource:        f.Key.Resource,
+			Namespace:       f.Key.Namespace,
+			Name:            f.Key.Name,
+			UID:             f.UID,
+			ResourceVersion: f.ResourceVersion,
+			Tries:           f.Tries, Failures: f.Failures, Error: truncate(f.Error), Parked: f.Parked,
 		})
 	}
 	return s
 }
 
-// saveStatePeriodically saves the state each second if it differs from saved, until ctx ends.
+// saveStatePeriodically saves the state each second if it differs from saved,
+// until ctx ends.
 func (e *Engine) saveStatePeriodically(ctx context.Context, saved []Failure) {
 	for sleep.For(ctx, time.Second) == nil {
 		now := e.Failures()
 		if slices.Equal(now, saved) {
 			continue
 		}
+
+		// After an error saved stays as it is, so the next round tries again.
 		if err := e.options.Save(stateOf(now)); err != nil {
 			e.options.OnSaveError(err)
 			continue
@@ -123,4 +148,5 @@ func (e *Engine) saveStatePeriodically(ctx context.Context, saved []Failure) {
 // maxError is the number of bytes that are kept of an error.
 const maxError = 512
 
+// truncate cuts a text to maxError bytes, without leaving half a character.
 func truncate(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxError)], "") }

@@ -32,10 +32,13 @@ func ReadState(path string) (*State, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return &State{}, nil
 	}
+
+	// Reading a pipe would block, and saving the state would replace a device.
 	isSpecialFile := err == nil && !info.IsDir() && !info.Mode().IsRegular()
 	if isSpecialFile { // do not replace a device or wait for a pipe
 		return nil, fmt.Errorf("%s: %w: not a regular file", path, ErrNoState)
 	}
+
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -47,10 +50,12 @@ func ReadState(path string) (*State, error) {
 	return s, nil
 }
 
+// parseState decodes and validates the content of a state file.
 func parseState(content []byte) (*State, error) {
 	if len(bytes.TrimSpace(content)) == 0 {
 		return &State{}, nil
 	}
+
 	var f stateFile
 	if err := json.Unmarshal(content, &f); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoState, err)
@@ -58,6 +63,7 @@ func parseState(content []byte) (*State, error) {
 	if f.Schema != stateSchema {
 		return nil, fmt.Errorf("%w: its schema is %q; want %s", ErrNoState, f.Schema, stateSchema)
 	}
+
 	for i := range f.Keys {
 		kept := &f.Keys[i]
 		lacksName := kept.Resource == "" || kept.Name == ""
@@ -73,11 +79,17 @@ func parseState(content []byte) (*State, error) {
 // WriteState replaces a state file atomically: a reader finds the old or the new
 // state, also after a crash. It follows a symbolic link and replaces its target.
 func WriteState(path string, s *State) error {
-	keys := append([]SavedKey{}, s.Keys...) // not null
+	// The copy is never nil, so an empty list is written as [] and not as null.
+	keys := append([]SavedKey{}, s.Keys...)
 	for i := range keys {
 		keys[i].Parked = keys[i].Parked.UTC().Truncate(time.Second)
 	}
-	content, err := json.MarshalIndent(stateFile{Schema: stateSchema, Scope: s.Scope, Keys: keys}, "", "  ")
+
+	content, err := json.MarshalIndent(stateFile{
+		Schema: stateSchema,
+		Scope:  s.Scope,
+		Keys:   keys,
+	}, "", "  ")
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 // InUseError is returned by LockState when another process has the lock.
 type InUseError struct {
 	Path string
+
 	// Process is the id of the other process, or "" if unknown.
 	Process string
 }
@@ -27,11 +28,15 @@ func LockState(path string) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	lock := flock.New(target+".lock", flock.SetPermissions(0o600))
 	locked, err := lock.TryLock()
 	if err != nil {
 		return nil, err
 	}
+
+	// The lock file has the id of its owner. That only improves the message, so
+	// errors in reading and writing it are ignored.
 	if !locked {
 		owner, _ := os.ReadFile(lock.Path()) // it only makes the error better
 		return nil, &InUseError{Path: path, Process: string(bytes.TrimSpace(owner))}

@@ -13,11 +13,14 @@ import (
 // Failure is a key whose last run has failed.
 type Failure struct {
 	Key controller.Key
-	// UID and ResourceVersion of its object.
+
+	// UID and ResourceVersion are those of the key's object.
 	UID, ResourceVersion string
+
 	// Tries and Failures are those of workqueue.Attempt.
 	Tries, Failures int
 	Error           string
+
 	// Parked is when the key was parked, or zero if it is retried.
 	Parked time.Time
 }
@@ -32,25 +35,35 @@ func failureOf(r *controller.Reconcile) Failure {
 
 func compareFailures(a, b Failure) int { return controller.CompareKeys(a.Key, b.Key) }
 
-// Failures returns the failures of existing objects, sorted by key, for Options.State of a later process.
+// Failures returns the failures of existing objects, sorted by key, for
+// Options.State of a later process.
 func (e *Engine) Failures() []Failure {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	var all []Failure
 	for k, saved := range e.restored {
-		if !e.Synced() || e.awaitsNamespace(k) { // its object may still arrive
+		// Keep a saved failure as long as its object may still arrive.
+		if !e.Synced() || e.awaitsNamespace(k) {
 			all = append(all, saved)
 		}
 	}
+
 	for k, box := range e.mailboxes.All() {
 		inst := box.present
 		if inst == nil || !inst.hasFailed() {
 			continue
 		}
+
 		isFinalizerWork := inst.requestFailed || inst.object.Deleting()
 		if e.finalizer != nil && isFinalizerWork {
-			continue // the finalizer finds that work again, and it must not become a run for a living object
+			// The finalizer finds this work again by itself, and it must not
+			// turn into a run for a living object.
+			continue
 		}
+
+		// A parked object that has changed deserves a run. Saved as parked with
+		// its new version, it would not get one from the next process.
 		f := inst.failure
 		hasChangedSince := inst.hasChanges() || box.isRunning(inst)
 		if inst.result == parked && hasChangedSince {
@@ -60,37 +73,48 @@ func (e *Engine) Failures() []Failure {
 		f.ResourceVersion = inst.object.ResourceVersion()
 		all = append(all, f)
 	}
+
 	slices.SortFunc(all, compareFailures)
 	return all
 }
 
-// restore applies Options.State to an object that is new to this process, and reports whether the program
-// runs for it. wanted is the answer for an object without a saved failure. The caller holds mu.
+// restore applies Options.State to an object that is new to this process, and
+// returns whether the program should run for it. wanted is the answer for an
+// object without a saved failure. The caller holds mu.
 func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 	saved, exists := e.restored[k]
 	if !exists {
 		return wanted
 	}
 	delete(e.restored, k)
+
 	inst := box.present
 	isAnotherObject := saved.UID != "" && saved.UID != inst.object.UID()
 	if isAnotherObject && !wanted {
 		return false
 	}
+
+	// A key that was being retried goes on with its tries.
 	if saved.Parked.IsZero() {
 		inst.result = failing
 		inst.failure = saved
 		inst.restoring = true
 		return true
 	}
+
+	// A parked key runs again if its object has changed in the meantime.
 	mayRun := wanted || e.options.EdgeTriggered
 	if mayRun && inst.object.ResourceVersion() != saved.ResourceVersion {
 		return true
 	}
-	finalizerHasWork := e.finalizer != nil && (inst.object.Deleting() || !e.finalizer.IsCurrent(inst.object))
-	if finalizerHasWork { // a parked key gets no patch and no clean-up
+	finalizerHasWork := e.finalizer != nil &&
+		(inst.object.Deleting() || !e.finalizer.IsCurrent(inst.object))
+	if finalizerHasWork {
+		// If the key stayed parked, it would get neither its patch nor its cleanup.
 		return mayRun
 	}
+
+	// The key stays parked. It is queued only to let the controller know.
 	inst.result = parked
 	inst.failure = saved
 	inst.restoring = true
@@ -102,18 +126,26 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 type Summary struct {
 	// Runs is the number of runs.
 	Runs int
-	// Done counts objects whose last run succeeded, Interrupted those whose last one was
-	// interrupted, and NotRun those with a change that none has handled. Objects that other processes
-	// work on do not count.
+
+	// Done counts objects whose last run succeeded, Interrupted those whose
+	// last one was interrupted, and NotRun those with a change that none has
+	// handled. Objects that other processes work on do not count.
 	Done, Interrupted, NotRun int
-	// ParkedKeys are not retried, and FailingKeys wait for a retry. Both are sorted.
+
+	// ParkedKeys are not retried, and FailingKeys wait for a retry. Both are
+	// sorted.
 	ParkedKeys, FailingKeys []Failure
+
 	// WaitingCleanups has the keys among NotRun whose finalizers stay, sorted.
 	WaitingCleanups []controller.Key
+
 	// ParkedRemovals is the number of ParkedKeys that have no object.
 	ParkedRemovals int
-	// UnlistedNamespaces has the namespaces of the scope whose objects could not run at the end, sorted.
+
+	// UnlistedNamespaces has the namespaces of the scope whose objects could
+	// not run at the end, sorted.
 	UnlistedNamespaces []string
+
 	// Complete is set if the engine has seen all objects.
 	Complete bool
 }
@@ -123,9 +155,12 @@ func (s *Summary) Undone() int {
 	return len(s.ParkedKeys) + len(s.FailingKeys) + s.Interrupted + s.NotRun
 }
 
-// HasFailures reports whether an object is parked or has failed. A request for a retry is no failure.
+// HasFailures reports whether an object is parked or has failed. A request for
+// a retry is no failure.
 func (s *Summary) HasFailures() bool {
-	return len(s.ParkedKeys) > 0 || slices.ContainsFunc(s.FailingKeys, func(f Failure) bool { return f.Failures > 0 })
+	return len(s.ParkedKeys) > 0 || slices.ContainsFunc(s.FailingKeys, func(f Failure) bool {
+		return f.Failures > 0
+	})
 }
 
 // Clean reports whether everything is done.
@@ -135,6 +170,7 @@ func (s *Summary) Clean() bool { return s.Complete && s.Undone() == 0 }
 func (e *Engine) Summary() Summary {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	s := Summary{
 		Runs:           int(e.core.Status().Counts.Runs),
 		Done:           e.finished,
@@ -144,22 +180,26 @@ func (e *Engine) Summary() Summary {
 
 		UnlistedNamespaces: slices.Clone(e.unlisted),
 	}
+
 	waiting := maps.Clone(e.waitingCleanups)
 	for k, box := range e.mailboxes.All() {
 		for _, inst := range box.instances() {
-			if box.isRunning(inst) && e.isStopping() { // it is stuck
+			// A run that has not ended by now is stuck.
+			if box.isRunning(inst) && e.isStopping() {
 				delete(waiting, k)
 				s.Interrupted++
 				continue
 			}
 			if inst.hasFailed() || inst.result == interrupted {
-				delete(waiting, k) // the failure says more
+				// The failure says more than that the cleanup is waiting.
+				delete(waiting, k)
 			} else if e.waitingCleanups[k] {
 				continue
 			}
 			s.add(box, inst)
 		}
 	}
+
 	s.WaitingCleanups = slices.SortedFunc(maps.Keys(waiting), controller.CompareKeys)
 	s.NotRun += len(waiting)
 	slices.SortFunc(s.ParkedKeys, compareFailures)
@@ -167,14 +207,19 @@ func (e *Engine) Summary() Summary {
 	return s
 }
 
+// add counts an instance under at most one result.
 func (s *Summary) add(box *mailbox, inst *instance) {
+	// Requeues, resyncs and what may be the program's own writes are not
+	// counted as work that is left.
 	isUnhandled := func(cause observe.Cause) bool {
 		if cause.Kind == nil || cause.Reason == observe.ReasonResync {
 			return false
 		}
 		return inst.changedBy == changedByOther || !box.lastRun.mayHaveCaused(&cause)
 	}
-	hasUnhandledChange := inst.changedBy != changedByNobody && slices.ContainsFunc(inst.causes, isUnhandled)
+	hasUnhandledChange := inst.changedBy != changedByNobody &&
+		slices.ContainsFunc(inst.causes, isUnhandled)
+
 	switch {
 	case inst.result == parked:
 		s.ParkedKeys = append(s.ParkedKeys, inst.failure)

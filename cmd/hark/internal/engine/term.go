@@ -11,17 +11,20 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// worksOn reports whether the mailbox of a key takes changes. Otherwise it only follows the object. The caller
-// holds mu.
+// worksOn reports whether the mailbox of a key takes changes. Otherwise it only
+// follows the object. The caller holds mu.
 func (e *Engine) worksOn(k controller.Key) bool {
 	return slices.ContainsFunc(e.terms, func(t *controller.Term) bool { return t.Has(k) })
 }
 
 // TermBegins implements controller.TermListener. Each object is new to a term.
 func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
-	if e.flush(ctx) != nil { // the changes from before the term were another process's work
+	// Flush before the term is added, because the changes from before it were
+	// another process's work.
+	if e.flush(ctx) != nil {
 		return
 	}
+
 	type existing struct {
 		key    controller.Key
 		kind   *kube.Kind
@@ -37,7 +40,10 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 	}
 	e.mu.Unlock()
 
-	slices.SortFunc(objects, func(a, b existing) int { return controller.CompareNewestFirst(a.object, b.object) })
+	// causesRun calls Options.When, which must not run under the lock.
+	slices.SortFunc(objects, func(a, b existing) int {
+		return controller.CompareNewestFirst(a.object, b.object)
+	})
 	for _, o := range objects {
 		event := controller.InitialEvent(o.object)
 		cause := controller.CauseOf(o.kind, event)
@@ -46,15 +52,20 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 	}
 }
 
-// postExisting posts an object that has existed at the beginning of a term, unless it has gone since.
+// postExisting posts an object that has existed at the beginning of a term,
+// unless it has gone since.
 func (e *Engine) postExisting(k controller.Key, cause observe.Cause, passes bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	box := e.mailboxes.At(k)
 	if box == nil || !box.present.is(cause.New) {
 		return
 	}
+
 	if e.restore(k, box, passes) {
+		// Changes may have arrived since the term began. The cause for the
+		// existing object goes before them.
 		later := box.present.causes
 		box.present.causes = nil
 		e.post(k, box, cause, Foreign, "")
@@ -62,27 +73,34 @@ func (e *Engine) postExisting(k controller.Key, cause observe.Cause, passes bool
 	}
 }
 
-// TermCloses implements controller.TermListener. It runs the changes that the next process cannot see.
+// TermCloses implements controller.TermListener. It runs the changes that the
+// next process cannot see.
 func (e *Engine) TermCloses(ctx context.Context, t *controller.Term) {
-	_ = e.flush(ctx) // if the time is up, TermEnded names what the mailboxes have
+	// If the time is up, TermEnded reports what is left in the mailboxes.
+	_ = e.flush(ctx)
 	t.Finish(ctx, e.unfinishedKeys(t), func(k controller.Key) bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		box := e.mailboxes.At(k)
 		return box != nil && e.isUnfinished(box)
 	})
+
 	if e.finalizer != nil && e.options.Replicas == nil {
 		e.finishCleanups(ctx, t)
 	}
 }
 
-// finishCleanups runs the clean-ups that wait at a stop, because no other process is there for them.
+// finishCleanups runs the clean-ups that wait at a stop, because no other
+// process is there for them.
 func (e *Engine) finishCleanups(ctx context.Context, t *controller.Term) {
-	t.Finish(ctx, slices.DeleteFunc(e.finalizer.TerminatingKeys(), e.core.IsParked), e.finalizer.IsDue)
+	t.Finish(ctx, slices.DeleteFunc(e.finalizer.TerminatingKeys(), e.core.IsParked),
+		e.finalizer.IsDue)
+
 	waiting := map[controller.Key]bool{}
 	for _, k := range e.finalizer.TerminatingKeys() {
 		waiting[k] = true
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.waitingCleanups = waiting
@@ -91,11 +109,13 @@ func (e *Engine) finishCleanups(ctx context.Context, t *controller.Term) {
 	}
 }
 
-// isUnfinished reports whether a mailbox has work that a list of the objects does not show. The caller holds mu.
+// isUnfinished reports whether a mailbox has work that a list of the objects
+// does not show. The caller holds mu.
 func (e *Engine) isUnfinished(box *mailbox) bool {
 	if box.hasRemovals() {
 		return true
 	}
+
 	successorMissesChanges := e.options.EdgeTriggered && e.options.Replicas != nil
 	if !successorMissesChanges || box.present == nil {
 		return false
@@ -103,9 +123,11 @@ func (e *Engine) isUnfinished(box *mailbox) bool {
 	return box.present.hasChanges() || box.isRunning(box.present)
 }
 
+// unfinishedKeys returns the keys of a term for which isUnfinished holds, sorted.
 func (e *Engine) unfinishedKeys(t *controller.Term) []controller.Key {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	var keys []controller.Key
 	for k, box := range e.mailboxes.All() {
 		if t.Has(k) && e.isUnfinished(box) {
@@ -116,13 +138,17 @@ func (e *Engine) unfinishedKeys(t *controller.Term) []controller.Key {
 	return keys
 }
 
-// TermEnded implements controller.TermListener. It names the unfinished keys, and empties the mailboxes. At a
-// stop they stay, for the summary.
+// TermEnded implements controller.TermListener. It reports the unfinished keys,
+// and empties the mailboxes of the term. If the engine is stopping, it keeps
+// them for the summary.
 func (e *Engine) TermEnded(t *controller.Term) {
 	left := e.unfinishedKeys(t)
+
 	e.mu.Lock()
 	e.terms = slices.DeleteFunc(e.terms, func(other *controller.Term) bool { return other == t })
-	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool { return t.Has(k) })
+	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool {
+		return t.Has(k)
+	})
 	if !e.isStopping() {
 		for _, k := range left {
 			e.abandon(Failure{Key: k, Error: "not run before this process gave up its Lease"})
@@ -134,6 +160,7 @@ func (e *Engine) TermEnded(t *controller.Term) {
 		}
 	}
 	e.mu.Unlock()
+
 	if len(left) > 0 {
 		e.options.OnLeft(left)
 	}
@@ -151,16 +178,21 @@ func (e *Engine) empty(k controller.Key, box *mailbox) {
 	e.dropFinished(k, box)
 }
 
-// reportLostCleanups names objects that are gone without their clean-ups.
+// reportLostCleanups reports objects that are gone without their cleanups.
 func (e *Engine) reportLostCleanups(keys []controller.Key) {
 	e.mu.Lock()
 	for _, k := range keys {
-		if box := e.mailboxes.At(k); box != nil { // the key is listed once
-			box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool { return inst.object == nil })
+		// Drop what has been recorded so far, so that the summary lists the key
+		// once.
+		if box := e.mailboxes.At(k); box != nil {
+			box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool {
+				return inst.object == nil
+			})
 		}
 		e.uncount(k)
 		e.abandon(Failure{Key: k, Error: "the object is gone, and its clean-up is given up"})
 	}
 	e.mu.Unlock()
+
 	e.options.OnLeft(keys)
 }

@@ -12,22 +12,29 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// A stale cache and a refused request of the engine are no failures of the program. So the key waits, and no try is
-// counted. The controller queues the key again. With Options.Once both are failures, because Run must end.
+// It is not the program's fault if a cache is stale, or if the server refuses a
+// request of the engine. The key then waits without using up a try, and the
+// controller queues it again. With Options.Once both count as failures, because
+// Run must end.
 
 // waitAtBarrier returns the error of a reconcile whose input is not known.
 func (e *Engine) waitAtBarrier(ctx context.Context, r *controller.Reconcile, reason error) error {
-	isOfCache := errors.Is(reason, watch.ErrNotSynced) || errors.Is(reason, informer.ErrOutsideSelection)
+	isOfCache := errors.Is(reason, watch.ErrNotSynced) ||
+		errors.Is(reason, informer.ErrOutsideSelection)
 	if !isOfCache {
-		return e.waitForServer(ctx, r, fmt.Errorf("not started: cannot check that the input has the writes of the previous run: %w", reason))
+		return e.waitForServer(ctx, r,
+			fmt.Errorf("not started: cannot check that the input has the writes of the previous run: %w", reason))
 	}
+
 	if e.options.Once {
-		return errors.New("not started: " + reason.Error()) // without its wait
+		// Keep only the text. If the reason were wrapped, the key would wait.
+		return errors.New("not started: " + reason.Error())
 	}
 	return fmt.Errorf("not started: %w", reason)
 }
 
-// waitForServer queues a key for another try of a request that has failed. It returns the error of the reconcile.
+// waitForServer queues a key for another try of a request that has failed. It
+// returns the error of the reconcile.
 func (e *Engine) waitForServer(ctx context.Context, r *controller.Reconcile, err error) error {
 	if e.options.Once {
 		return err
@@ -35,17 +42,24 @@ func (e *Engine) waitForServer(ctx context.Context, r *controller.Reconcile, err
 	return e.core.WaitForServer(ctx, r, err)
 }
 
-// runFinalizer passes a reconcile to the finalizer. The key waits if the server cannot serve one of its requests.
-func (e *Engine) runFinalizer(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+// runFinalizer passes a reconcile to the finalizer. The key waits if the server
+// cannot serve one of its requests.
+func (e *Engine) runFinalizer(
+	ctx context.Context, r *controller.Reconcile,
+) (workqueue.Result, error) {
 	result, err := e.finalizer.Reconcile(ctx, r)
 	if errors.Is(err, outcome.ErrWaiting) || !controller.IsOutage(err) {
 		return result, err
 	}
+
 	err = e.waitForServer(ctx, r, err)
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	hasCleanedUp := e.mailboxOf(r.Key).running != nil
-	if hasCleanedUp && errors.Is(err, outcome.ErrWaiting) { // the run counts, and only the patch is repeated
+	if hasCleanedUp && errors.Is(err, outcome.ErrWaiting) {
+		// The cleanup has succeeded and counts as a run. Only the patch is
+		// repeated.
 		return workqueue.Result{}, nil
 	}
 	return result, err
