@@ -39,7 +39,8 @@ func (e *ParkError) Unwrap() error { return e.Err }
 // resultVariable names the path to which a program writes its answers.
 const resultVariable = "HARK_RESULT"
 
-// answer is the JSON object with which a program answers.
+// answer is the JSON object with which a program answers. A nil field was not
+// given. The package comment describes the fields.
 type answer struct {
 	ID           string
 	RequeueAfter *string
@@ -59,14 +60,18 @@ func badAnswer(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errBadAnswer, fmt.Sprintf(format, args...))
 }
 
-// parseAnswer fails unless text is a single JSON object with only the fields of answer. Each must
-// have the right type, and may occur once. The text may contain a part of a Secret, so an error
-// quotes nothing but the redacted name of a field.
+// parseAnswer fails unless text is a single JSON object with only the fields of
+// answer. Each must have the right type, and may occur once. The text may
+// contain a part of a Secret, so an error quotes nothing but the redacted name
+// of a field.
 func parseAnswer(text []byte, hide redactor) (answer, error) {
 	text = bytes.TrimSpace(text)
 	if err := checkSyntax(text); err != nil {
 		return answer{}, err
 	}
+
+	// Decode field by field, because json.Unmarshal would accept a field that
+	// occurs twice, or is spelled in another case.
 	var a answer
 	seen := map[string]bool{}
 	decoder := json.NewDecoder(bytes.NewReader(text))
@@ -74,6 +79,7 @@ func parseAnswer(text []byte, hide redactor) (answer, error) {
 	for decoder.More() {
 		token, _ := decoder.Token() // the syntax is valid
 		name, _ := token.(string)
+
 		target, want := a.field(name)
 		if target == nil {
 			return answer{}, badAnswer("unknown field %q; the fields are requeueAfter, park, retry, error, retryAfter and id", truncate(hide(name)))
@@ -82,6 +88,7 @@ func parseAnswer(text []byte, hide redactor) (answer, error) {
 			return answer{}, badAnswer("%s occurs twice", name)
 		}
 		seen[name] = true
+
 		if err := decoder.Decode(target); err != nil {
 			return answer{}, badAnswer("%s must be %s", name, want)
 		}
@@ -89,7 +96,8 @@ func parseAnswer(text []byte, hide redactor) (answer, error) {
 	return a, nil
 }
 
-// field returns a pointer to the field with this JSON name, or nil, and describes its type.
+// field returns a pointer to the field with this JSON name, or nil, and
+// describes its type.
 func (a *answer) field(name string) (target any, want string) {
 	switch name {
 	case "id":
@@ -118,6 +126,7 @@ func checkSyntax(text []byte) error {
 	case !bytes.HasPrefix(text, []byte("{")):
 		return badAnswer(`it does not begin with {; want a JSON object such as {"error":"reason"}`)
 	}
+
 	var object json.RawMessage
 	err := json.NewDecoder(bytes.NewReader(text)).Decode(&object)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
@@ -138,25 +147,30 @@ func looksLikeAnswer(line []byte) bool {
 	return err == nil
 }
 
-// splitAnswers is a bufio.SplitFunc. A token is a JSON object, which may have several lines and
-// needs no line feed. Of other text, a token is the rest of the line.
+// splitAnswers is a bufio.SplitFunc. A token is a JSON object, which may have
+// several lines and needs no line feed. Of other text, a token is the rest of
+// the line.
 func splitAnswers(data []byte, atEOF bool) (advance int, token []byte, err error) {
 	text := bytes.TrimLeft(data, " \t\r\n")
 	spaces := len(data) - len(text)
 	if len(text) == 0 {
 		return spaces, nil, nil
 	}
+
 	if text[0] == '{' {
 		var object json.RawMessage
 		err := json.NewDecoder(bytes.NewReader(text)).Decode(&object)
 		if err == nil {
 			return spaces + len(object), object, nil
 		}
+
+		// Ask for more input if the object is merely incomplete.
 		mayContinue := !atEOF && len(text) <= maxAnswer
 		if mayContinue && errors.Is(err, io.ErrUnexpectedEOF) {
 			return spaces, nil, nil
 		}
 	}
+
 	line, _, _ := bytes.Cut(text, []byte("\n"))
 	return spaces + len(line), line, nil
 }
@@ -169,6 +183,7 @@ func (a answer) toResult() (Result, error) {
 	if fields := a.exclusiveFields(); len(fields) > 1 {
 		return Result{}, badAnswer("%s exclude each other", strings.Join(fields, " and "))
 	}
+
 	switch {
 	case a.RequeueAfter != nil:
 		after, err := parsePause("requeueAfter", *a.RequeueAfter)
@@ -193,7 +208,9 @@ func (a answer) exclusiveFields() (names []string) {
 	if a.Park != nil {
 		names = append(names, "park")
 	}
-	if a.RetryAfter != nil && len(names) > 0 { // it goes with the two below
+
+	// retryAfter may accompany retry and error, but not the two fields above.
+	if a.RetryAfter != nil && len(names) > 0 {
 		names = append(names, "retryAfter")
 	}
 	if a.Retry != nil {
@@ -205,8 +222,8 @@ func (a answer) exclusiveFields() (names []string) {
 	return names
 }
 
-// withAnswerError adds what is wrong with the answer to the error of a run. The result is an
-// ordinary failure, unless err parks the object.
+// withAnswerError adds what is wrong with the answer to the error of a run. The
+// result is an ordinary failure, unless err parks the object.
 func withAnswerError(err, invalid error) error {
 	both := fmt.Errorf("%s; %w", err.Error(), invalid)
 	if _, parks := errors.AsType[*ParkError](err); parks {
@@ -220,6 +237,7 @@ func (a answer) withRetryAfter(err error) error {
 	if a.RetryAfter == nil {
 		return err
 	}
+
 	after, invalid := parsePause("retryAfter", *a.RetryAfter)
 	if invalid != nil {
 		return withAnswerError(err, invalid)
@@ -231,7 +249,8 @@ func (a answer) withRetryAfter(err error) error {
 func parsePause(field, text string) (time.Duration, error) {
 	after, err := time.ParseDuration(text)
 	if err != nil || after <= 0 {
-		return 0, fmt.Errorf("%s is %q; want a positive time in ms, s, m or h, such as 30s", field, truncate(text))
+		return 0, fmt.Errorf("%s is %q; want a positive time in ms, s, m or h, such as 30s", field,
+			truncate(text))
 	}
 	return after, nil
 }

@@ -13,15 +13,19 @@ import (
 type Command struct {
 	// Path of the program.
 	Path string
+
 	// Args may contain {namespace}, {name} and {kind}.
 	Args []string
+
 	// Env is the environment, to which the variables of the request are added.
 	Env []string
 }
 
 // HasPlaceholders reports whether the arguments depend on the object.
 func (c Command) HasPlaceholders() bool {
-	return slices.ContainsFunc(c.Args, func(arg string) bool { return hasKeyPlaceholder(arg) || strings.Contains(arg, "{kind}") })
+	return slices.ContainsFunc(c.Args, func(arg string) bool {
+		return hasKeyPlaceholder(arg) || strings.Contains(arg, "{kind}")
+	})
 }
 
 func hasKeyPlaceholder(arg string) bool {
@@ -31,8 +35,19 @@ func hasKeyPlaceholder(arg string) bool {
 // interpreters are programs that take code as an argument. code lists the short
 // options that are followed by code, and value the other options that take a value.
 var interpreters = map[string]struct{ code, value string }{
-	"sh": shell, "bash": shell, "dash": shell, "ash": shell, "ksh": shell, "mksh": shell, "zsh": shell, "fish": shell,
-	"python": {"c", "WX"}, "perl": {"eE", "I"}, "ruby": {"e", "rIC"}, "node": {"ep", "rC"}, "php": {"r", "dc"},
+	"sh":     shell,
+	"bash":   shell,
+	"dash":   shell,
+	"ash":    shell,
+	"ksh":    shell,
+	"mksh":   shell,
+	"zsh":    shell,
+	"fish":   shell,
+	"python": {"c", "WX"},
+	"perl":   {"eE", "I"},
+	"ruby":   {"e", "rIC"},
+	"node":   {"ep", "rC"},
+	"php":    {"r", "dc"},
 }
 
 var shell = struct{ code, value string }{"c", "oO"}
@@ -41,15 +56,19 @@ var shell = struct{ code, value string }{"c", "oO"}
 var longCode = []string{"--eval", "--print", "--command"}
 
 // CodeWithName returns an argument that an interpreter runs as code and that
-// contains {name} or {namespace}, as in sh -c 'echo {name}'. Otherwise it returns
-// "". Such an argument is dangerous, because the interpreter would run the
-// object's name as code. The search is a best effort that reports a common mistake early.
-// ArgsFor does not rely on it.
+// contains {name} or {namespace}, as in sh -c 'echo {name}'. Otherwise it
+// returns "". Such an argument is dangerous, because the interpreter would run
+// the object's name as code. The search is a best effort that reports a common
+// mistake early. ArgsFor does not rely on it.
 func (c Command) CodeWithName() string {
 	words := append([]string{c.Path}, c.Args...)
-	for i, word := range words { // the first one may be env, sudo or timeout
+
+	// Look at every word, because the first may be a wrapper such as env, sudo
+	// or timeout.
+	for i, word := range words {
 		if options, ok := interpreters[unversionedProgramName(word)]; ok {
-			if code := inlineScriptArg(words[i+1:], options.code, options.value); hasKeyPlaceholder(code) {
+			if code := inlineScriptArg(words[i+1:], options.code,
+				options.value); hasKeyPlaceholder(code) {
 				return code
 			}
 		}
@@ -57,9 +76,14 @@ func (c Command) CodeWithName() string {
 	return ""
 }
 
-// inlineScriptArg returns the code among the arguments of an interpreter, or "". The code
-// is within an option for code, or is the first argument after it that is no
-// option.
+// inlineScriptArg returns the code among the arguments of an interpreter, or
+// "". letters has the short options that introduce code, and valued those that
+// take another value. The code is either within such an option, or is the first
+// argument after it that is not an option. For a shell:
+//
+//	-c 'echo hi'                echo hi
+//	-euo pipefail -c 'echo hi'  echo hi
+//	script.sh -c 'echo hi'      none, because -c belongs to the script
 func inlineScriptArg(args []string, letters, valued string) string {
 	takesCode := false
 	for i := 0; i < len(args); i++ {
@@ -69,7 +93,9 @@ func inlineScriptArg(args []string, letters, valued string) string {
 			if takesCode {
 				return arg
 			}
-			return "" // a script; what follows is for it
+
+			// This is a script, and the remaining arguments belong to it.
+			return ""
 		case strings.HasPrefix(arg, "--"):
 			if option, _, _ := strings.Cut(arg, "="); slices.Contains(longCode, option) {
 				takesCode = true
@@ -84,7 +110,9 @@ func inlineScriptArg(args []string, letters, valued string) string {
 				return arg
 			}
 		}
-		if strings.ContainsAny(arg[len(arg)-1:], valued) { // as in -euo pipefail
+
+		// Skip the value of an option, as in -euo pipefail.
+		if strings.ContainsAny(arg[len(arg)-1:], valued) {
 			i++
 		}
 	}
@@ -94,14 +122,16 @@ func inlineScriptArg(args []string, letters, valued string) string {
 // clients and wrappers are programs whose name does not say what they do.
 var (
 	clients  = []string{"kubectl", "oc", "helm", "curl", "jq", "echo"}
-	wrappers = []string{"env", "sudo", "timeout", "nice", "xargs", "make", "go", "uv", "npx", "deno", "bun", "java", "pwsh"}
+	wrappers = []string{"env",
+		"sudo", "timeout", "nice", "xargs", "make", "go", "uv", "npx", "deno", "bun", "java", "pwsh"}
 )
 
 // scriptPath matches a path with a directory or an extension.
 var scriptPath = regexp.MustCompile(`^[\pL\w:./\\-]*[./\\]\pL[\pL\w.-]*$`)
 
-// ProgramName returns the file name of the program, or of the script that it runs. named is false if
-// only the arguments say what the command does, as with kubectl and sh -c.
+// ProgramName returns the file name of the program, or of the script that it
+// runs. named is false if only the arguments say what the command does, as with
+// kubectl and sh -c.
 func (c Command) ProgramName() (name string, named bool) {
 	name = filepath.Base(c.Path)
 	program := unversionedProgramName(name)
@@ -109,36 +139,43 @@ func (c Command) ProgramName() (name string, named bool) {
 	if !interprets && !slices.Contains(wrappers, program) {
 		return name, !slices.Contains(clients, program)
 	}
+
 	if inlineScriptArg(c.Args, options.code, options.value) != "" {
 		return name, false
 	}
+
+	// Look for the program or script that the interpreter or wrapper starts.
 	for i, arg := range c.Args {
 		_, interprets := interpreters[unversionedProgramName(arg)]
-		if interprets || slices.Contains(clients, arg) || !strings.HasPrefix(arg, "-") && scriptPath.MatchString(arg) {
+		if interprets || slices.Contains(clients, arg) || !strings.HasPrefix(arg, "-") &&
+			scriptPath.MatchString(arg) {
 			return Command{Path: arg, Args: c.Args[i+1:]}.ProgramName()
 		}
 	}
 	return name, false
 }
 
-// unversionedProgramName returns the name of a program without its version: python for /bin/python3.12.
+// unversionedProgramName returns the name of a program without its version:
+// python for /bin/python3.12.
 func unversionedProgramName(path string) string {
 	return strings.TrimRight(strings.TrimSuffix(filepath.Base(path), ".exe"), "0123456789.")
 }
 
-// safeValue matches the values that may be inserted anywhere. They cannot end a word or a quoted
-// string, begin a substitution, or be an option.
+// safeValue matches the values that may be inserted anywhere. They cannot end a
+// word or a quoted string, begin a substitution, or be an option.
 var safeValue = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9._:@-]*)?$`)
 
-// ArgsFor returns the arguments for one object. Placeholders within an inserted value
-// are not replaced.
+// ArgsFor returns the arguments for one object. Placeholders within an inserted
+// value are not replaced.
 //
-// Nobody knows what a program does with an argument: ssh and su give it to a shell. So ArgsFor
-// returns a *ParkError for a value that is not safe. The exception are placeholders that stand
-// alone directly after "--". With that the user declares them to be data.
+// There is no telling what a program does with an argument: ssh and su pass it
+// to a shell. ArgsFor therefore returns a *ParkError for a value that is not
+// safe. Placeholders that stand alone directly after "--" are exempt, because
+// the user has declared them to be data.
 func (c Command) ArgsFor(k Key) ([]string, error) {
 	values := map[string]string{"{namespace}": k.Namespace, "{name}": k.Name, "{kind}": k.Kind}
 	replacer := strings.NewReplacer("{namespace}", k.Namespace, "{name}", k.Name, "{kind}", k.Kind)
+
 	args := make([]string, len(c.Args))
 	afterDashes := false // only lone placeholders have followed the last "--"
 	for i, arg := range c.Args {
@@ -146,6 +183,7 @@ func (c Command) ArgsFor(k Key) ([]string, error) {
 		if _, alone := values[arg]; alone && afterDashes {
 			continue
 		}
+
 		afterDashes = arg == "--"
 		for _, placeholder := range slices.Sorted(maps.Keys(values)) {
 			if strings.Contains(arg, placeholder) && !safeValue.MatchString(values[placeholder]) {

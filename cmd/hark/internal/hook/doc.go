@@ -11,11 +11,13 @@
 //	{"retry":true}          try again later: no failure
 //	{"error":"what"}        failed, to be retried with backoff
 //
-// A failure or a retry may also have "retryAfter":"30s", which takes the place of the backoff.
+// A failure or a retry may also have "retryAfter":"30s", which takes the place
+// of the backoff.
 //
 // Once starts the program for each request. The request is a JSON document on
-// stdin. The HARK_* variables of the environment have its main fields. HARK_RESULT
-// is a file of this run alone. The answer is optional, and the exit code comes first:
+// stdin. The HARK_* variables of the environment have its main fields.
+// HARK_RESULT is a file of this run alone. The answer is optional, and the exit
+// code comes first:
 //
 //	exit code 0    as the answer says; done without one
 //	exit code 75   try again later: no failure (EX_TEMPFAIL of sysexits.h)
@@ -23,6 +25,6 @@
 //	any other      failed
 //
 // Stream keeps programs running. Each program reads one request per line, and
-// HARK_RESULT is a named pipe. Each request has a random "id", which its answer must
-// repeat. So a late or second answer never counts for another request.
+// HARK_RESULT is a named pipe. Each request has a random "id", which its answer
+// must repeat. So a late or second answer never counts for another request.
 package hook

@@ -6,10 +6,14 @@ import "bytes"
 // output, is passed on in pieces.
 const maxLine = 64 << 10
 
-// lineWriter is a writer that splits a program's output into lines. It passes on all
-// complete lines of one Write together. It is not safe for concurrent use.
+// lineWriter is a writer that splits a program's output into lines. It passes
+// on all complete lines of one Write together. It is not safe for concurrent
+// use.
 type lineWriter struct {
+	// pass is called with complete lines. It must not keep the block, which is
+	// reused.
 	pass func(block []byte)
+
 	// inspect is called with each line, if it is not nil.
 	inspect func(line []byte)
 
@@ -27,6 +31,7 @@ func (l *lineWriter) Write(p []byte) (int, error) {
 			after = rest[room:]
 			ended = true
 		}
+
 		l.begun = append(l.begun, line...)
 		if ended {
 			l.add(l.begun)
@@ -34,6 +39,7 @@ func (l *lineWriter) Write(p []byte) (int, error) {
 		}
 		rest = after
 	}
+
 	l.flush()
 	return len(p), nil
 }
@@ -45,6 +51,8 @@ func (l *lineWriter) add(line []byte) {
 		l.inspect(line)
 	}
 	l.block = append(append(l.block, line...), '\n')
+
+	// Remember the last lines, which an error may quote.
 	line = bytes.TrimSpace(line)
 	if len(line) == 0 {
 		return
@@ -55,6 +63,7 @@ func (l *lineWriter) add(line []byte) {
 	l.last = append(l.last, string(line))
 }
 
+// flush passes on the complete lines.
 func (l *lineWriter) flush() {
 	if len(l.block) > 0 {
 		l.pass(l.block)

@@ -25,11 +25,12 @@ const (
 
 // ExitError is returned when the program failed.
 type ExitError struct {
-	// Code is the exit code, or -1 if a signal ended the program. Err then names the
-	// signal.
+	// Code is the exit code, or -1 if a signal ended the program. Err then
+	// names the signal.
 	Code int
-	// LastOutput has the error of the program's answer, or else its last lines on stderr, or else on
-	// stdout. It lacks the values of the run's Secret.
+
+	// LastOutput has the error of the program's answer, or else its last lines
+	// on stderr, or else on stdout. It lacks the values of the run's Secret.
 	LastOutput string
 	Err        error
 }
@@ -53,6 +54,7 @@ func (e *ExitError) Unwrap() error { return e.Err }
 type Once struct {
 	Command Command
 	Output  Output
+
 	// KillAfter is the time between asking a program to end and killing it; 0 or
 	// less means process.DefaultKillAfter.
 	KillAfter time.Duration
@@ -70,27 +72,39 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+
 	dir, err := process.TempDir()
 	if err != nil {
 		return Result{}, err
 	}
-	defer func() { _ = process.RemoveTempDir(dir) }() // the guard tries again
+
+	// If the removal fails, the guard of package process tries again.
+	defer func() { _ = process.RemoveTempDir(dir) }()
 	resultFile := filepath.Join(dir, "result")
 
 	hide := r.newRedactor()
 	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, false, block) }}
-	stderr := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, true, []byte(hide(string(block)))) }}
+	stderr := &lineWriter{
+		pass: func(block []byte) { o.Output.Pass(r, true, []byte(hide(string(block)))) },
+	}
 	env := slices.Concat(o.Command.Env, r.environment(), []string{resultVariable + "=" + resultFile})
 	p, err := process.Start(process.Spec{
-		Path: o.Command.Path, Args: args, Env: env, Stdin: bytes.NewReader(request), Stdout: stdout, Stderr: stderr,
+		Path:   o.Command.Path,
+		Args:   args,
+		Env:    env,
+		Stdin:  bytes.NewReader(request),
+		Stdout: stdout,
+		Stderr: stderr,
 	})
 	if err != nil {
 		return Result{}, err
 	}
+
 	exitErr := p.Wait(ctx, killAfterOrDefault(o.KillAfter))
 	stderr.close()
 	stdout.close()
 
+	// The answer is optional, and decides the result only after exit code 0.
 	a, answerErr := readAnswer(resultFile, hide)
 	if errors.Is(answerErr, fs.ErrNotExist) {
 		o.warnOfAnswerOnStdout(stdout.last, hide)
@@ -101,6 +115,7 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	if exitErr == nil {
 		return a.toResult()
 	}
+
 	exit, exited := errors.AsType[*exec.ExitError](exitErr)
 	if !exited {
 		return Result{}, exitErr
@@ -112,16 +127,20 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	return Result{}, err
 }
 
-// readAnswer reads the answer of a program that has ended. An empty file means done.
+// readAnswer reads the answer of a program that has ended. An empty file means
+// done.
 func readAnswer(path string, hide redactor) (answer, error) {
+	// Opening a pipe would block forever.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return answer{}, badAnswer("it is not a regular file") // opening a pipe would block for ever
 	}
+
 	file, err := os.Open(path)
 	if err != nil {
 		return answer{}, err
 	}
 	defer func() { _ = file.Close() }()
+
 	text, err := io.ReadAll(io.LimitReader(file, 2*maxAnswer))
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return answer{}, err
@@ -150,8 +169,8 @@ func killAfterOrDefault(d time.Duration) time.Duration {
 	return d
 }
 
-// errorOfExit returns the error of a program that did not end with exit code 0. a is
-// its answer, if any.
+// errorOfExit returns the error of a program that did not end with exit code 0.
+// a is its answer, if any.
 func errorOfExit(exit *exec.ExitError, a answer, lastOutput string) error {
 	failed := &ExitError{Code: exit.ExitCode(), LastOutput: lastOutput, Err: exit}
 	if a.Error != nil {
@@ -161,6 +180,7 @@ func errorOfExit(exit *exec.ExitError, a answer, lastOutput string) error {
 	if a.Park != nil {
 		reason = truncate(*a.Park)
 	}
+
 	switch {
 	case failed.Code == exitAgain:
 		return a.withRetryAfter(ErrAgain)

@@ -14,6 +14,7 @@ type Output interface {
 	// Pass receives complete lines that the program wrote to stdout or stderr while
 	// it handled r. r is nil before the first request.
 	Pass(r *Request, stderr bool, lines []byte)
+
 	// Warn reports a mistake of the program. The mistake changes no result.
 	Warn(Warning)
 }
@@ -22,10 +23,12 @@ type Output interface {
 type Warning int
 
 const (
-	// AnswerOnStdout means that a line on stdout looks like an answer, and the program has
-	// given no real one.
+	// AnswerOnStdout means that a line on stdout looks like an answer, and the
+	// program has given no real one.
 	AnswerOnStdout Warning = iota
-	// StrayAnswer means that an answer lacks the id of the open request, and was ignored.
+
+	// StrayAnswer means that an answer lacks the id of the open request, and
+	// was ignored.
 	StrayAnswer
 )
 
@@ -33,10 +36,10 @@ const (
 // process keeps it open.
 const linger = time.Second
 
-// outputReader reads stdout or stderr of a program that answers one request after the
-// other. Answers have their own pipe, so an answer can overtake the lines before it.
-// This process therefore writes a mark into the program's output between two requests:
-// the lines before it belong to the first one.
+// outputReader reads stdout or stderr of a program that answers one request
+// after the other. Answers have their own pipe, so an answer can overtake the
+// lines before it. This process therefore writes a mark into the program's
+// output between two requests: the lines before it belong to the first one.
 type outputReader struct {
 	read, write *os.File
 	mark        []byte        // a zero byte and random text
@@ -50,6 +53,7 @@ func newOutputReader(lines lineWriter) (*outputReader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	o := &outputReader{
 		read: read, write: write, mark: []byte("\x00" + rand.Text()),
 		marks: make(chan struct{}, 1), ended: make(chan struct{}), lines: lines,
@@ -62,23 +66,34 @@ func newOutputReader(lines lineWriter) (*outputReader, error) {
 func (o *outputReader) forwardLines() {
 	defer close(o.ended)
 	defer o.lines.close()
-	buffer, begun := make([]byte, 32<<10), 0 // begun is the number of bytes that may be the beginning of a mark
+
+	// begun is the number of bytes at the front of the buffer that are left
+	// from the last read.
+	buffer, begun := make([]byte, 32<<10), 0
 	for {
 		n, err := o.read.Read(buffer[begun:])
 		rest := buffer[:begun+n]
+
 		for {
 			before, after, marked := bytes.Cut(rest, o.mark)
 			if !marked {
 				break
 			}
-			_, _ = o.lines.Write(before) // never fails
+
+			// A mark ends the output of a request, even in the middle of a line.
+			// Writing to lines never fails.
+			_, _ = o.lines.Write(before)
 			o.lines.close()
 			o.lines.last = nil
 			o.marks <- struct{}{}
 			rest = after
 		}
+
+		// A mark may be split between two reads, so hold back what could be its
+		// beginning. Only the first byte of a mark is zero.
 		begun = 0
-		if at := bytes.LastIndexByte(rest, 0); err == nil && at >= 0 && bytes.HasPrefix(o.mark, rest[at:]) {
+		if at := bytes.LastIndexByte(rest, 0); err == nil && at >= 0 &&
+			bytes.HasPrefix(o.mark, rest[at:]) {
 			begun = len(rest) - at
 		}
 		_, _ = o.lines.Write(rest[:len(rest)-begun])
@@ -93,8 +108,10 @@ func (o *outputReader) forwardLines() {
 // passed on. It returns the cause of ctx if that ends first.
 func (o *outputReader) flush(ctx context.Context) error {
 	if _, err := o.write.Write(o.mark); err != nil {
-		return nil // the program has ended, which the caller will see
+		// The program has ended, which the caller will notice.
+		return nil
 	}
+
 	select {
 	case <-o.marks:
 	case <-o.ended:

@@ -13,12 +13,14 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/process"
 )
 
-// resultPipe is a FIFO in a private directory. A program may keep it open, or open it
-// for each answer.
+// resultPipe is a FIFO in a private directory. A program may keep it open, or
+// open it for each answer.
 type resultPipe struct {
 	path   string
 	reader *os.File
-	// writer stays open until close, so that the reader sees no end between two answers.
+
+	// writer stays open until close, so that the reader sees no end between two
+	// answers.
 	writer *os.File
 	ended  chan struct{} // closed when the reading has ended
 }
@@ -29,11 +31,13 @@ func openResultPipe(read func(io.Reader)) (*resultPipe, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p := &resultPipe{path: filepath.Join(dir, "result"), ended: make(chan struct{})}
 	if err := p.openEnds(); err != nil {
 		_ = process.RemoveTempDir(dir)
 		return nil, err
 	}
+
 	go func() {
 		defer close(p.ended)
 		read(p.reader)
@@ -41,14 +45,18 @@ func openResultPipe(read func(io.Reader)) (*resultPipe, error) {
 	return p, nil
 }
 
+// openEnds creates the FIFO and opens both of its ends.
 func (p *resultPipe) openEnds() (err error) {
 	if err := unix.Mkfifo(p.path, 0o600); err != nil {
 		return &os.PathError{Op: "mkfifo", Path: p.path, Err: err}
 	}
-	p.writer, err = os.OpenFile(p.path, os.O_RDWR, 0) // O_WRONLY would wait for a reader
+
+	// With O_WRONLY, the call would block until there is a reader.
+	p.writer, err = os.OpenFile(p.path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
+
 	p.reader, err = os.Open(p.path)
 	if err != nil {
 		_ = p.writer.Close()
@@ -63,6 +71,9 @@ func (p *resultPipe) close() {
 	case <-p.ended:
 	case <-time.After(linger):
 	}
+
 	_ = p.reader.Close()
-	_ = process.RemoveTempDir(filepath.Dir(p.path)) // the guard tries again
+
+	// If the removal fails, the guard of package process tries again.
+	_ = process.RemoveTempDir(filepath.Dir(p.path))
 }

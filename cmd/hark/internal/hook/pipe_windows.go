@@ -11,8 +11,8 @@ import (
 	"github.com/Microsoft/go-winio"
 )
 
-// resultPipe is a named pipe that only this user and administrators can write. A program may
-// keep it open, or open it for each answer.
+// resultPipe is a named pipe that only this user and administrators can write.
+// A program may keep it open, or open it for each answer.
 type resultPipe struct {
 	path       string
 	listener   net.Listener
@@ -20,13 +20,15 @@ type resultPipe struct {
 	reading    sync.WaitGroup
 }
 
-// openResultPipe creates the pipe. It calls read in a goroutine each time a program opens it.
+// openResultPipe creates the pipe. It calls read in a goroutine each time a
+// program opens it.
 func openResultPipe(read func(io.Reader)) (*resultPipe, error) {
 	path := `\\.\pipe\hark-` + rand.Text()
 	listener, err := winio.ListenPipe(path, &winio.PipeConfig{InputBufferSize: maxAnswer})
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, disconnect := context.WithCancel(context.Background())
 	p := &resultPipe{path: path, listener: listener, disconnect: disconnect}
 	p.reading.Go(func() { p.accept(ctx, read) })
@@ -52,6 +54,8 @@ func (p *resultPipe) accept(ctx context.Context, read func(io.Reader)) {
 // close waits until the answers of an ended program are read, and removes the pipe.
 func (p *resultPipe) close() {
 	_ = p.listener.Close()
+
+	// A process that the program has left behind may keep its connection open.
 	timer := time.AfterFunc(linger, p.disconnect)
 	p.reading.Wait()
 	timer.Stop()

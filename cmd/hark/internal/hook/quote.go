@@ -12,13 +12,15 @@ const (
 	maxQuotedLines = 3
 )
 
-// lastOutput returns the last lines of stderr, or of stdout if there are none, as one line for an error.
-// It redacts before it cuts, because a value that was cut may not be found.
+// lastOutput returns the last lines of stderr, or of stdout if there are none,
+// as one line for an error. It redacts before it cuts, because a value that was
+// cut may not be found.
 func (hide redactor) lastOutput(stderr, stdout []string) string {
 	last := stderr
 	if len(last) == 0 {
 		last = stdout
 	}
+
 	last = strings.Split(hide(strings.Join(last, "\n")), "\n")
 	for len(last) > 1 && len(strings.Join(last, "; ")) > maxQuoted {
 		last = last[1:]
@@ -26,6 +28,7 @@ func (hide redactor) lastOutput(stderr, stdout []string) string {
 	return truncate(strings.Join(last, "; "))
 }
 
+// truncate cuts a text to maxQuoted bytes, without leaving half a character.
 func truncate(text string) string {
 	if len(text) > maxQuoted {
 		text = strings.ToValidUTF8(strings.Clone(text[:maxQuoted]), "") // without half a character
@@ -36,8 +39,9 @@ func truncate(text string) string {
 // redactor returns a text without the values of Secrets.
 type redactor func(text string) string
 
-// newRedactor returns a redactor for the old and new values of the request's Secret, and
-// for those of related Secrets. All texts of a run share it, because it prepares the search once.
+// newRedactor returns a redactor for the old and new values of the request's
+// Secret, and for those of related Secrets. All texts of a run share it,
+// because it prepares the search once.
 func (r *Request) newRedactor() redactor {
 	versions := r.secretVersions()
 	for _, objects := range r.Related {
@@ -50,11 +54,15 @@ func (r *Request) newRedactor() redactor {
 	return redact.TextFunc(versions...)
 }
 
-// secretVersions returns the known states of the request's object if it is a Secret.
+// secretVersions returns the known states of the request's object if it is a
+// Secret.
 func (r *Request) secretVersions() []map[string]any {
 	if r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" {
 		return nil
 	}
+
+	// Values from between two runs occur only in the diffs. They are wrapped to
+	// look like the data of a Secret.
 	versions := []map[string]any{r.Object, r.Last}
 	for _, c := range r.Causes {
 		if c.Diff == nil {
@@ -62,22 +70,27 @@ func (r *Request) secretVersions() []map[string]any {
 		}
 		for _, d := range *c.Diff {
 			if d.Path == "data" {
-				versions = append(versions, map[string]any{"data": d.Old}, map[string]any{"data": d.New})
+				versions = append(versions, map[string]any{"data": d.Old},
+					map[string]any{"data": d.New})
 			} else if strings.HasPrefix(d.Path, "data") {
-				versions = append(versions, map[string]any{"data": map[string]any{"old": d.Old, "new": d.New}})
+				versions = append(versions,
+					map[string]any{"data": map[string]any{"old": d.Old, "new": d.New}})
 			}
 		}
 	}
 	return versions
 }
 
-// redactAnswer replaces the values of the request's Secret in the texts of an answer.
+// redactAnswer replaces the values of the request's Secret in the texts of an
+// answer.
 func (hide redactor) redactAnswer(a *answer) {
 	for _, text := range [...]*string{a.Park, a.Error} {
 		if text != nil {
 			*text = hide(*text)
 		}
 	}
+
+	// A valid duration must stay as it is. An invalid one is quoted in an error.
 	for _, text := range [...]*string{a.RequeueAfter, a.RetryAfter} {
 		if text == nil {
 			continue

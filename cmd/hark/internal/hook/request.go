@@ -15,15 +15,18 @@ import (
 // Schema names the format of a request.
 const Schema = "hark.run/v1"
 
-// Unselected is the type of a request for an object that exists, but has left the selectors.
+// Unselected is the type of a request for an object that exists, but has left
+// the selectors.
 const Unselected watch.EventType = "UNSELECTED"
 
 // Key identifies one object. A program never runs twice at once for the same key.
 type Key struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
+
 	// Resource is the name that kubectl uses: "pods", "deployments.apps".
-	Resource  string `json:"resource"`
+	Resource string `json:"resource"`
+
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
 }
@@ -39,47 +42,68 @@ func (k Key) String() string {
 // Cause is a change, or another reason for a run.
 type Cause struct {
 	Type watch.EventType `json:"type"`
-	// Cause is initial, watch, relist or resync for a change, takeover if another process may
-	// have handled it, scope if a namespace has entered or left, and requeue if the program or a person asked for the run.
+
+	// Cause is one of:
+	//   - initial, watch, relist or resync, for a change
+	//   - takeover, if another process may have handled the change
+	//   - scope, if a namespace has entered or left
+	//   - requeue, if the program or a person has asked for the run
 	Cause           string    `json:"cause"`
 	ResourceVersion string    `json:"resourceVersion"`
 	Time            time.Time `json:"time"` // when it arrived, in UTC
+
 	// Key is set for the change of a related object, which has no Diff.
 	Key *Key `json:"key,omitempty"`
+
 	// Own is true if the program made the change, according to its field manager.
 	Own bool `json:"own,omitempty"`
-	// Diff lists the changed fields of a modification, and is then never null. Other
-	// causes have none.
+
+	// Diff lists the changed fields of a modification, and is then never null.
+	// Other causes have none.
 	Diff *[]diff.Change `json:"diff,omitempty"`
 }
 
 // Request is the input of a program. The fields are written in this order.
 type Request struct {
 	Schema string `json:"schema"`
+
 	// ID is random. Only Stream sends it, and the answer must repeat it.
-	ID   string          `json:"id,omitempty"`
-	Key  Key             `json:"key"`
-	Type watch.EventType `json:"type"` // of all causes in one
-	// Object is the newest state, by default without managedFields. It is null for a deleted
-	// object.
+	ID string `json:"id,omitempty"`
+
+	Key Key `json:"key"`
+
+	// Type sums up the types of all causes.
+	Type watch.EventType `json:"type"`
+
+	// Object is the newest state, by default without managedFields. It is null
+	// for a deleted object.
 	Object map[string]any `json:"object"`
+
 	// Last is the last known state of a deleted object. It is null if no state is
 	// known, and for existing objects.
 	Last map[string]any `json:"last"`
+
 	// Related has the objects of each relation of --related. No list is null.
 	Related map[string][]map[string]any `json:"related,omitempty"`
-	// Optional has the objects of --related-optional, by relation and type. A list is null while the server lacks its type.
+
+	// Optional has the objects of --related-optional, by relation and type. A
+	// list is null while the server lacks its type.
 	Optional map[string]map[string][]map[string]any `json:"optional,omitempty"`
+
 	// Causes are the changes since the last successful run, in order. If there are
 	// many, the last entry stands for all newer changes, and its diff covers them.
 	Causes []Cause `json:"causes"`
+
 	// Merged is the number of changes that this run handles, minus one.
 	Merged int `json:"merged"`
+
 	// Attempt is the number of this try since the last success, from 1.
 	Attempt int `json:"attempt"`
+
 	// Deadline is the time at which the program will be asked to end; null means
 	// never.
 	Deadline *time.Time `json:"deadline"`
+
 	// TraceParent is the W3C trace context of the run; "" if it is not traced.
 	TraceParent string `json:"traceparent,omitempty"`
 }
@@ -93,7 +117,7 @@ func (r *Request) jsonLine() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// environment is the request in short.
+// environment returns the main fields of the request as environment variables.
 func (r *Request) environment() []string {
 	env := []string{
 		"HARK_SCHEMA=" + r.Schema,
@@ -110,6 +134,7 @@ func (r *Request) environment() []string {
 		"HARK_ATTEMPT=" + strconv.Itoa(r.Attempt),
 		"HARK_DEADLINE=",
 	}
+
 	if r.Deadline != nil {
 		env[len(env)-1] += r.Deadline.Format(time.RFC3339Nano)
 	}
@@ -125,6 +150,7 @@ func (r *Request) resourceVersion() string {
 	if state == nil {
 		state = r.Last
 	}
+
 	metadata, _ := state["metadata"].(map[string]any)
 	version, _ := metadata["resourceVersion"].(string)
 	return version

@@ -23,26 +23,47 @@ type residentProgram struct {
 	stdin          *os.File
 	stdout, stderr *outputReader
 	results        *resultPipe
-	answers        chan []byte   // the text of the open request's answer; room for one
-	ended          chan struct{} // closed when the program has ended and all that it wrote was read
-	lastOutput     string        // the last lines for the last request; set before ended is closed
-	// skipHint is set by the first answer or the first AnswerOnStdout. Stdout is then not inspected.
+
+	// answers receives the text of the open request's answer. It has room for
+	// one, so the sender does not block.
+	answers chan []byte
+
+	// ended is closed when the program has ended, and all that it wrote has
+	// been read.
+	ended chan struct{}
+
+	// lastOutput has the last lines that were printed for the last request. It
+	// is set before ended is closed.
+	lastOutput string
+
+	// skipHint is set by the first answer or the first AnswerOnStdout. Stdout
+	// is then not inspected.
 	skipHint atomic.Bool
 
 	mu sync.Mutex // guards the fields below
-	// openID is the id of the request that waits for its answer; "" for none. send sets it, and
-	// the first answer with that id clears it.
+
+	// openID is the id of the request that waits for its answer; "" for none.
+	// send sets it, and the first answer with that id clears it.
 	openID string
+
 	latest *Request // the last request that was sent
 	hide   redactor // for latest
 }
 
+// startResident starts a program. Its output and result pipes are closed when
+// it ends.
 func startResident(command Command, env []string, output Output) (*residentProgram, error) {
-	r := &residentProgram{output: output, hide: redact.TextFunc(), answers: make(chan []byte, 1), ended: make(chan struct{})}
+	r := &residentProgram{
+		output:  output,
+		hide:    redact.TextFunc(),
+		answers: make(chan []byte, 1),
+		ended:   make(chan struct{}),
+	}
 	if err := r.start(command, env); err != nil {
 		r.closePipes()
 		return nil, err
 	}
+
 	go func() {
 		defer close(r.ended)
 		<-r.process.Ended()
@@ -53,7 +74,8 @@ func startResident(command Command, env []string, output Output) (*residentProgr
 	return r, nil
 }
 
-// start opens the pipes and starts the process. After an error some pipes may be open.
+// start opens the pipes and starts the process. After an error some pipes may
+// be open.
 func (r *residentProgram) start(command Command, env []string) (err error) {
 	r.stdout, err = newOutputReader(lineWriter{
 		pass:    r.passStdout,
@@ -66,17 +88,24 @@ func (r *residentProgram) start(command Command, env []string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	r.results, err = openResultPipe(r.readAnswers)
 	if err != nil {
 		return err
 	}
+
 	requests, stdin, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = requests.Close() }() // the program has its own
+
+	// The program gets its own copy of this end.
+	defer func() { _ = requests.Close() }()
+
 	r.process, err = process.Start(process.Spec{
-		Path: command.Path, Args: command.Args, Env: slices.Concat(env, []string{resultVariable + "=" + r.results.path}),
+		Path:  command.Path,
+		Args:  command.Args,
+		Env:   slices.Concat(env, []string{resultVariable + "=" + r.results.path}),
 		Stdin: requests, Stdout: r.stdout.write, Stderr: r.stderr.write,
 	})
 	if err != nil {
@@ -87,9 +116,11 @@ func (r *residentProgram) start(command Command, env []string) (err error) {
 	return nil
 }
 
-// closePipes reads the rest of the program's answers and output, and closes these pipes.
+// closePipes reads the rest of the program's answers and output, and closes
+// these pipes.
 func (r *residentProgram) closePipes() {
-	var closing sync.WaitGroup // each may take the time of linger
+	// Close them in parallel, because each may take as long as linger.
+	var closing sync.WaitGroup
 	if r.results != nil {
 		closing.Go(r.results.close)
 	}
@@ -102,8 +133,8 @@ func (r *residentProgram) closePipes() {
 	closing.Wait()
 }
 
-// currentRequest returns the request to which the program's current output belongs: the
-// last one that was sent. It also returns its redactor.
+// currentRequest returns the request to which the program's current output
+// belongs: the last one that was sent. It also returns its redactor.
 func (r *residentProgram) currentRequest() (*Request, redactor) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,7 +151,8 @@ func (r *residentProgram) passStderr(block []byte) {
 	r.output.Pass(request, true, []byte(hide(string(block))))
 }
 
-// warnOfAnswerOnStdout warns once if a program that has never answered prints an answer.
+// warnOfAnswerOnStdout warns once if a program that has never answered prints
+// an answer.
 func (r *residentProgram) warnOfAnswerOnStdout(line []byte) {
 	if r.skipHint.Load() || !looksLikeAnswer(line) {
 		return
@@ -134,6 +166,7 @@ func (r *residentProgram) readAnswers(pipe io.Reader) {
 	scanner := bufio.NewScanner(pipe)
 	scanner.Buffer(nil, 2*maxAnswer)
 	scanner.Split(splitAnswers)
+
 	for scanner.Scan() {
 		if !r.closeRequest(scanner.Bytes()) {
 			r.output.Warn(StrayAnswer)
@@ -144,11 +177,13 @@ func (r *residentProgram) readAnswers(pipe io.Reader) {
 	}
 }
 
-// closeRequest reports whether text is the first answer to the open request. It searches the text
-// for the id, so that a malformed answer fails its request at once.
+// closeRequest closes the open request and returns true if text is its answer.
+// It searches the text for the id instead of parsing it, so that a malformed
+// answer fails its request at once.
 func (r *residentProgram) closeRequest(text []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.openID == "" || !bytes.Contains(text, []byte(r.openID)) {
 		return false
 	}
@@ -156,16 +191,22 @@ func (r *residentProgram) closeRequest(text []byte) bool {
 	return true
 }
 
-// roundTrip sends a request and returns the text of the answer. After an error the program cannot
-// be used any more.
-func (r *residentProgram) roundTrip(ctx context.Context, request *Request, killAfter time.Duration) ([]byte, error) {
+// roundTrip sends a request and returns the text of the answer. After an error
+// the program cannot be used any more.
+func (r *residentProgram) roundTrip(
+	ctx context.Context, request *Request, killAfter time.Duration,
+) ([]byte, error) {
+	// What has been printed so far belongs to the previous request.
 	if err := r.flushOutput(ctx); err != nil {
 		return nil, err
 	}
+
 	if err := r.send(ctx, request, killAfter); err != nil {
-		r.terminate(killAfter) // it has ended, or does not read its stdin
+		// The program has ended, or does not read its stdin.
+		r.terminate(killAfter)
 		return r.lastAnswer()
 	}
+
 	select {
 	case text := <-r.answers:
 		return text, r.flushOutput(ctx)
@@ -176,7 +217,8 @@ func (r *residentProgram) roundTrip(ctx context.Context, request *Request, killA
 	}
 }
 
-// flushOutput returns when all that the program has printed so far has been passed on.
+// flushOutput returns when all that the program has printed so far has been
+// passed on.
 func (r *residentProgram) flushOutput(ctx context.Context) error {
 	if err := r.stdout.flush(ctx); err != nil {
 		return err
@@ -184,8 +226,8 @@ func (r *residentProgram) flushOutput(ctx context.Context) error {
 	return r.stderr.flush(ctx)
 }
 
-// send writes a request with a new id. It returns soon after ctx ends, even if the program does
-// not read.
+// send writes a request with a new id. It returns soon after ctx ends, even if
+// the program does not read.
 func (r *residentProgram) send(ctx context.Context, request *Request, killAfter time.Duration) error {
 	identified := *request
 	identified.ID = rand.Text()
@@ -193,12 +235,17 @@ func (r *residentProgram) send(ctx context.Context, request *Request, killAfter 
 	if err != nil {
 		return err
 	}
+
+	// Open the request before writing it, because the answer may come at once.
 	hide := request.newRedactor()
 	r.mu.Lock()
 	r.hide = hide
 	r.openID = identified.ID
 	r.latest = request
 	r.mu.Unlock()
+
+	// A deadline in the past interrupts a blocked write. On a system without
+	// deadlines for pipes, ending the program does.
 	woken := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(woken)
@@ -231,8 +278,8 @@ func (r *residentProgram) terminate(killAfter time.Duration) {
 	<-r.ended
 }
 
-// closeAndWait closes the program's stdin. If the program has not ended after killAfterOrDefault,
-// closeAndWait ends it.
+// closeAndWait closes the program's stdin and waits for its end. If that takes
+// longer than killAfter, it terminates the program.
 func (r *residentProgram) closeAndWait(killAfter time.Duration) {
 	_ = r.stdin.Close()
 	select {

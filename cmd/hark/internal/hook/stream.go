@@ -24,6 +24,7 @@ var restarts = workqueue.Backoff{Base: 100 * time.Millisecond, Max: 30 * time.Se
 type Stream struct {
 	Command Command
 	Output  Output
+
 	// KillAfter is the time between asking a program to end and killing it; 0 or
 	// less means process.DefaultKillAfter.
 	KillAfter time.Duration
@@ -33,8 +34,8 @@ type Stream struct {
 	slots int
 }
 
-// streamSlot holds one program at a time, and its replacement after a crash. Only one
-// run uses a slot at a time.
+// streamSlot holds one program at a time, and its replacement after a crash.
+// Only one run uses a slot at a time.
 type streamSlot struct {
 	number  int
 	program *residentProgram // nil when there is none
@@ -52,16 +53,20 @@ func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	if err := s.ensureRunning(ctx, streamSlot); err != nil {
 		return Result{}, err
 	}
+
 	text, err := streamSlot.program.roundTrip(ctx, r, killAfterOrDefault(s.KillAfter))
 	switch {
 	case err == nil:
 		streamSlot.crashes = 0
 		return r.resultOfAnswer(text)
 	case ctx.Err() != nil:
+		// The program may still be working on the request, so it cannot take
+		// another. That does not count as a crash.
 		streamSlot.program.terminate(killAfterOrDefault(s.KillAfter))
 		streamSlot.program = nil
 		return Result{}, fmt.Errorf("%w: %w", context.Cause(ctx), ErrSilent)
 	}
+
 	streamSlot.recordCrash(killAfterOrDefault(s.KillAfter))
 	return Result{}, err
 }
@@ -73,6 +78,7 @@ func (r *Request) resultOfAnswer(text []byte) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+
 	hide.redactAnswer(&a)
 	return a.toResult()
 }
@@ -81,16 +87,22 @@ func (r *Request) resultOfAnswer(text []byte) (Result, error) {
 func (s *Stream) acquireSlot() *streamSlot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if len(s.idle) == 0 {
 		s.slots++
 		return &streamSlot{number: s.slots}
 	}
+
+	// Among slots without a running program, prefer the one with the fewest
+	// crashes, whose backoff is the shortest.
 	best := 0
 	for i, candidate := range s.idle {
-		if candidate.isRunning() || candidate.crashes < s.idle[best].crashes && !s.idle[best].isRunning() {
+		if candidate.isRunning() || candidate.crashes < s.idle[best].crashes &&
+			!s.idle[best].isRunning() {
 			best = i
 		}
 	}
+
 	streamSlot := s.idle[best]
 	s.idle = slices.Delete(s.idle, best, best+1)
 	return streamSlot
@@ -124,21 +136,28 @@ func (s *streamSlot) recordCrash(killAfter time.Duration) {
 	s.crashed = time.Now()
 }
 
-// ensureRunning starts a program if none is running. After several crashes in a row it
-// waits first.
+// ensureRunning starts a program if none is running. After several crashes in a
+// row it waits first.
 func (s *Stream) ensureRunning(ctx context.Context, streamSlot *streamSlot) error {
 	if streamSlot.isRunning() {
 		return nil
 	}
+
+	// The program has ended between two requests.
 	if streamSlot.program != nil {
 		streamSlot.recordCrash(killAfterOrDefault(s.KillAfter))
 	}
+
 	if streamSlot.crashes > 1 {
-		if err := sleep.For(ctx, time.Until(streamSlot.crashed.Add(restarts.Delay(streamSlot.crashes-1)))); err != nil {
+		if err := sleep.For(ctx,
+			time.Until(streamSlot.crashed.Add(restarts.Delay(streamSlot.crashes-1)))); err != nil {
 			return err
 		}
 	}
-	env := slices.Concat(s.Command.Env, []string{"HARK_SCHEMA=" + Schema, "HARK_STREAM=1", "HARK_WORKER=" + strconv.Itoa(streamSlot.number)})
+
+	env := slices.Concat(s.Command.Env,
+		[]string{"HARK_SCHEMA=" + Schema, "HARK_STREAM=1", "HARK_WORKER=" +
+			strconv.Itoa(streamSlot.number)})
 	program, err := startResident(s.Command, env, s.Output)
 	if err != nil {
 		streamSlot.crashes++
@@ -156,6 +175,7 @@ func (s *Stream) Close() {
 	idle := s.idle
 	s.idle = nil
 	s.mu.Unlock()
+
 	var ending sync.WaitGroup
 	for _, streamSlot := range idle {
 		if streamSlot.program != nil {
