@@ -8,6 +8,6 @@
 //
 // The terminal's Ctrl+C does not reach the program.
 //
-// On Linux, a program that imports this package and is process 1 starts itself again as
-// a child, and reaps the orphans.
+// On Linux, a program that imports this package and is process 1 starts itself
+// again as a child, and reaps the orphans.
 package process

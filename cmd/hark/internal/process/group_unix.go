@@ -19,12 +19,14 @@ func (g *group) start(cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	g.leader = cmd.Process
 	sessions.add(g.leader.Pid)
 	return nil
 }
 
-// hasLeftovers reports whether the session has processes after its leader has ended.
+// hasLeftovers reports whether the session has processes after its leader has
+// ended.
 func (g *group) hasLeftovers() bool { return g.signal(0) }
 
 func (g *group) terminate() { g.signal(syscall.SIGTERM) }
@@ -43,4 +45,5 @@ func (g *group) signal(s syscall.Signal) bool {
 	return signalSession(g.leader.Pid, s)
 }
 
+// release tells the guard that the session has ended.
 func (g *group) release() { sessions.remove(g.leader.Pid) }

@@ -28,11 +28,13 @@ func (g *group) start(cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
+
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
 	if err := cmd.Start(); err != nil {
 		_ = windows.CloseHandle(job)
 		return err
 	}
+
 	g.pid = uint32(cmd.Process.Pid)
 	g.job = job
 	if err := g.join(); err != nil {
@@ -44,11 +46,13 @@ func (g *group) start(cmd *exec.Cmd) error {
 	return nil
 }
 
+// newJob creates a job whose processes are killed when its handle is closed.
 func newJob() (windows.Handle, error) {
 	job, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
 		return 0, err
 	}
+
 	var limits windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION
 	limits.BasicLimitInformation.LimitFlags = windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE
 	_, err = windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation,
@@ -62,11 +66,13 @@ func newJob() (windows.Handle, error) {
 
 // join puts the program into the job, unless it has already ended.
 func (g *group) join() error {
-	process, err := windows.OpenProcess(windows.PROCESS_SET_QUOTA|windows.PROCESS_TERMINATE, false, g.pid)
+	process, err := windows.OpenProcess(windows.PROCESS_SET_QUOTA|windows.PROCESS_TERMINATE, false,
+		g.pid)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = windows.CloseHandle(process) }()
+
 	err = windows.AssignProcessToJobObject(g.job, process)
 	var code uint32
 	if err != nil && windows.GetExitCodeProcess(process, &code) == nil && code != stillActive {
@@ -91,9 +97,11 @@ const basicAccountingInformation = 1 // JobObjectBasicAccountingInformation
 func (g *group) hasLeftovers() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if g.job == 0 {
 		return false
 	}
+
 	var a jobAccountingInfo
 	err := windows.QueryInformationJobObject(g.job, basicAccountingInformation,
 		uintptr(unsafe.Pointer(&a)), uint32(unsafe.Sizeof(a)), nil)
@@ -102,14 +110,16 @@ func (g *group) hasLeftovers() bool {
 
 // terminate sends CTRL_BREAK, which programs can handle.
 func (g *group) terminate() {
-	_ = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, g.pid) // it fails without a console
+	// This fails without a console. The program is then killed later.
+	_ = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, g.pid)
 }
 
 func (g *group) kill() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.job != 0 {
-		_ = windows.TerminateJobObject(g.job, 1) // an error: it has ended
+		// An error means that the job has already ended.
+		_ = windows.TerminateJobObject(g.job, 1)
 	}
 }
 
@@ -122,7 +132,8 @@ func (g *group) release() {
 	}
 }
 
-// Watchdog waits for the end of ctx. Nothing kills programs while this process is stopped.
+// Watchdog waits for the end of ctx. Nothing kills programs while this process
+// is stopped.
 func Watchdog(ctx context.Context, _ time.Duration) { <-ctx.Done() }
 
 // notifyGuardOfDir does nothing: Windows has no guard.

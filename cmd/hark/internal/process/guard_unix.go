@@ -28,13 +28,19 @@ func init() {
 	}
 }
 
-// guardMessage is a line that the guard reads: a letter, a number and a quoted path.
+// guardMessage is an order to the guard. It is sent as one line, with a
+// character, a number and a quoted path:
+//
+//	d0 "/tmp/hark-1"  this directory has been created
+//	+4711 ""          session 4711 has started
+//	-4711 ""          session 4711 has ended
 type guardMessage struct {
 	what   rune
 	number int
 	path   string
 }
 
+// The values of guardMessage.what.
 const (
 	begun   = '+' // the session of this number has started
 	over    = '-' // it has ended
@@ -43,11 +49,14 @@ const (
 	removed = 'r' // it is gone
 )
 
-// runGuard follows orders until the other process has ended, and then kills the sessions that
-// are left. It also does so when an order that was announced does not come. At its end it
-// removes the temporary directories.
+// runGuard follows orders until the main process has ended. It then kills the
+// sessions that are left, and removes the temporary directories. It also kills
+// the sessions when an order that was announced does not come in time.
 func runGuard() {
-	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP) // it ends with the other process
+	// The guard must outlive the main process, so only the end of its input
+	// stops it.
+	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+
 	orders := make(chan guardMessage)
 	go func() {
 		defer close(orders)
@@ -60,6 +69,7 @@ func runGuard() {
 			orders <- o
 		}
 	}()
+
 	running, dirs := map[int]bool{}, map[string]bool{}
 	var silent <-chan time.Time
 	for more := true; more; {
@@ -87,15 +97,20 @@ func runGuard() {
 			}
 		}
 	}
-	for deadline := time.Now().Add(guardPatience); len(running) > 0 && time.Now().Before(deadline); time.Sleep(pollPause) {
+
+	// The main process has ended. Keep killing until the sessions are empty.
+	for deadline := time.Now().Add(guardPatience); len(running) > 0 &&
+		time.Now().Before(deadline); time.Sleep(pollPause) {
 		for session := range running {
 			if !signalSession(session, syscall.SIGKILL) {
 				delete(running, session)
 			}
 		}
 	}
+
 	for dir := range dirs {
-		_ = os.RemoveAll(dir) // nobody is left to tell
+		// Nobody is left to report an error to.
+		_ = os.RemoveAll(dir)
 	}
 }
 
@@ -117,6 +132,7 @@ type guardedSessions struct {
 func (g *guardedSessions) add(session int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if g.running == nil {
 		g.running = map[int]bool{}
 	}
@@ -137,18 +153,22 @@ func notifyGuardOfDir(dir string, exists bool) {
 	if exists {
 		o.what = created
 	}
+
 	sessions.mu.Lock()
 	defer sessions.mu.Unlock()
 	sessions.notifyGuard(o)
 }
 
-// notifyGuard gives the guard an order. If no guard is running, it starts one and sends
-// it all sessions and directories. If that fails, the next order tries again.
+// notifyGuard gives the guard an order. If no guard is running, it starts one
+// and sends it all sessions and directories. If that fails, the next order
+// tries again.
 func (g *guardedSessions) notifyGuard(o guardMessage) {
 	if g.send(o) {
 		return
 	}
-	_ = g.guard.Close() // of nil it is an error
+
+	// Closing a nil file merely returns an error.
+	_ = g.guard.Close()
 	g.guard = startGuard()
 	for session := range g.running {
 		g.send(guardMessage{what: begun, number: session})
@@ -159,16 +179,20 @@ func (g *guardedSessions) notifyGuard(o guardMessage) {
 	g.send(guardMessage{what: alive, number: int(g.silence.Milliseconds())})
 }
 
+// send writes an order to the guard, and returns false if there is none or it
+// has ended. The caller holds mu.
 func (g *guardedSessions) send(o guardMessage) bool {
-	_, err := fmt.Fprintf(g.guard, "%c%d %q\n", o.what, o.number, o.path) // of nil, too
+	// Writing to a nil file merely returns an error.
+	_, err := fmt.Fprintf(g.guard, "%c%d %q\n", o.what, o.number, o.path)
 	return err == nil
 }
 
-// Watchdog makes the guard kill all programs if this process does not run for as long
-// as limit, because it is stopped or starved. It returns when ctx ends.
+// Watchdog makes the guard kill all programs if this process does not run for
+// as long as limit, because it is stopped or starved. It returns when ctx ends.
 func Watchdog(ctx context.Context, limit time.Duration) {
 	tick := time.NewTicker(limit / 8)
 	defer tick.Stop()
+
 	announce := func(limit time.Duration) {
 		sessions.mu.Lock()
 		defer sessions.mu.Unlock()
@@ -176,6 +200,7 @@ func Watchdog(ctx context.Context, limit time.Duration) {
 		sessions.send(guardMessage{what: alive, number: int(limit.Milliseconds())})
 	}
 	defer announce(0)
+
 	for {
 		announce(limit)
 		select {
@@ -186,16 +211,21 @@ func Watchdog(ctx context.Context, limit time.Duration) {
 	}
 }
 
+// startGuard starts a guard and returns the pipe to it, or nil after an error.
 func startGuard() *os.File {
 	path, _ := os.Executable()
 	if runtime.GOOS == "linux" {
-		path = "/proc/self/exe" // works after an update of the file, and "pkill hark" does not match it
+		// This path still works after the file has been replaced, and "pkill
+		// hark" does not match it.
+		path = "/proc/self/exe"
 	}
+
 	read, write, err := os.Pipe()
 	if err != nil {
 		return nil
 	}
 	defer func() { _ = read.Close() }()
+
 	cmd := &exec.Cmd{
 		Path: path, Args: []string{guardName}, Env: []string{"GOMAXPROCS=1"}, Dir: "/", Stdin: read,
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true},

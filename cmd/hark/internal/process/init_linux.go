@@ -7,14 +7,16 @@ import (
 	"syscall"
 )
 
-// Process 1 of a container becomes the parent of all orphans, and must reap them. It cannot tell
-// them from the children that os/exec waits for, such as client-go's credential plugins. So it
-// does nothing else, and runs this program again as its child. Like the guard, it starts before
-// most packages are initialized, so that it stays small.
+// Process 1 of a container becomes the parent of all orphans, and must reap
+// them. It cannot tell them from the children that os/exec waits for, such as
+// client-go's credential plugins. So it does nothing else, and runs this
+// program again as its child. Like the guard, it starts before most packages
+// are initialized, so that it stays small.
 func init() {
 	if os.Getpid() != 1 {
 		return
 	}
+
 	code, err := runInit()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "error: cannot run as process 1:", err)
@@ -23,27 +25,39 @@ func init() {
 	os.Exit(code)
 }
 
-// runInit runs this program as a child, forwards signals to it, and returns its exit code.
+// runInit runs this program as a child, forwards signals to it, and returns its
+// exit code.
 func runInit() (int, error) {
 	path, err := os.Executable()
 	if err != nil {
 		return 0, err
 	}
+
+	// Subscribe before the child starts, so that no signal is lost. An ignored
+	// SIGHUP stays ignored.
 	received := make(chan os.Signal, 8)
 	signal.Notify(received, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT)
 	if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(received, syscall.SIGHUP)
 	}
-	child, err := os.StartProcess(path, os.Args, &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}})
+
+	child, err := os.StartProcess(path, os.Args, &os.ProcAttr{
+		Files: []*os.File{os.Stdin, os.Stdout, os.Stderr},
+	})
 	if err != nil {
 		return 0, err
 	}
+
 	go func() {
 		for s := range received {
 			if s == syscall.SIGINT && hasTerminal() {
-				continue // Ctrl+C has reached the child too, and a second one would end it at once
+				// Ctrl+C has reached the child too, and a second one would end it at
+				// once.
+				continue
 			}
-			_ = child.Signal(s) // an error: it has just ended
+
+			// An error means that the child has just ended.
+			_ = child.Signal(s)
 		}
 	}()
 	return reapUntilExit(child.Pid)
@@ -59,8 +73,8 @@ func hasTerminal() bool {
 	return true
 }
 
-// reapUntilExit reaps all children until the given one has ended. It returns the exit code that a
-// shell would report.
+// reapUntilExit reaps all children until the given one has ended. It returns
+// the exit code that a shell would report.
 func reapUntilExit(child int) (int, error) {
 	for {
 		var status syscall.WaitStatus
@@ -71,6 +85,7 @@ func reapUntilExit(child int) (int, error) {
 		if pid != child {
 			continue
 		}
+
 		if status.Signaled() {
 			return 128 + int(status.Signal()), nil
 		}

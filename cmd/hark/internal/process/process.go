@@ -12,11 +12,14 @@ import (
 const (
 	// DefaultKillAfter is the time between the request to end and the kill.
 	DefaultKillAfter = 5 * time.Second
+
 	// linger limits how long output is read after the program has ended, if another
 	// of its processes keeps the output open.
 	linger = time.Second
+
 	// leftoverGrace is the time that such processes get to end.
 	leftoverGrace = 500 * time.Millisecond
+
 	// pollPause is the time between two checks of a group whose program has ended.
 	// The system does not report the end of a group.
 	pollPause = 5 * time.Millisecond
@@ -27,11 +30,14 @@ const (
 type Spec struct {
 	Path string
 	Args []string
+
 	// Env is the complete environment.
 	Env []string
+
 	// Stdin is the program's input; nil means empty. It is no error if the program
 	// does not read it.
 	Stdin io.Reader
+
 	// Stdout and Stderr receive the output, each from one goroutine. Nil discards
 	// it.
 	Stdout, Stderr io.Writer
@@ -53,6 +59,7 @@ func Start(s Spec) (*Process, error) {
 	cmd.Stdout = s.Stdout
 	cmd.Stderr = s.Stderr
 	cmd.WaitDelay = linger
+
 	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	started := make(chan error, 1)
 	go p.run(started)
@@ -63,21 +70,25 @@ func Start(s Spec) (*Process, error) {
 	return p, nil
 }
 
-// run stays on one thread until the program ends, because Linux signals the
-// parent's death when that thread ends.
+// run starts the program, sends the result of that to started, and waits for
+// the end of its group. It stays on one thread, because Linux signals the
+// parent's death as soon as the thread that started the program ends.
 func (p *Process) run(started chan<- error) {
 	defer close(p.ended)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	err := p.group.start(p.cmd)
 	if err != nil {
 		started <- err
 		return
 	}
 	started <- nil
+
 	p.err = p.cmd.Wait()
 	if errors.Is(p.err, exec.ErrWaitDelay) {
-		p.err = nil // exit code 0, but another process keeps the output open
+		// The exit code was 0, but another process keeps the output open.
+		p.err = nil
 	}
 	p.endLeftovers()
 }
@@ -89,8 +100,12 @@ func (p *Process) endLeftovers() {
 	if !p.group.hasLeftovers() {
 		return
 	}
+
+	// The processes get one grace period to end by themselves, and a second one
+	// to die after they were killed.
 	p.group.terminate()
-	for asked := time.Now(); p.group.hasLeftovers() && time.Since(asked) < 2*leftoverGrace; time.Sleep(pollPause) {
+	for asked := time.Now(); p.group.hasLeftovers() &&
+		time.Since(asked) < 2*leftoverGrace; time.Sleep(pollPause) {
 		if time.Since(asked) > leftoverGrace {
 			p.group.kill()
 		}
@@ -117,10 +132,11 @@ func (p *Process) Wait(ctx context.Context, killAfter time.Duration) error {
 	}
 }
 
-// Terminate asks the group to end, kills it after killAfter, and returns when it has
-// ended.
+// Terminate asks the group to end, kills it after killAfter, and returns when
+// it has ended.
 func (p *Process) Terminate(killAfter time.Duration) {
 	p.group.terminate()
+
 	timer := time.NewTimer(killAfter)
 	defer timer.Stop()
 	select {

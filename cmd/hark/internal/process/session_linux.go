@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// endWithParent makes the kernel kill the program when this process ends. The guard kills
-// the whole session, but learns of it only after the start.
+// endWithParent makes the kernel kill the program when this process ends. The
+// guard kills the whole session, but learns of it only after the start.
 func endWithParent(attributes *syscall.SysProcAttr) { attributes.Pdeathsig = syscall.SIGKILL }
 
 // signalSession sends s to all processes of a session, and reports whether any is
@@ -18,12 +18,17 @@ func endWithParent(attributes *syscall.SysProcAttr) { attributes.Pdeathsig = sys
 // group, such as those of "timeout".
 func signalSession(session int, s syscall.Signal) (running bool) {
 	err := syscall.Kill(-session, s)
+
+	// That has reached the leader's process group. No system call signals a
+	// whole session, so the other processes must be found in /proc.
 	proc, procErr := os.Open("/proc")
 	if procErr != nil {
 		return err == nil
 	}
 	defer func() { _ = proc.Close() }()
-	names, _ := proc.Readdirnames(-1) // an error: those that were read
+
+	// After an error, go on with the names that were read.
+	names, _ := proc.Readdirnames(-1)
 	for _, name := range names {
 		pid, err := strconv.Atoi(name)
 		if err != nil {
@@ -35,17 +40,22 @@ func signalSession(session int, s syscall.Signal) (running bool) {
 		if hasEnded(pid) {
 			continue
 		}
+
 		running = true
 		if group, err := syscall.Getpgid(pid); err == nil && group != session {
-			_ = syscall.Kill(pid, s) // an error: it has just ended
+			// An error means that the process has just ended.
+			_ = syscall.Kill(pid, s)
 		}
 	}
 	return running
 }
 
-// hasEnded reports whether a process is a zombie.
+// hasEnded reports whether a process is a zombie, or is gone.
 func hasEnded(pid int) bool {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	state := stat[bytes.LastIndexByte(stat, ')')+1:] // after the name
+
+	// The state follows the name, which may itself contain parentheses: "4711
+	// (sh) Z ...".
+	state := stat[bytes.LastIndexByte(stat, ')')+1:]
 	return err != nil || bytes.HasPrefix(state, []byte(" Z")) || bytes.HasPrefix(state, []byte(" X"))
 }

@@ -9,8 +9,9 @@ import (
 // tempDirs has the paths from TempDir that are not removed yet, as keys.
 var tempDirs sync.Map
 
-// TempDir creates a temporary directory with mode 0700, and returns its absolute path. Call
-// RemoveTempDir at the end. On Unix the guard removes the directory if this process is killed.
+// TempDir creates a temporary directory with mode 0700, and returns its
+// absolute path. Call RemoveTempDir at the end. On Unix the guard removes the
+// directory if this process is killed.
 func TempDir() (string, error) {
 	parent, err := filepath.Abs(os.TempDir())
 	if err != nil {
@@ -20,17 +21,19 @@ func TempDir() (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	tempDirs.Store(dir, nil)
 	notifyGuardOfDir(dir, true)
 	return dir, nil
 }
 
-// RemoveTempDir removes a directory of TempDir with its content. It returns the error of
-// os.RemoveAll.
+// RemoveTempDir removes a directory of TempDir with its content. It returns the
+// error of os.RemoveAll.
 func RemoveTempDir(dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
+
 	tempDirs.Delete(dir)
 	notifyGuardOfDir(dir, false)
 	return nil
