@@ -38,46 +38,75 @@ const FiniteTries = 5
 // The values of --on, and their event types.
 var (
 	onWords = []string{"add", "update", "delete", "unselect"}
-	onTypes = []watch.EventType{watch.EventAdded, watch.EventModified, watch.EventDeleted, hook.Unselected}
+	onTypes = []watch.EventType{watch.EventAdded, watch.EventModified, watch.EventDeleted,
+		hook.Unselected}
 )
 
 // AddTo adds the flags to the command.
 func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.IntVar(&f.workers, "workers", 2, env.Pick("`Number` of parallel runs", "同时运行的`个数`"))
-	flags.DurationVar(&f.timeout, "timeout", time.Minute, env.Pick("Maximum time of a run; its processes then get TERM, and later KILL; 0 means none",
+	flags.DurationVar(&f.timeout, "timeout", time.Minute, env.Pick(
+		"Maximum time of a run; its processes then get TERM, and later KILL; 0 means none",
 		"单次运行的时限；到时向其全部进程发 TERM，随后 KILL；0 表示不限"))
-	flags.IntVar(&f.maxTries, "max-tries", 0, env.Pick("Stop retrying (park) an object after this many failures in a row, until it changes; 0 means never; by default 5 with --once, otherwise 0",
+
+	flags.IntVar(&f.maxTries, "max-tries", 0, env.Pick(
+		"Stop retrying (park) an object after this many failures in a row, until it changes; 0 means never; by default 5 with --once, otherwise 0",
 		"连续失败多少次后停止重试（搁置），直到对象变化；0 表示不限；默认为 0，使用 --once 时为 5"))
-	flags.StringVar(&f.backoff, "backoff", "1s..1000s", env.Pick("Pauses between tries, `MIN..MAX`; each failure doubles the pause",
+	flags.StringVar(&f.backoff, "backoff", "1s..1000s", env.Pick(
+		"Pauses between tries, `MIN..MAX`; each failure doubles the pause",
 		"重试的间隔，`MIN..MAX`；每次失败后加倍"))
-	flags.StringVar(&f.retryLimit, "retry-limit", "0", env.Pick("Limit the retries of all objects together to `RUNS/TIME`, such as 10/1s; 0 means no limit",
+	flags.StringVar(&f.retryLimit, "retry-limit", "0", env.Pick(
+		"Limit the retries of all objects together to `RUNS/TIME`, such as 10/1s; 0 means no limit",
 		"所有对象合计的重试频率上限（`次数/时间`），如 10/1s；0 表示不限"))
-	flags.DurationVar(&f.resync, "resync", 0, env.Pick("Run again for every object at this interval, such as 10m; 0 means never",
+
+	flags.DurationVar(&f.resync, "resync", 0, env.Pick(
+		"Run again for every object at this interval, such as 10m; 0 means never",
 		"每隔多久对所有对象再运行一次，如 10m；0 表示从不"))
-	flags.DurationVar(&f.debounce, "debounce", 0, env.Pick("Wait until an object has not changed for this time, such as 200ms, but at most ten times as long",
+	flags.DurationVar(&f.debounce, "debounce", 0, env.Pick(
+		"Wait until an object has not changed for this time, such as 200ms, but at most ten times as long",
 		"对象在此时间内没有新变化才运行，如 200ms；最多等待十倍时间"))
-	flags.StringVar(&f.fairBy, "fair-by", "namespace", env.Pick("Group objects by this `key`, and give each group an equal share of the workers' time: namespace, label:NAME or none",
+	flags.StringVar(&f.fairBy, "fair-by", "namespace", env.Pick(
+		"Group objects by this `key`, and give each group an equal share of the workers' time: namespace, label:NAME or none",
 		"按此`字段`给对象分组，各组平分 worker 的时间：namespace、label:NAME 或 none"))
-	flags.StringSliceVar(&f.on, "on", onWords[:3:3], env.Pick("`Types` of changes that cause runs: add,update,delete,unselect; by default all but unselect",
+
+	flags.StringSliceVar(&f.on, "on", onWords[:3:3], env.Pick(
+		"`Types` of changes that cause runs: add,update,delete,unselect; by default all but unselect",
 		"引起运行的变化`类型`：add,update,delete,unselect；默认为 unselect 以外的全部"))
-	flags.Lookup("on").DefValue = "" // the help names it
-	flags.StringVar(&f.when, "when", "", env.Pick("CEL `expression` over object and old: which changes cause runs",
+
+	// The help text already names the default.
+	flags.Lookup("on").DefValue = ""
+	flags.StringVar(&f.when, "when", "", env.Pick(
+		"CEL `expression` over object and old: which changes cause runs",
 		"针对 object 和 old 的 CEL `表达式`：哪些变化会引起运行"))
-	flags.BoolVar(&f.Once, "once", false, env.Pick("Handle the existing objects, with retries, then end",
+
+	flags.BoolVar(&f.Once, "once", false, env.Pick(
+		"Handle the existing objects, with retries, then end",
 		"处理现有对象（含重试）后结束"))
-	flags.BoolVar(&f.DryRun, "dry-run", false, env.Pick("Print what would run and why, but run nothing",
+	flags.BoolVar(&f.DryRun, "dry-run", false, env.Pick(
+		"Print what would run and why, but run nothing",
 		"只显示会运行什么、为什么，并不运行"))
-	flags.StringVar(&f.State, "state", "", env.Pick("Keep parked objects and failure counts in this `file`",
+
+	flags.StringVar(&f.State, "state", "", env.Pick(
+		"Keep parked objects and failure counts in this `file`",
 		"把搁置的对象和失败次数保存在此`文件`中"))
-	flags.BoolVar(&f.retryParked, "retry-parked", false, env.Pick("Run the parked objects of --state again", "重新运行 --state 中搁置的对象，即使它们没有变化"))
-	flags.BoolVar(&f.stream, "stream", false, env.Pick("Keep one program per worker running, and send it one request per line",
+	flags.BoolVar(&f.retryParked, "retry-parked", false, env.Pick(
+		"Run the parked objects of --state again",
+		"重新运行 --state 中搁置的对象，即使它们没有变化"))
+
+	flags.BoolVar(&f.stream, "stream", false, env.Pick(
+		"Keep one program per worker running, and send it one request per line",
 		"每个 worker 保持一个常驻程序，每行发送一个请求"))
-	flags.DurationVar(&f.Grace, "grace", 30*time.Second, env.Pick("How long current runs may continue after Ctrl+C", "按 Ctrl+C 后，正在进行的运行还可持续多久"))
-	flags.StringVar(&f.fieldManager, "field-manager", "", env.Pick("Field `manager` for the program's writes, in HARK_FIELD_MANAGER; each job needs its own; by default it depends on types, selectors and CMD",
+	flags.DurationVar(&f.Grace, "grace", 30*time.Second, env.Pick(
+		"How long current runs may continue after Ctrl+C",
+		"按 Ctrl+C 后，正在进行的运行还可持续多久"))
+	flags.StringVar(&f.fieldManager, "field-manager", "", env.Pick(
+		"Field `manager` for the program's writes, in HARK_FIELD_MANAGER; each job needs its own; by default it depends on types, selectors and CMD",
 		"程序写入时使用的`名字`；通过 HARK_FIELD_MANAGER 传给它；各任务不能同名；默认由资源类型、选择器和 CMD 得出"))
-	flags.StringVar(&f.hotLoop, "hot-loop", "1000/1s", env.Pick("Hot-loop limit `RUNS/TIME`: once an object's own writes have triggered RUNS runs in a row, wait TIME between its runs; 0 means no limit",
+	flags.StringVar(&f.hotLoop, "hot-loop", "1000/1s", env.Pick(
+		"Hot-loop limit `RUNS/TIME`: once an object's own writes have triggered RUNS runs in a row, wait TIME between its runs; 0 means no limit",
 		"按`次数/时间`限制热循环：对象因自己的写入连续运行达到该次数后，每次运行之间等待该时间；0 表示从不"))
+
 	cmdutil.CompleteWords(cmd, "on", onWords...)
 	cmdutil.CompleteWords(cmd, "fair-by", "namespace", "label:", "none")
 	cmdutil.CompletePaths(cmd, "state")
@@ -88,7 +117,8 @@ func (f *Flags) Filters() string {
 	return strings.Join(slices.Sorted(slices.Values(f.on)), ",") + " " + f.when
 }
 
-// SkipsUpdates reports whether --on or --when may skip the update of an object that a start would run.
+// SkipsUpdates reports whether --on or --when may skip the update of an object
+// that a start would run.
 func (f *Flags) SkipsUpdates() bool {
 	if !slices.Contains(f.on, "update") {
 		return true
@@ -96,6 +126,7 @@ func (f *Flags) SkipsUpdates() bool {
 	if f.when == "" {
 		return false
 	}
+
 	expression, err := when.Compile(f.when)
 	return err == nil && expression.UsesOld() // EngineOptions reports the error
 }
@@ -103,7 +134,11 @@ func (f *Flags) SkipsUpdates() bool {
 // EngineOptions returns the engine's options that depend only on the flags.
 func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	o := engine.Options{Resync: f.resync, Once: f.Once, Options: controller.Options{
-		Workers: f.workers, Timeout: f.timeout, DrainTimeout: f.Grace, MaxTries: f.maxTries, FieldManager: f.fieldManager,
+		Workers:      f.workers,
+		Timeout:      f.timeout,
+		DrainTimeout: f.Grace,
+		MaxTries:     f.maxTries,
+		FieldManager: f.fieldManager,
 	}}
 	if f.Once && !cmd.Flags().Changed("max-tries") {
 		o.MaxTries = FiniteTries
@@ -111,6 +146,7 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	if err := f.checkRanges(); err != nil {
 		return o, err
 	}
+
 	var err error
 	o.Queue, err = f.queueOptions()
 	if err != nil {
@@ -124,14 +160,19 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	if err != nil {
 		return o, err
 	}
+
 	o.ManagerNamed = cmd.Flags().Changed("field-manager")
 	if o.ManagerNamed && f.fieldManager == "" {
 		return o, errors.New("--field-manager must not be empty")
 	}
+
+	// A list shows each object as added and without an old state. Filters that
+	// skip additions or read old thus select changes that a list does not show.
 	o.EdgeTriggered = !o.On[watch.EventAdded]
 	if f.Once && !o.On[watch.EventAdded] && f.State == "" {
 		return o, errors.New("--once sees existing objects as added, so nothing would run: put add into --on, or leave out --once")
 	}
+
 	if f.when == "" {
 		return o, nil
 	}
@@ -147,6 +188,7 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	if err != nil {
 		return o, fmt.Errorf("--when: %w", err)
 	}
+
 	o.When = expression.Match
 	o.EdgeTriggered = o.EdgeTriggered || expression.UsesOld()
 	return o, nil
@@ -159,6 +201,7 @@ func (f *Flags) queueOptions() (workqueue.Options[controller.Key], error) {
 	if f.fairBy == "none" {
 		o.Lane = nil
 	}
+
 	var err error
 	o.Backoff, err = parseBackoff(f.backoff)
 	if err != nil {
@@ -168,6 +211,7 @@ func (f *Flags) queueOptions() (workqueue.Options[controller.Key], error) {
 	if err != nil {
 		return o, err
 	}
+
 	retries, interval, err := parseRunsAndTime("retry-limit", f.retryLimit)
 	if retries > 0 {
 		o.RetryLimit = rate.NewLimiter(rate.Limit(float64(retries)/interval.Seconds()), retries)
@@ -185,7 +229,9 @@ func (f *Flags) checkRanges() error {
 	case f.retryParked && f.State == "":
 		return errors.New("--retry-parked needs --state FILE, which knows what is parked")
 	}
-	for name, value := range map[string]time.Duration{"timeout": f.timeout, "resync": f.resync, "debounce": f.debounce, "grace": f.Grace} {
+
+	for name, value := range map[string]time.Duration{"timeout": f.timeout, "resync": f.resync,
+		"debounce": f.debounce, "grace": f.Grace} {
 		if value < 0 {
 			return fmt.Errorf("--%s must not be negative: %v", name, value)
 		}
@@ -209,12 +255,14 @@ func parseRunsAndTime(flag, value string) (int, time.Duration, error) {
 	if value == "0" {
 		return 0, 0, nil
 	}
+
 	left, right, _ := strings.Cut(value, "/")
 	runs, runsErr := strconv.Atoi(left)
 	d, timeErr := time.ParseDuration(right)
 	isPositive := runs > 0 && d > 0
 	if errors.Join(runsErr, timeErr) != nil || !isPositive {
-		return 0, 0, fmt.Errorf("--%s must be runs and a time such as 10/1s, or 0, not %q", flag, value)
+		return 0, 0, fmt.Errorf("--%s must be runs and a time such as 10/1s, or 0, not %q", flag,
+			value)
 	}
 	return runs, d, nil
 }
@@ -224,6 +272,7 @@ func parseLaneLabel(value string) (string, error) {
 	if value == "namespace" || value == "none" {
 		return "", nil
 	}
+
 	name, isLabel := strings.CutPrefix(value, "label:")
 	if !isLabel || len(validation.IsQualifiedName(name)) > 0 {
 		return "", fmt.Errorf("--fair-by must be namespace, label:NAME or none, not %q", value)
@@ -236,6 +285,7 @@ func parseEventTypes(words []string) (map[watch.EventType]bool, error) {
 	if len(words) == 0 {
 		return nil, fmt.Errorf("--on must be of %s, not empty", strings.Join(onWords, ","))
 	}
+
 	on := map[watch.EventType]bool{}
 	for _, word := range words {
 		i := slices.Index(onWords, word)

@@ -16,50 +16,64 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// ShareConnection gives the program a kubeconfig that has hark's connection and nothing else.
-// The file gets renewed credentials until stop is called.
+// ShareConnection gives the program a kubeconfig that has hark's connection and
+// nothing else. The file gets renewed credentials until stop is called.
 func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(), err error) {
 	if r.flags.DryRun {
 		return func() {}, nil
 	}
+
 	content, err := connect.KubeconfigFor(c.Resolved, c.Overrides.CurrentContext, namespace)
 	if err != nil {
 		return nil, &connect.ConfigError{Err: err}
 	}
 	path, err := r.writeProgramKubeconfig(content)
 	if err != nil {
-		if c.InPod() && connect.IsDefaultConnection(r.env, content) { // a pod may have no writable directory
+		// A pod may have no writable directory. The program can do without the
+		// file if it finds the same connection by default.
+		if c.InPod() && connect.IsDefaultConnection(r.env, content) {
 			return func() {}, nil
 		}
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var renewing sync.WaitGroup
 	renewing.Go(func() { r.syncKubeconfigCredentials(ctx, c, namespace, path) })
 	return func() { cancel(); renewing.Wait() }, nil
 }
 
-// writeProgramKubeconfig writes a temporary file, and names it in the program's KUBECONFIG.
+// writeProgramKubeconfig writes a temporary file, and names it in the program's
+// KUBECONFIG.
 func (r *Runner) writeProgramKubeconfig(content []byte) (path string, err error) {
 	env := r.env
 	path, err = env.WritePrivate(content)
 	if err != nil {
 		return "", err
 	}
+
+	// KUBECONFIG is a list of paths, so it cannot hold one with the separator.
 	if strings.ContainsRune(path, filepath.ListSeparator) {
-		return "", cmdutil.NewFailure(env.Say(text.PathIsList, "file", path), env.Say(text.TryOtherTempDir, "command", env.CommandPath, "separator", string(filepath.ListSeparator)), nil)
+		return "", cmdutil.NewFailure(env.Say(text.PathIsList, "file", path),
+			env.Say(text.TryOtherTempDir,
+				"command", env.CommandPath, "separator", string(filepath.ListSeparator)), nil)
 	}
+
 	r.Command.Env = append(r.Command.Env, "KUBECONFIG="+path)
 	return path, nil
 }
 
-// syncKubeconfigCredentials copies new credentials from the user's kubeconfig to the program's, until ctx
-// ends. Server, namespace and impersonation never change. It also writes the file once an hour,
-// because systems remove old temporary files.
-func (r *Runner) syncKubeconfigCredentials(ctx context.Context, c *connect.Flags, namespace, path string) {
+// syncKubeconfigCredentials copies new credentials from the user's kubeconfig
+// to the program's, until ctx ends. Server, namespace and impersonation never
+// change. It also writes the file once an hour, because systems remove old
+// temporary files.
+func (r *Runner) syncKubeconfigCredentials(
+	ctx context.Context, c *connect.Flags, namespace, path string,
+) {
 	config := c.Resolved
 	seen := ""
 	for sleep.For(ctx, r.env.PollInterval()) == nil {
+		// The version changes with each of the user's files, and with the hour.
 		version := fmt.Sprint(time.Now().Hour())
 		for _, file := range c.Loader().ConfigAccess().GetLoadingPrecedence() {
 			if info, err := os.Stat(file); err == nil {
@@ -70,16 +84,20 @@ func (r *Runner) syncKubeconfigCredentials(ctx context.Context, c *connect.Flags
 			continue
 		}
 		seen = version
+
+		// Keep the old credentials if the user has switched to another server.
 		if newer, err := c.Loader().ClientConfig(); err == nil && newer.Host == config.Host {
 			newer.Impersonate = config.Impersonate
 			config = newer
 		}
+
 		content, err := connect.KubeconfigFor(config, c.Overrides.CurrentContext, namespace)
 		if err == nil {
 			err = atomicfile.Write(path, content, 0o600)
 		}
 		if err != nil {
-			r.env.Warn(r.env.Say(text.KubeconfigFailed, "reason", err.Error()), text.TryMendKubeconfig)
+			r.env.Warn(r.env.Say(text.KubeconfigFailed, "reason", err.Error()),
+				text.TryMendKubeconfig)
 		}
 	}
 }

@@ -30,11 +30,16 @@ import (
 // to stdout, stderr to stderr.
 type reporter struct {
 	env *cmdutil.Env
+
 	// abort ends the command when standard output cannot be written.
-	abort       context.CancelCauseFunc
-	hasTimeout  bool
-	leftChanges atomic.Bool // a hand-over has left changes
-	whenErrors  atomic.Int64
+	abort      context.CancelCauseFunc
+	hasTimeout bool
+
+	// leftChanges is set once changes were reported that have not been run.
+	leftChanges atomic.Bool
+
+	// whenErrors counts the errors of --when, including those that are not printed.
+	whenErrors atomic.Int64
 
 	mu       sync.Mutex // guards the fields below
 	reported map[string]bool
@@ -60,8 +65,10 @@ func (o *reporter) Pass(r *hook.Request, stderr bool, lines []byte) {
 		o.markPrinted(key)
 	}
 	prefix += "| "
+
 	if !stderr {
-		if _, err := o.env.Stdout.Write(WithPrefix(prefix, lines, cmdutil.IsTerminal(o.env.Out))); err != nil {
+		if _, err := o.env.Stdout.Write(WithPrefix(prefix, lines,
+			cmdutil.IsTerminal(o.env.Out))); err != nil {
 			o.abort(err)
 		}
 		return
@@ -103,20 +110,23 @@ func WithPrefix(prefix string, lines []byte, onTerminal bool) []byte {
 	return out
 }
 
-// outcomes are the results of a run.
+// outcomes has the message for each result of a run.
 var outcomes = map[workqueue.Outcome]text.Message{
-	workqueue.Succeeded: text.RunDone, workqueue.Requeued: text.RunRequeued, workqueue.Retried: text.RunFailed,
-	workqueue.Parked: text.RunParked, workqueue.Interrupted: text.RunBroken,
+	workqueue.Succeeded: text.RunDone,
+	workqueue.Requeued:  text.RunRequeued,
+	workqueue.Retried:   text.RunFailed,
+	workqueue.Parked:    text.RunParked, workqueue.Interrupted: text.RunBroken,
 }
 
-// printResult prints the result of a run. A successful run that has printed something gets
-// no further line.
+// printResult prints the result of a run. A successful run that has printed
+// something gets no further line.
 func (o *reporter) printResult(r *controller.Reconcile) {
 	key := r.Key.String()
 	o.mu.Lock()
 	printed := o.printed[key]
 	delete(o.printed, key)
 	o.mu.Unlock()
+
 	outcome := outcomes[r.Outcome]
 	switch {
 	case printed && r.Err == nil:
@@ -126,9 +136,13 @@ func (o *reporter) printResult(r *controller.Reconcile) {
 	case r.Outcome == workqueue.Retried && errors.Is(r.Err, hook.ErrAgain):
 		outcome = text.RunAgain
 	}
-	line := o.env.Say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries), "took", roundDuration(r.Duration).String(),
+
+	line := o.env.Say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries),
+		"took", roundDuration(r.Duration).String(),
 		"pause", roundDuration(r.Next).String(), "reason", failureReason(r.Err))
-	switch { // many objects may have the same outcome, so each hint is printed once
+
+	// Many objects may have the same outcome, so each hint is printed only once.
+	switch {
 	case outcome == text.RunParked && o.isNewProblem("parked"):
 		o.env.Warn(line, text.TryUnpark)
 	case outcome == text.RunSuspended && o.isNewProblem("suspended"):
@@ -146,8 +160,8 @@ func roundDuration(d time.Duration) time.Duration {
 	return d.Round(100 * time.Millisecond)
 }
 
-// failureReason returns why a run failed, without the last lines of its program, which were
-// already printed.
+// failureReason returns why a run failed, without the last lines of its
+// program, which were already printed.
 func failureReason(err error) string {
 	if exit, ok := errors.AsType[*hook.ExitError](err); ok {
 		return (&hook.ExitError{Code: exit.Code, Err: exit.Err}).Error()
@@ -158,10 +172,12 @@ func failureReason(err error) string {
 	return err.Error()
 }
 
-// printHotLoop reports a hot loop, with what keeps changing. It prints no values, so none of a Secret.
+// printHotLoop reports a hot loop, and the fields that keep changing. It prints
+// no values, so it cannot reveal a Secret.
 func (o *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
 	say := o.env.Say
-	line := text.Printable(say(text.HotLoop, "key", k.String(), "runs", strconv.Itoa(loop.Runs-1), "pause", loop.Rest.String()))
+	line := text.Printable(say(text.HotLoop,
+		"key", k.String(), "runs", strconv.Itoa(loop.Runs-1), "pause", loop.Rest.String()))
 	if cause.IsChange() {
 		line += "\n    " + text.Printable(say(text.LoopByChange, "change", o.describeChange(cause)))
 	}
@@ -171,7 +187,8 @@ func (o *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause obs
 // printFight reports a change of the program that another writer keeps undoing.
 func (o *reporter) printFight(k controller.Key, fight controller.Fight) {
 	say := o.env.Say
-	line := text.Printable(say(text.Fight, "key", k.String(), "repeats", strconv.Itoa(fight.Repeats), "change", o.describeChange(fight.Change)))
+	line := text.Printable(say(text.Fight, "key", k.String(),
+		"repeats", strconv.Itoa(fight.Repeats), "change", o.describeChange(fight.Change)))
 	if fight.Writer != "" {
 		line += "\n    " + text.Printable(say(text.FightWriter, "writer", fight.Writer))
 	}
@@ -180,20 +197,25 @@ func (o *reporter) printFight(k controller.Key, fight controller.Fight) {
 
 // describeChange names the object and the changed fields of a change.
 func (o *reporter) describeChange(cause observe.Cause) string {
-	changed := controller.Key{Resource: cause.Kind.String(), Key: cause.Key}.String() + " " + string(cause.Type)
+	changed := controller.Key{
+		Resource: cause.Kind.String(),
+		Key:      cause.Key,
+	}.String() + " " + string(cause.Type)
 	if fields := cause.ChangedFields(); len(fields) > 0 {
 		changed += ": " + o.env.Lang.List(fields[:min(len(fields), maxListed)])
 	}
 	return changed
 }
 
-// printStuck names a run that does not end. Its stack is that of hark, which would not help.
+// printStuck reports a run that does not end. It leaves out the stack, which is
+// hark's and says nothing about the program.
 func (o *reporter) printStuck(r workqueue.Running[controller.Key]) {
 	hint := text.TryRunTimeout
 	if o.hasTimeout {
 		hint = text.TryFindHang
 	}
-	o.env.Warn(o.env.Say(text.RunStuck, "key", r.Item.String(), "took", time.Since(r.Started).Round(time.Second).String()), hint)
+	o.env.Warn(o.env.Say(text.RunStuck,
+		"key", r.Item.String(), "took", time.Since(r.Started).Round(time.Second).String()), hint)
 }
 
 // printAllBusy names the runs that keep all workers busy.
@@ -202,11 +224,14 @@ func (o *reporter) printAllBusy(runs []workqueue.Running[controller.Key]) {
 	for _, r := range runs[:min(len(runs), maxListed)] {
 		keys = append(keys, r.Item.String())
 	}
+
 	took := time.Since(runs[len(runs)-1].Started).Round(time.Second)
-	o.env.Warn(o.env.Say(text.AllBusy, "took", took.String(), "keys", o.env.Lang.List(keys)), text.TryMoreWorkers)
+	o.env.Warn(o.env.Say(text.AllBusy, "took", took.String(), "keys", o.env.Lang.List(keys)),
+		text.TryMoreWorkers)
 }
 
-// appendChanges appends a line for each changed field and each changed related object of a request.
+// appendChanges appends a line for each changed field and each changed related
+// object of a request.
 func appendChanges(block []byte, r *hook.Request) []byte {
 	for _, c := range r.Causes {
 		if c.Key != nil {
@@ -226,6 +251,7 @@ func maskSecrets(r *hook.Request, changes []diff.Change) []diff.Change {
 	if r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" {
 		return changes
 	}
+
 	changes = slices.Clone(changes)
 	for i := range changes {
 		c := &changes[i]
@@ -242,10 +268,12 @@ func maskSecrets(r *hook.Request, changes []diff.Change) []diff.Change {
 // maxProblems limits the number of different complaints that are printed.
 const maxProblems = 100
 
-// isNewProblem reports whether a complaint is new.
+// isNewProblem records a complaint, and returns true if it should be printed:
+// it is new, and fewer than maxProblems came before it.
 func (o *reporter) isNewProblem(complaint string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if o.reported[complaint] || len(o.reported) >= maxProblems {
 		return false
 	}
@@ -268,6 +296,7 @@ func (o *reporter) printProblem(what string, err error) {
 	if !o.isNewProblem(line) {
 		return
 	}
+
 	switch what {
 	case engine.FinalizerFailed:
 		o.env.Warn(o.env.Say(text.FinalizerFailed, "reason", err.Error()), text.TryFinalizerRights)
@@ -280,19 +309,23 @@ func (o *reporter) printProblem(what string, err error) {
 	}
 }
 
-// printLeft names keys whose changes were not run, and which the next process may not see.
+// printLeft names keys whose changes were not run, and which the next process
+// may not see.
 func (o *reporter) printLeft(left []controller.Key) {
 	o.leftChanges.Store(true)
 	keys := fmt.Sprint(left[:min(len(left), maxListed)])
-	line := o.env.Say(text.ChangesLeft, "keys", keys[1:len(keys)-1], "number", strconv.Itoa(len(left)))
+	line := o.env.Say(text.ChangesLeft,
+		"keys", keys[1:len(keys)-1], "number", strconv.Itoa(len(left)))
 	o.env.Warn(line, text.TryCleanUpByHand)
 }
 
-// printLeftFinalizers names the objects that keep the finalizer, one line for each namespace.
+// printLeftFinalizers names the objects that keep the finalizer, one line for
+// each namespace.
 func (o *reporter) printLeftFinalizers(keys []controller.Key) {
 	for namespace, names := range controller.NamesByNamespace(keys) {
 		listed := o.env.Lang.List(names[:min(len(names), maxListed)])
-		line := o.env.Say(text.FinalizersLeft, "namespace", namespace, "names", listed, "number", strconv.Itoa(len(names)))
+		line := o.env.Say(text.FinalizersLeft,
+			"namespace", namespace, "names", listed, "number", strconv.Itoa(len(names)))
 		o.env.Warn(line, text.TryRestoreLabel)
 	}
 }
@@ -322,22 +355,27 @@ func (o *reporter) printSummary(s *engine.Summary, dry bool) {
 			counts = append(counts, say(c.message, "number", strconv.Itoa(c.number)))
 		}
 	}
-	line := say(text.RunSummary, "objects", strconv.Itoa(s.Done+s.Undone()), "counts", o.env.Lang.List(counts), "runs", strconv.Itoa(s.Runs))
+
+	line := say(text.RunSummary, "objects", strconv.Itoa(s.Done+s.Undone()),
+		"counts", o.env.Lang.List(counts), "runs", strconv.Itoa(s.Runs))
 	if dry {
 		line = say(text.DrySummary, "objects", strconv.Itoa(s.Done))
 	}
+
 	var cleanups []string
 	for _, k := range s.WaitingCleanups {
 		cleanups = append(cleanups, say(text.SummaryCleanup, "key", k.String()))
 	}
-	o.env.Log(line + o.listFailures(text.SummaryParked, s.ParkedKeys) + o.listFailures(text.SummaryFailing, s.FailingKeys) + o.list(cleanups))
+	o.env.Log(line + o.listFailures(text.SummaryParked, s.ParkedKeys) +
+		o.listFailures(text.SummaryFailing, s.FailingKeys) + o.list(cleanups))
 }
 
 // listFailures returns a list with a line for each object.
 func (o *reporter) listFailures(m text.Message, failures []engine.Failure) string {
 	var lines []string
 	for _, f := range failures {
-		lines = append(lines, o.env.Say(m, "key", f.Key.String(), "tries", strconv.Itoa(f.Tries), "reason", f.Error))
+		lines = append(lines,
+			o.env.Say(m, "key", f.Key.String(), "tries", strconv.Itoa(f.Tries), "reason", f.Error))
 	}
 	return o.list(lines)
 }
@@ -347,7 +385,8 @@ func (o *reporter) list(lines []string) string {
 	var list strings.Builder
 	for i, line := range lines {
 		if i == maxListed {
-			list.WriteString("\n" + o.env.Say(text.SummaryMore, "number", strconv.Itoa(len(lines)-maxListed)))
+			list.WriteString("\n" +
+				o.env.Say(text.SummaryMore, "number", strconv.Itoa(len(lines)-maxListed)))
 			break
 		}
 		list.WriteString("\n  " + text.Printable(cmdutil.OneLine(line)))
@@ -361,12 +400,14 @@ type dryRun struct {
 	output  *reporter
 }
 
+// Run implements engine.Program.
 func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
 	args, err := d.command.ArgsFor(r.Key)
 	if err != nil {
 		return hook.Result{}, err
 	}
 	d.output.markPrinted(r.Key.String())
+
 	words := []string{console.Quote(d.command.Path)}
 	for _, arg := range args {
 		words = append(words, console.Quote(arg))
@@ -375,8 +416,10 @@ func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
 	for _, c := range r.Causes {
 		causes = append(causes, string(c.Type)+" ("+c.Cause+")")
 	}
+
 	env := d.output.env
-	line := env.Say(text.WouldRun, "key", r.Key.String(), "command", strings.Join(words, " "), "causes", env.Lang.List(causes))
+	line := env.Say(text.WouldRun,
+		"key", r.Key.String(), "command", strings.Join(words, " "), "causes", env.Lang.List(causes))
 	block := []byte("[" + time.Now().Format(cmdutil.ClockFormat) + "] " + text.Printable(line) + "\n")
 	if _, err := env.Stdout.Write(appendChanges(block, r)); err != nil {
 		d.output.abort(fmt.Errorf("standard output: %w", err))

@@ -25,17 +25,21 @@ func NoProgramError(env *cmdutil.Env, cmd *cobra.Command) error {
 	return cmdutil.UsageError(env.Say(text.NoProgram), try)
 }
 
-// SuggestDashes returns the typed command with "--" before the program, and whether it has a program.
+// SuggestDashes returns the typed command with "--" before the program, and
+// whether it has a program.
 func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found bool) {
 	typed := env.Arguments
 	program := []string{"./script.sh"}
 	if i := slices.Index(typed, "--"); i >= 0 {
 		typed = typed[:i]
 	}
+
 	words := cmd.Flags().Args()
 	if len(words) == 0 {
 		typed = append(typed[:len(typed):len(typed)], "pods")
 	}
+
+	// The first word is the type, even if a program has the same name.
 	for i, word := range words {
 		if i > 0 && isProgram(word) {
 			at := slices.Index(typed, word)
@@ -48,27 +52,35 @@ func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found boo
 	return env.CommandLine(slices.Concat(typed, []string{"--"}, program)), found
 }
 
-// isProgram reports whether a word can only be a program or a path, and no object's name.
+// isProgram reports whether a word can only be a program or a path, and no
+// object's name.
 func isProgram(word string) bool {
-	return IsExecutable(word) || strings.HasPrefix(word, "./") || strings.HasPrefix(word, "../") || filepath.IsAbs(word)
+	return IsExecutable(word) || strings.HasPrefix(word, "./") || strings.HasPrefix(word, "../") ||
+		filepath.IsAbs(word)
 }
 
+// IsExecutable reports whether a word names an executable file, directly or in
+// PATH.
 func IsExecutable(word string) bool {
 	_, err := exec.LookPath(word)
 	return err == nil
 }
 
 // checkProgram finds the program to run, and rejects one that cannot be started.
-func checkProgram(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string) (hook.Command, error) {
+func checkProgram(
+	env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string,
+) (hook.Command, error) {
 	command := hook.Command{Path: program[0], Args: program[1:], Env: os.Environ()}
 	if err := CheckPlaceholders(env, cmd, f, command); err != nil {
 		return command, err
 	}
+
 	path, err := exec.LookPath(program[0])
 	if err != nil {
 		return command, cmdutil.NewFailure(err.Error(), programAdvice(env, command), err)
 	}
 	command.Path = path
+
 	if err := checkScript(env, path); err != nil || f.DryRun {
 		return command, err
 	}
@@ -79,12 +91,14 @@ func checkProgram(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []stri
 func checkTempDir(env *cmdutil.Env) error {
 	dir, err := process.TempDir()
 	if err != nil {
-		return cmdutil.NewFailure(err.Error(), env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
+		return cmdutil.NewFailure(err.Error(),
+			env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
 	}
 	return process.RemoveTempDir(dir)
 }
 
-// CheckPlaceholders rejects placeholders where they cannot be filled, or are dangerous.
+// CheckPlaceholders rejects placeholders where they cannot be filled, or are
+// dangerous.
 func CheckPlaceholders(env *cmdutil.Env, cmd *cobra.Command, f *Flags, command hook.Command) error {
 	if f.stream && command.HasPlaceholders() {
 		return cmdutil.UsageError(env.Say(text.StreamPlaceholders), env.TryHelp(cmd))
@@ -98,12 +112,18 @@ func CheckPlaceholders(env *cmdutil.Env, cmd *cobra.Command, f *Flags, command h
 // programAdvice returns advice for a program that was not found.
 func programAdvice(env *cmdutil.Env, command hook.Command) string {
 	name := command.Path
+
+	// The file exists, so it lacks either a leading "./" or the permission to
+	// be executed.
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
 		if filepath.Base(name) == name {
-			return env.Say(text.TryProgramHere, "file", console.Quote("."+string(filepath.Separator)+name))
+			return env.Say(text.TryProgramHere,
+				"file", console.Quote("."+string(filepath.Separator)+name))
 		}
 		return env.Say(text.TryExecutable, "file", console.Quote(name))
 	}
+
+	// The user may have put a whole command line in quotes.
 	words := strings.Fields(name)
 	if len(words) > 1 && len(command.Args) == 0 {
 		if IsExecutable(words[0]) { // a whole command line in quotes
@@ -114,6 +134,7 @@ func programAdvice(env *cmdutil.Env, command hook.Command) string {
 			return env.Say(message, "words", name, "quoted", console.Quote(name))
 		}
 	}
+
 	if name != "" && !strings.ContainsRune(name, filepath.Separator) {
 		return env.Say(text.TryProgramPath, "file", console.Quote(name))
 	}
@@ -124,13 +145,17 @@ func programAdvice(env *cmdutil.Env, command hook.Command) string {
 func checkScript(env *cmdutil.Env, path string) error {
 	file, err := os.Open(path)
 	if err != nil || runtime.GOOS == "windows" {
-		return nil // a program need not be readable
+		// A program need not be readable, and Windows does not use "#!" lines.
+		return nil
 	}
 	defer func() { _ = file.Close() }()
+
+	// A zero byte near the beginning means that the file is a binary.
 	begin, err := io.ReadAll(io.LimitReader(file, 512))
 	if err != nil || bytes.IndexByte(begin, 0) >= 0 {
 		return nil // no text
 	}
+
 	name := console.Quote(path)
 	begin, marked := bytes.CutPrefix(begin, []byte("\ufeff"))
 	first, _, _ := strings.Cut(string(begin), "\n")
@@ -138,19 +163,26 @@ func checkScript(env *cmdutil.Env, path string) error {
 	words := strings.Fields(interpreter)
 	switch {
 	case !isScript || len(words) == 0:
-		return cmdutil.NewFailure(env.Say(text.NoInterpreter, "file", name), env.Say(text.TryInterpreter, "file", name), nil)
+		return cmdutil.NewFailure(env.Say(text.NoInterpreter, "file", name),
+			env.Say(text.TryInterpreter, "file", name), nil)
 	case strings.HasSuffix(first, "\r"):
-		return cmdutil.NewFailure(env.Say(text.WindowsLineEnds, "file", name), env.Say(text.TryUnixLineEnds, "file", name), nil)
+		return cmdutil.NewFailure(env.Say(text.WindowsLineEnds, "file", name),
+			env.Say(text.TryUnixLineEnds, "file", name), nil)
 	case marked:
-		return cmdutil.NewFailure(env.Say(text.ByteOrderMark, "file", name), env.Say(text.TryNoByteOrderMark, "file", name), nil)
+		return cmdutil.NewFailure(env.Say(text.ByteOrderMark, "file", name),
+			env.Say(text.TryNoByteOrderMark, "file", name), nil)
 	}
+
 	if _, err := os.Stat(words[0]); err != nil {
 		return cmdutil.NewFailure(env.Say(text.MissingInterpreter, "file", name, "program", words[0]),
 			env.Say(text.TryOtherInterpreter, "program", filepath.Base(words[0])), nil)
 	}
+
+	// With "#!/usr/bin/env python3", the real interpreter is the second word.
 	if len(words) == 2 && filepath.Base(words[0]) == "env" && words[1][0] != '-' {
 		if _, err := exec.LookPath(words[1]); err != nil {
-			return cmdutil.NewFailure(env.Say(text.MissingInterpreter, "file", name, "program", words[1]), env.Say(text.TryInstall, "program", words[1]), nil)
+			return cmdutil.NewFailure(env.Say(text.MissingInterpreter, "file", name,
+				"program", words[1]), env.Say(text.TryInstall, "program", words[1]), nil)
 		}
 	}
 	return nil

@@ -1,4 +1,5 @@
-// Package runner runs a program for the changes of a cluster, and reports the results.
+// Package runner runs a program for the changes of a cluster, and reports the
+// results.
 package runner
 
 import (
@@ -37,8 +38,10 @@ type Runner struct {
 type Source interface {
 	// Start is called before the engine runs, and stop after its last run.
 	Start(context.Context, *engine.Engine) (stop func() error)
+
 	// Feed delivers the changes until they or ctx end.
 	Feed(context.Context, *engine.Engine) error
+
 	// CheckSummary returns an error if work is left.
 	CheckSummary(*engine.Summary) error
 }
@@ -53,21 +56,38 @@ func New(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string) (*Run
 	if err != nil {
 		return nil, err
 	}
+
 	env.Timestamps = true
-	r := &Runner{env: env, flags: f, Command: command, Options: options, KillAfter: env.Hooks.KillAfter, Unlock: func() {}}
+	r := &Runner{
+		env:       env,
+		flags:     f,
+		Command:   command,
+		Options:   options,
+		KillAfter: env.Hooks.KillAfter,
+		Unlock:    func() {},
+	}
 	return r, r.lockAndReadState()
 }
 
-// endAfterKill is how long a run may take to end after its processes have got KILL. Then it is stuck.
+// endAfterKill is how long a run may take to end after its processes were
+// killed. After that it counts as stuck.
 const endAfterKill = 5 * time.Second
 
 // Run runs the program for the changes of a source, and prints the summary.
 func (r *Runner) Run(ctx context.Context, source Source) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	r.Command.Env = append(r.Command.Env, "HARK_FIELD_MANAGER="+r.Options.FieldManager)
-	r.output = &reporter{env: r.env, abort: cancel, hasTimeout: r.Options.Timeout > 0, printed: map[string]bool{}, reported: map[string]bool{}}
+	r.output = &reporter{
+		env:        r.env,
+		abort:      cancel,
+		hasTimeout: r.Options.Timeout > 0,
+		printed:    map[string]bool{},
+		reported:   map[string]bool{},
+	}
 	program, closeProgram := r.newProgram()
+
 	traces, endTraces := tracing.Observer(r.env.Getenv, func(err error) {
 		r.env.Warn(r.env.Say(text.TracesFailed, "reason", err.Error()), text.TryCollector)
 	})
@@ -75,6 +95,7 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 		defer r.env.SayIfSlow(text.WaitingForTraces)()
 		endTraces()
 	}()
+
 	r.Options.Program = program
 	r.Options.Name = strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
 	r.Options.AfterEnd = r.output.printResult
@@ -90,26 +111,32 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	r.Options.OnFinalizersLeft = r.output.printLeftFinalizers
 	r.Options.OnWhenError = r.output.printWhenError
 	r.Options.OnSaveError = r.output.printSaveError
+
 	awaitNotice := r.logShutdown(ctx)
 	runs := engine.New(r.Options)
 	if traces != nil {
 		runs.Attach(traces, "")
 	}
+
 	stop := source.Start(ctx, runs)
 	summary, err := runs.Run(ctx, func(ctx context.Context) error { return source.Feed(ctx, runs) })
 	stopErr := stop()
 	closeProgram()
-	awaitNotice() // the message must come before the summary
+
+	// The notice of the shutdown must come before the summary.
+	awaitNotice()
 	if err == nil || summary.Runs > 0 {
 		r.output.printSummary(&summary, r.flags.DryRun)
 	}
+
 	if failed := r.env.Stdout.Err(); err == nil && !console.ReaderGone(failed) {
 		err = failed
 	}
 	return cmp.Or(err, source.CheckSummary(&summary), r.checkWhenErrors(), stopErr)
 }
 
-// checkWhenErrors fails a command that ends by itself if an error of --when has skipped a change.
+// checkWhenErrors fails a command that ends by itself if an error of --when has
+// skipped a change.
 func (r *Runner) checkWhenErrors() error {
 	skipped := r.output.whenErrors.Load()
 	if skipped == 0 || !r.Options.Once {
@@ -118,8 +145,8 @@ func (r *Runner) checkWhenErrors() error {
 	return r.UndoneError(r.env.Say(text.WhenSkipped, "number", strconv.FormatInt(skipped, 10)))
 }
 
-// logShutdown prints, when ctx ends, that the end has begun because of Ctrl+C or
-// --for. stop cancels it, or waits until the message is printed.
+// logShutdown arranges for a notice to be printed when ctx ends because of
+// Ctrl+C or --for. stop cancels the notice, or waits for it if it has begun.
 func (r *Runner) logShutdown(ctx context.Context) (stop func()) {
 	printed := make(chan struct{})
 	cancel := context.AfterFunc(ctx, func() {
@@ -131,6 +158,7 @@ func (r *Runner) logShutdown(ctx context.Context) (stop func()) {
 			r.env.LogMessage(text.RunTimeUp, "grace", r.flags.Grace.String())
 		}
 	})
+
 	return func() {
 		if !cancel() {
 			<-printed
@@ -158,15 +186,21 @@ func (r *Runner) RequireAllDone(s *engine.Summary, try string) error {
 	if s.Clean() {
 		return nil
 	}
-	f := r.UndoneError(r.env.Say(text.NotAllDone, "left", strconv.Itoa(s.Undone()), "objects", strconv.Itoa(s.Undone()+s.Done)))
+	f := r.UndoneError(r.env.Say(text.NotAllDone,
+		"left", strconv.Itoa(s.Undone()), "objects", strconv.Itoa(s.Undone()+s.Done)))
 	f.Try = try
 	return f
 }
 
-// LeftChanges reports, after Run, whether a hand-over has left changes that the next process may not see.
+// LeftChanges reports, after Run, whether a hand-over has left changes that the
+// next process may not see.
 func (r *Runner) LeftChanges() bool { return r.output.leftChanges.Load() }
 
 // UndoneError returns a failure about work that was not done.
 func (r *Runner) UndoneError(message string) *cmdutil.Failure {
-	return &cmdutil.Failure{Code: cmdutil.ExitError, Message: "error: " + message, Undone: r.Options.Once}
+	return &cmdutil.Failure{
+		Code:    cmdutil.ExitError,
+		Message: "error: " + message,
+		Undone:  r.Options.Once,
+	}
 }

@@ -17,13 +17,16 @@ func (r *Runner) lockAndReadState() error {
 	if path == "" {
 		return nil
 	}
-	if !r.flags.DryRun { // a dry run does not write the file
+
+	// A dry run does not write the file, so it needs no lock.
+	if !r.flags.DryRun {
 		unlock, err := engine.LockState(path)
 		if err != nil {
 			return r.stateError(err)
 		}
 		r.Unlock = unlock
 	}
+
 	state, err := engine.ReadState(path)
 	if err != nil {
 		r.Unlock()
@@ -44,12 +47,16 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 	if state == nil {
 		return nil
 	}
+
 	if state.Scope != nil {
 		if what, kept, asked := state.Scope.Difference(scope); what != "" {
-			message := r.env.Say(text.StateOfOthers, "file", path, "what", what, "kept", strconv.Quote(kept), "asked", strconv.Quote(asked))
-			return cmdutil.NewFailure(message, r.env.Say(text.TryOtherState, "file", console.Quote(path)), nil)
+			message := r.env.Say(text.StateOfOthers, "file", path, "what", what,
+				"kept", strconv.Quote(kept), "asked", strconv.Quote(asked))
+			return cmdutil.NewFailure(message,
+				r.env.Say(text.TryOtherState, "file", console.Quote(path)), nil)
 		}
 	}
+
 	if r.flags.DryRun {
 		return nil
 	}
@@ -63,10 +70,13 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 	return nil
 }
 
+// stateError adds advice to an error of the state file.
 func (r *Runner) stateError(err error) error {
 	path := r.flags.State
 	if used, ok := errors.AsType[*engine.InUseError](err); ok {
-		return cmdutil.NewFailure(r.env.Say(text.StateInUse, "file", path, "process", cmp.Or(used.Process, "?")), r.env.Say(text.TryOwnState), err)
+		return cmdutil.NewFailure(r.env.Say(text.StateInUse,
+			"file", path, "process", cmp.Or(used.Process, "?")), r.env.Say(text.TryOwnState), err)
 	}
-	return cmdutil.NewFailure("--state: "+err.Error(), r.env.Say(text.TryStateFile, "file", console.Quote(path)), err)
+	return cmdutil.NewFailure("--state: "+err.Error(),
+		r.env.Say(text.TryStateFile, "file", console.Quote(path)), err)
 }

@@ -11,40 +11,50 @@ import (
 	"github.com/google/cel-go/interpreter"
 )
 
-// maxProducts has the functions that take the product of two sizes, and its limit. A time limit
-// cannot interrupt them.
+// maxProducts has the functions whose cost grows with the product of two sizes,
+// and the limit of that product. The time limit cannot interrupt them.
+//
+// For example, sets.contains(object.a, object.b) may compare each element of
+// one list with each of the other. With 5,000 elements in both, the product is
+// 2.5e7, so the call fails before it begins.
 var maxProducts = map[string]float64{
 	"sets.contains": 1e7, "sets.equivalent": 1e7, "sets.intersects": 1e7, "distinct": 1e7,
 	"matches": 1e8, "indexOf": 1e8, "lastIndexOf": 1e8, "replace": 1e8, "join": 1e8,
 }
 
-// limitProducts makes the functions of maxProducts fail before they begin too much work. Only sizes
-// that come from an object count.
+// limitProducts makes the functions of maxProducts fail before they begin too
+// much work. Only sizes that come from an object count.
 func limitProducts(env *cel.Env) interpreter.InterpretableDecoratorV2 {
 	return func(step interpreter.InterpretableV2) (interpreter.InterpretableV2, error) {
 		call, ok := step.(interpreter.InterpretableCall)
 		if !ok || maxProducts[call.Function()] == 0 {
 			return step, nil
 		}
+
 		name := call.Function()
 		factors := variableArguments(call)
 		if name == "distinct" {
+			// It compares the elements of its one list with each other.
 			factors = slices.Repeat(factors, 2)
 		}
 		if len(factors) < 2 {
 			return step, nil
 		}
+
 		overloads, err := env.Functions()[name].Bindings()
-		at := slices.IndexFunc(overloads, func(o *functions.Overload) bool { return o.Operator == name })
+		at := slices.IndexFunc(overloads, func(o *functions.Overload) bool {
+			return o.Operator == name
+		})
 		if at < 0 {
 			return step, err
 		}
-		return interpreter.NewCall(call.ID(), name, call.OverloadID(), call.Args(), func(args ...ref.Val) ref.Val {
-			if productOfSizes(args, factors) > maxProducts[name] {
-				return types.NewErr("operation cancelled: the arguments of %s are too large", name)
-			}
-			return callOverload(overloads[at], args)
-		}), nil
+		return interpreter.NewCall(call.ID(), name, call.OverloadID(), call.Args(),
+			func(args ...ref.Val) ref.Val {
+				if productOfSizes(args, factors) > maxProducts[name] {
+					return types.NewErr("operation cancelled: the arguments of %s are too large", name)
+				}
+				return callOverload(overloads[at], args)
+			}), nil
 	}
 }
 
@@ -58,6 +68,8 @@ func variableArguments(call interpreter.InterpretableCall) (positions []int) {
 	return positions
 }
 
+// productOfSizes multiplies the sizes of the arguments at the given positions.
+// An argument that is empty or has no size counts as 1.
 func productOfSizes(args []ref.Val, positions []int) float64 {
 	product := 1.0
 	for _, i := range positions {
@@ -69,9 +81,11 @@ func productOfSizes(args []ref.Val, positions []int) float64 {
 	return product
 }
 
+// callOverload calls the implementation that fits the number of arguments.
 func callOverload(o *functions.Overload, args []ref.Val) ref.Val {
 	switch {
 	case o.OperandTrait != 0 && !args[0].Type().HasTrait(o.OperandTrait):
+		// The first argument does not support the function.
 	case len(args) == 1 && o.Unary != nil:
 		return o.Unary(args[0])
 	case len(args) == 2 && o.Binary != nil:

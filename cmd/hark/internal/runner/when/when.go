@@ -21,8 +21,9 @@ import (
 	"github.com/google/cel-go/ext"
 )
 
-// maxTime limits the loops of one evaluation. CEL's cost limit is not used: its tracker takes the
-// square of a list's length for one loop, and charges nearly nothing for comparing large values.
+// maxTime limits the loops of one evaluation. CEL's cost limit is not used,
+// because its tracker needs quadratic time for a loop over a list, and charges
+// nearly nothing for comparing large values.
 const maxTime = 500 * time.Millisecond
 
 // Expr is a compiled expression. It is safe for concurrent use.
@@ -45,8 +46,10 @@ func (e *Expr) UsesOld() bool {
 type Error struct {
 	// Message begins with the position, LINE:COLUMN.
 	Message string
+
 	// Excerpt is the line with the mistake, and a line below that points at it.
 	Excerpt string
+
 	// Corrected is the expression with a single = replaced by ==, or "".
 	Corrected string
 }
@@ -54,11 +57,14 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.Message + "\n" + e.Excerpt }
 
-// newError converts the first error of the compiler. Further errors often follow from it.
+// newError converts the first error of the compiler. Further errors often
+// follow from it.
 func newError(expression string, first *cel.Error) *Error {
 	e := &Error{}
 	message := first.ToDisplayString(common.NewTextSource(expression))
 	e.Message, e.Excerpt, _ = strings.Cut(strings.TrimPrefix(message, "ERROR: <input>:"), "\n")
+
+	// If the compiler points at a "=", the user has probably meant "==".
 	lines := strings.SplitAfter(expression, "\n")
 	at := first.Location
 	if at.Line() < 1 || at.Line() > len(lines) {
@@ -83,6 +89,7 @@ func Compile(text string) (*Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ast, issues := env.Compile(text)
 	if found := issues.Errors(); len(found) > 0 {
 		return nil, newError(text, found[0])
@@ -90,7 +97,9 @@ func Compile(text string) (*Expr, error) {
 	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
 		return nil, fmt.Errorf("the expression is of type %s; want bool", t)
 	}
-	program, err := env.Program(ast, cel.InterruptCheckFrequency(1), cel.CustomDecoratorV2(limitProducts(env)), cel.EvalOptions(cel.OptOptimize))
+
+	program, err := env.Program(ast, cel.InterruptCheckFrequency(1),
+		cel.CustomDecoratorV2(limitProducts(env)), cel.EvalOptions(cel.OptOptimize))
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +112,8 @@ func Compile(text string) (*Expr, error) {
 func (e *Expr) Match(object, old map[string]any) (bool, error) {
 	variables := map[string]any{"object": orNull(object), "old": orNull(old)}
 	value, err := e.evaluate(variables)
-	if errors.Is(err, errTooSlow) { // the process may have been paused
+	if errors.Is(err, errTooSlow) {
+		// The process may have been paused, so try once more.
 		value, err = e.evaluate(variables)
 	}
 	if err != nil {
@@ -112,6 +122,7 @@ func (e *Expr) Match(object, old map[string]any) (bool, error) {
 		}
 		return false, err
 	}
+
 	matched, ok := value.(types.Bool)
 	if !ok {
 		return false, errors.New("the expression gives a " + value.Type().TypeName() + "; want bool")
@@ -121,9 +132,11 @@ func (e *Expr) Match(object, old map[string]any) (bool, error) {
 
 var errTooSlow = errors.New("operation cancelled: the time limit is exceeded")
 
+// evaluate runs the expression, and returns errTooSlow after maxTime.
 func (e *Expr) evaluate(variables map[string]any) (ref.Val, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxTime)
 	defer cancel()
+
 	value, _, err := e.program.ContextEval(ctx, variables)
 	if err != nil && ctx.Err() != nil {
 		return nil, errTooSlow
