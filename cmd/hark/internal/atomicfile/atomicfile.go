@@ -1,6 +1,9 @@
-// Package atomicfile replaces files. A reader finds the old or the new content, also after a crash.
-// Write needs permission to write to the directory, not to the file. Other hard links keep the old
-// content. A process that is killed during Write leaves a file .NAME.NUMBER.
+// Package atomicfile replaces files atomically. A reader finds either the old
+// or the new content, even after a crash.
+//
+// Write needs permission to write to the directory, not to the file. Other hard
+// links keep the old content. A process that is killed during Write leaves a
+// file named .NAME.NUMBER behind.
 package atomicfile
 
 import (
@@ -31,16 +34,20 @@ func Target(path string) (string, error) {
 		if err != nil {
 			return "", withPathInError(path, at, err)
 		}
-		at = filepath.Join(dir, name) // dir has no links
+
+		// Join cleans the path, which is safe now that dir has no links.
+		at = filepath.Join(dir, name)
 		to, err := os.Readlink(at)
 		switch {
-		case err != nil: // not a link
+		case err != nil:
+			// The file is not a link, or does not exist.
 			return at, checkReplaceable(path, at)
 		case strings.HasPrefix(dir, "/proc/"):
 			return "", withPathInError(path, path, errMagic)
 		case filepath.IsAbs(to):
 			at = to
 		default:
+			// Join would clean away a ".." that follows a link within to.
 			at = dir + string(filepath.Separator) + to
 		}
 	}
@@ -55,7 +62,10 @@ var (
 
 // resolveDirectory returns the path of a directory without links.
 func resolveDirectory(path string) (string, error) {
-	for range 3 { // links may change meanwhile
+	// A link in /proc may lead elsewhere than its text says, so check that both
+	// paths name the same directory. Try a few times, because ordinary links
+	// may change between the calls.
+	for range 3 {
 		dir, err := filepath.EvalSymlinks(path)
 		if err != nil {
 			return "", err
@@ -76,30 +86,34 @@ func checkReplaceable(path, target string) error {
 	found, err := os.Lstat(target)
 	switch {
 	case err != nil || found.Mode().IsRegular():
-		return nil // opening the file gives the error
+		// If there is a real problem, opening the file reports it.
+		return nil
 	case found.IsDir():
 		return withPathInError(path, target, errDirectory)
 	}
 	return withPathInError(path, target, errIrregular)
 }
 
-// Write replaces the content and the mode of a file, or creates it. It follows links. The content is
-// on disk when Write returns. After an error the file is unchanged.
+// Write replaces the content and the mode of a file, or creates it. It follows
+// links. The content is on disk when Write returns. After an error the file is
+// unchanged.
 func Write(path string, content []byte, mode fs.FileMode) error {
 	target, beside, err := createTemp(path)
 	if err != nil {
 		return err
 	}
+
 	if err := writeAndRename(target, beside, content, mode); err != nil {
-		_ = os.Remove(beside.Name()) // err is returned
+		// The first error is the one that matters.
+		_ = os.Remove(beside.Name())
 		return withPathInError(path, target, err)
 	}
 	syncDirectory(filepath.Dir(target))
 	return nil
 }
 
-// syncDirectory writes the new name to disk, if the system can do that. Otherwise the old file may
-// be back after a crash.
+// syncDirectory writes the new name to disk, if the system can do that.
+// Otherwise the old file may be back after a crash.
 func syncDirectory(name string) {
 	if dir, err := os.Open(name); err == nil {
 		_ = dir.Sync()
@@ -109,6 +123,8 @@ func syncDirectory(name string) {
 
 // writeAndRename writes the new file and renames it to the target.
 func writeAndRename(target string, beside *os.File, content []byte, mode fs.FileMode) error {
+	// The content must be on disk before the rename, or a crash could leave an
+	// incomplete file under the target's name.
 	_, err := beside.Write(content)
 	if err == nil {
 		err = beside.Chmod(mode)
@@ -119,19 +135,23 @@ func writeAndRename(target string, beside *os.File, content []byte, mode fs.File
 	if err = errors.Join(err, beside.Close()); err != nil {
 		return err
 	}
+
 	return os.Rename(beside.Name(), target)
 }
 
-// maxBase limits the part of the file's name in the name of the new file. Some encrypted file
-// systems allow only 143 bytes.
+// maxBase limits the part of the file's name in the name of the new file. Some
+// encrypted file systems allow only 143 bytes.
 const maxBase = 100
 
-// createTemp creates the new file in the directory of the target.
+// createTemp creates the new file in the directory of the target, because a
+// rename does not work across file systems.
 func createTemp(path string) (target string, beside *os.File, err error) {
 	target, err = Target(path)
 	if err != nil {
 		return "", nil, err
 	}
+
+	// Shorten the name without leaving half a character.
 	dir, base := filepath.Split(target)
 	base = strings.ToValidUTF8(base[:min(len(base), maxBase)], "") // without a partial character
 	beside, err = os.CreateTemp(cmp.Or(dir, "."), "."+base+".*")
@@ -144,13 +164,15 @@ func createTemp(path string) (target string, beside *os.File, err error) {
 	return target, beside, nil
 }
 
-// withPathInError replaces the path in an error by the caller's path, and its target if that differs.
+// withPathInError replaces the path in an error by the caller's path, and its
+// target if that differs.
 func withPathInError(path, target string, err error) error {
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		err = failed.Err
 	} else if failed, ok := errors.AsType[*os.LinkError](err); ok {
 		err = failed.Err
 	}
+
 	if target != path && target != filepath.Clean(path) {
 		err = fmt.Errorf("which leads to %s: %w", target, err)
 	}
