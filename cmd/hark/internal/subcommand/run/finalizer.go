@@ -20,9 +20,11 @@ func (f *Options) checkFinalizer(env *cmdutil.Env, cmd *cobra.Command) error {
 	if cmd.Flags().Changed("finalizer") && finalizer.ValidateName(f.Finalizer) != nil {
 		return cmdutil.UsageError(env.Say(text.BadFinalizer, "value", f.Finalizer), env.TryHelp(cmd))
 	}
+
 	for _, name := range f.formerFinalizers {
 		if f.Finalizer == "" || finalizer.ValidateName(name) != nil {
-			return cmdutil.UsageError(env.Say(text.BadFormerFinalizer, "value", name), env.TryHelp(cmd))
+			return cmdutil.UsageError(env.Say(text.BadFormerFinalizer, "value", name),
+				env.TryHelp(cmd))
 		}
 	}
 	return nil
@@ -33,32 +35,47 @@ func (c *clusterSource) checkFinalizerRights(ctx context.Context) error {
 	if c.runner.Options.Finalizer == "" {
 		return nil
 	}
+
 	client := c.cluster.Client
 	authorization, err := authorizationclient.NewForConfigAndClient(client.Config(), client.HTTP())
 	if err != nil {
 		return err
 	}
+
 	for _, f := range c.found {
-		if f.Scope.BySelector { // each namespace may have other rights, and a failed request names the missing one
+		// Each namespace may grant other permissions, and a failed request
+		// names the missing one.
+		if f.Scope.BySelector {
 			continue
 		}
+
 		for _, verb := range []string{"list", "watch", "patch"} {
 			question := &authorizationv1.SelfSubjectAccessReview{}
 			question.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{
-				Verb: verb, Group: f.Kind.GVR.Group, Resource: f.Kind.GVR.Resource, Namespace: f.Namespace, Name: f.Name,
+				Verb:      verb,
+				Group:     f.Kind.GVR.Group,
+				Resource:  f.Kind.GVR.Resource,
+				Namespace: f.Namespace,
+				Name:      f.Name,
 			}
-			answer, err := connect.WithTimeout(ctx, c.env, client, c.flags.Selection.Connection.Timeout(), func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
-				return authorization.SelfSubjectAccessReviews().Create(ctx, question, metav1.CreateOptions{})
-			})
-			if err != nil || answer.Status.Allowed { // without an answer, the first request reports a denial
+			answer, err := connect.WithTimeout(ctx, c.env, client,
+				c.flags.Selection.Connection.Timeout(), func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
+					return authorization.SelfSubjectAccessReviews().Create(ctx, question,
+						metav1.CreateOptions{})
+				})
+
+			// If the review itself fails, the first real request reports a denial.
+			if err != nil || answer.Status.Allowed {
 				continue
 			}
+
 			scope := " -A"
 			if f.Namespace != "" {
 				scope = " -n " + f.Namespace
 			}
 			right := verb + " " + path.Join(f.Kind.String(), f.Name) + scope
-			return cmdutil.NewFailure(c.env.Say(text.FinalizerForbidden, "right", right), "kubectl auth can-i "+right, nil)
+			return cmdutil.NewFailure(c.env.Say(text.FinalizerForbidden, "right", right),
+				"kubectl auth can-i "+right, nil)
 		}
 	}
 	return nil

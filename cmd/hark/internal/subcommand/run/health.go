@@ -18,8 +18,8 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 )
 
-// health has the state of the process for probes and Prometheus. Its methods do nothing
-// on a nil pointer.
+// health has the state of the process for probes and Prometheus. Without
+// --health it is nil, and setEngine and recordConnectionNotice do nothing.
 type health struct {
 	initialReason string // the reason before the first line
 	collector     *metrics.Collector
@@ -34,6 +34,8 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 	if c.flags.health == "" {
 		return func() {}, nil
 	}
+
+	// These are the collectors that controller-runtime registers too.
 	registry := prometheus.NewRegistry()
 	registry.MustRegister( // as controller-runtime does
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
@@ -43,19 +45,23 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	listener, err := net.Listen("tcp", c.flags.health)
 	if err != nil {
-		return nil, cmdutil.UsageError(c.env.Say(text.BadHealth, "reason", err.Error()), c.env.Say(text.TryHealth))
+		return nil, cmdutil.UsageError(c.env.Say(text.BadHealth, "reason", err.Error()),
+			c.env.Say(text.TryHealth))
 	}
 	c.health = &health{initialReason: c.env.Say(text.NoAnswerYet), collector: collector}
 	c.flags.Selection.Connection.Metrics = registry
+
 	mux := http.NewServeMux()
 	mux.Handle("/", probes.Handler(c.health.unreadyReason))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	return c.env.Serve(listener, mux), nil
 }
 
-// unreadyReason returns "" if all objects are known and no kind is stale, and otherwise the reason.
+// unreadyReason returns "" if all objects are known and no kind is stale, and
+// otherwise the reason.
 func (h *health) unreadyReason() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -71,13 +77,14 @@ func (h *health) setEngine(e *engine.Engine) {
 		return
 	}
 	e.Attach(h.collector, "")
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.engine = e
 }
 
-// recordConnectionNotice keeps the last two lines about a connection, because a reason may have two
-// lines.
+// recordConnectionNotice keeps the last two lines about a connection, because a
+// reason may have two lines.
 func (h *health) recordConnectionNotice(line string) {
 	if h == nil {
 		return

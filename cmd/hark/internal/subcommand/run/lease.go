@@ -15,10 +15,13 @@ import (
 
 // defaultLease returns the name of the Lease, and this process's identity in it.
 //
-// Other arguments may mean a rollout or another job, and hark cannot know which. Two leaders do
-// more harm than a job that stands by, so the name leaves out the arguments of a program or script.
-// The identity has a hash of them, for warnOfOtherCommand. A command such as kubectl is nothing
-// but its arguments. They are part of its name, and defaultLease prints that.
+// A process with different arguments may be a new version of the same job, or
+// another job, and hark cannot know which. Two leaders do more harm than a job
+// that stands by, so the name leaves out the arguments of a program or script.
+// The identity has a hash of them, for warnOfOtherCommand.
+//
+// For a command such as kubectl, only the arguments say what the job is. They
+// are then part of the name, and defaultLease prints a notice about that.
 func (c *clusterSource) defaultLease() (name, identity string) {
 	scope := c.stateScope()
 	job, named := c.runner.Command.ProgramName()
@@ -27,30 +30,39 @@ func (c *clusterSource) defaultLease() (name, identity string) {
 		words = append(words, c.runner.Command.Args...)
 		c.env.LogMessage(text.LeaseByArguments, "command", job)
 	}
-	host, _ := os.Hostname() // the random part is enough
-	return fmt.Sprintf("hark-%s-%s-%s", Slug(scope.Types), cmp.Or(Slug(job), "run"), hashWords(words)),
+
+	// Without a host name, the random part still makes the identity unique.
+	host, _ := os.Hostname()
+	return fmt.Sprintf("hark-%s-%s-%s", Slug(scope.Types), cmp.Or(Slug(job), "run"),
+			hashWords(words)),
 		cmp.Or(os.Getenv("POD_NAME"), host) + "_" + rand.String(10) + c.commandHashSuffix()
 }
 
+// commandHashSuffix returns the end of the identity, which all processes with
+// the same command share.
 func (c *clusterSource) commandHashSuffix() string {
 	return "_" + hashWords(append([]string{c.runner.Command.Path}, c.runner.Command.Args...))
 }
 
+// hashWords returns a hash of eight hex digits. The words are quoted, so that
+// their boundaries count.
 func hashWords(words []string) string {
 	hash := fnv.New32a()
 	_, _ = fmt.Fprintf(hash, "%q", words) // never fails
 	return fmt.Sprintf("%08x", hash.Sum32())
 }
 
-// warnOfOtherCommand prints a warning if a process with another command holds a Lease of the
-// default name. It reports whether it did.
+// warnOfOtherCommand prints a warning if a process with another command holds a
+// Lease of the default name. It reports whether it did.
 func (c *clusterSource) warnOfOtherCommand(status replicas.Status) bool {
 	if c.flags.Replicas.Options.Name != "" {
 		return false
 	}
+
 	for _, l := range status.Leases {
 		if l.Holder != "" && !strings.HasSuffix(l.Holder, c.commandHashSuffix()) {
-			c.env.LogMessage(text.LeaseOfOtherCommand, "lease", l.Lease, "holder", text.Printable(l.Holder))
+			c.env.LogMessage(text.LeaseOfOtherCommand,
+				"lease", l.Lease, "holder", text.Printable(l.Holder))
 			return true
 		}
 	}

@@ -9,15 +9,17 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
-// moveLog says why Leases have gone from one process to another. A process that stops gives up all its shards at once,
-// so moves that differ only in their Lease share a line.
+// moveLog says why Leases have gone from one process to another. A process that
+// stops gives up all its shards at once, so moves that differ only in their
+// Lease share a line.
 type moveLog struct {
 	env     *cmdutil.Env
 	known   []replicas.Move // those of the last call of add
 	pending []moveGroup     // not printed yet
 }
 
-// moveGroup is the moves between two processes that have one reason and fall into one second.
+// moveGroup stands for the moves between two processes that have the same
+// reason and fall into the same second.
 type moveGroup struct {
 	first replicas.Move
 	count int
@@ -28,12 +30,14 @@ func (g moveGroup) includes(m replicas.Move) bool {
 	return isSameSecond && g.first.From == m.From && g.first.To == m.To && g.first.Reason == m.Reason
 }
 
-// add takes replicas.Status.Moves. It leaves out the known moves, and those that only balance shards.
+// add notes the new entries of replicas.Status.Moves for the next flush. It
+// leaves out Leases that had no holder, and moves that only balance the shards.
 func (l *moveLog) add(moves []replicas.Move) {
 	for _, m := range moves {
 		if m.From == "" || m.Reason == replicas.MoveBalanced || slices.Contains(l.known, m) {
 			continue
 		}
+
 		if i := slices.IndexFunc(l.pending, func(g moveGroup) bool { return g.includes(m) }); i >= 0 {
 			l.pending[i].count++
 		} else {
@@ -50,7 +54,8 @@ func (l *moveLog) flush() {
 		leases := nameLeases(l.env, m.Lease, g.count)
 		at := m.Time.Local().Format(cmdutil.ClockFormat)
 		why, _ := text.DashState("move." + string(m.Reason))
-		l.env.Log(text.Printable(l.env.Say(text.LeaseMoved, "lease", leases, "from", m.From, "to", m.To, "time", at, "why", l.env.Say(why))))
+		l.env.Log(text.Printable(l.env.Say(text.LeaseMoved,
+			"lease", leases, "from", m.From, "to", m.To, "time", at, "why", l.env.Say(why))))
 	}
 	l.pending = nil
 }

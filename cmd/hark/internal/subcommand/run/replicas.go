@@ -23,8 +23,8 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
-// ReplicaFlags are the flags of "hark run" for several processes with one command. They
-// have the names of component-base.
+// ReplicaFlags are the flags of "hark run" for several processes with one
+// command. They have the names of component-base.
 type ReplicaFlags struct {
 	Elect   bool
 	Options replicas.Options
@@ -32,25 +32,36 @@ type ReplicaFlags struct {
 
 func (f *ReplicaFlags) add(env *cmdutil.Env, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.Elect, "leader-elect", false, env.Pick("Use leader election: only one replica of this command runs CMD, and the others stand by",
+	flags.BoolVar(&f.Elect, "leader-elect", false, env.Pick(
+		"Use leader election: only one replica of this command runs CMD, and the others stand by",
 		"运行此命令的多个进程中只有一个工作，其余待命"))
-	flags.IntVar(&f.Options.Shards, "shards", 0, env.Pick("Divide the objects into `N` shards, which the replicas share; use at least twice the number of replicas",
+	flags.IntVar(&f.Options.Shards, "shards", 0, env.Pick(
+		"Divide the objects into `N` shards, which the replicas share; use at least twice the number of replicas",
 		"把对象分成 `N` 份，由运行此命令的所有进程分担；N 至少取进程数的两倍"))
-	flags.BoolVar(&f.Options.DivideCache, "divide-cache", false, env.Pick("Assign whole namespaces to the --shards, so that each replica caches only the objects of its own shards",
+	flags.BoolVar(&f.Options.DivideCache, "divide-cache", false, env.Pick(
+		"Assign whole namespaces to the --shards, so that each replica caches only the objects of its own shards",
 		"按命名空间划分 --shards；每个进程只在内存中保留自己分片的对象"))
-	flags.DurationVar(&f.Options.LeaseDuration, "leader-elect-lease-duration", 15*time.Second, env.Pick("Time without a renewal after which another process may take the Lease",
+
+	flags.DurationVar(&f.Options.LeaseDuration, "leader-elect-lease-duration", 15*time.Second, env.Pick(
+		"Time without a renewal after which another process may take the Lease",
 		"Lease 多久没有续期后，其他进程才可接管"))
-	flags.DurationVar(&f.Options.RenewDeadline, "leader-elect-renew-deadline", 10*time.Second, env.Pick("Time after the last renewal at which a process ends its runs",
+	flags.DurationVar(&f.Options.RenewDeadline, "leader-elect-renew-deadline", 10*time.Second, env.Pick(
+		"Time after the last renewal at which a process ends its runs",
 		"最后一次续期后多久，进程结束自己的运行"))
-	flags.DurationVar(&f.Options.RetryPeriod, "leader-elect-retry-period", 2*time.Second, env.Pick("Time between two tries to take or renew the Lease",
+	flags.DurationVar(&f.Options.RetryPeriod, "leader-elect-retry-period", 2*time.Second, env.Pick(
+		"Time between two tries to take or renew the Lease",
 		"两次尝试续期或获取 Lease 之间的间隔"))
-	flags.StringVar(&f.Options.Name, "leader-elect-resource-name", "", env.Pick("`Name` of the Lease; by default it depends on types, selectors and CMD",
+
+	flags.StringVar(&f.Options.Name, "leader-elect-resource-name", "", env.Pick(
+		"`Name` of the Lease; by default it depends on types, selectors and CMD",
 		"Lease 的`名字`；默认由资源类型、选择器和 CMD 得出"))
-	flags.StringVar(&f.Options.Namespace, "leader-elect-resource-namespace", "", env.Pick("`Namespace` of the Lease; by default that of the pod, of --namespace or of the context",
+	flags.StringVar(&f.Options.Namespace, "leader-elect-resource-namespace", "", env.Pick(
+		"`Namespace` of the Lease; by default that of the pod, of --namespace or of the context",
 		"Lease 所在的`命名空间`；默认用 Pod 自己的，其次是 --namespace 或 context 中的"))
 }
 
-// conflictsWithElection lists the flags that cannot be combined with --leader-elect, and why.
+// conflictsWithElection lists the flags that cannot be combined with
+// --leader-elect, and why.
 var conflictsWithElection = map[string]text.Message{
 	"once":    text.NotElectedOnce,
 	"state":   text.NotElectedState,
@@ -60,42 +71,54 @@ var conflictsWithElection = map[string]text.Message{
 // maxShards is the limit of replicas.Options.Shards.
 const maxShards = 100
 
-// check rejects flags that cannot be combined.
+// check rejects flags that are invalid or cannot be combined. It also sets the
+// options that other flags imply.
 func (f *ReplicaFlags) check(env *cmdutil.Env, cmd *cobra.Command) error {
 	f.Elect = f.Elect || f.Options.Shards != 0
 	if f.Options.DivideCache && f.Options.Shards < 2 {
 		return cmdutil.UsageError(env.Say(text.DivideNeedsShards), env.TryHelp(cmd))
 	}
 	f.Options.ByNamespace = f.Options.DivideCache
+
 	var refused error
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if why, ok := conflictsWithElection[flag.Name]; ok && f.Elect && flag.Value.String() != "false" {
+		if why, ok := conflictsWithElection[flag.Name]; ok && f.Elect &&
+			flag.Value.String() != "false" {
 			refused = cmdutil.UsageError(env.Say(why), env.TryHelp(cmd))
 		}
 		if strings.HasPrefix(flag.Name, "leader-elect-") && !f.Elect {
-			refused = cmdutil.UsageError(env.Say(text.OnlyElected, "flag", flag.Name), env.TryHelp(cmd))
+			refused = cmdutil.UsageError(env.Say(text.OnlyElected, "flag", flag.Name),
+				env.TryHelp(cmd))
 		}
 	})
 	if refused != nil || !f.Elect {
 		return refused
 	}
+
 	if f.Options.Shards < 0 || f.Options.Shards > maxShards {
-		return cmdutil.UsageError(fmt.Sprintf("--shards must be from 1 to %d, not %d", maxShards, f.Options.Shards), env.TryHelp(cmd))
+		return cmdutil.UsageError(fmt.Sprintf("--shards must be from 1 to %d, not %d", maxShards,
+			f.Options.Shards), env.TryHelp(cmd))
 	}
 	if err := checkLeaseTimes(f.Options); err != nil {
 		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	}
-	if wrong := validation.IsDNS1123Subdomain(f.Options.Name); f.Options.Name != "" && len(wrong) > 0 {
-		return cmdutil.UsageError(fmt.Sprintf("--leader-elect-resource-name %q: %s", f.Options.Name, strings.Join(wrong, ", ")), env.TryHelp(cmd))
+
+	if wrong := validation.IsDNS1123Subdomain(f.Options.Name); f.Options.Name != "" &&
+		len(wrong) > 0 {
+		return cmdutil.UsageError(fmt.Sprintf("--leader-elect-resource-name %q: %s",
+			f.Options.Name, strings.Join(wrong, ", ")), env.TryHelp(cmd))
 	}
-	if wrong := validation.IsDNS1123Label(f.Options.Namespace); f.Options.Namespace != "" && len(wrong) > 0 {
-		return cmdutil.UsageError(fmt.Sprintf("--leader-elect-resource-namespace %q: %s", f.Options.Namespace, strings.Join(wrong, ", ")), env.TryHelp(cmd))
+	if wrong := validation.IsDNS1123Label(f.Options.Namespace); f.Options.Namespace != "" &&
+		len(wrong) > 0 {
+		return cmdutil.UsageError(fmt.Sprintf("--leader-elect-resource-namespace %q: %s",
+			f.Options.Namespace, strings.Join(wrong, ", ")), env.TryHelp(cmd))
 	}
 	return nil
 }
 
-// KillAfter returns the time between asking a program to end and killing it. With
-// --leader-elect the program is killed before another process may take over.
+// killAfter returns the time between asking a program to end and killing it.
+// With --leader-elect the program is killed before another process may take
+// over.
 func (f *ReplicaFlags) killAfter(usual time.Duration) time.Duration {
 	if !f.Elect {
 		return usual
@@ -103,8 +126,8 @@ func (f *ReplicaFlags) killAfter(usual time.Duration) time.Duration {
 	return min(cmp.Or(usual, process.DefaultKillAfter), f.safetyMargin()*3/5)
 }
 
-// safetyMargin is the time from the last moment at which this process may work without a
-// renewal to the first moment at which another process may.
+// safetyMargin is the time from the last moment at which this process may work
+// without a renewal to the first moment at which another process may.
 func (f *ReplicaFlags) safetyMargin() time.Duration {
 	return f.Options.LeaseDuration - f.Options.RenewDeadline
 }
@@ -115,14 +138,18 @@ func (c *clusterSource) createElector() error {
 	if !f.Elect {
 		return nil
 	}
+
 	o := f.Options
-	o.Logger = slog.New(slog.DiscardHandler) // logLeases says it
+
+	// logLeases prints the state of the election instead.
+	o.Logger = slog.New(slog.DiscardHandler)
 	if o.Name == "" {
 		o.Name, o.Identity = c.defaultLease()
 	}
 	if o.Namespace == "" && !c.flags.Selection.Connection.InPod() {
 		o.Namespace = c.cluster.DefaultNamespace
 	}
+
 	elector, err := replicas.New(c.cluster.Client, o)
 	if err != nil {
 		return cmdutil.UsageError(err.Error(), "")
@@ -141,16 +168,18 @@ func Slug(words string) string {
 	return strings.TrimSuffix(slug[:min(len(slug), 40)], "-")
 }
 
-// joinElection takes part in the leader election until ctx ends or stop is called. stop waits for the
-// release of the Leases, and returns its error.
+// joinElection takes part in the leader election until ctx ends or stop is
+// called. stop waits for the release of the Leases, and returns its error.
 func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 	if c.elector == nil {
 		return func() error { return nil }
 	}
+
 	c.unworked = map[string]string{}
 	for _, l := range c.elector.Status().Leases {
 		c.unworked[l.Lease] = l.Reason
 	}
+
 	electionCtx, leave := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	var unreleased error
@@ -161,8 +190,12 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 		unreleased = c.elector.Run(electionCtx)
 	})
 	running.Go(func() { c.logLeases(electionCtx, changed, ended) })
+
+	// If this process is frozen, its programs must die before another process
+	// may take over. The watchdog outlives ctx, because the last runs do.
 	working, finish := context.WithCancel(context.WithoutCancel(ctx))
 	running.Go(func() { process.Watchdog(working, c.flags.Replicas.safetyMargin()*4/5) })
+
 	return func() error {
 		defer c.env.SayIfSlow(text.WaitingForRelease, "lease", c.leaseNames())()
 		finish()
@@ -172,15 +205,16 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 	}
 }
 
-// logLeases prints which process works, or why none does, until ended is closed. It
-// prints problems only if they last for a second, and the shares and moves of several shards once a
-// second at most.
+// logLeases prints which process works, or why none does, until ended is
+// closed. It prints problems only if they last for a second, and the shares and
+// moves of several shards once a second at most.
 func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-chan struct{}) {
 	printed := ""
 	worked := false
 	warned := false
 	var pause <-chan time.Time
 	moves := moveLog{env: c.env}
+
 	for {
 		late := false
 		select {
@@ -195,18 +229,26 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 			}
 			return
 		}
+
+		// Take the channel before reading the status, so that no change is missed.
 		changed = c.elector.StatusChanged()
 		if electionCtx.Err() != nil {
 			continue
 		}
+
 		status := c.elector.Status()
 		c.updateUnworkedLeases(status)
 		moves.add(status.Moves)
 		if late || len(status.Leases) == 1 {
 			moves.flush()
 		}
+
 		warned = warned || c.warnOfOtherCommand(status)
-		worked = slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool { return l.Working })
+		worked = slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool {
+			return l.Working
+		})
+
+		// Only a single Lease without a problem is printed at once.
 		if !late && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {
 			if pause == nil {
 				pause = time.After(time.Second)
@@ -220,7 +262,8 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 	}
 }
 
-// printOwnedWork prints a line of describeOwnedWork, with a hint for the first Lease that has a problem.
+// printOwnedWork prints a line of describeOwnedWork, with a hint for the first
+// Lease that has a problem.
 func (c *clusterSource) printOwnedWork(line string, status replicas.Status) {
 	for _, l := range status.Leases {
 		if l.Reason != "" {
@@ -246,6 +289,8 @@ func leaseHint(reason string) text.Message {
 	return text.TryReplicaLogs
 }
 
+// updateUnworkedLeases takes the Leases under which some process works out of
+// c.unworked, and notes the current reason for the others.
 func (c *clusterSource) updateUnworkedLeases(status replicas.Status) {
 	for _, l := range status.Leases {
 		if l.Working || l.Reason == "" && l.Holder != "" {
@@ -256,14 +301,17 @@ func (c *clusterSource) updateUnworkedLeases(status replicas.Status) {
 	}
 }
 
-// checkLeasesWereHeld returns an error if no process was seen to work at all, or if the Lease of a shard
-// was never usable. Other shards may only have waited for their turn.
+// checkLeasesWereHeld returns an error if no process was seen to work at all,
+// or if the Lease of a shard was never usable. Other shards may only have
+// waited for their turn.
 func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 	leases := c.elector.Status().Leases
 	none := runs == 0 && len(c.unworked) == len(leases)
 	for _, l := range leases {
-		if reason := c.unworked[l.Lease]; none || reason == replicas.ReasonForbidden || reason == replicas.ReasonRequestFailed {
-			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease), c.env.Say(text.TryLease), nil)
+		if reason := c.unworked[l.Lease]; none || reason == replicas.ReasonForbidden ||
+			reason == replicas.ReasonRequestFailed {
+			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease),
+				c.env.Say(text.TryLease), nil)
 		}
 	}
 	return nil
@@ -272,7 +320,9 @@ func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 // holdsLease reports whether a Lease names this process.
 func (c *clusterSource) holdsLease() bool {
 	status := c.elector.Status()
-	return slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool { return l.Holder == status.Identity })
+	return slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool {
+		return l.Holder == status.Identity
+	})
 }
 
 // leaseNames names the Leases of all shards.
@@ -294,6 +344,7 @@ func (c *clusterSource) describeOwnedWork(status replicas.Status) string {
 	if len(status.Leases) == 1 {
 		return c.leaseLine(status.Identity, status.Leases[0])
 	}
+
 	working := 0
 	var failing *replicas.LeaseStatus
 	for i, l := range status.Leases {
@@ -304,12 +355,15 @@ func (c *clusterSource) describeOwnedWork(status replicas.Status) string {
 			failing = &status.Leases[i]
 		}
 	}
+
 	count := strconv.Itoa(working)
 	all := strconv.Itoa(len(status.Leases))
 	if failing != nil {
-		return c.env.Say(text.ShardsFailing, "lease", failing.Lease, "reason", failing.Message, "count", count, "all", all)
+		return c.env.Say(text.ShardsFailing,
+			"lease", failing.Lease, "reason", failing.Message, "count", count, "all", all)
 	}
-	return c.env.Say(text.ShardsWorking, "lease", c.leaseNames(), "identity", status.Identity, "count", count, "all", all)
+	return c.env.Say(text.ShardsWorking,
+		"lease", c.leaseNames(), "identity", status.Identity, "count", count, "all", all)
 }
 
 // leaseLine describes the state of a Lease for this process.
@@ -329,7 +383,8 @@ func (c *clusterSource) leaseLine(identity string, l replicas.LeaseStatus) strin
 	return ""
 }
 
-// leaseTimeFlags replaces the names of the times in replicas.Options with the names of their flags.
+// leaseTimeFlags replaces the names of the times in replicas.Options with the
+// names of their flags.
 var leaseTimeFlags = strings.NewReplacer(
 	"replicas: Options: ", "",
 	"LeaseDuration", "--leader-elect-lease-duration",
@@ -337,10 +392,18 @@ var leaseTimeFlags = strings.NewReplacer(
 	"RetryPeriod", "--leader-elect-retry-period",
 )
 
-// checkLeaseTimes returns an error unless the three times fit together. The error names the flags.
+// checkLeaseTimes returns an error unless the three times fit together. The
+// error names the flags.
 func checkLeaseTimes(o replicas.Options) error {
 	var problem string
-	times := replicas.Options{Name: "any", LeaseDuration: o.LeaseDuration, RenewDeadline: o.RenewDeadline, RetryPeriod: o.RetryPeriod}
+	times := replicas.Options{
+		Name:          "any",
+		LeaseDuration: o.LeaseDuration,
+		RenewDeadline: o.RenewDeadline,
+		RetryPeriod:   o.RetryPeriod,
+	}
+
+	// Validate accepts a zero, which the library would replace with its default.
 	switch err := times.Validate(); {
 	case o.RetryPeriod == 0: // the library would take its default
 		problem = "RetryPeriod must be positive, not 0s"

@@ -39,16 +39,20 @@ type clusterSource struct {
 	board   *dashserver.Server
 	health  *health           // nil without --health
 	elector *replicas.Elector // nil without --leader-elect
-	// skipsForbiddenNamespaces is unset if the user has given --no-wait, which --once also implies.
+
+	// skipsForbiddenNamespaces is set unless the user has given --no-wait. The
+	// --no-wait that --once implies does not count.
 	skipsForbiddenNamespaces bool
-	// unworked has the Leases under which no process was seen to work, each with its last reason.
-	// logLeases owns it until the election ends.
+
+	// unworked has the Leases under which no process was seen to work, each
+	// with its last reason. logLeases owns it until the election ends.
 	unworked map[string]string
 }
 
 // run looks up the targets, prints what is run, and runs it.
 func (c *clusterSource) run(ctx context.Context) error {
-	stopSharing, err := c.runner.ShareConnection(c.flags.Selection.Connection, c.cluster.DefaultNamespace)
+	stopSharing, err := c.runner.ShareConnection(c.flags.Selection.Connection,
+		c.cluster.DefaultNamespace)
 	if err != nil {
 		return err
 	}
@@ -56,12 +60,14 @@ func (c *clusterSource) run(ctx context.Context) error {
 	if err := c.runner.ClaimState(c.stateScope()); err != nil {
 		return err
 	}
+
 	if err := c.resolveTargets(ctx); err != nil {
 		if c.flags.Program.Once && cmdutil.IgnoreEnd(ctx, err) == nil {
 			return c.runner.UndoneError(c.env.Say(text.RunIncomplete))
 		}
 		return err
 	}
+
 	watched := slices.Concat(c.found, slices.Concat(slices.Collect(maps.Values(c.related))...))
 	if err := c.cluster.CheckSelectorIsUsed(watched); err != nil {
 		return err
@@ -69,6 +75,7 @@ func (c *clusterSource) run(ctx context.Context) error {
 	if err := cmp.Or(c.checkFinalizerRights(ctx), c.createElector()); err != nil {
 		return err
 	}
+
 	c.runner.Options.FieldManager = cmp.Or(c.runner.Options.FieldManager, c.defaultFieldManager())
 	c.health.recordConnectionNotice(c.env.Say(text.ListingObjects))
 	c.printBanner()
@@ -82,7 +89,8 @@ func (c *clusterSource) Start(ctx context.Context, runs *engine.Engine) (stop fu
 	return c.joinElection(ctx)
 }
 
-// CheckSummary implements runner.Source. With replicas only changes count that the next process may not see.
+// CheckSummary implements runner.Source. With replicas, unfinished work is only
+// an error if the next process may not see it.
 func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 	try := ""
 	switch {
@@ -113,13 +121,17 @@ const maxNamed = 20
 
 func (c *clusterSource) unlistedError(namespaces []string) error {
 	names := c.env.Lang.List(namespaces[:min(len(namespaces), maxNamed)])
-	failure := c.runner.UndoneError(c.env.Say(text.NamespacesUnlisted, "number", strconv.Itoa(len(namespaces)), "namespaces", names))
+	failure := c.runner.UndoneError(c.env.Say(text.NamespacesUnlisted,
+		"number", strconv.Itoa(len(namespaces)), "namespaces", names))
 	failure.Try = c.env.Say(text.TryNamespaceRights)
 	return failure
 }
 
+// reportMissing shows on the readiness probe and the dashboard that the server
+// lacks a type.
 func (c *clusterSource) reportMissing(ctx context.Context, resource, namespace string, reason error) {
-	c.health.recordConnectionNotice(c.env.Say(text.WaitingForKind, "kind", resource, "reason", reason.Error()))
+	c.health.recordConnectionNotice(c.env.Say(text.WaitingForKind,
+		"kind", resource, "reason", reason.Error()))
 	c.board.ShowMissing(ctx, resource, namespace, reason)
 }
 
@@ -131,11 +143,13 @@ func (c *clusterSource) printBanner() {
 	case !namespaced:
 		c.env.LogMessage(text.RunningCluster, "command", command, "kinds", kinds)
 	case c.cluster.Scope.BySelector:
-		c.env.LogMessage(text.RunningSelected, "command", command, "kinds", kinds, "selector", c.flags.Selection.NamespaceSelector())
+		c.env.LogMessage(text.RunningSelected,
+			"command", command, "kinds", kinds, "selector", c.flags.Selection.NamespaceSelector())
 	case c.cluster.Namespaces == "":
 		c.env.LogMessage(text.RunningAll, "command", command, "kinds", kinds)
 	default:
-		c.env.LogMessage(text.RunningNamespace, "command", command, "kinds", kinds, "namespace", c.cluster.Namespaces)
+		c.env.LogMessage(text.RunningNamespace,
+			"command", command, "kinds", kinds, "namespace", c.cluster.Namespaces)
 	}
 }
 
@@ -143,37 +157,52 @@ func (c *clusterSource) printBanner() {
 func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var left atomic.Int64 // targets whose existing objects have not all arrived
+
+	// left counts the targets whose existing objects have not all arrived. The
+	// last one to become ready calls Sync.
+	var left atomic.Int64
 	targets := c.cluster.FollowTargets(c.found, c.reportMissing)
 	left.Store(int64(len(targets)))
 	for _, found := range c.related {
 		left.Add(int64(len(c.cluster.FollowTargets(found, nil))))
 	}
-	var kinds sync.Map // that have objects
+
+	// kinds has the kinds of which an object has been seen.
+	var kinds sync.Map
 	options := c.cluster.FollowOptions()
 	options.Say = func(line string) { c.health.recordConnectionNotice(line); c.env.Log(line) }
 	if c.flags.Program.Once {
 		options.Tries = runner.FiniteTries
-		options.ListsSuffice = c.runner.Options.Finalizer == "" // the finalizer waits for the events of its patches
+
+		// The finalizer needs a watch, because it waits for the events of its
+		// patches.
+		options.ListsSuffice = c.runner.Options.Finalizer == ""
 	}
 	options.AllowStale = c.flags.allowStale
 	options.OnStale = c.printStale
 	options.SkipForbiddenNamespaces = c.skipsForbiddenNamespaces
+
 	options.Scopes = follow.NewScopes(options, follow.ScopeOptions{
-		Selector: c.flags.Selection.NamespaceSelector(), Once: c.flags.Program.Once, Shards: controller.ShardsOf(c.elector),
+		Selector: c.flags.Selection.NamespaceSelector(),
+		Once:     c.flags.Program.Once,
+		Shards:   controller.ShardsOf(c.elector),
 	})
 	if source, i, ok := options.Scopes.Namespaces(); ok {
 		runs.AddNamespaces(source, i)
 	}
-	// JSON, as the server writes it. Protobuf would lose fields that this program's
-	// client-go does not know, and a program may write back its input.
+
+	// Ask for JSON. Protobuf would lose the fields that hark's client-go does
+	// not know, and a program may write its input back.
 	options.JSON = true
+
 	options.Handle = func(kind kube.Kind, _ informer.Event) { kinds.Store(kind, true) }
 	options.Ready = func() {
 		if left.Add(-1) == 0 {
 			c.warnOfEmptySelections(&kinds)
 			err := runs.Sync(ctx)
-			if err != nil && !errors.Is(err, informer.ErrStopped) { // the Follower of a stopped informer says why
+
+			// If an informer has stopped, its Follower reports why.
+			if err != nil && !errors.Is(err, informer.ErrStopped) {
 				cancel(err)
 			}
 		}
@@ -181,7 +210,9 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 			c.env.Hooks.Ready()
 		}
 	}
-	var shown sync.Map // resources on the dashboard
+
+	// A resource may have several sources, but appears on the dashboard once.
+	var shown sync.Map
 	options.Attach = func(source *listwatch.Source, i *informer.Informer) error {
 		resource := source.Kind().String()
 		if _, known := shown.LoadOrStore(resource, true); !known && c.board.Dashboard != nil {
@@ -189,6 +220,8 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		}
 		return runs.AddPrimary(source, i)
 	}
+
+	// The first follower to end stops all others.
 	var following sync.WaitGroup
 	following.Go(func() { cancel(options.Scopes.Run(ctx)) })
 	for r := range c.related {
@@ -197,7 +230,9 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	err := follow.New(options).Run(ctx, targets)
 	cancel(err)
 	following.Wait()
-	if refused, ok := errors.AsType[*follow.RefusedError](err); ok && refused.Err.Type == watch.ErrorUnavailable {
+
+	if refused, ok := errors.AsType[*follow.RefusedError](err); ok &&
+		refused.Err.Type == watch.ErrorUnavailable {
 		return &connect.ServerError{Host: c.cluster.Client.Config().Host, Err: refused.Err}
 	}
 	return err
@@ -208,38 +243,44 @@ func (c *clusterSource) printStale(kind string) {
 	switch {
 	case c.flags.allowStale:
 		c.env.Warn(c.env.Say(text.CacheStaleAllowed, "kind", kind), text.TryMendWatch)
-	case !c.flags.Program.Once: // its runs do not wait, but fail with the reason
+	case !c.flags.Program.Once:
+		// With --once, runs do not wait, but fail with the reason.
 		c.env.Warn(c.env.Say(text.CacheStale, "kind", kind), text.TryMendWatch)
 	}
 }
 
-// warnOfEmptySelections names the types for which a selector matches nothing. The selector
-// may be meant for another type.
+// warnOfEmptySelections names the types for which a selector matches nothing.
+// The selector may be meant for another type.
 func (c *clusterSource) warnOfEmptySelections(kinds *sync.Map) {
 	selector := cmp.Or(c.flags.Selection.Selector, c.flags.Selection.FieldSelector)
 	if selector == "" || len(c.cluster.Targets) < 2 {
 		return
 	}
+
 	for _, found := range c.found {
 		if selector != cmp.Or(found.LabelSelector, found.FieldSelector) {
 			continue
 		}
 		if _, has := kinds.LoadOrStore(found.Kind, true); !has && found.Missing == nil {
-			c.env.Log(c.env.Say(text.NoneSelected, "kind", found.Kind.GVK.Kind, "selector", selector) + "\ntry: " + c.env.Say(text.TryOneType))
+			c.env.Log(c.env.Say(text.NoneSelected, "kind", found.Kind.GVK.Kind,
+				"selector", selector) + "\ntry: " + c.env.Say(text.TryOneType))
 		}
 	}
 }
 
-// stateScope returns the objects that the state covers. It uses the types as the user
-// wrote them, because the server may not have them yet.
+// stateScope returns the objects that the state covers. It uses the types as
+// the user wrote them, because the server may not have them yet.
 func (c *clusterSource) stateScope() engine.Scope {
 	var types []string
 	for _, t := range c.cluster.Targets {
 		types = append(types, t.String())
 	}
 	slices.Sort(types)
+
 	return engine.Scope{
-		Cluster: c.cluster.Client.Config().Host, Types: strings.Join(types, ","), Namespace: c.cluster.Namespaces,
+		Cluster:           c.cluster.Client.Config().Host,
+		Types:             strings.Join(types, ","),
+		Namespace:         c.cluster.Namespaces,
 		NamespaceSelector: c.flags.Selection.NamespaceSelector(),
 		Selector:          c.flags.Selection.Selector, FieldSelector: c.flags.Selection.FieldSelector,
 	}
