@@ -209,9 +209,8 @@ func (s *source) currentObject(
 	ctx context.Context, b barrier, cached *watch.Object,
 ) (*watch.Object, error) {
 	k := cached.Key()
-	objects, err := s.currentGroup(ctx, b, k, s.groupOf(cached), func() []*watch.Object {
-		return []*watch.Object{cached}
-	})
+	fromCache := func() []*watch.Object { return []*watch.Object{cached} }
+	objects, err := s.currentGroup(ctx, b, k, s.groupOf(cached), fromCache)
 	return sameObject(objects[k], cached), err
 }
 
@@ -276,8 +275,8 @@ func (r Relation) currentObjects(
 			return !r.allows(primary, o) || !s.isInTarget(target, o.Key().Namespace)
 		}
 		objects, err := s.currentGroup(ctx, b, target, group, func() []*watch.Object {
-			return slices.DeleteFunc(slices.Collect(s.informer.Store().Indexed(string(r), group)),
-				isForeign)
+			indexed := slices.Collect(s.informer.Store().Indexed(string(r), group))
+			return slices.DeleteFunc(indexed, isForeign)
 		})
 		if err != nil {
 			return nil, err

@@ -347,10 +347,11 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) e
 	options := informer.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
 	if e.finalizer != nil {
 		options.OnMissedChanges = e.core.RequeueAll
-		err := e.finalizer.AddSource(selection,
-			func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
-				return e.watch(listwatch.New(selection.Client(), selection.Kind(), o), i.Scope())
-			})
+		startInformer := func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
+			return e.startFinalizerInformer(listwatch.New(selection.Client(), selection.Kind(), o),
+				i.Scope())
+		}
+		err := e.finalizer.AddSource(selection, startInformer)
 		if err != nil {
 			return err
 		}
@@ -390,8 +391,9 @@ func (s *source) waitSync(ctx context.Context) error {
 // own watch fails.
 const FinalizerFailed = "a request for the finalizer failed, retrying"
 
-// watch runs an informer for the finalizer until the last run has ended.
-func (e *Engine) watch(
+// startFinalizerInformer runs an informer for the finalizer until the last run
+// has ended.
+func (e *Engine) startFinalizerInformer(
 	selection *listwatch.Source, scope informer.Scope,
 ) (*listwatch.Source, *informer.Informer) {
 	onStatus := func(status watch.Status) {
@@ -499,7 +501,7 @@ func (e *Engine) isIdle() bool {
 	// A key can have work without being queued, while it waits for the event of
 	// the finalizer's patch.
 	for k, box := range e.mailboxes.All() {
-		if box.hasWork() && e.core.HasNamespace(k) { // it waits for the event of the finalizer's patch
+		if box.hasWork() && e.core.HasNamespace(k) {
 			return false
 		}
 	}

@@ -99,7 +99,7 @@ func (v view) Status() observe.Status {
 		})
 		hasListed := len(s.Informers) > 0 && !isListing
 		if hasListed && chans.IsClosed(v.engine.core.Synced()) {
-			s.Synced = true // it does not wait for the other kinds
+			s.Synced = true
 		}
 	}
 
@@ -131,7 +131,7 @@ func (v view) Keys() []observe.KeyStatus {
 
 		// The controller may not know a failure that comes from Options.State.
 		hasFailed := box.present != nil && box.present.hasFailed()
-		if hasFailed && s.Error == "" { // it comes from Options.State
+		if hasFailed && s.Error == "" {
 			s.Error = box.present.failure.Error
 		}
 	}

@@ -300,7 +300,7 @@ func (e *Engine) postRemoval(
 	// With a finalizer, the cleanup is the run for a deletion.
 	mayRunAsUnselected := e.options.On[hook.Unselected] && box.selectsByContent()
 	if e.finalizer != nil && !mayRunAsUnselected {
-		wanted = false // the clean-up is the run for a deletion
+		wanted = false
 	}
 	if wanted {
 		if err := e.admitRemoval(k, box, inst); err != nil {

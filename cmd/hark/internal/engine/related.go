@@ -197,9 +197,8 @@ func (e *Engine) followRelated(ctx context.Context) error {
 				}
 			}
 
-			if _, err := s.informer.Handle(handle,
-				informer.HandlerOptions{Name: e.options.Name,
-					OnMissedChanges: onMissedChanges}); err != nil {
+			options := informer.HandlerOptions{Name: e.options.Name, OnMissedChanges: onMissedChanges}
+			if _, err := s.informer.Handle(handle, options); err != nil {
 				return err
 			}
 		}
@@ -328,7 +327,8 @@ func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) erro
 		// The list is nil if any source has found the type to be missing.
 		// Otherwise it is not nil, even if it is empty.
 		list, exists := lists[name]
-		if g.isMissing || exists && list == nil { // one source of the type is enough to know that
+		isKnownMissing := exists && list == nil
+		if g.isMissing || isKnownMissing {
 			lists[name] = nil
 			continue
 		}

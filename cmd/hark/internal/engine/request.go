@@ -27,7 +27,7 @@ func (e *Engine) buildRequest(
 	// finalizer nobody can repair the object, and its deletion still needs a
 	// run.
 	last, err := e.decode(*r.Kind, r.Last)
-	if err != nil && e.isCleanup(r) { // without a finalizer nobody can repair it, and the deletion still counts
+	if err != nil && e.isCleanup(r) {
 		return nil, err
 	}
 
@@ -76,14 +76,16 @@ func (e *Engine) isCleanup(r *controller.Reconcile) bool {
 
 // TypeOf returns the type of all changes of a run together.
 func TypeOf(r *controller.Reconcile) watch.EventType {
+	isCreation := func(c observe.Cause) bool {
+		return c.Type == watch.EventAdded && !isRelated(&c, r)
+	}
+
 	switch {
 	case r.Absence == observe.Unselected:
 		return hook.Unselected
 	case r.Object == nil:
 		return watch.EventDeleted
-	case slices.ContainsFunc(r.Causes, func(c observe.Cause) bool {
-		return c.Type == watch.EventAdded && !isRelated(&c, r)
-	}):
+	case slices.ContainsFunc(r.Causes, isCreation):
 		return watch.EventAdded
 	}
 	return watch.EventModified
@@ -112,7 +114,7 @@ func (e *Engine) describeCause(c *observe.Cause, r *controller.Reconcile) hook.C
 	if c.Type != watch.EventModified || described.Key != nil {
 		return described
 	}
-	old, _ := follow.Decode(*r.Kind, c.Old) // a state that cannot be read has no diff
+	old, _ := follow.Decode(*r.Kind, c.Old)
 	object, _ := follow.Decode(*r.Kind, c.New)
 	if object != nil && old != nil {
 		described.Diff = new(append([]diff.Change{}, diff.Compare(old, object)...))

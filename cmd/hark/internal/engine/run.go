@@ -53,7 +53,7 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 	})
 	if removed >= 0 {
 		inst := box.removed[removed]
-		e.take(box, inst, r)
+		e.beginRun(box, inst, r)
 		box.running.removal = true
 		e.mu.Unlock()
 		return e.runRemoval(ctx, r, box, inst)
@@ -80,8 +80,8 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 	return e.runChanges(ctx, r)
 }
 
-// take moves the causes of an instance into a run. The caller holds mu.
-func (e *Engine) take(box *mailbox, inst *instance, r *controller.Reconcile) {
+// beginRun moves the causes of an instance into a run. The caller holds mu.
+func (e *Engine) beginRun(box *mailbox, inst *instance, r *controller.Reconcile) {
 	box.running = &run{instance: inst, causes: inst.causes}
 	box.running.before.lastRun = box.lastRun
 	box.running.before.changedBy = inst.changedBy
@@ -128,7 +128,7 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 		e.core.ResetTries(r)
 	}
 
-	e.take(box, inst, r)
+	e.beginRun(box, inst, r)
 	r.Object = inst.object
 	e.mu.Unlock()
 	return e.runProgram(ctx, r)
@@ -148,7 +148,7 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	}
 
 	e.uncount(r.Key)
-	e.take(box, inst, r)
+	e.beginRun(box, inst, r)
 	now := time.Now()
 	r.Causes = []observe.Cause{{
 		Reason:   observe.ReasonWatch,
@@ -171,8 +171,8 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 // instanceWithoutObject returns the instance that has the results for an object
 // which only the finalizer knows.
 func (b *mailbox) instanceWithoutObject() *instance {
-	if at := slices.IndexFunc(b.removed,
-		func(inst *instance) bool { return inst.object == nil }); at >= 0 {
+	at := slices.IndexFunc(b.removed, func(inst *instance) bool { return inst.object == nil })
+	if at >= 0 {
 		return b.removed[at]
 	}
 	inst := &instance{absence: observe.Deleted}
@@ -214,8 +214,8 @@ func (e *Engine) runRemoval(
 		if byContent {
 			uid, exists, err := selection.Lookup(ctx, r.Item)
 			if err != nil {
-				return workqueue.Result{}, e.waitForServer(ctx, r,
-					fmt.Errorf("cannot tell whether the object was deleted: %w", err))
+				err = fmt.Errorf("cannot tell whether the object was deleted: %w", err)
+				return workqueue.Result{}, e.waitForServer(ctx, r, err)
 			}
 			if exists && uid == r.Last.UID() {
 				r.Absence = observe.Unselected
@@ -233,7 +233,8 @@ func (e *Engine) runRemoval(
 
 	result, err := e.runProgram(ctx, r)
 	if err != nil && lastTry && !controller.IsWait(err) {
-		err = workqueue.Permanent(fmt.Errorf("given up, because a new object of this name waits: %w", err))
+		err = fmt.Errorf("given up, because a new object of this name waits: %w", err)
+		err = workqueue.Permanent(err)
 	}
 	return result, err
 }
@@ -298,7 +299,7 @@ func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workq
 	// The text of the error goes into the summary and the state file, so it
 	// must not contain the values of a Secret.
 	r.Secrets.Add(r.Kind, r.Object, r.Last)
-	return workqueue.Result{}, r.Secrets.Hide(err) // the text goes into the summary and the state file
+	return workqueue.Result{}, r.Secrets.Hide(err)
 }
 
 // markedError is an error that also matches mark in errors.Is, without a change
@@ -409,8 +410,8 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 // the program. The caller holds mu.
 func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	inst := box.present
-	if _, restored := errors.AsType[*outcome.Restored](r.Err); restored ||
-		r.Outcome == observe.OutcomeWaiting {
+	_, restored := errors.AsType[*outcome.Restored](r.Err)
+	if restored || r.Outcome == observe.OutcomeWaiting {
 		return
 	}
 
@@ -438,7 +439,7 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 		// The program gets no changes of a terminating object.
 		inst.causes = nil
 	}
-	if inst.requestFailed { // that failure has ended
+	if inst.requestFailed {
 		inst.requestFailed = false
 		inst.result = notRun
 	}

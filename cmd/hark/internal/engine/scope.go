@@ -118,16 +118,16 @@ func (e *Engine) dropLeavingObject(k controller.Key) {
 		return
 	}
 
-	l := box.present
+	inst := box.present
 	box.present = nil
 
 	// With replicas, another process may get the namespace and retry a failure.
 	isAlone := e.options.Replicas == nil
-	losesChanges := l.hasChanges() && (e.options.Once || e.options.EdgeTriggered)
+	losesChanges := inst.hasChanges() && (e.options.Once || e.options.EdgeTriggered)
 	switch {
-	case l.hasFailed() && isAlone:
-		failure := l.failure
-		failure.UID = l.object.UID()
+	case inst.hasFailed() && isAlone:
+		failure := inst.failure
+		failure.UID = inst.object.UID()
 		e.abandon(failure)
 	case losesChanges:
 		e.abandon(Failure{Key: k, Error: notRunBeforeLeaving})

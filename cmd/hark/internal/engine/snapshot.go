@@ -167,8 +167,8 @@ func (s *source) optionsFor(target watch.Key) kube.SourceOptions {
 func (s *source) list(
 	ctx context.Context, o kube.SourceOptions, visit func(*watch.Object),
 ) (version string, err error) {
-	version, err = listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o).Fetch(ctx,
-		visit)
+	lister := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o)
+	version, err = lister.Fetch(ctx, visit)
 	switch {
 	case !s.selection.IsKindGone(ctx, err):
 		return version, err
@@ -262,8 +262,8 @@ func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, target watch.
 
 	version, err := s.list(ctx, o, func(object *watch.Object) {
 		group := strings.Clone(s.groupOf(object))
-		snap.groups[group] = append(snap.groups[group],
-			objectVersion{object.Key().Clone(), strings.Clone(object.ResourceVersion())})
+		listed := objectVersion{object.Key().Clone(), strings.Clone(object.ResourceVersion())}
+		snap.groups[group] = append(snap.groups[group], listed)
 	})
 	snap.version = wire.ParseVersion(version).Number()
 	snap.err = err

@@ -42,7 +42,8 @@ func (s Scope) Words() []string {
 // or "" if the scopes are equal.
 func (s Scope) Difference(other Scope) (what, value, otherValue string) {
 	for _, c := range [...]struct{ what, a, b string }{
-		{"cluster", s.Cluster, other.Cluster}, {"types", s.Types, other.Types},
+		{"cluster", s.Cluster, other.Cluster},
+		{"types", s.Types, other.Types},
 		{"namespaceSelector", s.NamespaceSelector, other.NamespaceSelector},
 		{"namespace", s.Namespace, other.Namespace},
 		{"selector", s.Selector, other.Selector},
@@ -121,7 +122,10 @@ func stateOf(failures []Failure) *State {
 			Name:            f.Key.Name,
 			UID:             f.UID,
 			ResourceVersion: f.ResourceVersion,
-			Tries:           f.Tries, Failures: f.Failures, Error: truncate(f.Error), Parked: f.Parked,
+			Tries:           f.Tries,
+			Failures:        f.Failures,
+			Error:           truncate(f.Error),
+			Parked:          f.Parked,
 		})
 	}
 	return s

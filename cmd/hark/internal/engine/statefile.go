@@ -35,7 +35,7 @@ func ReadState(path string) (*State, error) {
 
 	// Reading a pipe would block, and saving the state would replace a device.
 	isSpecialFile := err == nil && !info.IsDir() && !info.Mode().IsRegular()
-	if isSpecialFile { // do not replace a device or wait for a pipe
+	if isSpecialFile {
 		return nil, fmt.Errorf("%s: %w: not a regular file", path, ErrNoState)
 	}
 
@@ -85,11 +85,8 @@ func WriteState(path string, s *State) error {
 		keys[i].Parked = keys[i].Parked.UTC().Truncate(time.Second)
 	}
 
-	content, err := json.MarshalIndent(stateFile{
-		Schema: stateSchema,
-		Scope:  s.Scope,
-		Keys:   keys,
-	}, "", "  ")
+	file := stateFile{Schema: stateSchema, Scope: s.Scope, Keys: keys}
+	content, err := json.MarshalIndent(file, "", "  ")
 	if err != nil {
 		return err
 	}

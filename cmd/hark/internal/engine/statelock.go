@@ -38,9 +38,9 @@ func LockState(path string) (unlock func(), err error) {
 	// The lock file has the id of its owner. That only improves the message, so
 	// errors in reading and writing it are ignored.
 	if !locked {
-		owner, _ := os.ReadFile(lock.Path()) // it only makes the error better
+		owner, _ := os.ReadFile(lock.Path())
 		return nil, &InUseError{Path: path, Process: string(bytes.TrimSpace(owner))}
 	}
-	_ = os.WriteFile(lock.Path(), []byte(strconv.Itoa(os.Getpid())+"\n"), 0o600) // likewise
+	_ = os.WriteFile(lock.Path(), []byte(strconv.Itoa(os.Getpid())+"\n"), 0o600)
 	return func() { _ = lock.Close() }, nil
 }

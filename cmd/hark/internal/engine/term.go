@@ -93,8 +93,8 @@ func (e *Engine) TermCloses(ctx context.Context, t *controller.Term) {
 // finishCleanups runs the clean-ups that wait at a stop, because no other
 // process is there for them.
 func (e *Engine) finishCleanups(ctx context.Context, t *controller.Term) {
-	t.Finish(ctx, slices.DeleteFunc(e.finalizer.TerminatingKeys(), e.core.IsParked),
-		e.finalizer.IsDue)
+	notParked := slices.DeleteFunc(e.finalizer.TerminatingKeys(), e.core.IsParked)
+	t.Finish(ctx, notParked, e.finalizer.IsDue)
 
 	waiting := map[controller.Key]bool{}
 	for _, k := range e.finalizer.TerminatingKeys() {
@@ -155,7 +155,7 @@ func (e *Engine) TermEnded(t *controller.Term) {
 		}
 		for k, box := range e.mailboxes.All() {
 			if t.Has(k) {
-				e.empty(k, box)
+				e.dropWork(k, box)
 			}
 		}
 	}
@@ -166,8 +166,8 @@ func (e *Engine) TermEnded(t *controller.Term) {
 	}
 }
 
-// empty drops all work of a mailbox. The caller holds mu.
-func (e *Engine) empty(k controller.Key, box *mailbox) {
+// dropWork drops all work of a mailbox. The caller holds mu.
+func (e *Engine) dropWork(k controller.Key, box *mailbox) {
 	box.removed = nil
 	if inst := box.present; inst != nil {
 		box.present = &instance{object: inst.object}
