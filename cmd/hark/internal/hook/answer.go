@@ -82,7 +82,9 @@ func parseAnswer(text []byte, hide redactor) (answer, error) {
 
 		target, want := a.field(name)
 		if target == nil {
-			return answer{}, badAnswer("unknown field %q; the fields are requeueAfter, park, retry, error, retryAfter and id", truncate(hide(name)))
+			return answer{}, badAnswer(
+				"unknown field %q; the fields are requeueAfter, park, retry, error, retryAfter and id",
+				truncate(hide(name)))
 		}
 		if seen[name] {
 			return answer{}, badAnswer("%s occurs twice", name)

@@ -67,8 +67,8 @@ func (c Command) CodeWithName() string {
 	// or timeout.
 	for i, word := range words {
 		if options, ok := interpreters[unversionedProgramName(word)]; ok {
-			if code := inlineScriptArg(words[i+1:], options.code,
-				options.value); hasKeyPlaceholder(code) {
+			code := inlineScriptArg(words[i+1:], options.code, options.value)
+			if hasKeyPlaceholder(code) {
 				return code
 			}
 		}
@@ -122,8 +122,10 @@ func inlineScriptArg(args []string, letters, valued string) string {
 // clients and wrappers are programs whose name does not say what they do.
 var (
 	clients  = []string{"kubectl", "oc", "helm", "curl", "jq", "echo"}
-	wrappers = []string{"env",
-		"sudo", "timeout", "nice", "xargs", "make", "go", "uv", "npx", "deno", "bun", "java", "pwsh"}
+	wrappers = []string{
+		"env", "sudo", "timeout", "nice", "xargs", "make",
+		"go", "uv", "npx", "deno", "bun", "java", "pwsh",
+	}
 )
 
 // scriptPath matches a path with a directory or an extension.
@@ -147,8 +149,8 @@ func (c Command) ProgramName() (name string, named bool) {
 	// Look for the program or script that the interpreter or wrapper starts.
 	for i, arg := range c.Args {
 		_, interprets := interpreters[unversionedProgramName(arg)]
-		if interprets || slices.Contains(clients, arg) || !strings.HasPrefix(arg, "-") &&
-			scriptPath.MatchString(arg) {
+		isScript := !strings.HasPrefix(arg, "-") && scriptPath.MatchString(arg)
+		if interprets || slices.Contains(clients, arg) || isScript {
 			return Command{Path: arg, Args: c.Args[i+1:]}.ProgramName()
 		}
 	}

@@ -83,9 +83,9 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	resultFile := filepath.Join(dir, "result")
 
 	hide := r.newRedactor()
-	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, false, block) }}
+	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, fromStdout, block) }}
 	stderr := &lineWriter{
-		pass: func(block []byte) { o.Output.Pass(r, true, []byte(hide(string(block)))) },
+		pass: func(block []byte) { o.Output.Pass(r, fromStderr, []byte(hide(string(block)))) },
 	}
 	env := slices.Concat(o.Command.Env, r.environment(), []string{resultVariable + "=" + resultFile})
 	p, err := process.Start(process.Spec{
@@ -132,7 +132,7 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 func readAnswer(path string, hide redactor) (answer, error) {
 	// Opening a pipe would block forever.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return answer{}, badAnswer("it is not a regular file") // opening a pipe would block for ever
+		return answer{}, badAnswer("it is not a regular file")
 	}
 
 	file, err := os.Open(path)

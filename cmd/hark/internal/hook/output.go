@@ -19,6 +19,12 @@ type Output interface {
 	Warn(Warning)
 }
 
+// The values of the argument stderr of Output.Pass.
+const (
+	fromStdout = false
+	fromStderr = true
+)
+
 // Warning is a way in which a program breaks the protocol.
 type Warning int
 
@@ -55,8 +61,12 @@ func newOutputReader(lines lineWriter) (*outputReader, error) {
 	}
 
 	o := &outputReader{
-		read: read, write: write, mark: []byte("\x00" + rand.Text()),
-		marks: make(chan struct{}, 1), ended: make(chan struct{}), lines: lines,
+		read:  read,
+		write: write,
+		mark:  []byte("\x00" + rand.Text()),
+		marks: make(chan struct{}, 1),
+		ended: make(chan struct{}),
+		lines: lines,
 	}
 	go o.forwardLines()
 	return o, nil
@@ -92,8 +102,9 @@ func (o *outputReader) forwardLines() {
 		// A mark may be split between two reads, so hold back what could be its
 		// beginning. Only the first byte of a mark is zero.
 		begun = 0
-		if at := bytes.LastIndexByte(rest, 0); err == nil && at >= 0 &&
-			bytes.HasPrefix(o.mark, rest[at:]) {
+		at := bytes.LastIndexByte(rest, 0)
+		mayEndInMark := at >= 0 && bytes.HasPrefix(o.mark, rest[at:])
+		if err == nil && mayEndInMark {
 			begun = len(rest) - at
 		}
 		_, _ = o.lines.Write(rest[:len(rest)-begun])

@@ -31,7 +31,7 @@ func (hide redactor) lastOutput(stderr, stdout []string) string {
 // truncate cuts a text to maxQuoted bytes, without leaving half a character.
 func truncate(text string) string {
 	if len(text) > maxQuoted {
-		text = strings.ToValidUTF8(strings.Clone(text[:maxQuoted]), "") // without half a character
+		text = strings.ToValidUTF8(strings.Clone(text[:maxQuoted]), "")
 	}
 	return text
 }

@@ -103,10 +103,12 @@ func (r *residentProgram) start(command Command, env []string) (err error) {
 	defer func() { _ = requests.Close() }()
 
 	r.process, err = process.Start(process.Spec{
-		Path:  command.Path,
-		Args:  command.Args,
-		Env:   slices.Concat(env, []string{resultVariable + "=" + r.results.path}),
-		Stdin: requests, Stdout: r.stdout.write, Stderr: r.stderr.write,
+		Path:   command.Path,
+		Args:   command.Args,
+		Env:    slices.Concat(env, []string{resultVariable + "=" + r.results.path}),
+		Stdin:  requests,
+		Stdout: r.stdout.write,
+		Stderr: r.stderr.write,
 	})
 	if err != nil {
 		_ = stdin.Close()
@@ -143,12 +145,12 @@ func (r *residentProgram) currentRequest() (*Request, redactor) {
 
 func (r *residentProgram) passStdout(block []byte) {
 	request, _ := r.currentRequest()
-	r.output.Pass(request, false, block)
+	r.output.Pass(request, fromStdout, block)
 }
 
 func (r *residentProgram) passStderr(block []byte) {
 	request, hide := r.currentRequest()
-	r.output.Pass(request, true, []byte(hide(string(block))))
+	r.output.Pass(request, fromStderr, []byte(hide(string(block))))
 }
 
 // warnOfAnswerOnStdout warns once if a program that has never answered prints
@@ -250,7 +252,7 @@ func (r *residentProgram) send(ctx context.Context, request *Request, killAfter 
 	stop := context.AfterFunc(ctx, func() {
 		defer close(woken)
 		if r.stdin.SetWriteDeadline(time.Unix(1, 0)) != nil {
-			r.process.Terminate(killAfter) // this system has no deadlines for pipes
+			r.process.Terminate(killAfter)
 		}
 	})
 	_, err = r.stdin.Write(line)

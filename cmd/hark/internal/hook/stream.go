@@ -48,26 +48,26 @@ type streamSlot struct {
 // starts a new program. When ctx ends, Run ends the program, and its error wraps
 // the cause and ErrSilent.
 func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
-	streamSlot := s.acquireSlot()
-	defer s.releaseSlot(streamSlot)
-	if err := s.ensureRunning(ctx, streamSlot); err != nil {
+	slot := s.acquireSlot()
+	defer s.releaseSlot(slot)
+	if err := s.ensureRunning(ctx, slot); err != nil {
 		return Result{}, err
 	}
 
-	text, err := streamSlot.program.roundTrip(ctx, r, killAfterOrDefault(s.KillAfter))
+	text, err := slot.program.roundTrip(ctx, r, killAfterOrDefault(s.KillAfter))
 	switch {
 	case err == nil:
-		streamSlot.crashes = 0
+		slot.crashes = 0
 		return r.resultOfAnswer(text)
 	case ctx.Err() != nil:
 		// The program may still be working on the request, so it cannot take
 		// another. That does not count as a crash.
-		streamSlot.program.terminate(killAfterOrDefault(s.KillAfter))
-		streamSlot.program = nil
+		slot.program.terminate(killAfterOrDefault(s.KillAfter))
+		slot.program = nil
 		return Result{}, fmt.Errorf("%w: %w", context.Cause(ctx), ErrSilent)
 	}
 
-	streamSlot.recordCrash(killAfterOrDefault(s.KillAfter))
+	slot.recordCrash(killAfterOrDefault(s.KillAfter))
 	return Result{}, err
 }
 
@@ -97,21 +97,21 @@ func (s *Stream) acquireSlot() *streamSlot {
 	// crashes, whose backoff is the shortest.
 	best := 0
 	for i, candidate := range s.idle {
-		if candidate.isRunning() || candidate.crashes < s.idle[best].crashes &&
-			!s.idle[best].isRunning() {
+		hasFewerCrashes := candidate.crashes < s.idle[best].crashes
+		if candidate.isRunning() || hasFewerCrashes && !s.idle[best].isRunning() {
 			best = i
 		}
 	}
 
-	streamSlot := s.idle[best]
+	slot := s.idle[best]
 	s.idle = slices.Delete(s.idle, best, best+1)
-	return streamSlot
+	return slot
 }
 
-func (s *Stream) releaseSlot(streamSlot *streamSlot) {
+func (s *Stream) releaseSlot(slot *streamSlot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.idle = append(s.idle, streamSlot)
+	s.idle = append(s.idle, slot)
 }
 
 // isRunning reports whether the slot has a program that has not ended.
@@ -138,33 +138,35 @@ func (s *streamSlot) recordCrash(killAfter time.Duration) {
 
 // ensureRunning starts a program if none is running. After several crashes in a
 // row it waits first.
-func (s *Stream) ensureRunning(ctx context.Context, streamSlot *streamSlot) error {
-	if streamSlot.isRunning() {
+func (s *Stream) ensureRunning(ctx context.Context, slot *streamSlot) error {
+	if slot.isRunning() {
 		return nil
 	}
 
 	// The program has ended between two requests.
-	if streamSlot.program != nil {
-		streamSlot.recordCrash(killAfterOrDefault(s.KillAfter))
+	if slot.program != nil {
+		slot.recordCrash(killAfterOrDefault(s.KillAfter))
 	}
 
-	if streamSlot.crashes > 1 {
-		if err := sleep.For(ctx,
-			time.Until(streamSlot.crashed.Add(restarts.Delay(streamSlot.crashes-1)))); err != nil {
+	if slot.crashes > 1 {
+		restartAt := slot.crashed.Add(restarts.Delay(slot.crashes - 1))
+		if err := sleep.For(ctx, time.Until(restartAt)); err != nil {
 			return err
 		}
 	}
 
-	env := slices.Concat(s.Command.Env,
-		[]string{"HARK_SCHEMA=" + Schema, "HARK_STREAM=1", "HARK_WORKER=" +
-			strconv.Itoa(streamSlot.number)})
+	env := slices.Concat(s.Command.Env, []string{
+		"HARK_SCHEMA=" + Schema,
+		"HARK_STREAM=1",
+		"HARK_WORKER=" + strconv.Itoa(slot.number),
+	})
 	program, err := startResident(s.Command, env, s.Output)
 	if err != nil {
-		streamSlot.crashes++
-		streamSlot.crashed = time.Now()
+		slot.crashes++
+		slot.crashed = time.Now()
 		return err
 	}
-	streamSlot.program = program
+	slot.program = program
 	return nil
 }
 
@@ -177,9 +179,9 @@ func (s *Stream) Close() {
 	s.mu.Unlock()
 
 	var ending sync.WaitGroup
-	for _, streamSlot := range idle {
-		if streamSlot.program != nil {
-			ending.Go(func() { streamSlot.program.closeAndWait(killAfterOrDefault(s.KillAfter)) })
+	for _, slot := range idle {
+		if slot.program != nil {
+			ending.Go(func() { slot.program.closeAndWait(killAfterOrDefault(s.KillAfter)) })
 		}
 	}
 	ending.Wait()
