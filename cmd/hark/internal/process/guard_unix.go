@@ -99,13 +99,14 @@ func runGuard() {
 	}
 
 	// The main process has ended. Keep killing until the sessions are empty.
-	for deadline := time.Now().Add(guardPatience); len(running) > 0 &&
-		time.Now().Before(deadline); time.Sleep(pollPause) {
+	deadline := time.Now().Add(guardPatience)
+	for len(running) > 0 && time.Now().Before(deadline) {
 		for session := range running {
 			if !signalSession(session, syscall.SIGKILL) {
 				delete(running, session)
 			}
 		}
+		time.Sleep(pollPause)
 	}
 
 	for dir := range dirs {
@@ -227,7 +228,11 @@ func startGuard() *os.File {
 	defer func() { _ = read.Close() }()
 
 	cmd := &exec.Cmd{
-		Path: path, Args: []string{guardName}, Env: []string{"GOMAXPROCS=1"}, Dir: "/", Stdin: read,
+		Path:        path,
+		Args:        []string{guardName},
+		Env:         []string{"GOMAXPROCS=1"},
+		Dir:         "/",
+		Stdin:       read,
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
 	if err := cmd.Start(); err != nil {

@@ -104,11 +104,12 @@ func (p *Process) endLeftovers() {
 	// The processes get one grace period to end by themselves, and a second one
 	// to die after they were killed.
 	p.group.terminate()
-	for asked := time.Now(); p.group.hasLeftovers() &&
-		time.Since(asked) < 2*leftoverGrace; time.Sleep(pollPause) {
+	asked := time.Now()
+	for p.group.hasLeftovers() && time.Since(asked) < 2*leftoverGrace {
 		if time.Since(asked) > leftoverGrace {
 			p.group.kill()
 		}
+		time.Sleep(pollPause)
 	}
 }
 

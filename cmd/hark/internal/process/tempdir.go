@@ -9,6 +9,12 @@ import (
 // tempDirs has the paths from TempDir that are not removed yet, as keys.
 var tempDirs sync.Map
 
+// The values of the second argument of notifyGuardOfDir.
+const (
+	dirCreated = true
+	dirRemoved = false
+)
+
 // TempDir creates a temporary directory with mode 0700, and returns its
 // absolute path. Call RemoveTempDir at the end. On Unix the guard removes the
 // directory if this process is killed.
@@ -23,7 +29,7 @@ func TempDir() (string, error) {
 	}
 
 	tempDirs.Store(dir, nil)
-	notifyGuardOfDir(dir, true)
+	notifyGuardOfDir(dir, dirCreated)
 	return dir, nil
 }
 
@@ -35,7 +41,7 @@ func RemoveTempDir(dir string) error {
 	}
 
 	tempDirs.Delete(dir)
-	notifyGuardOfDir(dir, false)
+	notifyGuardOfDir(dir, dirRemoved)
 	return nil
 }
 
