@@ -38,8 +38,9 @@ const FiniteTries = 5
 // The values of --on, and their event types.
 var (
 	onWords = []string{"add", "update", "delete", "unselect"}
-	onTypes = []watch.EventType{watch.EventAdded, watch.EventModified, watch.EventDeleted,
-		hook.Unselected}
+	onTypes = []watch.EventType{
+		watch.EventAdded, watch.EventModified, watch.EventDeleted, hook.Unselected,
+	}
 )
 
 // AddTo adds the flags to the command.
@@ -230,8 +231,13 @@ func (f *Flags) checkRanges() error {
 		return errors.New("--retry-parked needs --state FILE, which knows what is parked")
 	}
 
-	for name, value := range map[string]time.Duration{"timeout": f.timeout, "resync": f.resync,
-		"debounce": f.debounce, "grace": f.Grace} {
+	durations := map[string]time.Duration{
+		"timeout":  f.timeout,
+		"resync":   f.resync,
+		"debounce": f.debounce,
+		"grace":    f.Grace,
+	}
+	for name, value := range durations {
 		if value < 0 {
 			return fmt.Errorf("--%s must not be negative: %v", name, value)
 		}
@@ -244,7 +250,8 @@ func parseBackoff(value string) (workqueue.Backoff, error) {
 	low, high, both := strings.Cut(value, "..")
 	base, err := time.ParseDuration(low)
 	top, topErr := time.ParseDuration(high)
-	if !both || err != nil || topErr != nil || base <= 0 || top < base {
+	isWellFormed := both && err == nil && topErr == nil
+	if !isWellFormed || base <= 0 || top < base {
 		return workqueue.Backoff{}, fmt.Errorf("--backoff must be two times such as 1s..10m, not %q", value)
 	}
 	return workqueue.Backoff{Base: base, Max: top}, nil

@@ -67,8 +67,8 @@ func (o *reporter) Pass(r *hook.Request, stderr bool, lines []byte) {
 	prefix += "| "
 
 	if !stderr {
-		if _, err := o.env.Stdout.Write(WithPrefix(prefix, lines,
-			cmdutil.IsTerminal(o.env.Out))); err != nil {
+		block := WithPrefix(prefix, lines, cmdutil.IsTerminal(o.env.Out))
+		if _, err := o.env.Stdout.Write(block); err != nil {
 			o.abort(err)
 		}
 		return
@@ -82,7 +82,7 @@ func (o *reporter) Warn(warning hook.Warning) {
 	case hook.StrayAnswer:
 		o.env.Warn(o.env.Say(text.StrayAnswer), text.TryOneAnswer)
 	case hook.AnswerOnStdout:
-		if o.isNewProblem("answer on stdout") {
+		if o.recordProblem("answer on stdout") {
 			o.env.Warn(o.env.Say(text.AnswerOnStdout), text.TryResultPath)
 		}
 	}
@@ -112,10 +112,11 @@ func WithPrefix(prefix string, lines []byte, onTerminal bool) []byte {
 
 // outcomes has the message for each result of a run.
 var outcomes = map[workqueue.Outcome]text.Message{
-	workqueue.Succeeded: text.RunDone,
-	workqueue.Requeued:  text.RunRequeued,
-	workqueue.Retried:   text.RunFailed,
-	workqueue.Parked:    text.RunParked, workqueue.Interrupted: text.RunBroken,
+	workqueue.Succeeded:   text.RunDone,
+	workqueue.Requeued:    text.RunRequeued,
+	workqueue.Retried:     text.RunFailed,
+	workqueue.Parked:      text.RunParked,
+	workqueue.Interrupted: text.RunBroken,
 }
 
 // printResult prints the result of a run. A successful run that has printed
@@ -143,9 +144,9 @@ func (o *reporter) printResult(r *controller.Reconcile) {
 
 	// Many objects may have the same outcome, so each hint is printed only once.
 	switch {
-	case outcome == text.RunParked && o.isNewProblem("parked"):
+	case outcome == text.RunParked && o.recordProblem("parked"):
 		o.env.Warn(line, text.TryUnpark)
-	case outcome == text.RunSuspended && o.isNewProblem("suspended"):
+	case outcome == text.RunSuspended && o.recordProblem("suspended"):
 		o.env.Warn(line, text.TryIdempotent)
 	default:
 		o.env.Log(text.Printable(cmdutil.OneLine(line)))
@@ -197,10 +198,8 @@ func (o *reporter) printFight(k controller.Key, fight controller.Fight) {
 
 // describeChange names the object and the changed fields of a change.
 func (o *reporter) describeChange(cause observe.Cause) string {
-	changed := controller.Key{
-		Resource: cause.Kind.String(),
-		Key:      cause.Key,
-	}.String() + " " + string(cause.Type)
+	key := controller.Key{Resource: cause.Kind.String(), Key: cause.Key}
+	changed := key.String() + " " + string(cause.Type)
 	if fields := cause.ChangedFields(); len(fields) > 0 {
 		changed += ": " + o.env.Lang.List(fields[:min(len(fields), maxListed)])
 	}
@@ -214,8 +213,8 @@ func (o *reporter) printStuck(r workqueue.Running[controller.Key]) {
 	if o.hasTimeout {
 		hint = text.TryFindHang
 	}
-	o.env.Warn(o.env.Say(text.RunStuck,
-		"key", r.Item.String(), "took", time.Since(r.Started).Round(time.Second).String()), hint)
+	took := time.Since(r.Started).Round(time.Second)
+	o.env.Warn(o.env.Say(text.RunStuck, "key", r.Item.String(), "took", took.String()), hint)
 }
 
 // printAllBusy names the runs that keep all workers busy.
@@ -268,9 +267,9 @@ func maskSecrets(r *hook.Request, changes []diff.Change) []diff.Change {
 // maxProblems limits the number of different complaints that are printed.
 const maxProblems = 100
 
-// isNewProblem records a complaint, and returns true if it should be printed:
+// recordProblem records a complaint, and returns true if it should be printed:
 // it is new, and fewer than maxProblems came before it.
-func (o *reporter) isNewProblem(complaint string) bool {
+func (o *reporter) recordProblem(complaint string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -284,7 +283,7 @@ func (o *reporter) isNewProblem(complaint string) bool {
 // printWhenError prints an error of --when once.
 func (o *reporter) printWhenError(k controller.Key, err error) {
 	o.whenErrors.Add(1)
-	if o.isNewProblem("when: " + err.Error()) {
+	if o.recordProblem("when: " + err.Error()) {
 		line := o.env.Say(text.WhenFailed, "key", k.String(), "reason", err.Error())
 		o.env.Warn(line, text.TryWhen)
 	}
@@ -293,7 +292,7 @@ func (o *reporter) printWhenError(k controller.Key, err error) {
 // printProblem prints a failure of the controller outside of a run, once.
 func (o *reporter) printProblem(what string, err error) {
 	line := what + ": " + err.Error()
-	if !o.isNewProblem(line) {
+	if !o.recordProblem(line) {
 		return
 	}
 
@@ -332,7 +331,7 @@ func (o *reporter) printLeftFinalizers(keys []controller.Key) {
 
 // printSaveError prints an error of the state file once.
 func (o *reporter) printSaveError(err error) {
-	if o.isNewProblem("state: " + err.Error()) {
+	if o.recordProblem("state: " + err.Error()) {
 		o.env.Warn(o.env.Say(text.StateFailed, "reason", err.Error()), text.TryStateDir)
 	}
 }

@@ -126,7 +126,7 @@ func programAdvice(env *cmdutil.Env, command hook.Command) string {
 	// The user may have put a whole command line in quotes.
 	words := strings.Fields(name)
 	if len(words) > 1 && len(command.Args) == 0 {
-		if IsExecutable(words[0]) { // a whole command line in quotes
+		if IsExecutable(words[0]) {
 			message := text.TryShell
 			if (hook.Command{Args: words}).HasPlaceholders() {
 				message = text.TryUnquoted
@@ -153,7 +153,7 @@ func checkScript(env *cmdutil.Env, path string) error {
 	// A zero byte near the beginning means that the file is a binary.
 	begin, err := io.ReadAll(io.LimitReader(file, 512))
 	if err != nil || bytes.IndexByte(begin, 0) >= 0 {
-		return nil // no text
+		return nil
 	}
 
 	name := console.Quote(path)
@@ -179,10 +179,11 @@ func checkScript(env *cmdutil.Env, path string) error {
 	}
 
 	// With "#!/usr/bin/env python3", the real interpreter is the second word.
-	if len(words) == 2 && filepath.Base(words[0]) == "env" && words[1][0] != '-' {
+	usesEnv := len(words) == 2 && filepath.Base(words[0]) == "env" && words[1][0] != '-'
+	if usesEnv {
 		if _, err := exec.LookPath(words[1]); err != nil {
-			return cmdutil.NewFailure(env.Say(text.MissingInterpreter, "file", name,
-				"program", words[1]), env.Say(text.TryInstall, "program", words[1]), nil)
+			message := env.Say(text.MissingInterpreter, "file", name, "program", words[1])
+			return cmdutil.NewFailure(message, env.Say(text.TryInstall, "program", words[1]), nil)
 		}
 	}
 	return nil

@@ -74,8 +74,8 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 func (r *Runner) stateError(err error) error {
 	path := r.flags.State
 	if used, ok := errors.AsType[*engine.InUseError](err); ok {
-		return cmdutil.NewFailure(r.env.Say(text.StateInUse,
-			"file", path, "process", cmp.Or(used.Process, "?")), r.env.Say(text.TryOwnState), err)
+		message := r.env.Say(text.StateInUse, "file", path, "process", cmp.Or(used.Process, "?"))
+		return cmdutil.NewFailure(message, r.env.Say(text.TryOwnState), err)
 	}
 	return cmdutil.NewFailure("--state: "+err.Error(),
 		r.env.Say(text.TryStateFile, "file", console.Quote(path)), err)

@@ -48,13 +48,14 @@ func limitProducts(env *cel.Env) interpreter.InterpretableDecoratorV2 {
 		if at < 0 {
 			return step, err
 		}
-		return interpreter.NewCall(call.ID(), name, call.OverloadID(), call.Args(),
-			func(args ...ref.Val) ref.Val {
-				if productOfSizes(args, factors) > maxProducts[name] {
-					return types.NewErr("operation cancelled: the arguments of %s are too large", name)
-				}
-				return callOverload(overloads[at], args)
-			}), nil
+
+		limited := func(args ...ref.Val) ref.Val {
+			if productOfSizes(args, factors) > maxProducts[name] {
+				return types.NewErr("operation cancelled: the arguments of %s are too large", name)
+			}
+			return callOverload(overloads[at], args)
+		}
+		return interpreter.NewCall(call.ID(), name, call.OverloadID(), call.Args(), limited), nil
 	}
 }
 
