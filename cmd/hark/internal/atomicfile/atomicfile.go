@@ -98,14 +98,14 @@ func checkReplaceable(path, target string) error {
 // links. The content is on disk when Write returns. After an error the file is
 // unchanged.
 func Write(path string, content []byte, mode fs.FileMode) error {
-	target, beside, err := createTemp(path)
+	target, temp, err := createTemp(path)
 	if err != nil {
 		return err
 	}
 
-	if err := writeAndRename(target, beside, content, mode); err != nil {
+	if err := writeAndRename(target, temp, content, mode); err != nil {
 		// The first error is the one that matters.
-		_ = os.Remove(beside.Name())
+		_ = os.Remove(temp.Name())
 		return withPathInError(path, target, err)
 	}
 	syncDirectory(filepath.Dir(target))
@@ -122,21 +122,21 @@ func syncDirectory(name string) {
 }
 
 // writeAndRename writes the new file and renames it to the target.
-func writeAndRename(target string, beside *os.File, content []byte, mode fs.FileMode) error {
+func writeAndRename(target string, temp *os.File, content []byte, mode fs.FileMode) error {
 	// The content must be on disk before the rename, or a crash could leave an
 	// incomplete file under the target's name.
-	_, err := beside.Write(content)
+	_, err := temp.Write(content)
 	if err == nil {
-		err = beside.Chmod(mode)
+		err = temp.Chmod(mode)
 	}
 	if err == nil {
-		err = beside.Sync()
+		err = temp.Sync()
 	}
-	if err = errors.Join(err, beside.Close()); err != nil {
+	if err = errors.Join(err, temp.Close()); err != nil {
 		return err
 	}
 
-	return os.Rename(beside.Name(), target)
+	return os.Rename(temp.Name(), target)
 }
 
 // maxBase limits the part of the file's name in the name of the new file. Some
@@ -145,7 +145,7 @@ const maxBase = 100
 
 // createTemp creates the new file in the directory of the target, because a
 // rename does not work across file systems.
-func createTemp(path string) (target string, beside *os.File, err error) {
+func createTemp(path string) (target string, temp *os.File, err error) {
 	target, err = Target(path)
 	if err != nil {
 		return "", nil, err
@@ -153,15 +153,15 @@ func createTemp(path string) (target string, beside *os.File, err error) {
 
 	// Shorten the name without leaving half a character.
 	dir, base := filepath.Split(target)
-	base = strings.ToValidUTF8(base[:min(len(base), maxBase)], "") // without a partial character
-	beside, err = os.CreateTemp(cmp.Or(dir, "."), "."+base+".*")
+	base = strings.ToValidUTF8(base[:min(len(base), maxBase)], "")
+	temp, err = os.CreateTemp(cmp.Or(dir, "."), "."+base+".*")
 	if errors.Is(err, fs.ErrPermission) {
 		err = fmt.Errorf("cannot create a file in %s: %w", filepath.Dir(target), fs.ErrPermission)
 	}
 	if err != nil {
 		return "", nil, withPathInError(path, target, err)
 	}
-	return target, beside, nil
+	return target, temp, nil
 }
 
 // withPathInError replaces the path in an error by the caller's path, and its
