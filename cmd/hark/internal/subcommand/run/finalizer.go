@@ -58,11 +58,12 @@ func (c *clusterSource) checkFinalizerRights(ctx context.Context) error {
 				Namespace: f.Namespace,
 				Name:      f.Name,
 			}
-			answer, err := connect.WithTimeout(ctx, c.env, client,
-				c.flags.Selection.Connection.Timeout(), func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
-					return authorization.SelfSubjectAccessReviews().Create(ctx, question,
-						metav1.CreateOptions{})
-				})
+			ask := func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
+				reviews := authorization.SelfSubjectAccessReviews()
+				return reviews.Create(ctx, question, metav1.CreateOptions{})
+			}
+			timeout := c.flags.Selection.Connection.Timeout()
+			answer, err := connect.WithTimeout(ctx, c.env, client, timeout, ask)
 
 			// If the review itself fails, the first real request reports a denial.
 			if err != nil || answer.Status.Allowed {

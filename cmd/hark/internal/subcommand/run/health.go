@@ -37,7 +37,7 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 
 	// These are the collectors that controller-runtime registers too.
 	registry := prometheus.NewRegistry()
-	registry.MustRegister( // as controller-runtime does
+	registry.MustRegister(
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(collectors.MetricsAll)),
 	)

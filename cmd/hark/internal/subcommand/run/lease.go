@@ -33,9 +33,9 @@ func (c *clusterSource) defaultLease() (name, identity string) {
 
 	// Without a host name, the random part still makes the identity unique.
 	host, _ := os.Hostname()
-	return fmt.Sprintf("hark-%s-%s-%s", Slug(scope.Types), cmp.Or(Slug(job), "run"),
-			hashWords(words)),
-		cmp.Or(os.Getenv("POD_NAME"), host) + "_" + rand.String(10) + c.commandHashSuffix()
+	name = fmt.Sprintf("hark-%s-%s-%s", Slug(scope.Types), cmp.Or(Slug(job), "run"), hashWords(words))
+	identity = cmp.Or(os.Getenv("POD_NAME"), host) + "_" + rand.String(10) + c.commandHashSuffix()
+	return name, identity
 }
 
 // commandHashSuffix returns the end of the identity, which all processes with

@@ -67,8 +67,8 @@ func (f *Options) parseRelation(
 	on, _ := cmd.Flags().GetStringSlice("on") // the flag exists
 	word, arg, _ := strings.Cut(value, "=")
 	relation := engine.Relation(word)
-	isRelation := slices.Contains([]engine.Relation{engine.Owned, engine.Namespace,
-		engine.Referenced, engine.All}, relation)
+	known := []engine.Relation{engine.Owned, engine.Namespace, engine.Referenced, engine.All}
+	isRelation := slices.Contains(known, relation)
 	targets, err := selection.ParseTargets([]string{arg})
 
 	switch {
@@ -144,8 +144,9 @@ func CheckScopes(
 	for _, p := range primary {
 		for _, s := range related {
 			hasNamespace := p.Kind.Namespaced || p.Kind.String() == "namespaces"
-			if r.IsByNamespace() && !(hasNamespace && s.Kind.Namespaced) || r == engine.Owned &&
-				p.Kind.Namespaced && !s.Kind.Namespaced {
+			lacksNamespace := r.IsByNamespace() && !(hasNamespace && s.Kind.Namespaced)
+			cannotOwn := r == engine.Owned && p.Kind.Namespaced && !s.Kind.Namespaced
+			if lacksNamespace || cannotOwn {
 				return cmdutil.UsageError(env.Say(text.RelatedScope,
 					"relation", string(r), "kind", p.Kind.String(), "other", s.Kind.String()),
 					"--related all="+s.Kind.String())
@@ -172,8 +173,8 @@ func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 
 	c.related = map[Related][]selection.ResolvedTarget{}
 	for _, r := range c.flags.Related() {
-		c.related[r], err = c.flags.RelatedCluster(c.cluster, r, c.found).AwaitKinds(ctx, forever,
-			c.reportMissing)
+		cluster := c.flags.RelatedCluster(c.cluster, r, c.found)
+		c.related[r], err = cluster.AwaitKinds(ctx, forever, c.reportMissing)
 		if err != nil {
 			return err
 		}

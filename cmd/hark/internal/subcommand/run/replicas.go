@@ -82,8 +82,8 @@ func (f *ReplicaFlags) check(env *cmdutil.Env, cmd *cobra.Command) error {
 
 	var refused error
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if why, ok := conflictsWithElection[flag.Name]; ok && f.Elect &&
-			flag.Value.String() != "false" {
+		why, conflicts := conflictsWithElection[flag.Name]
+		if conflicts && f.Elect && flag.Value.String() != "false" {
 			refused = cmdutil.UsageError(env.Say(why), env.TryHelp(cmd))
 		}
 		if strings.HasPrefix(flag.Name, "leader-elect-") && !f.Elect {
@@ -96,22 +96,24 @@ func (f *ReplicaFlags) check(env *cmdutil.Env, cmd *cobra.Command) error {
 	}
 
 	if f.Options.Shards < 0 || f.Options.Shards > maxShards {
-		return cmdutil.UsageError(fmt.Sprintf("--shards must be from 1 to %d, not %d", maxShards,
-			f.Options.Shards), env.TryHelp(cmd))
+		message := fmt.Sprintf("--shards must be from 1 to %d, not %d", maxShards, f.Options.Shards)
+		return cmdutil.UsageError(message, env.TryHelp(cmd))
 	}
 	if err := checkLeaseTimes(f.Options); err != nil {
 		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	}
 
-	if wrong := validation.IsDNS1123Subdomain(f.Options.Name); f.Options.Name != "" &&
-		len(wrong) > 0 {
-		return cmdutil.UsageError(fmt.Sprintf("--leader-elect-resource-name %q: %s",
-			f.Options.Name, strings.Join(wrong, ", ")), env.TryHelp(cmd))
+	wrong := validation.IsDNS1123Subdomain(f.Options.Name)
+	if f.Options.Name != "" && len(wrong) > 0 {
+		message := fmt.Sprintf("--leader-elect-resource-name %q: %s",
+			f.Options.Name, strings.Join(wrong, ", "))
+		return cmdutil.UsageError(message, env.TryHelp(cmd))
 	}
-	if wrong := validation.IsDNS1123Label(f.Options.Namespace); f.Options.Namespace != "" &&
-		len(wrong) > 0 {
-		return cmdutil.UsageError(fmt.Sprintf("--leader-elect-resource-namespace %q: %s",
-			f.Options.Namespace, strings.Join(wrong, ", ")), env.TryHelp(cmd))
+	wrong = validation.IsDNS1123Label(f.Options.Namespace)
+	if f.Options.Namespace != "" && len(wrong) > 0 {
+		message := fmt.Sprintf("--leader-elect-resource-namespace %q: %s",
+			f.Options.Namespace, strings.Join(wrong, ", "))
+		return cmdutil.UsageError(message, env.TryHelp(cmd))
 	}
 	return nil
 }
@@ -216,11 +218,11 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 	moves := moveLog{env: c.env}
 
 	for {
-		late := false
+		pauseIsOver := false
 		select {
 		case <-changed:
 		case <-pause:
-			late = true
+			pauseIsOver = true
 			pause = nil
 		case <-ended:
 			moves.flush()
@@ -239,7 +241,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 		status := c.elector.Status()
 		c.updateUnworkedLeases(status)
 		moves.add(status.Moves)
-		if late || len(status.Leases) == 1 {
+		if pauseIsOver || len(status.Leases) == 1 {
 			moves.flush()
 		}
 
@@ -249,7 +251,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 		})
 
 		// Only a single Lease without a problem is printed at once.
-		if !late && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {
+		if !pauseIsOver && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {
 			if pause == nil {
 				pause = time.After(time.Second)
 			}
@@ -293,7 +295,8 @@ func leaseHint(reason string) text.Message {
 // c.unworked, and notes the current reason for the others.
 func (c *clusterSource) updateUnworkedLeases(status replicas.Status) {
 	for _, l := range status.Leases {
-		if l.Working || l.Reason == "" && l.Holder != "" {
+		hasHealthyHolder := l.Reason == "" && l.Holder != ""
+		if l.Working || hasHealthyHolder {
 			delete(c.unworked, l.Lease)
 		} else if _, ok := c.unworked[l.Lease]; ok {
 			c.unworked[l.Lease] = l.Reason
@@ -306,10 +309,11 @@ func (c *clusterSource) updateUnworkedLeases(status replicas.Status) {
 // waited for their turn.
 func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 	leases := c.elector.Status().Leases
-	none := runs == 0 && len(c.unworked) == len(leases)
+	nobodyWorked := runs == 0 && len(c.unworked) == len(leases)
 	for _, l := range leases {
-		if reason := c.unworked[l.Lease]; none || reason == replicas.ReasonForbidden ||
-			reason == replicas.ReasonRequestFailed {
+		reason := c.unworked[l.Lease]
+		wasUnusable := reason == replicas.ReasonForbidden || reason == replicas.ReasonRequestFailed
+		if nobodyWorked || wasUnusable {
 			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease),
 				c.env.Say(text.TryLease), nil)
 		}
@@ -405,7 +409,7 @@ func checkLeaseTimes(o replicas.Options) error {
 
 	// Validate accepts a zero, which the library would replace with its default.
 	switch err := times.Validate(); {
-	case o.RetryPeriod == 0: // the library would take its default
+	case o.RetryPeriod == 0:
 		problem = "RetryPeriod must be positive, not 0s"
 	case o.RenewDeadline == 0:
 		problem = "RenewDeadline must be positive, not 0s"

@@ -86,8 +86,9 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 	f.Replicas.add(env, cmd)
 
 	types := cmd.ValidArgsFunction
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string,
-		cobra.ShellCompDirective) {
+	cmd.ValidArgsFunction = func(
+		cmd *cobra.Command, args []string, typed string,
+	) ([]string, cobra.ShellCompDirective) {
 		// After "--" the shell completes commands and files. cobra removes it
 		// from args.
 		if slices.Contains(env.Arguments, "--") && typed != "--" {

@@ -231,8 +231,8 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	cancel(err)
 	following.Wait()
 
-	if refused, ok := errors.AsType[*follow.RefusedError](err); ok &&
-		refused.Err.Type == watch.ErrorUnavailable {
+	refused, ok := errors.AsType[*follow.RefusedError](err)
+	if ok && refused.Err.Type == watch.ErrorUnavailable {
 		return &connect.ServerError{Host: c.cluster.Client.Config().Host, Err: refused.Err}
 	}
 	return err
@@ -282,6 +282,7 @@ func (c *clusterSource) stateScope() engine.Scope {
 		Types:             strings.Join(types, ","),
 		Namespace:         c.cluster.Namespaces,
 		NamespaceSelector: c.flags.Selection.NamespaceSelector(),
-		Selector:          c.flags.Selection.Selector, FieldSelector: c.flags.Selection.FieldSelector,
+		Selector:          c.flags.Selection.Selector,
+		FieldSelector:     c.flags.Selection.FieldSelector,
 	}
 }
