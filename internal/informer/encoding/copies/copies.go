@@ -1,6 +1,7 @@
-// Package copies makes repeated reads of a custom resource cheap. JSON is slow to decode. So the second
-// read of a version keeps its flat form, and later reads use that. A version that is read once costs
-// no more than a note. See contributing/decisions/0029-custom-resources-are-stored-flat.md.
+// Package copies makes repeated reads of a custom resource cheap. JSON is slow to
+// decode, so the second read of a version keeps its flat form, and later reads use
+// that. The first read is only recorded, because most controllers read a version
+// just once. See contributing/decisions/0029-custom-resources-are-stored-flat.md.
 package copies
 
 import (
@@ -19,8 +20,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Cache has the flat forms of objects. It has at most one for each object in memory and each Go
-// type, and keeps no object alive. The zero value is ready to use. It is safe for concurrent use, and must not be copied.
+// Cache has the flat forms of objects. It has at most one for each object in
+// memory and each Go type, and keeps no object alive. The zero value is ready to
+// use. It is safe for concurrent use, and must not be copied.
 type Cache struct {
 	once   sync.Once
 	*table // set by the first read
@@ -28,7 +30,9 @@ type Cache struct {
 	plans sync.Map // the *view.Plan of each pointer type
 }
 
-// table is the content of a Cache. The cleanups of objects keep it alive, until the cleanup of the Cache stops them.
+// table is the content of a Cache. It is a separate allocation, because the
+// cleanups of objects keep it alive. The Cache can thus still be freed, and its
+// own cleanup then stops theirs.
 type table struct {
 	mu      sync.Mutex
 	entries map[key]entry // the object's cleanup removes its entry
@@ -43,14 +47,15 @@ type key struct {
 	codec  *flat.Codec
 }
 
-// entry says that a version has been read.
+// entry records that a version of an object has been read.
 type entry struct {
 	cleanup runtime.Cleanup // of the object
 	flat    *wire.Object    // set by the second read, unless the codec refuses the object
 	refused bool
 }
 
-// Decode returns a new T, which the caller may modify. The result and the errors are those of kind.Decode.
+// Decode returns a new T, which the caller may modify. The result and the errors
+// are those of kind.Decode.
 func Decode[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 	result, err := DecodeAs(c, reflect.TypeFor[*T](), kind, object)
 	if err != nil {
@@ -67,21 +72,30 @@ func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *watch.Obje
 	if reflect.TypeOf(view.KeptValue(object)) == pointer {
 		return c.decodeView(pointer, object)
 	}
+
+	// Only typed custom resources get a flat form.
 	isCustom := !kind.Protobuf && (*wire.Object)(object).Encoding() == wire.JSON
 	if !isCustom || !isTyped(pointer) {
 		return decode(pointer, kind, object)
 	}
-	object = protocol.Clone(object) // a reader reuses the address of a borrowed object
+
+	// The table knows an object by its address, and a reader reuses the address
+	// of a borrowed one.
+	object = protocol.Clone(object)
 	c.once.Do(c.makeTable)
 	k, e, wasRead := c.noteRead(object, pointer)
 	if e.flat != nil {
 		return k.codec.Decode(e.flat), nil
 	}
+
 	result, err := decode(pointer, kind, object)
 	if err == nil && wasRead && !e.refused {
 		c.keep(k, result.(metav1.Object))
 	}
-	runtime.KeepAlive(object) // their cleanups must come after keep
+
+	// Neither cleanup may run before keep, which would otherwise add an entry
+	// that nothing removes.
+	runtime.KeepAlive(object)
 	runtime.KeepAlive(c)
 	return result, err
 }
@@ -94,7 +108,8 @@ func decode(pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, er
 	return result, nil
 }
 
-// decodeView decodes the view that an object has once more. kube.Kind.Decode would make a new plan each time.
+// decodeView decodes a new copy of an object's view. It caches the plan, which
+// kube.Kind.Decode would make anew each time.
 func (c *Cache) decodeView(pointer reflect.Type, object *watch.Object) (any, error) {
 	plan, isKnown := c.plans.Load(pointer)
 	if !isKnown {
@@ -104,11 +119,13 @@ func (c *Cache) decodeView(pointer reflect.Type, object *watch.Object) (any, err
 		}
 		plan, _ = c.plans.LoadOrStore(pointer, made)
 	}
+
 	result := reflect.New(pointer.Elem()).Interface()
 	return result, plan.(*view.Plan).Decode((*wire.Object)(object), result)
 }
 
-// isTyped reports whether a type points to one that embeds ObjectMeta. It is false for Unstructured.
+// isTyped reports whether a type points to one that embeds ObjectMeta. It is
+// false for Unstructured.
 func isTyped(pointer reflect.Type) bool {
 	zero := reflect.Zero(pointer).Interface()
 	_, isObject := zero.(metav1.Object)
@@ -121,15 +138,18 @@ func (c *Cache) makeTable() {
 	runtime.AddCleanup(c, (*table).stopCleanups, c.table)
 }
 
-// noteRead returns the entry of an object, and whether it existed before.
+// noteRead records a read of an object. It returns the object's key and entry,
+// and whether it has been read before.
 func (t *table) noteRead(object *watch.Object, pointer reflect.Type) (key, entry, bool) {
 	k := key{object: weak.Make(object)}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.codecs[pointer] == nil {
 		t.codecs[pointer] = flat.NewCodec(pointer)
 	}
 	k.codec = t.codecs[pointer]
+
 	e, exists := t.entries[k]
 	if !exists {
 		e.cleanup = runtime.AddCleanup(object, t.remove, k)
@@ -146,6 +166,7 @@ func (t *table) keep(k key, decoded metav1.Object) {
 		encoded = t.compactor.Compact(encoded, nil)
 		t.compactorMu.Unlock()
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.entries[k] = entry{cleanup: t.entries[k].cleanup, flat: encoded, refused: encoded == nil}
@@ -158,7 +179,8 @@ func (t *table) remove(k key) {
 	delete(t.entries, k)
 }
 
-// stopCleanups is the cleanup of a Cache. A shared informer's objects must keep nothing of a past user.
+// stopCleanups is the cleanup of a Cache. The objects of a shared informer may
+// outlive the Cache, and their cleanups would keep the table in memory.
 func (t *table) stopCleanups() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
