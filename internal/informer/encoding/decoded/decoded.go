@@ -1,5 +1,6 @@
-// Package decoded lets the readers of one version of an object share its decoding, and keeps it while the
-// object is hot: see contributing/decisions/0010-shared-decode.md.
+// Package decoded lets the readers of one version of an object share its
+// decoding, and keeps it while the object is hot: see
+// contributing/decisions/0010-shared-decode.md.
 package decoded
 
 import (
@@ -16,14 +17,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Cache has the Values of several kinds and Go types. The zero value is ready to use. It is safe for concurrent use, and
-// must not be copied.
+// Cache has the Values of several kinds and Go types. The zero value is ready to
+// use. It is safe for concurrent use, and must not be copied.
 type Cache struct {
 	copies copies.Cache // for ReadWrite
-	// forms is a list that only grows. A controller has a few.
+
+	// forms is the head of a linked list that only grows, so it can be read
+	// without a lock. A controller has only a few entries.
 	forms atomic.Pointer[form]
 }
 
+// form holds the Values of one kind in one Go type. It is immutable.
 type form struct {
 	goType reflect.Type
 	gvk    schema.GroupVersionKind
@@ -31,6 +35,8 @@ type form struct {
 	next   *form
 }
 
+// valuesOf returns the Values for a kind and the type T, and adds them if they
+// are missing.
 func valuesOf[T any](c *Cache, gvk schema.GroupVersionKind) *Values {
 	for {
 		first := c.forms.Load()
@@ -39,6 +45,9 @@ func valuesOf[T any](c *Cache, gvk schema.GroupVersionKind) *Values {
 				return f.values
 			}
 		}
+
+		// If another goroutine changes the list first, it may have added the
+		// same form. So search again, whether or not the swap succeeds.
 		c.forms.CompareAndSwap(first, &form{reflect.TypeFor[T](), gvk, NewValues(reflect.TypeFor[*T]()), first})
 	}
 }
@@ -69,10 +78,13 @@ func Read[T any](c *Cache, kind kube.Kind, object *watch.Object, access Access, 
 	if access == ReadWrite {
 		return take[T](c, kind, object)
 	}
+
+	// A view was already decoded when its object arrived.
 	if kept := view.Kept[T](object); kept != nil {
 		return kept, nil
 	}
 
+	// Values does not accept a borrowed object. Clone copies only those.
 	decodeT := func(o *watch.Object) (any, error) { return decode[T](&kind, o) }
 	value, err := valuesOf[T](c, kind.GVK).Read(protocol.Clone(object), listLength, decodeT)
 	result, _ := value.(*T)
@@ -104,7 +116,8 @@ func take[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 	return copies.Decode[T](&c.copies, kind, object)
 }
 
-// Copy is like Read with ReadWrite, for a pointer type that is known only at run time.
+// Copy is like Read with ReadWrite, for a pointer type that is known only at run
+// time.
 func (c *Cache) Copy(pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
 	return copies.DecodeAs(&c.copies, pointer, kind, object)
 }

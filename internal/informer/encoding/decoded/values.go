@@ -86,6 +86,7 @@ func (v *Values) Read(object *watch.Object, listLength int, decode DecodeFunc) (
 	}
 	s.mu.Unlock()
 
+	// This takes v.mu, which must not be taken while a slot is locked.
 	if becomesHot {
 		v.sweepLater(s)
 	}
@@ -200,6 +201,8 @@ func (v *Values) lockSlot(object *watch.Object) *slot {
 	return lockFirst(object, func(s *slot) bool { return s.owner == v.self })
 }
 
+// lockFirst locks and returns the first slot of an object that matches, or
+// returns nil. It calls matches with the slot locked.
 func lockFirst(object *watch.Object, matches func(*slot) bool) *slot {
 	s, _ := (*wire.Object)(object).Decoded().Load().(*slot)
 	for ; s != nil; s = s.next {
@@ -216,6 +219,8 @@ func lockFirst(object *watch.Object, matches func(*slot) bool) *slot {
 func (v *Values) addSlot(object *watch.Object) *slot {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
+	// Another goroutine may have added the slot since the caller looked.
 	if s := v.lockSlot(object); s != nil {
 		return s
 	}
@@ -227,6 +232,7 @@ func (v *Values) addSlot(object *watch.Object) *slot {
 		return s
 	}
 
+	// v.mu does not keep other Values from adding their slots to the same list.
 	s := &slot{owner: v.self}
 	s.mu.Lock()
 	list := (*wire.Object)(object).Decoded()
