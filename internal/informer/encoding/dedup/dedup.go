@@ -1,5 +1,6 @@
-// Package dedup lets two read-only values share the memory of their equal parts. It has no table, so a part is freed
-// with the last value that uses it. See contributing/decisions/0030-views.md.
+// Package dedup lets two read-only values share the memory of their equal parts.
+// It has no table, so a part is freed with the last value that uses it. See
+// contributing/decisions/0030-views.md.
 package dedup
 
 import (
@@ -9,15 +10,24 @@ import (
 	"time"
 )
 
-// maxDepth limits the nesting of the parts that are compared. A user's UnmarshalJSON may build a cycle.
+// maxDepth limits the nesting of the parts that are compared. A user's
+// UnmarshalJSON may build a cycle.
 const maxDepth = 16
 
-// Share returns a value that is deeply equal to value. Its strings, slices, maps and pointers are those of similar
-// wherever that has an equal one at the same place. If value is a pointer, the result is a new pointer. If the types
-// differ, the result is value.
+// Share returns a value that is deeply equal to value. Its strings, slices, maps
+// and pointers are those of similar wherever that has an equal one at the same
+// place. If value is a pointer, the result is a new pointer. If the types
+// differ, the result is value. For example:
 //
-// Share modifies neither argument. It reads no unexported field of similar and shares no part that has one, except
-// for a time.Time, because a resource.Quantity writes to its own when it is printed.
+//	value     {Name: "web-2", Args: {"-v"}, Images: {"nginx", "envoy:2"}}
+//	similar   {Name: "web-1", Args: {"-v"}, Images: {"nginx", "envoy:1"}}
+//
+// The result uses the slice Args of similar. Its Images are a new slice, which
+// shares only the string "nginx".
+//
+// Share modifies neither argument. Except for a time.Time, it reads no
+// unexported field of similar and shares no part that has one. That is because a
+// resource.Quantity writes to such a field when it is printed.
 func Share(value, similar any) any { return sharedCopy(value, similar, 0) }
 
 func sharedCopy(value, similar any, depth int) any {
@@ -29,21 +39,27 @@ func sharedCopy(value, similar any, depth int) any {
 	if !own.IsValid() || !other.IsValid() {
 		return value
 	}
+
+	// Work on a shallow copy, because value must not change.
 	result := reflect.New(own.Type())
 	result.Elem().Set(own)
 	share(result.Elem(), other, depth)
+
+	// Return a pointer only if value is one.
 	if own.Type() == reflect.TypeOf(value) {
 		return result.Elem().Interface()
 	}
 	return result.Convert(reflect.TypeOf(value)).Interface()
 }
 
-// share sets part to similar if they are equal, and otherwise shares what is equal inside them. It writes only to part
-// itself, and copies what that refers to.
+// share sets part to similar if they are equal, and otherwise shares what is
+// equal inside a slice, struct or interface. It writes only to part itself:
+// memory that part refers to is copied first.
 func share(part, similar reflect.Value, depth int) {
 	if depth > maxDepth {
 		return
 	}
+
 	switch part.Kind() {
 	case reflect.String, reflect.Map, reflect.Pointer:
 		if equal(part, similar, depth) {
@@ -64,17 +80,21 @@ func share(part, similar reflect.Value, depth int) {
 	}
 }
 
-// shareSlice leaves no spare capacity in a shared slice, so an append to one value cannot show in another.
+// shareSlice is share for slices. It leaves no spare capacity in a shared slice,
+// so that an append to one value cannot show in another.
 func shareSlice(part, similar reflect.Value, depth int) {
 	if equal(part, similar, depth) {
 		part.Set(similar)
 		part.SetCap(part.Len())
 		return
 	}
+
 	common := min(part.Len(), similar.Len())
 	if common == 0 || part.Type().Elem().Kind() == reflect.Uint8 {
 		return
 	}
+
+	// The elements still belong to the original value, so change a copy.
 	copied := reflect.MakeSlice(part.Type(), part.Len(), part.Len())
 	reflect.Copy(copied, part)
 	for i := range common {
@@ -88,6 +108,7 @@ func equal(a, b reflect.Value, depth int) bool {
 	if depth > maxDepth {
 		return false
 	}
+
 	switch a.Kind() {
 	case reflect.Struct:
 		return equalFields(a, b, depth+1)
@@ -110,10 +131,13 @@ func equal(a, b reflect.Value, depth int) bool {
 	return a.Equal(b)
 }
 
+// equalFields compares two structs. One with an unexported field never counts as
+// equal, unless it is a time: see Share.
 func equalFields(a, b reflect.Value, depth int) bool {
 	if a.Type() == reflect.TypeFor[time.Time]() {
 		return a.Equal(b)
 	}
+
 	for i := range a.NumField() {
 		if !a.Field(i).CanInterface() || !equal(a.Field(i), b.Field(i), depth) {
 			return false
@@ -126,9 +150,12 @@ func equalElements(a, b reflect.Value, depth int) bool {
 	if a.Len() != b.Len() {
 		return false
 	}
-	if a.Type() == reflect.TypeFor[[]byte]() { // such as the data of a Secret, which is too long for reflection
+
+	// Bytes, such as the data of a Secret, are too many to compare by reflection.
+	if a.Type() == reflect.TypeFor[[]byte]() {
 		return string(a.Bytes()) == string(b.Bytes())
 	}
+
 	for i := range a.Len() {
 		if !equal(a.Index(i), b.Index(i), depth) {
 			return false
@@ -141,9 +168,12 @@ func equalEntries(a, b reflect.Value, depth int) bool {
 	if a.Len() != b.Len() {
 		return false
 	}
-	if labels, areLabels := a.Interface().(map[string]string); areLabels { // reflection would allocate each entry
+
+	// Labels and annotations avoid reflection, which would allocate for each entry.
+	if labels, areLabels := a.Interface().(map[string]string); areLabels {
 		return maps.Equal(labels, b.Interface().(map[string]string))
 	}
+
 	for key, value := range a.Seq2() {
 		if other := b.MapIndex(key); !other.IsValid() || !equal(value, other, depth) {
 			return false
