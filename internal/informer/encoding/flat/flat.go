@@ -1,15 +1,39 @@
-// Package flat writes a Go value as bytes, and reads an equal value back at about the price of a deep copy.
-// Equal means reflect.DeepEqual: nil and empty stay apart, and private fields are kept. A Codec calls no method
-// of the type but the getters of metadata. The bytes are valid only for the Codec that wrote them.
-// See contributing/decisions/0029-custom-resources-are-stored-flat.md.
+// Package flat writes a Go value as bytes, and reads an equal value back at
+// about the cost of a deep copy. Equal means reflect.DeepEqual: nil and empty
+// stay distinct, and private fields are kept. A Codec calls no methods of the
+// type, except for the getters of its metadata. See
+// contributing/decisions/0029-custom-resources-are-stored-flat.md.
 //
-// A Codec refuses a value if a copy might not work like it. Such a value has:
-//   - a pointer whose address may have a meaning, as in netip.Addr. That is any pointer below a field
-//     that is private or has the tag json:"-". It is also a pointer to a struct in a type that decodes itself.
-//     A unique.Handle[string] is accepted, because Decode interns its string again;
+// For example, take this type and value:
+//
+//	type App struct {
+//		Name string // "web"
+//		Spec struct {
+//			Paused bool     // false
+//			Args   []string // {"-v"}
+//		}
+//	}
+//
+// Nested structs are flattened, so its fields are Name, Paused and Args. Those
+// that are zero are left out, which leaves eleven bytes:
+//
+//	1  3 'w' 'e' 'b'    field 1: a string of three bytes
+//	3  2  2 '-' 'v'     field 3: one element (0 is nil, 1 is empty), of two bytes
+//	0                   the end of the struct
+//
+// The bytes name neither fields nor types, so they are valid only for the Codec
+// that wrote them.
+//
+// A Codec refuses a value if a copy might behave differently. Such a value has:
+//   - a pointer whose address may have a meaning, as in netip.Addr. That is any
+//     pointer below a field that is private or has the tag json:"-", and a
+//     pointer to a struct in a type that decodes itself. A unique.Handle[string]
+//     is accepted, because Decode interns its string again;
 //   - an interface with a value that the JSON decoder does not make;
-//   - a time with a monotonic clock, or in a zone other than UTC, Local or a fixed one;
-//   - a function, a channel, an unsafe.Pointer, or a map whose keys are not strings;
+//   - a time with a monotonic clock, or in a zone other than UTC, Local or a
+//     fixed one;
+//   - a function, a channel, an unsafe.Pointer, or a map whose keys are not
+//     strings;
 //   - a cycle, more than 1,000 levels, or more than 16 MiB.
 package flat
 
@@ -37,24 +61,31 @@ func NewCodec(pointer reflect.Type) *Codec {
 	return &Codec{pointer: pointer, plan: plans.planFor(pointer.Elem(), false)}
 }
 
-// All Codecs share their plans, as the decoders of encoding/json do. A program may have an informer for each namespace,
-// and the plans of a pod template are larger than several objects. The types of the program limit their number.
+// All Codecs share their plans, as the decoders of encoding/json do. A program
+// may have an informer for each namespace, and the plans of a pod template are
+// larger than several objects. The types of the program limit their number.
 var (
 	plansMu sync.Mutex
 	plans   = planner{}
 )
 
-// The bytes are a protobuf message with the metadata in its usual place. So the package wire can compact them.
+// The flat form is wrapped in a protobuf message that has the metadata in its
+// usual place, so that package wire can read and compact it like any object.
 const (
 	metadataField = 1
 	valueField    = 2
 )
 
-// HeaderOf returns the metadata that can be read from a flat form without decoding it.
+// HeaderOf returns the metadata that can be read from a flat form without
+// decoding it.
 func HeaderOf(object metav1.Object) metav1.ObjectMeta {
 	header := metav1.ObjectMeta{
-		Namespace: object.GetNamespace(), Name: object.GetName(), UID: object.GetUID(),
-		ResourceVersion: object.GetResourceVersion(), Labels: object.GetLabels(), DeletionTimestamp: object.GetDeletionTimestamp(),
+		Namespace:         object.GetNamespace(),
+		Name:              object.GetName(),
+		UID:               object.GetUID(),
+		ResourceVersion:   object.GetResourceVersion(),
+		Labels:            object.GetLabels(),
+		DeletionTimestamp: object.GetDeletionTimestamp(),
 	}
 	if owner := metav1.GetControllerOfNoCopy(object); owner != nil {
 		header.OwnerReferences = []metav1.OwnerReference{*owner}
@@ -62,15 +93,15 @@ func HeaderOf(object metav1.Object) metav1.ObjectMeta {
 	return header
 }
 
-// Encode returns the flat form of an object, or nil if the Codec refuses it. Equal objects give equal bytes. Encode
-// panics if the object is nil or of another type.
+// Encode returns the flat form of an object, or nil if the Codec refuses it. Equal
+// objects give equal bytes. Encode panics if the object is nil or of another type.
 func (c *Codec) Encode(object metav1.Object) *wire.Object {
 	encoded, _ := c.EncodeWith(HeaderOf(object), object)
 	return encoded
 }
 
-// EncodeWith is like Encode, with another header than the object's own. isText
-// says that long strings make up most of the object: see DecodeText.
+// EncodeWith is like Encode, but uses the given header instead of the object's own.
+// isText is true if long strings make up most of the object: see DecodeText.
 func (c *Codec) EncodeWith(header metav1.ObjectMeta, object metav1.Object) (encoded *wire.Object, isText bool) {
 	buffer := buffers.Get().(*[]byte)
 	defer release(buffer)
@@ -79,10 +110,13 @@ func (c *Codec) EncodeWith(header metav1.ObjectMeta, object metav1.Object) (enco
 	if !w.write(c.plan, c.target(object).UnsafePointer()) {
 		return nil, false
 	}
+
+	// The buffer may have grown, and the pool should get the larger one.
 	*buffer = w.data
 	return wire.NewFlat(message(&header, w.data), c), w.longText > len(w.data)/2
 }
 
+// message returns a new protobuf message with a header and a written value.
 func message(header *metav1.ObjectMeta, value []byte) []byte {
 	metadata, _ := header.Marshal() // none of its fields can fail
 	raw := make([]byte, 0, len(metadata)+len(value)+16)
@@ -93,7 +127,10 @@ func message(header *metav1.ObjectMeta, value []byte) []byte {
 // Wrap returns an object that holds a value itself, instead of its flat form.
 func Wrap(header metav1.ObjectMeta, value any) *wire.Object {
 	wrapped := wire.NewFlat(message(&header, nil), value)
-	wrapped.MarkCompact() // as the base of others, it would keep the value in memory
+
+	// Keep the object away from the Compactor. As the base of other objects, it
+	// would hold the value in memory.
+	wrapped.MarkCompact()
 	return wrapped
 }
 
@@ -113,8 +150,9 @@ func Value(object *wire.Object) any {
 	return object.View()
 }
 
-// Decode returns a new object for a result of this Codec's Encode, which may have been compacted.
-// The object shares no memory with others, except for interned strings.
+// Decode returns a new object for a result of this Codec's Encode, which may
+// have been compacted. The object shares no memory with others, except for
+// interned strings.
 func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
 	buffer := buffers.Get().(*[]byte)
 	defer release(buffer)
@@ -122,9 +160,9 @@ func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
 	return c.decode(&reader{data: valueOf(*buffer)})
 }
 
-// DecodeText is like Decode for the result of the flat form's AppendBytes, which
-// must not change any more. The long strings of the object point into these bytes.
-// So several results share their text, as the results of DeepCopy do.
+// DecodeText is like Decode, but takes the result of the encoded object's
+// AppendBytes, which must not change afterwards. Long strings point into those
+// bytes, so several results share their text, as the results of DeepCopy do.
 func (c *Codec) DecodeText(expanded []byte) metav1.Object {
 	return c.decode(&reader{data: valueOf(expanded), sharesText: true})
 }
@@ -142,7 +180,8 @@ func (c *Codec) decode(r *reader) metav1.Object {
 	return object.Interface().(metav1.Object)
 }
 
-// target checks the type of an object. A plan must never meet the memory of another type.
+// target returns the object as a reflect.Value. It panics if the object is nil
+// or of another type, because a plan accesses memory without any checks.
 func (c *Codec) target(object metav1.Object) reflect.Value {
 	value := reflect.ValueOf(object)
 	if value.Type() != c.pointer || value.IsNil() {
@@ -153,7 +192,7 @@ func (c *Codec) target(object metav1.Object) reflect.Value {
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// release keeps the buffers of huge objects out of the pool.
+// release returns a buffer to the pool, unless a huge object has made it grow.
 func release(buffer *[]byte) {
 	if cap(*buffer) <= 256<<10 {
 		buffers.Put(buffer)

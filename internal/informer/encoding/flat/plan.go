@@ -43,6 +43,8 @@ type plan struct {
 	dynamic []*plan
 }
 
+// field is a field of a struct. Its offset counts from the start of the
+// outermost struct into which it was flattened.
 type field struct {
 	offset uintptr
 	plan   *plan
@@ -50,11 +52,15 @@ type field struct {
 
 // jsonTypes are the types that the JSON decoder stores in an interface.
 var jsonTypes = []reflect.Type{
-	reflect.TypeFor[string](), reflect.TypeFor[bool](), reflect.TypeFor[int64](), reflect.TypeFor[float64](),
-	reflect.TypeFor[map[string]any](), reflect.TypeFor[[]any](),
+	reflect.TypeFor[string](),
+	reflect.TypeFor[bool](),
+	reflect.TypeFor[int64](),
+	reflect.TypeFor[float64](),
+	reflect.TypeFor[map[string]any](),
+	reflect.TypeFor[[]any](),
 }
 
-// planner has the plans that are made or begun. So a type may refer to itself.
+// planner holds all plans, including those that are still being made.
 type planner map[planKey]*plan
 
 type planKey struct {
@@ -62,13 +68,17 @@ type planKey struct {
 	opaque bool
 }
 
-// planFor returns the plan of a type. Pointers in an opaque value must be nil.
+// planFor returns the plan of a type. A value is opaque if the addresses in it
+// may have a meaning (see isOpaque). Its plan then accepts only nil pointers.
 func (known planner) planFor(t reflect.Type, opaque bool) *plan {
 	if p, ok := known[planKey{t, opaque}]; ok {
 		return p
 	}
+
+	// The plan is registered before its parts, because a type may refer to itself.
 	p := &plan{form: formOf(t, opaque), goType: t, size: t.Size()}
 	known[planKey{t, opaque}] = p
+
 	switch p.form {
 	case formArray, formPointer, formSlice, formMap, formJSONMap:
 		p.elem = known.planFor(t.Elem(), opaque || choosesAddresses(t, t))
@@ -82,6 +92,8 @@ func (known planner) planFor(t reflect.Type, opaque bool) *plan {
 	return p
 }
 
+// formOf chooses the form of a type. Special cases precede the general form of
+// their kind.
 func formOf(t reflect.Type, opaque bool) form {
 	switch kind := t.Kind(); {
 	case reflect.Bool <= kind && kind <= reflect.Complex128:
@@ -90,7 +102,8 @@ func formOf(t reflect.Type, opaque bool) form {
 		return formString
 	case kind == reflect.Struct && t.ConvertibleTo(reflect.TypeFor[time.Time]()):
 		return formTime
-	case t == reflect.TypeFor[unique.Handle[string]](): // managedFields have one since Kubernetes 0.38
+	case t == reflect.TypeFor[unique.Handle[string]]():
+		// managedFields contain such a handle since Kubernetes 0.38.
 		return formHandle
 	case kind == reflect.Struct:
 		return formStruct
@@ -120,6 +133,7 @@ func (known planner) appendFields(fields []field, t reflect.Type, offset uintptr
 		fieldIsOpaque := opaque || isOpaque(t, f)
 		switch {
 		case f.Type.Size() == 0:
+			// There is nothing to write.
 		case formOf(f.Type, fieldIsOpaque) == formStruct:
 			fields = known.appendFields(fields, f.Type, offset+f.Offset, fieldIsOpaque)
 		default:
@@ -129,11 +143,14 @@ func (known planner) appendFields(fields []field, t reflect.Type, offset uintptr
 	return fields
 }
 
-// isOpaque reports whether other code than the JSON decoder fills a field. That code may depend on addresses.
+// isOpaque reports whether a field is filled by code other than the JSON
+// decoder. Such code may depend on addresses, which a copy does not preserve.
 func isOpaque(parent reflect.Type, f reflect.StructField) bool {
-	if parent == reflect.TypeFor[resource.Quantity]() { // its pointer leads to a plain number
+	// The private pointer of a Quantity leads to a plain number.
+	if parent == reflect.TypeFor[resource.Quantity]() {
 		return false
 	}
+
 	isInline := f.Anonymous && f.Type.Kind() == reflect.Struct
 	if isPrivate := !f.IsExported() && !isInline; isPrivate || f.Tag.Get("json") == "-" {
 		return true
@@ -141,12 +158,15 @@ func isOpaque(parent reflect.Type, f reflect.StructField) bool {
 	return choosesAddresses(parent, f.Type)
 }
 
-// choosesAddresses reports whether the own decoder of a type fills a field that has pointers to structs.
+// choosesAddresses reports whether owner has a decoder of its own, and field
+// holds pointers to structs. That decoder then decides where they point.
 func choosesAddresses(owner, field reflect.Type) bool {
-	isKubernetes := strings.HasPrefix(owner.PkgPath(), "k8s.io/") // their unions only choose a field
+	// The decoders of Kubernetes' union types only choose which field to fill.
+	isKubernetes := strings.HasPrefix(owner.PkgPath(), "k8s.io/")
 	if isKubernetes || !decodesItself(owner) {
 		return false
 	}
+
 	if kind := field.Kind(); kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map {
 		field = field.Elem()
 	}
@@ -155,7 +175,8 @@ func choosesAddresses(owner, field reflect.Type) bool {
 
 func decodesItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
-	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
 // sliceHeader is the memory of any slice.

@@ -10,16 +10,19 @@ import (
 	"unsafe"
 )
 
-// Short strings share allocations, the chunks. DeepCopy allocates no strings, so one allocation for each would make
-// a read much slower. A string that is kept holds its chunk in memory. Programs often keep
-// the name of an object. It comes early, so the first chunks are small.
+// Short strings share allocations, which are called chunks. DeepCopy allocates
+// no strings, so allocating each one would make a read much slower than a copy.
+//
+// A string that the program keeps holds its whole chunk in memory. That is often
+// the name of an object, which comes early, so the first chunks are small.
 const (
 	minChunk       = 64
 	maxChunk       = 512
 	maxShortString = maxChunk / 4
 )
 
-// reader reads what a writer has written with the same plan.
+// reader reads what a writer has written with the same plan. It trusts the data,
+// and validates nothing. See the constants of type form for the format.
 type reader struct {
 	data  []byte
 	next  int // in data
@@ -30,10 +33,12 @@ type reader struct {
 }
 
 func (r *reader) readNumber() int {
+	// A number below 128 takes a single byte.
 	if first := r.data[r.next]; first < 0x80 {
 		r.next++
 		return int(first)
 	}
+
 	n, size := binary.Uvarint(r.data[r.next:])
 	r.next += size
 	return int(n)
@@ -51,6 +56,7 @@ func (r *reader) readLength() (length int, isNil bool) {
 	return n - 1, n == 0
 }
 
+// take consumes size bytes, and returns them without a copy.
 func (r *reader) take(size int) []byte {
 	r.next += size
 	return r.data[r.next-size : r.next]
@@ -65,11 +71,14 @@ func (r *reader) readString() string {
 		return string(text)
 	}
 
+	// Start a new chunk instead of growing the old one, which would copy it. The
+	// earlier strings keep the old one alive.
 	if len(text) > r.chunk.Cap()-r.chunk.Len() {
 		size := max(minChunk, len(text), min(2*r.chunk.Cap(), maxChunk))
 		r.chunk.Reset()
 		r.chunk.Grow(size)
 	}
+
 	begin := r.chunk.Len()
 	r.chunk.Write(text)
 	return r.chunk.String()[begin:]
@@ -125,18 +134,22 @@ func (r *reader) readElements(elem *plan, first unsafe.Pointer, length int) {
 	}
 }
 
-// readSlice leaves no spare capacity, like DeepCopy. So two appends to the result do not overwrite each other.
+// readSlice reads a slice. Like DeepCopy, it leaves no spare capacity, so that
+// two appends to the result do not overwrite each other.
 func (r *reader) readSlice(p *plan, at unsafe.Pointer) {
 	length, isNil := r.readLength()
 	if isNil {
 		return
 	}
+
 	value := reflect.NewAt(p.goType, at).Elem()
 	if length == 0 {
 		value.Set(reflect.MakeSlice(p.goType, 0, 0))
 		return
 	}
-	value.Grow(length) // MakeSlice would also allocate a header
+
+	// Grow allocates only the elements. MakeSlice would also allocate a header.
+	value.Grow(length)
 	slice := (*sliceHeader)(at)
 	slice.length = length
 	slice.capacity = length
@@ -148,10 +161,13 @@ func (r *reader) readMap(p *plan, at unsafe.Pointer) {
 	if isNil {
 		return
 	}
+
 	entries := reflect.MakeMapWithSize(p.goType, length)
 	key, value := reflect.New(p.goType.Key()).Elem(), reflect.New(p.elem.goType)
 	for range length {
 		key.SetString(r.readString())
+
+		// The value is reused for each entry, and read expects it to be zero.
 		value.Elem().SetZero()
 		r.read(p.elem, value.UnsafePointer())
 		entries.SetMapIndex(key, value.Elem())
@@ -164,6 +180,7 @@ func (r *reader) readStringMap() map[string]string {
 	if isNil {
 		return nil
 	}
+
 	entries := make(map[string]string, length)
 	for range length {
 		key := r.readString()
@@ -177,6 +194,7 @@ func (r *reader) readJSONMap(p *plan) map[string]any {
 	if isNil {
 		return nil
 	}
+
 	entries := make(map[string]any, length)
 	for range length {
 		key := r.readString()
@@ -190,6 +208,9 @@ func (r *reader) readAny(p *plan) any {
 	if n == 0 {
 		return nil
 	}
+
+	// Strings and maps make up most of an unstructured object, and need no
+	// reflection.
 	dynamic := p.dynamic[n-1]
 	switch dynamic.form { // most of an unstructured object needs no reflection
 	case formString:
@@ -197,6 +218,7 @@ func (r *reader) readAny(p *plan) any {
 	case formJSONMap:
 		return r.readJSONMap(dynamic)
 	}
+
 	value := reflect.New(dynamic.goType)
 	r.read(dynamic, value.UnsafePointer())
 	return value.Elem().Interface()
@@ -205,12 +227,14 @@ func (r *reader) readAny(p *plan) any {
 func (r *reader) readTime() time.Time {
 	seconds := r.readSigned()
 	instant := time.Unix(seconds, int64(r.readNumber()))
+
 	switch r.readNumber() {
 	case zoneUTC:
 		return instant.UTC()
 	case zoneLocal:
 		return instant.Local()
 	}
+
 	name := r.readString()
 	return instant.In(time.FixedZone(name, int(r.readSigned())))
 }

@@ -11,13 +11,15 @@ import (
 	"unsafe"
 )
 
-// These limits end cycles, and values that refer to the same parts again and again.
+// These limits stop the writer in a cycle, or in a value that refers to the same
+// parts again and again.
 const (
 	maxDepth = 1000
 	maxSize  = 16 << 20
 )
 
-// writer appends values to data. Its methods return false if they refuse a value.
+// writer appends values to data. Its methods return false if they refuse a
+// value. See the constants of type form for the format.
 type writer struct {
 	data  []byte
 	depth int
@@ -49,6 +51,7 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 	if w.depth == maxDepth || len(w.data) > maxSize {
 		return false
 	}
+
 	w.depth++
 	ok := true
 	switch p.form {
@@ -87,20 +90,25 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 	case formHandle:
 		w.writeHandle(*(*unique.Handle[string])(at))
 	}
+
 	w.depth--
 	return ok
 }
 
+// isZero reports whether the value at an address is the zero value of p's type.
 func isZero(p *plan, at unsafe.Pointer) bool {
 	switch p.form {
 	case formString:
 		return *(*string)(at) == ""
 	case formPointer, formSlice, formBytes, formMap, formStringMap, formJSONMap:
+		// All of these begin with a pointer, which is nil only if the value is.
 		return *(*unsafe.Pointer)(at) == nil
 	}
 	return !slices.ContainsFunc(p.memory(at), func(b byte) bool { return b != 0 })
 }
 
+// writeStruct writes the fields that are not zero. Their numbers start at 1,
+// because 0 ends the struct.
 func (w *writer) writeStruct(p *plan, at unsafe.Pointer) bool {
 	for i, f := range p.fields {
 		value := unsafe.Add(at, f.offset)
@@ -112,6 +120,7 @@ func (w *writer) writeStruct(p *plan, at unsafe.Pointer) bool {
 			return false
 		}
 	}
+
 	w.writeNumber(0)
 	return true
 }
@@ -127,8 +136,12 @@ func (w *writer) writeElements(elem *plan, first unsafe.Pointer, length int) boo
 
 func (w *writer) writeMap(p *plan, entries reflect.Value) bool {
 	w.writeLength(entries.Len(), entries.IsNil())
+
+	// The keys are sorted so that equal maps give equal bytes.
 	keys := entries.MapKeys()
 	slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
+
+	// The values of a map have no address, so each is copied to a place that has.
 	value := reflect.New(p.elem.goType)
 	for _, key := range keys {
 		w.writeString(key.String())
@@ -140,6 +153,7 @@ func (w *writer) writeMap(p *plan, entries reflect.Value) bool {
 	return true
 }
 
+// writeStringMap is like writeMap, without the cost of reflection.
 func (w *writer) writeStringMap(entries map[string]string) {
 	w.writeLength(len(entries), entries == nil)
 	keys := slices.AppendSeq(make([]string, 0, 16), maps.Keys(entries))
@@ -150,6 +164,7 @@ func (w *writer) writeStringMap(entries map[string]string) {
 	}
 }
 
+// writeJSONMap is like writeMap for a map[string]any.
 func (w *writer) writeJSONMap(p *plan, entries map[string]any) bool {
 	w.writeLength(len(entries), entries == nil)
 	keys := slices.AppendSeq(make([]string, 0, 16), maps.Keys(entries))
@@ -168,11 +183,14 @@ func (w *writer) writeAny(p *plan, value any) bool {
 		w.writeNumber(0)
 		return true
 	}
+
 	i := slices.Index(jsonTypes, reflect.TypeOf(value))
 	if i < 0 {
 		return false
 	}
 	w.writeNumber(1 + i)
+
+	// The value in an interface has no address, so write a copy.
 	addressable := reflect.New(jsonTypes[i])
 	addressable.Elem().Set(reflect.ValueOf(value))
 	return w.write(p.dynamic[i], addressable.UnsafePointer())
@@ -183,15 +201,19 @@ func (w *writer) writeHandle(handle unique.Handle[string]) {
 		w.writeLength(0, true)
 		return
 	}
+
 	text := handle.Value()
 	w.writeLength(len(text), false)
 	w.data = append(w.data, text...)
 }
 
-// writeTime keeps the identity of time.UTC and time.Local, which a copy of the pointer's target would lose.
+// writeTime writes an instant and its zone. time.UTC and time.Local are
+// recognized by their addresses, so they get codes of their own.
 func (w *writer) writeTime(t time.Time) bool {
 	w.data = binary.AppendVarint(w.data, t.Unix())
 	w.writeNumber(t.Nanosecond())
+
+	// Unlike Equal, == also compares the location and the monotonic clock.
 	instant := time.Unix(t.Unix(), int64(t.Nanosecond()))
 	switch t {
 	case instant.UTC():
@@ -201,6 +223,9 @@ func (w *writer) writeTime(t time.Time) bool {
 		w.writeNumber(zoneLocal)
 		return true
 	}
+
+	// Write any other zone as a fixed one, and refuse the time if the reader
+	// would not get it back exactly.
 	name, offset := t.Zone()
 	w.writeNumber(zoneFixed)
 	w.writeString(name)
