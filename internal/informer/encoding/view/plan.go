@@ -20,31 +20,45 @@ import (
 	"github.com/gocampus/hark/internal/informer/encoding/wire"
 )
 
-// Plan says how the fields of a view are found in the objects of its kind. It is safe for concurrent use.
+// Plan says how the fields of a view are found in the objects of its kind. It is
+// safe for concurrent use.
+//
+// A plan is made by walking the view's type and the kind's type side by side,
+// and matching their fields by JSON name. For a view of a pod with only
+// spec.nodeName, the walk yields:
+//
+//	a path for the JSON mask       "spec", "nodeName"
+//	a path for the protobuf mask   2, 10, from the struct tags of corev1.Pod
+//	a copyFunc                     view.Spec.NodeName = pod.Spec.NodeName
 type Plan struct {
-	// ReadsProtobuf is set if the kind's type has generated code, and a number for each field of the view.
+	// ReadsProtobuf is set if the kind's type has generated code, and a number
+	// for each field of the view.
 	ReadsProtobuf bool
 	// MetadataOnly is set if the view has no field outside of the metadata.
 	MetadataOnly bool
-	// NeedsSchema is set if the kind has no Go type. Only CheckSchema can check the fields then.
+	// NeedsSchema is set if the kind has no Go type. Only CheckSchema can check
+	// the fields then.
 	NeedsSchema bool
 
 	viewType, kindType reflect.Type
 	mask               *wire.Mask
 	hasQuantity        bool
 	copy               copyFunc // nil with NeedsSchema
-	// zeroObjects has pointers to zero values of kindType, for Decode. A corev1.Pod is larger than most views.
+	// zeroObjects holds pointers to zero values of kindType. Decode reuses them,
+	// because a type such as corev1.Pod is larger than most views.
 	zeroObjects sync.Pool
 }
 
-// copyFunc sets a zero part of a view from the same part of an object. The two may then share memory.
+// copyFunc sets a zero part of a view from the same part of an object. The two
+// may then share memory.
 type copyFunc func(view, object reflect.Value)
 
 type protobufDecoder interface{ Unmarshal([]byte) error }
 
 var errNoProtobuf = errors.New("this view cannot be decoded from protobuf; set SourceOptions.JSON")
 
-// New returns the plan of a view type. The error names a field that the kind lacks, or has with another type.
+// New returns the plan of a view type. The error names a field that the kind
+// lacks, or has with another type.
 func New(viewType reflect.Type) (*Plan, error) {
 	if !Is(reflect.New(viewType).Interface()) {
 		return nil, fmt.Errorf("view %s: embed kube.View once, without a field name", viewType)
@@ -53,17 +67,21 @@ func New(viewType reflect.Type) (*Plan, error) {
 }
 
 func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
+	// MetadataOnly and ReadsProtobuf hold until the walk finds a field against
+	// them.
 	p := &Plan{viewType: viewType, kindType: kindType, mask: wire.NewMask(), MetadataOnly: true}
 	p.zeroObjects.New = func() any { return reflect.New(kindType).Interface() }
 	_, p.ReadsProtobuf = reflect.New(kindType).Interface().(protobufDecoder)
 	p.NeedsSchema = kindType == reflect.TypeFor[unstructured.Unstructured]()
 	p.hasQuantity = contains(viewType, reflect.TypeFor[resource.Quantity](), map[reflect.Type]bool{})
+
 	if err := p.planRoot(); err != nil {
 		return nil, fmt.Errorf("view %s of %s: %w", viewType, kindType, err)
 	}
 	return p, nil
 }
 
+// planRoot checks the two types as a whole, and then plans the view's fields.
 func (p *Plan) planRoot() error {
 	if p.kindType.Kind() != reflect.Struct {
 		return errors.New("the argument of kube.View must be a struct, such as corev1.Pod")
@@ -77,6 +95,7 @@ func (p *Plan) planRoot() error {
 	if decodesItself(p.kindType) && !p.NeedsSchema {
 		return errors.New("a view would skip the UnmarshalJSON of the kind; kube.View[unstructured.Unstructured] reads what the server sends")
 	}
+
 	fields, err := viewFieldsOf(p.viewType)
 	if err != nil {
 		return err
@@ -89,6 +108,7 @@ func (p *Plan) planRoot() error {
 			p.MetadataOnly = false
 		}
 	}
+
 	if p.NeedsSchema {
 		return p.planWithoutType(fields)
 	}
@@ -96,7 +116,8 @@ func (p *Plan) planRoot() error {
 	return err
 }
 
-// planWithoutType keeps the fields of a view whose kind has no Go type. It can check only the metadata.
+// planWithoutType keeps the fields of a view whose kind has no Go type. It can
+// check only the metadata.
 func (p *Plan) planWithoutType(fields []field) error {
 	for _, f := range fields {
 		at := place{}.inside(field{name: f.name})
@@ -113,18 +134,22 @@ func (p *Plan) planWithoutType(fields []field) error {
 	return nil
 }
 
-// keepUnchecked selects the fields that a type of the view has. It can check only their tags.
+// keepUnchecked adds the fields of t, a type in the view, to the mask. There is
+// no type to compare them with, so it checks only their tags.
 func (p *Plan) keepUnchecked(t reflect.Type, at place) error {
+	// A custom decoder may read any field, and a recursive type has endless paths.
 	if decodesItself(t) || slices.Contains(at.types, t) {
 		p.keep(at)
 		return nil
 	}
 	at.types = append(slices.Clip(at.types), t)
+
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array:
 		return p.keepUnchecked(t.Elem(), at)
 	case reflect.Map:
-		p.keep(at) // a mask cannot lead through the keys
+		// A mask has no wildcard for keys, so it keeps the whole map.
+		p.keep(at)
 		at.isKept = true
 		return p.keepUnchecked(t.Elem(), at)
 	case reflect.Struct:
@@ -158,10 +183,11 @@ type place struct {
 	names   []string           // its path in JSON
 	numbers []protowire.Number // its path in protobuf; 0 is a field without a number
 	types   []reflect.Type     // the structs of the view around it
-	// isKept is set inside a value that the mask has whole.
+	// isKept is set inside a value that the mask already keeps as a whole.
 	isKept bool
 }
 
+// inside returns the place of a field of the value at this place.
 func (at place) inside(f field) place {
 	at.names = append(slices.Clip(at.names), f.name)
 	at.numbers = slices.Concat(at.numbers, f.numbers)
@@ -175,6 +201,7 @@ func (p *Plan) keep(at place) {
 	if at.isKept {
 		return
 	}
+
 	p.mask.KeepJSON(at.names...)
 	if len(at.numbers) == 0 || slices.Contains(at.numbers, 0) {
 		p.ReadsProtobuf = false
@@ -183,7 +210,8 @@ func (p *Plan) keep(at place) {
 	p.mask.KeepProtobuf(at.numbers...)
 }
 
-// planValue compares the type that a view has at a place with that of the kind.
+// planValue checks the type that a view has at a place against that of the kind. It
+// adds what the view needs to the mask, and returns the function that copies it.
 func (p *Plan) planValue(view, kind reflect.Type, at place) (copyFunc, error) {
 	switch {
 	case view == kind:
@@ -214,7 +242,8 @@ func wrongTypeError(view, kind reflect.Type, at place) error {
 	return fmt.Errorf("%s has the type %s, but the view has %s", at, kind, view)
 }
 
-// planPointer is for an optional value. A view without a pointer has the zero value if that is missing.
+// planPointer plans an optional value. If the view has no pointer there, a
+// missing value becomes the zero value.
 func (p *Plan) planPointer(view, kind reflect.Type, at place) (copyFunc, error) {
 	copyValue, err := p.planValue(withoutPointer(view), kind.Elem(), at)
 	return func(v, object reflect.Value) {
@@ -247,8 +276,11 @@ func (p *Plan) planMap(view, kind reflect.Type, at place) (copyFunc, error) {
 	if view.Key().Kind() != kind.Key().Kind() {
 		return nil, wrongTypeError(view, kind, at)
 	}
-	p.keep(at) // a mask cannot lead through the keys
+
+	// A mask has no wildcard for keys, so it keeps the whole map.
+	p.keep(at)
 	at.isKept = true
+
 	copyElement, err := p.planValue(view.Elem(), kind.Elem(), at)
 	return func(v, object reflect.Value) {
 		if object.Len() == 0 {
@@ -263,7 +295,7 @@ func (p *Plan) planMap(view, kind reflect.Type, at place) (copyFunc, error) {
 	}, err
 }
 
-// planEntries is for a struct with some entries of a map, such as two labels.
+// planEntries plans a struct that picks some entries of a map, such as two labels.
 func (p *Plan) planEntries(view, kind reflect.Type, at place) (copyFunc, error) {
 	if kind.Key().Kind() != reflect.String {
 		return nil, wrongTypeError(view, kind, at)
@@ -272,8 +304,11 @@ func (p *Plan) planEntries(view, kind reflect.Type, at place) (copyFunc, error) 
 	if err != nil {
 		return nil, err
 	}
+
+	// In protobuf, all entries have the same field number, so keep the whole map.
 	p.keep(at)
 	at.isKept = true
+
 	var copies []copyFunc
 	for _, f := range fields {
 		copyValue, err := p.planValue(f.typ, kind.Elem(), at.inside(f))
@@ -298,18 +333,24 @@ func copyAll(copies []copyFunc) copyFunc {
 	}
 }
 
+// planStruct plans each field of a view's struct from the kind's field of the
+// same JSON name.
 func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
 	if slices.Contains(at.types, view) {
 		return nil, fmt.Errorf("%s has a type that contains itself: use %s for it", at, kind)
 	}
 	at.types = append(slices.Clip(at.types), view)
+
 	fields, err := viewFieldsOf(view)
 	if err != nil {
 		return nil, err
 	}
-	if len(fields) == 0 && len(at.names) > 0 { // the view shows only whether the value exists, or how many there are
+
+	// An empty struct still shows whether the value exists, or how many there are.
+	if len(fields) == 0 && len(at.names) > 0 {
 		p.keep(at)
 	}
+
 	kindFields := fieldsOf(kind)
 	var copies []copyFunc
 	for _, f := range fields {
@@ -320,6 +361,9 @@ func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
 		if slices.Contains(source.options, "string") {
 			return nil, fmt.Errorf("%s has the JSON option string in the kind, which a view does not support", at.inside(source))
 		}
+
+		// Equal types are usually assigned as a whole, but reflect can copy an
+		// unexported embedded struct only field by field.
 		planField := p.planValue
 		cannotBeAssigned := f.isUnexported || source.isUnexported
 		if cannotBeAssigned && f.typ == source.typ && f.typ.Kind() == reflect.Struct {
@@ -329,8 +373,11 @@ func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		copies = append(copies, func(v, object reflect.Value) {
-			if value, err := object.FieldByIndexErr(source.index); err == nil { // else an embedded pointer is nil
+			// An error means that an embedded pointer is nil. The field then
+			// stays zero.
+			if value, err := object.FieldByIndexErr(source.index); err == nil {
 				copyValue(v.FieldByIndex(f.index), value)
 			}
 		})
@@ -346,7 +393,8 @@ func unknownNameError(at place, name string, known []string) error {
 			return fmt.Errorf("there is no field %s: give it the tag `json:%q`", path, other)
 		}
 	}
-	return fmt.Errorf("there is no field %s; the JSON names at that place are %s", path, strings.Join(known, ", "))
+	return fmt.Errorf("there is no field %s; the JSON names at that place are %s",
+		path, strings.Join(known, ", "))
 }
 
 // field is a member of a struct in JSON. It may belong to an embedded struct.
@@ -358,22 +406,27 @@ type field struct {
 	options []string           // of its JSON tag
 	// isBehindPointer is set if it belongs to an embedded pointer.
 	isBehindPointer bool
-	// isUnexported is set for an embedded struct with a JSON name. Only its fields can be set.
+	// isUnexported is set for an embedded struct with a JSON name. Only its
+	// fields can be set.
 	isUnexported bool
 }
 
-// fieldsOf returns the fields that encoding/json sees in a struct, the least deeply embedded ones first.
+// fieldsOf returns the fields that encoding/json sees in a struct, the least
+// deeply embedded ones first.
 func fieldsOf(t reflect.Type) []field {
 	fields := appendFields(nil, t, field{}, nil)
 	slices.SortStableFunc(fields, func(a, b field) int { return len(a.index) - len(b.index) })
 	return fields
 }
 
-// appendFields appends the fields of a struct that is embedded as outer, inside the types around.
+// appendFields appends the fields of the struct t, which is embedded as the
+// field outer. around lists the structs that embed it, to end the recursion if a
+// type embeds itself.
 func appendFields(fields []field, t reflect.Type, outer field, around []reflect.Type) []field {
 	if slices.Contains(around, t) {
 		return fields
 	}
+
 	for member := range t.Fields() {
 		tag := strings.Split(member.Tag.Get("json"), ",")
 		f := field{
@@ -384,6 +437,7 @@ func appendFields(fields []field, t reflect.Type, outer field, around []reflect.
 			options:         tag[1:],
 			isBehindPointer: outer.isBehindPointer,
 		}
+
 		isEmbeddedStruct := member.Anonymous && withoutPointer(member.Type).Kind() == reflect.Struct
 		switch {
 		case member.Tag.Get("json") == "-":
@@ -402,7 +456,8 @@ func appendFields(fields []field, t reflect.Type, outer field, around []reflect.
 	return fields
 }
 
-// viewFieldsOf is like checkedFieldsOf. It also refuses the fields that JSON and protobuf would fill in different ways.
+// viewFieldsOf is like checkedFieldsOf. It also refuses the fields that JSON and
+// protobuf would fill in different ways.
 func viewFieldsOf(t reflect.Type) ([]field, error) {
 	fields, err := checkedFieldsOf(t)
 	for _, f := range fields {
@@ -413,7 +468,8 @@ func viewFieldsOf(t reflect.Type) ([]field, error) {
 	return fields, err
 }
 
-// checkedFieldsOf is like fieldsOf. It refuses the fields that JSON would not fill as their names and types say.
+// checkedFieldsOf is like fieldsOf. It refuses the fields that JSON would not
+// fill as their names and types say.
 func checkedFieldsOf(t reflect.Type) ([]field, error) {
 	for member := range t.Fields() {
 		name := member.Tag.Get("json")
@@ -421,6 +477,7 @@ func checkedFieldsOf(t reflect.Type) ([]field, error) {
 			return nil, fmt.Errorf("the field %s is not exported", member.Name)
 		}
 	}
+
 	fields := fieldsOf(t)
 	for i, f := range fields {
 		switch {
@@ -450,7 +507,8 @@ func namesOf(fields []field) []string {
 	return names
 }
 
-// numberOf returns the number in a tag such as `protobuf:"bytes,2,opt,name=spec"`, or 0.
+// numberOf returns the number in a tag such as
+// `protobuf:"bytes,2,opt,name=spec"`, or 0.
 func numberOf(f reflect.StructField) protowire.Number {
 	parts := strings.Split(f.Tag.Get("protobuf"), ",")
 	if len(parts) < 2 {
@@ -460,18 +518,22 @@ func numberOf(f reflect.StructField) protowire.Number {
 	return protowire.Number(number)
 }
 
-// decodesItself reports whether a type has its own form in JSON, as metav1.Time and resource.Quantity have.
+// decodesItself reports whether a type has its own form in JSON, as metav1.Time
+// and resource.Quantity have.
 func decodesItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
-	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// contains reports whether a value of t may have a part of the type wanted. seen has the types that were visited.
+// contains reports whether a value of t may have a part of the type wanted. seen
+// has the types that were visited.
 func contains(t, wanted reflect.Type, seen map[reflect.Type]bool) bool {
 	if t == wanted || seen[t] {
 		return t == wanted
 	}
 	seen[t] = true
+
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return contains(t.Elem(), wanted, seen)

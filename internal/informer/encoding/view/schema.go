@@ -14,13 +14,15 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Document is the part of a server's OpenAPI v3 document that says which fields its kinds have.
+// Document is the part of a server's OpenAPI v3 document that says which fields
+// its kinds have.
 type Document struct {
 	Components struct {
 		Schemas map[string]*schema `json:"schemas"`
 	} `json:"components"`
 }
 
+// schema is the part of an OpenAPI schema that describes a value's type and fields.
 type schema struct {
 	Type          string                    `json:"type"`
 	Format        string                    `json:"format"`
@@ -35,8 +37,9 @@ type schema struct {
 	Kinds         []metav1.GroupVersionKind `json:"x-kubernetes-group-version-kind"`
 }
 
-// CheckSchema returns an error if the view has a field that the schema of a kind lacks, or has with another type.
-// isChecked is false if the document lacks the kind.
+// CheckSchema returns an error if the view has a field that the schema of a kind
+// lacks, or has with another type. isChecked is false if the document lacks the
+// kind.
 func (p *Plan) CheckSchema(d *Document, kind metav1.GroupVersionKind) (isChecked bool, err error) {
 	for _, s := range d.Components.Schemas {
 		if s == nil || !slices.Contains(s.Kinds, kind) {
@@ -52,6 +55,7 @@ func (p *Plan) CheckSchema(d *Document, kind metav1.GroupVersionKind) (isChecked
 
 // resolve follows a reference. It returns nil for a schema that the document lacks.
 func (d *Document) resolve(s *schema) *schema {
+	// A reference may be wrapped in an allOf with one element.
 	if s != nil && s.Type == "" && len(s.AllOf) == 1 {
 		s = s.AllOf[0]
 	}
@@ -68,11 +72,14 @@ func (d *Document) check(t reflect.Type, s *schema, at place) error {
 	if s == nil {
 		return nil
 	}
+
 	for _, openAPIType := range s.types() {
 		if !canStore(t, openAPIType, s.Format) {
 			return fmt.Errorf("%s has the type %s, but the view has %s", at, s.describeType(), t)
 		}
 	}
+
+	// Look inside only if both the schema and the Go type show their structure.
 	if s.Type == "" || decodesItself(t) {
 		return nil
 	}
@@ -87,7 +94,8 @@ func (d *Document) check(t reflect.Type, s *schema, at place) error {
 	return nil
 }
 
-// checkEntries is for a map, which gets every member of an object.
+// checkEntries checks a map of the view. It receives every member of an object,
+// so its element type must fit them all.
 func (d *Document) checkEntries(t reflect.Type, s *schema, at place) error {
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
 		if err := d.check(t.Elem(), s.Properties[name], at.inside(field{name: name})); err != nil {
@@ -97,15 +105,21 @@ func (d *Document) checkEntries(t reflect.Type, s *schema, at place) error {
 	return d.check(t.Elem(), s.additional(), at)
 }
 
+// checkFields checks each field of a struct of the view.
 func (d *Document) checkFields(t reflect.Type, s *schema, at place) error {
+	// A recursive type is checked only at its outermost place.
 	if slices.Contains(at.types, t) {
 		return nil
 	}
 	at.types = append(slices.Clip(at.types), t)
+
 	for _, f := range fieldsOf(t) {
-		if len(at.names) == 0 && f.name == "metadata" { // New has checked it
+		// New has already checked the metadata against metav1.ObjectMeta.
+		if len(at.names) == 0 && f.name == "metadata" {
 			continue
 		}
+
+		// An unknown name is an error only if the schema lists all possible ones.
 		property, exists := s.Properties[f.name]
 		isOpen := s.IsOpen || len(s.Additional) > 0 || len(s.Properties) == 0
 		if !exists && !isOpen {
@@ -114,6 +128,7 @@ func (d *Document) checkFields(t reflect.Type, s *schema, at place) error {
 		if !exists {
 			property = s.additional()
 		}
+
 		if err := d.check(f.typ, property, at.inside(f)); err != nil {
 			return err
 		}
@@ -130,7 +145,8 @@ func (s *schema) additional() *schema {
 	return values
 }
 
-// types returns the OpenAPI types that a value may have, or none if the schema does not say that.
+// types returns the OpenAPI types that a value may have, or none if the schema
+// does not say that.
 func (s *schema) types() []string {
 	if s.IsIntOrString {
 		return []string{"integer", "string"}
@@ -138,6 +154,7 @@ func (s *schema) types() []string {
 	if s.Type != "" {
 		return []string{s.Type}
 	}
+
 	var types []string
 	for _, choice := range s.OneOf {
 		if choice != nil && choice.Type != "" {
@@ -164,6 +181,7 @@ func canStore(t reflect.Type, openAPIType, format string) bool {
 	if t.Kind() == reflect.Interface {
 		return t.NumMethod() == 0
 	}
+
 	switch openAPIType {
 	case "object":
 		if t.Kind() == reflect.Map {
@@ -181,7 +199,9 @@ func canStore(t reflect.Type, openAPIType, format string) bool {
 		return t.Kind() == reflect.Bool
 	case "integer":
 		if isInteger(t) {
-			return t.Kind() == reflect.Int || t.Bits() >= bitsOfFormat[format] // the result must not depend on the platform
+			// An int is always accepted, so that the result does not depend on
+			// the platform.
+			return t.Kind() == reflect.Int || t.Bits() >= bitsOfFormat[format]
 		}
 		return reflect.Zero(t).CanFloat()
 	case "number":
@@ -199,7 +219,8 @@ func isJSONKey(t reflect.Type) bool {
 	return t.Kind() == reflect.String || isInteger(t) || decodesItself(t)
 }
 
-// canDecode is canStore for a type with its own decoder. It is true for a decoder that it does not know.
+// canDecode is canStore for a type with its own decoder. It is true for a
+// decoder that it does not know.
 func canDecode(t reflect.Type, openAPIType string) bool {
 	switch reflect.New(t).Interface().(type) {
 	case *metav1.Time, *metav1.MicroTime, *metav1.Duration, *time.Time:

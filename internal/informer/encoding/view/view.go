@@ -1,9 +1,13 @@
-// Package view decodes a few fields of an object into a small struct of the user: see kube.View, and
-// contributing/decisions/0030-views.md.
+// Package view decodes a few fields of an object into a small struct that the
+// user has defined: see kube.View, and contributing/decisions/0030-views.md.
 //
-//	bytes of the server ── wire.Mask ──▶ a few bytes ── generated decoder ──▶ the kind's type ── copy ──▶ the view
+// Protobuf takes three steps:
 //
-// JSON is decoded into the view itself.
+//	the bytes of the server ── wire.Mask ──────────▶ a few bytes
+//	a few bytes ────────────── generated decoder ──▶ the type of the kind
+//	the type of the kind ───── copy ───────────────▶ the view
+//
+// JSON is masked too, and then decoded directly into the view.
 package view
 
 import (
@@ -28,36 +32,44 @@ func Is(pointer any) bool {
 	return is
 }
 
-// KindType returns the type of the whole objects of a view type, or nil if t is no view. A struct that has
-// kube.View as a named field, or twice, counts as a view: New refuses it.
+// KindType returns K for a type that embeds kube.View[K], or nil if t is not a
+// view. A struct that has kube.View as a named field, or twice, also counts as a
+// view, so that New can refuse it.
 func KindType(t reflect.Type) reflect.Type {
 	if t.Kind() != reflect.Struct {
 		return nil
 	}
+
 	for f := range t.Fields() {
 		member := withoutPointer(f.Type)
 		mayMark := f.Anonymous || member.Size() == 0
 		if mayMark && Is(reflect.New(member).Interface()) {
-			return KindType(member) // it ends at the Marker, and calls no method through a nil pointer
+			// Descend to the Marker itself. Calling the promoted method could go
+			// through an embedded pointer that is nil.
+			return KindType(member)
 		}
 	}
+
 	if marker, is := reflect.New(t).Interface().(marked); is {
 		return marker.kindType()
 	}
 	return nil
 }
 
-// Apply returns the part of an object that the view needs, with the decoded view: see Kept. The result shares no
-// memory with the object. If the bytes are malformed or have wrong types, it has no view, and Decode tells why.
+// Apply returns the part of an object that the view needs, with the decoded
+// view: see Kept. The result shares no memory with the object. If the bytes are
+// malformed or have wrong types, it has no view, and Decode tells why.
 func (p *Plan) Apply(object *wire.Object) *wire.Object {
 	masked, err := object.Masked(p.mask)
 	if err != nil {
 		return object.Clone()
 	}
+
 	value := p.decodeNew(masked)
 	if value == nil {
 		return masked
 	}
+
 	masked.SetView(value)
 	if p.hasQuantity {
 		masked.SetView(withQuantity{value, p})
@@ -65,8 +77,9 @@ func (p *Plan) Apply(object *wire.Object) *wire.Object {
 	return masked
 }
 
-// withQuantity is a view that cannot be compared after it is shared. Methods of a resource.Quantity such as String
-// write to it.
+// withQuantity wraps a view that contains a resource.Quantity. Methods such as
+// String write to a Quantity, so the view cannot be compared once readers have
+// it. comparableView uses the plan to decode another.
 type withQuantity struct {
 	Value any // exported for dedup.Share
 	plan  *Plan
@@ -90,18 +103,24 @@ func (p *Plan) Decode(object *wire.Object, into any) error {
 	if !p.ReadsProtobuf {
 		return errNoProtobuf
 	}
+
+	// Only the kind's type has a protobuf decoder, so decode into that and copy.
 	decoder := p.zeroObjects.Get().(protobufDecoder)
 	if err := decoder.Unmarshal(raw); err != nil {
 		return err
 	}
 	whole := reflect.ValueOf(decoder).Elem()
 	p.copy(reflect.ValueOf(into).Elem(), whole)
+
+	// The view shares memory with the object, which the next Unmarshal must not
+	// reuse.
 	whole.SetZero()
 	p.zeroObjects.Put(decoder)
 	return nil
 }
 
-// Kept returns the shared view that Apply has given an object, or nil. object may be nil.
+// Kept returns the shared view that Apply has given an object, or nil. object
+// may be nil.
 func Kept[T any](object *watch.Object) *T {
 	kept, _ := KeptValue(object).(*T)
 	return kept
@@ -119,7 +138,8 @@ func KeptValue(object *watch.Object) any {
 	return value
 }
 
-// Unchanged reports whether two states of an object have equal views. It is false if one is nil or has no view.
+// Unchanged reports whether two states of an object have equal views. It is
+// false if one is nil or has no view.
 func Unchanged(old, new *watch.Object) bool {
 	if old == nil || new == nil {
 		return false
@@ -129,7 +149,8 @@ func Unchanged(old, new *watch.Object) bool {
 	return before != nil && reflect.DeepEqual(before, after)
 }
 
-// comparableView returns the view of an object in a form that no reader writes to, or nil.
+// comparableView returns the view of an object in a form that no reader writes
+// to, or nil.
 func comparableView(object *wire.Object) any {
 	if q, hasQuantity := object.View().(withQuantity); hasQuantity {
 		return q.plan.decodeNew(object)
@@ -137,11 +158,13 @@ func comparableView(object *wire.Object) any {
 	return object.View()
 }
 
-// Generation returns metadata.generation of the view that pointer points to, and whether the view has that field.
+// Generation returns metadata.generation of the view that pointer points to, and
+// whether the view has that field.
 func Generation(pointer any) (generation int64, exists bool) {
 	if !Is(pointer) {
 		return 0, false
 	}
+
 	value := reflect.ValueOf(pointer).Elem()
 	for _, name := range []string{"metadata", "generation"} {
 		if value.Kind() != reflect.Struct {
@@ -153,6 +176,7 @@ func Generation(pointer any) (generation int64, exists bool) {
 		}
 		value = value.FieldByIndex(f.index)
 	}
+
 	if !value.CanInt() {
 		return 0, false
 	}
