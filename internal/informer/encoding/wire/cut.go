@@ -2,14 +2,15 @@ package wire
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// byteEdit replaces the bytes [start, end) of an object by the varint of length, or removes them if
-// length is cut.
+// byteEdit replaces the bytes [start, end) of an object by the varint of length,
+// or removes them if length is cut.
 type byteEdit struct{ start, end, length int }
 
 // cut is the length of an edit that removes bytes.
 const cut = -1
 
-// resetEdits returns edits without its content, or nil if it is large.
+// resetEdits empties edits for reuse. It drops a large slice, so that one
+// unusual object does not hold memory for the rest of the stream.
 func resetEdits(edits []byteEdit) []byteEdit {
 	if cap(edits) > 256 {
 		return nil
@@ -17,10 +18,18 @@ func resetEdits(edits []byteEdit) []byteEdit {
 	return edits[:0]
 }
 
-// To remove managedFields from protobuf, a scan makes edits for each metadata field: first its new
-// length, then the removed entries. The edits are in order and do not overlap.
+// In protobuf, a message is preceded by its length. So removing managedFields takes
+// two edits. For 100 bytes of metadata, of which the last 60 are managedFields:
+//
+//	before   tag 100 <40 bytes> <60 bytes> …
+//	edits    {1, 2, 40}, {42, 102, cut}
+//	after    tag 40 <40 bytes> …
+//
+// The edits are in order and do not overlap.
 
-// beginMetadataLengthEdit makes the edit of the length of meta, the current field of object.
+// beginMetadataLengthEdit adds the edit for the length of meta, which is the
+// current field of object. It starts with the old length, which removeRange
+// reduces.
 func (m *scannedMeta) beginMetadataLengthEdit(object, meta *messageReader) {
 	if m.cutting {
 		_, _, tag := protowire.ConsumeTag(object.data[object.start:])
@@ -36,7 +45,8 @@ func (m *scannedMeta) dropUnusedLengthEdit() {
 	}
 }
 
-// removeRange removes [start, end) from the current metadata field. Adjacent entries become one edit.
+// removeRange removes [start, end) from the current metadata field. Adjacent
+// entries become one edit.
 func (m *scannedMeta) removeRange(start, end int) {
 	m.edits[m.length].length -= end - start
 	if last := len(m.edits) - 1; last > m.length && m.edits[last].end == start {

@@ -20,17 +20,21 @@ var (
 	inflaters = sync.Pool{New: func() any { return flate.NewReader(nil) }}
 )
 
-// deflate returns the length of data and its compressed form. If that saves less than a third, it returns data and false.
+// deflate returns the length of data as a uvarint, followed by its compressed
+// form. If data is short, or shrinks by less than a third, it returns data and
+// false, because every read would have to pay for inflating it.
 func deflate(data []byte) (_ []byte, ok bool) {
 	if len(data) < minDeflate {
 		return data, false
 	}
+
 	compressed := bytes.NewBuffer(binary.AppendUvarint(nil, uint64(len(data))))
 	w := deflaters.Get().(*flate.Writer)
 	defer deflaters.Put(w)
 	w.Reset(compressed)
 	_, _ = w.Write(data) // a bytes.Buffer returns no errors
 	_ = w.Close()
+
 	if compressed.Len() > len(data)*2/3 {
 		return data, false
 	}
@@ -43,6 +47,7 @@ func appendInflated(dst, compressed []byte) []byte {
 	r := inflaters.Get().(io.Reader)
 	defer inflaters.Put(r)
 	_ = r.(flate.Resetter).Reset(bytes.NewReader(compressed[start:]), nil) // it reads nothing yet
+
 	end := len(dst)
 	dst = slices.Grow(dst, size)[:end+size]
 	if _, err := io.ReadFull(r, dst[end:]); err != nil {

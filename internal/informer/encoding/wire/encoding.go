@@ -13,7 +13,8 @@ const (
 	JSON Encoding = iota + 1
 	// Protobuf is one protobuf message without the "k8s\0" envelope.
 	Protobuf
-	// Flat is a Go value as package flat writes it. Its metadata is like that of Protobuf.
+	// Flat is a Go value as package flat writes it. Its metadata is like that of
+	// Protobuf.
 	Flat
 )
 
@@ -42,11 +43,13 @@ func EncodingOf(contentType string) (Encoding, error) {
 	if err != nil {
 		return 0, fmt.Errorf("wire: content type %q: %w", contentType, err)
 	}
+
 	switch mediaType {
 	case ContentTypeJSON:
 		return JSON, nil
 	case ContentTypeProtobuf:
 		return Protobuf, nil
 	}
-	return 0, fmt.Errorf("wire: content type %q is neither %s nor %s", contentType, ContentTypeJSON, ContentTypeProtobuf)
+	return 0, fmt.Errorf("wire: content type %q is neither %s nor %s",
+		contentType, ContentTypeJSON, ContentTypeProtobuf)
 }

@@ -2,14 +2,14 @@ package wire
 
 import "fmt"
 
-// Error is an error in the bytes.
+// Error describes input that is malformed or cannot be read.
 type Error struct {
 	// Offset is the position in the stream or object.
 	Offset int64
-	// What is wrong: "frame is longer than 16777216 bytes".
+	// What says what is wrong, such as "event has no type".
 	What string
-	// Object is true if only one object or frame is bad. The reader can continue with the
-	// next one. Otherwise the stream must be opened again.
+	// Object is true if only one object or frame is bad. The reader can continue
+	// with the next one. Otherwise the stream must be opened again.
 	Object bool
 	// Err is the cause, such as io.ErrUnexpectedEOF. It is nil for bad content.
 	Err error

@@ -5,14 +5,17 @@ import (
 	"io"
 )
 
-// maxDepth is the nesting limit of JSON values, as in encoding/json and so in the API server. It counts from
-// the object, without the list or event around it.
+// maxDepth is the nesting limit of JSON values, as in encoding/json and so in the
+// API server. It counts from the object, without the list or event around it.
 const maxDepth = 10_000
 
 var nestsTooDeeply = fmt.Sprintf("JSON nests deeper than %d", maxDepth)
 
-// scanner reads JSON text and checks its grammar. The text is either complete (src is nil), or
-// comes from a window. Then buf has the bytes of the window from the current value on.
+// scanner reads JSON text and checks its grammar. If src is nil, buf holds the
+// complete text. Otherwise the text comes from a stream, and buf holds what has
+// arrived of it, from the current value on.
+//
+// Methods that consume text return false and set err if it is malformed.
 type scanner struct {
 	buf   []byte
 	pos   int
@@ -24,12 +27,13 @@ type scanner struct {
 	limit        int  // the size limit of a value from a window
 	exceedsLimit bool // the current value is over the limit; its bytes are dropped
 
-	// inFrameObject is set during scanFrameObject. A value below maxDepth then sets tooDeep instead of err,
-	// so that the stream goes on.
+	// inFrameObject is set during scanFrameObject. A value that is nested deeper
+	// than maxDepth then sets tooDeep instead of err, so that the stream can go on.
 	inFrameObject bool
 	tooDeep       error
 
-	// nest has a bit for each open array or object in skipValue. It is set for objects.
+	// nest has a bit for each open array or object in skipValue. It is set for
+	// objects.
 	nest [maxDepth/64 + 1]uint64
 }
 
@@ -39,7 +43,8 @@ type stringSpan struct {
 	escaped    bool // it contains a backslash
 }
 
-// peekToken skips white space and returns the next byte without consuming it, or 0 at the end.
+// peekToken skips white space and returns the next byte without consuming it, or
+// 0 at the end.
 func (s *scanner) peekToken() byte {
 	for {
 		for ; s.pos < len(s.buf); s.pos++ {
@@ -63,7 +68,8 @@ func (s *scanner) peek() byte {
 	return 0
 }
 
-// readMore reads bytes after the end of buf. It returns false and sets err if there are none.
+// readMore reads bytes after the end of buf. It returns false and sets err if
+// there are none.
 func (s *scanner) readMore() bool {
 	switch {
 	case s.err != nil:
@@ -80,7 +86,9 @@ func (s *scanner) fail(what string, cause error) bool {
 		s.err = &Error{
 			Offset: s.base + int64(s.pos),
 			What:   what,
-			Object: s.src == nil, // in a stream the end of the object is unknown
+
+			// In a stream, a syntax error hides where the next object begins.
+			Object: s.src == nil,
 			Err:    cause,
 		}
 	}
@@ -92,6 +100,8 @@ func (s *scanner) failUnexpected(want string) bool {
 	if s.err != nil {
 		return false
 	}
+
+	// At the end of the text, peek sets an error of its own.
 	if c := s.peek(); s.err == nil {
 		return s.fail(fmt.Sprintf("JSON has %q instead of %s", c, want), nil)
 	}
@@ -114,9 +124,9 @@ func (s *scanner) leaveObjectOrArray() {
 	s.pos++
 }
 
-// nextMember moves to the next value of the current object: it consumes the comma (unless first is
-// set), the key and the colon. At the end of the object it consumes the bracket and returns
-// false.
+// nextMember moves to the next value of the current object: it consumes the
+// comma (unless first is set), the key and the colon. At the end of the object
+// it consumes the bracket and returns false.
 func (s *scanner) nextMember(first bool) (key stringSpan, ok bool) {
 	if !s.advanceToKey(first) {
 		return key, false
@@ -145,6 +155,7 @@ func (s *scanner) consumeColon() bool {
 	if s.peekToken() != ':' {
 		return s.failUnexpected("':'")
 	}
+
 	s.pos++
 	s.peekToken()
 	return s.err == nil

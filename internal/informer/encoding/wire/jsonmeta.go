@@ -11,12 +11,14 @@ func scanJSON(raw []byte, m *scannedMeta) error {
 		s.failUnexpected("an object")
 		return s.err
 	}
+
 	s.enterObjectOrArray()
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
 		if s.keyBytes(key) != "metadata" {
 			s.skipValue()
 			continue
 		}
+
 		s.scanMetadata(m)
 		m.metadataFields++
 		m.end = s.pos
@@ -24,6 +26,7 @@ func scanJSON(raw []byte, m *scannedMeta) error {
 			return s.err
 		}
 	}
+
 	if s.err == nil {
 		s.expectEnd()
 	}
@@ -47,6 +50,7 @@ func (s *scanner) scanMetadata(m *scannedMeta) {
 	if !s.enterObject("metadata") {
 		return
 	}
+
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
 		switch s.keyBytes(key) {
 		case "name":
@@ -83,7 +87,8 @@ func (s *scanner) consumeNull() bool {
 	return s.err == nil && s.peek() == 'n' && s.scanLiteral("null")
 }
 
-// enterObject opens the current object. It consumes null and returns false.
+// enterObject enters the current object and returns true. If the value is null,
+// it consumes it and returns false. name describes the value in an error.
 func (s *scanner) enterObject(name string) bool {
 	if s.consumeNull() || s.err != nil {
 		return false
@@ -99,6 +104,7 @@ func (s *scanner) readString(dst *string, name string) {
 	if s.consumeNull() || s.err != nil {
 		return
 	}
+
 	if s.peek() != '"' {
 		s.failWrongType(name, "a string")
 	} else if text, ok := s.scanString(); ok {
@@ -106,31 +112,37 @@ func (s *scanner) readString(dst *string, name string) {
 	}
 }
 
-// scanStringMap consumes a map of strings, and collects its entries if m asks for this field.
+// scanStringMap consumes a map of strings, and collects its entries if m asks
+// for this field.
 func (s *scanner) scanStringMap(m *stringMap, field protowire.Number) {
 	if m.field != field {
 		s.skipValue()
 		return
 	}
+
 	if s.peek() == 'n' {
 		m.entries = m.entries[:0] // null clears the map
 	}
 	if !s.enterObject("a map of the metadata") {
 		return
 	}
+
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
 		if first := s.peek(); first != '"' && first != 'n' {
-			s.skipValue() // the other entries still count, so a selector finds the malformed object
+			// The other entries still count, so that a selector finds the
+			// malformed object.
+			s.skipValue()
 			continue
 		}
+
 		name, value := s.unquotedText(key), ""
 		s.readString(&value, "a value of the metadata")
 		m.entries = appendEntry(m.entries, name, value)
 	}
 }
 
-// scanControllerRef consumes ownerReferences and stores the first controlling owner, or
-// none, in dst.
+// scanControllerRef consumes ownerReferences and stores the first controlling
+// owner, or none, in dst.
 func (s *scanner) scanControllerRef(dst *Owner) {
 	*dst = Owner{}
 	if s.consumeNull() || s.err != nil {
@@ -140,6 +152,7 @@ func (s *scanner) scanControllerRef(dst *Owner) {
 		s.failWrongType("metadata.ownerReferences", "an array")
 		return
 	}
+
 	s.enterObjectOrArray()
 	owned := false
 	for ok := s.nextElement(true); ok; ok = s.nextElement(false) {
@@ -150,7 +163,8 @@ func (s *scanner) scanControllerRef(dst *Owner) {
 	}
 }
 
-// scanOwner consumes one owner reference. controls is true for the controlling owner.
+// scanOwner consumes one owner reference. controls is true for the controlling
+// owner.
 func (s *scanner) scanOwner() (owner Owner, controls bool) {
 	if !s.enterObject("an owner reference") {
 		return owner, false

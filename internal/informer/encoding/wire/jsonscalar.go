@@ -41,11 +41,15 @@ func (s *scanner) scanNumber() (text stringSpan, ok bool) {
 	if s.peek() == '-' {
 		s.pos++
 	}
+
+	// The integer part has no leading zeros.
 	if s.peek() == '0' {
 		s.pos++
 	} else if !s.scanDigits() {
 		return text, false
 	}
+
+	// The fraction and the exponent are both optional.
 	if s.peekAfterDigit() == '.' {
 		s.pos++
 		if !s.scanDigits() {
@@ -61,6 +65,7 @@ func (s *scanner) scanNumber() (text stringSpan, ok bool) {
 			return text, false
 		}
 	}
+
 	text.end = s.pos
 	return text, s.err == nil
 }
@@ -76,7 +81,8 @@ func (s *scanner) scanDigits() bool {
 	return true
 }
 
-// peekAfterDigit is peek after a digit, where the end of the text is allowed.
+// peekAfterDigit is like peek, but does not fail at the end of a complete text,
+// because a number may end there.
 func (s *scanner) peekAfterDigit() byte {
 	if s.src == nil && s.pos == len(s.buf) {
 		return 0
@@ -88,7 +94,10 @@ func (s *scanner) peekAfterDigit() byte {
 func (s *scanner) scanString() (text stringSpan, ok bool) {
 	s.pos++ // the quote
 	text.start = s.pos
+
 	for {
+		// If this reaches the end of the buffer, peek reads on. It may then
+		// return an ordinary character, which the next round consumes.
 		s.pos += plainPrefixLen(s.buf[s.pos:])
 		switch c := s.peek(); {
 		case c == '"':
@@ -128,8 +137,8 @@ func (s *scanner) scanEscape() bool {
 	return s.failUnexpected("an escape")
 }
 
-// plainPrefixLen returns the number of first bytes of b without a quote, a backslash or a control
-// character.
+// plainPrefixLen returns the index of the first quote, backslash or control
+// character in b, or len(b) if there is none. It tests eight bytes at a time.
 func plainPrefixLen(b []byte) int {
 	i := 0
 	for ; i+8 <= len(b); i += 8 {
@@ -145,11 +154,16 @@ func plainPrefixLen(b []byte) int {
 	return i
 }
 
-// specialByteMask sets the high bit of the lowest byte of x that is a quote, a backslash
-// or a control character. It relies on this: (x-n)&^x has the high bit of the
-// lowest byte below n. Higher bytes may be wrong.
+// specialByteMask finds the lowest byte of x that is a quote, a backslash or a
+// control character, and sets the high bit of that byte in its result. Lower
+// bytes are zero, and higher ones have no meaning. For the text `web","ui` as a
+// little-endian word, the lowest bit of the result is bit 31, in byte 3.
 func specialByteMask(x uint64) uint64 {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
+
+	// For a byte c, (c-n)&^c has its high bit set if c < n. The XOR turns the
+	// wanted character into 0, which is the only byte below 1. A subtraction
+	// borrows only at a match, so it can disturb only the bytes above one.
 	quote, slash := x^('"'*ones), x^('\\'*ones)
 	return (((x - ' '*ones) &^ x) | ((quote - ones) &^ quote) | ((slash - ones) &^ slash)) & highs
 }

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// skipValue consumes one value of any type.
+// skipValue consumes one value of any type. It returns false after an error.
 func (s *scanner) skipValue() bool {
 	for floor := s.depth; ; {
 		if !s.fastSkip(floor) && !s.skipOrEnter() {
@@ -17,17 +17,22 @@ func (s *scanner) skipValue() bool {
 	}
 }
 
-// skipOrEnter consumes the current value and returns true, or moves to the first value in it.
+// skipOrEnter consumes a scalar or an empty container, and returns true. In any
+// other container, it moves to the first value and returns false. After an error
+// it returns true.
 func (s *scanner) skipOrEnter() bool {
 	c := s.peekToken()
 	if c != '{' && c != '[' {
 		s.scanScalar(c)
 		return true
 	}
+
+	// One object that is nested too deeply must not end the whole list or watch.
 	if s.depth == maxDepth && s.inFrameObject {
 		s.skipTooDeep()
 		return true
 	}
+
 	if !s.enterObjectOrArray() {
 		return true
 	}
@@ -35,12 +40,14 @@ func (s *scanner) skipOrEnter() bool {
 	return !s.skipToFirstValue(c)
 }
 
-// skipTooDeep consumes an object or array below maxDepth, and sets tooDeep. It only counts the brackets
-// and does not check the grammar, so it needs no memory at any depth.
+// skipTooDeep consumes an object or array that lies deeper than maxDepth, and
+// sets tooDeep. It only counts the brackets and does not check the grammar, so
+// it needs no memory at any depth.
 func (s *scanner) skipTooDeep() {
 	if s.tooDeep == nil {
 		s.tooDeep = s.valueError(nestsTooDeeply)
 	}
+
 	s.pos++
 	for open := 1; open > 0 && s.err == nil; {
 		switch c := s.peekToken(); c {
@@ -68,8 +75,8 @@ func (s *scanner) recordContainerType(object bool) {
 	}
 }
 
-// skipToFirstValue moves to the first value of the container that starts with c. It returns false if
-// the container is empty.
+// skipToFirstValue moves to the first value of the container that starts with c.
+// It returns false if the container is empty.
 func (s *scanner) skipToFirstValue(c byte) bool {
 	if c == '{' {
 		_, ok := s.nextMember(true)
@@ -78,8 +85,8 @@ func (s *scanner) skipToFirstValue(c byte) bool {
 	return s.nextElement(true)
 }
 
-// skipToNextValue moves from the end of a value to the next value. It returns false at the depth
-// floor.
+// skipToNextValue moves from the end of a value to the next one, and leaves the
+// containers that end on the way. It returns false at the floor or after an error.
 func (s *scanner) skipToNextValue(floor int) bool {
 	for s.depth > floor && s.err == nil {
 		ok := false
@@ -95,18 +102,20 @@ func (s *scanner) skipToNextValue(floor int) bool {
 	return false
 }
 
-// fastSkip is the fast way through values without white space and escapes, as servers write them. It
-// stops at the depth floor, or at a value that skipOrEnter must read. It returns true after a value, and
-// false before one.
+// fastSkip consumes JSON without white space and escapes, as servers write it.
+// It stops at the floor, or where the general path must take over. It returns
+// true if it stops after a value, and false if it stops before one.
 func (s *scanner) fastSkip(floor int) bool {
 	b := s.buf
 	for s.pos+1 < len(b) {
+		// Consume a scalar or an empty container, or else go one level down.
 		switch c := b[s.pos]; {
 		case c != '{' && c != '[':
 			if !s.setPosition(fastSkipScalar(b, s.pos)) {
 				return false
 			}
 		case s.depth == maxDepth:
+			// skipOrEnter reports the error.
 			return false
 		case b[s.pos+1] == c+2: // {} or []
 			s.pos += 2
@@ -117,6 +126,8 @@ func (s *scanner) fastSkip(floor int) bool {
 			s.recordContainerType(c == '{')
 			continue
 		}
+
+		// A value has ended. Leave the containers that end with it.
 		for s.depth > floor && s.pos < len(b) && b[s.pos] == s.closingBracket(s.depth) {
 			s.leaveObjectOrArray()
 		}
@@ -127,7 +138,7 @@ func (s *scanner) fastSkip(floor int) bool {
 	return false
 }
 
-// setPosition sets the position. It returns false for -1.
+// setPosition moves to i and returns true, unless i is -1.
 func (s *scanner) setPosition(i int) bool {
 	if i < 0 {
 		return false
@@ -153,6 +164,9 @@ func fastEnter(b []byte, i int) int {
 	} else {
 		i++
 	}
+
+	// After white space or the end of the buffer, the container may still turn
+	// out to be empty.
 	if i < 0 || i == len(b) || b[i] <= ' ' {
 		return -1
 	}
@@ -190,6 +204,7 @@ func fastSkipKey(b []byte, i int) int {
 	if i >= len(b) || b[i] != '"' {
 		return -1
 	}
+
 	i = fastSkipString(b, i)
 	if i < 0 || i >= len(b) || b[i] != ':' {
 		return -1
@@ -197,9 +212,11 @@ func fastSkipKey(b []byte, i int) int {
 	return i + 1
 }
 
-// fastSkipString returns the position after a string. Most strings end within eight bytes.
+// fastSkipString returns the position after a string that has no escapes.
 func fastSkipString(b []byte, i int) int {
 	i++
+
+	// Most strings end within eight bytes, which can be tested at once.
 	if i+8 <= len(b) {
 		if found := specialByteMask(binary.LittleEndian.Uint64(b[i:])); found != 0 {
 			i += bits.TrailingZeros64(found) / 8
@@ -210,6 +227,8 @@ func fastSkipString(b []byte, i int) int {
 		}
 		i += 8
 	}
+
+	// The string is longer, or close to the end of the buffer.
 	i += plainPrefixLen(b[i:])
 	if i >= len(b) || b[i] != '"' {
 		return -1
@@ -230,13 +249,19 @@ func fastSkipInteger(b []byte, i int) int {
 	if b[i] == '-' {
 		i++
 	}
+
 	first := i
 	for i < len(b) && '0' <= b[i] && b[i] <= '9' {
 		i++
 	}
+
+	// There must be a digit, and no leading zero. At the end of the buffer, more
+	// digits may be on their way.
 	if i == first || i == len(b) || b[first] == '0' && i > first+1 {
 		return -1
 	}
+
+	// Anything but a delimiter, such as a fraction, is left to scanNumber.
 	switch b[i] {
 	case ',', '}', ']':
 		return i

@@ -2,18 +2,20 @@ package wire
 
 import "io"
 
-// newStreamScanner returns a scanner that reads from a stream. It keeps the bytes of one value at a time.
+// newStreamScanner returns a scanner that reads from a stream. It keeps the
+// bytes of one value at a time.
 func newStreamScanner(r io.Reader, limit int) scanner {
 	return scanner{src: &streamWindow{r: r}, limit: limit}
 }
 
-// fillBuffer reads more bytes from the stream. It keeps the earlier bytes of the current value, unless
-// the value is over the limit.
+// fillBuffer reads more bytes from the stream. It keeps the earlier bytes of the
+// current value, unless the value is over the limit.
 func (s *scanner) fillBuffer() bool {
 	if s.exceedsLimit || s.pos > s.limit {
 		s.exceedsLimit = true
 		s.discardConsumed()
 	}
+
 	err := s.src.fill(s.limit)
 	s.buf = s.src.bytes() // fill may change the buffer
 	if err != nil {
@@ -36,8 +38,8 @@ func (s *scanner) beginValue() {
 	s.exceedsLimit = false
 }
 
-// nextDocument skips white space between the documents of a stream and starts the next one. It returns
-// io.EOF at the end of the stream.
+// nextDocument skips white space between the documents of a stream and starts
+// the next one. It returns io.EOF at the end of the stream.
 func (s *scanner) nextDocument() error {
 	for {
 		for ; s.pos < len(s.buf); s.pos++ {
@@ -48,6 +50,9 @@ func (s *scanner) nextDocument() error {
 				return nil
 			}
 		}
+
+		// The buffer held only white space. Let go of it before waiting for
+		// more, because the window may replace it.
 		s.beginValue()
 		s.buf = nil // the window may drop it
 		if err := s.src.fill(s.limit); err != nil {
@@ -69,14 +74,18 @@ func (s *scanner) valueError(what string) error {
 	return &Error{Offset: s.base + int64(s.pos), What: what, Object: true}
 }
 
-// scanFrameObject consumes an object of a list or watch. It returns an error if the object is nested too
-// deeply. The scanner can then continue. An error of the JSON text is in s.err.
+// scanFrameObject consumes an object of a list or watch. It returns an error if
+// the object is nested too deeply. The scanner can then continue. An error of
+// the JSON text is in s.err.
 func (s *scanner) scanFrameObject(f *frame) error {
+	// The nesting limit counts from the object, not from the list or event.
 	outerDepth := s.depth
 	s.depth = 0
 	s.inFrameObject = true
 	s.tooDeep = nil
+
 	s.scanFrameMembers(f)
+
 	s.inFrameObject = false
 	s.depth = outerDepth
 	return s.tooDeep
@@ -95,6 +104,7 @@ func (s *scanner) scanFrameMembers(f *frame) {
 			s.skipValue()
 			continue
 		}
+
 		f.metadataFields++
 		if s.peek() == '{' {
 			s.cutManagedFields(f, start)
@@ -104,9 +114,12 @@ func (s *scanner) scanFrameMembers(f *frame) {
 	}
 }
 
-// cutManagedFields consumes a metadata object and removes its managedFields, together with the
-// comma before them, or with the one after them if they are the first member. start is where the
-// whole object starts.
+// cutManagedFields consumes a metadata object, and adds the edits that remove
+// its managedFields to f. They are relative to start, where the whole object
+// begins. One comma must go with the member:
+//
+//	{"name":"a","managedFields":[]}    {"managedFields":[],"name":"a"}
+//	           ^^^^^^^^^^^^^^^^^^^      ^^^^^^^^^^^^^^^^^^^
 func (s *scanner) cutManagedFields(f *frame, start int) {
 	s.enterObjectOrArray()
 	kept := false // an earlier member stays
@@ -117,11 +130,15 @@ func (s *scanner) cutManagedFields(f *frame, start int) {
 		if !ok {
 			return
 		}
+
 		if s.keyBytes(key) != "managedFields" {
 			s.skipValue()
 			kept = true
 			continue
 		}
+
+		// If no member stays before this one, cut from its opening quote through
+		// the comma after it.
 		if !kept {
 			from = key.start - 1
 		}
@@ -130,6 +147,8 @@ func (s *scanner) cutManagedFields(f *frame, start int) {
 		if !kept && s.peekToken() == ',' {
 			to = s.pos + 1
 		}
+
+		// Adjacent cuts become one edit.
 		if last := len(f.edits) - 1; last >= 0 && f.edits[last].end == from-start {
 			f.edits[last].end = to - start
 		} else {

@@ -5,7 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// rawBytes returns a span with its escapes. It returns "" if the current value is over the limit.
+// rawBytes returns the text of a span with its escapes, without copying it. It
+// returns "" if the current value is over the limit, because its bytes are gone.
 func (s *scanner) rawBytes(text stringSpan) string {
 	if s.exceedsLimit {
 		return ""
@@ -13,7 +14,8 @@ func (s *scanner) rawBytes(text stringSpan) string {
 	return unsafeString(s.buf[text.start:text.end])
 }
 
-// keyBytes returns a key. It does not replace invalid UTF-8, which no known name has.
+// keyBytes returns the unescaped name of a member, for comparing it with known
+// names. Those are all valid UTF-8, so it saves the check of unquotedText.
 func (s *scanner) keyBytes(text stringSpan) string {
 	if text.escaped && !s.exceedsLimit {
 		return unquote(s.buf[text.start:text.end])
@@ -21,19 +23,21 @@ func (s *scanner) keyBytes(text stringSpan) string {
 	return s.rawBytes(text)
 }
 
-// unquotedText returns the value of a span. It is a slice of the bytes unless it has escapes.
+// unquotedText returns the string that a span stands for. The result points into
+// the buffer, unless the span has escapes or invalid UTF-8.
 func (s *scanner) unquotedText(text stringSpan) string {
 	if s.exceedsLimit {
 		return ""
 	}
+
 	if b := s.buf[text.start:text.end]; text.escaped || !utf8.Valid(b) {
 		return unquote(b)
 	}
 	return s.rawBytes(text)
 }
 
-// unquote returns the value of a valid JSON string. As in encoding/json, invalid UTF-8 and halves
-// of surrogate pairs become U+FFFD.
+// unquote returns the value of a valid JSON string. As in encoding/json, invalid
+// UTF-8 and halves of surrogate pairs become U+FFFD.
 func unquote(b []byte) string {
 	out := make([]byte, 0, len(b)+utf8.UTFMax)
 	for len(b) > 0 {
@@ -50,7 +54,8 @@ func unquote(b []byte) string {
 	return string(out)
 }
 
-// unescape returns the character of the escape at the start of b, and the length of the escape.
+// unescape returns the character of the escape at the start of b, and the length
+// of the escape.
 func unescape(b []byte) (rune, int) {
 	switch c := b[1]; c {
 	case 'b':
@@ -76,6 +81,8 @@ func unescapeUnicode(b []byte) (rune, int) {
 	if !utf16.IsSurrogate(r) {
 		return r, 6
 	}
+
+	// A surrogate is valid only if its other half follows.
 	if len(b) >= 12 && b[6] == '\\' && b[7] == 'u' {
 		if pair := utf16.DecodeRune(r, parseHex4(b[8:12])); pair != utf8.RuneError {
 			return pair, 12
@@ -84,8 +91,10 @@ func unescapeUnicode(b []byte) (rune, int) {
 	return utf8.RuneError, 6
 }
 
+// parseHex4 returns the value of four valid hexadecimal digits.
 func parseHex4(b []byte) rune {
-	return hexDigitValue(b[0])<<12 | hexDigitValue(b[1])<<8 | hexDigitValue(b[2])<<4 | hexDigitValue(b[3])
+	return hexDigitValue(b[0])<<12 | hexDigitValue(b[1])<<8 |
+		hexDigitValue(b[2])<<4 | hexDigitValue(b[3])
 }
 
 // hexDigitValue returns the value of a hexadecimal digit, or -1.

@@ -5,16 +5,18 @@ import (
 	"sync/atomic"
 )
 
-// Labels is an immutable set of labels. It implements labels.Labels of apimachinery. Compacted objects
-// with equal labels usually share one.
+// Labels is an immutable set of labels. It implements labels.Labels of
+// apimachinery. Compacted objects with equal labels usually share one.
 type Labels struct {
 	entries stringEntries
-	// byName has the entries if they are longer than maxScannedLabels. The first Lookup sets it.
+	// byName has the entries if they are longer than maxScannedLabels. The first
+	// Lookup sets it.
 	byName atomic.Pointer[map[string]string]
 }
 
-// maxScannedLabels is the most bytes of labels that each Lookup reads. Without a bound, a selector would cost
-// its terms times the labels.
+// maxScannedLabels is the size in bytes up to which Lookup searches the labels
+// one by one. Without a bound, the cost of a selector would be the number of its
+// terms times the number of labels.
 const maxScannedLabels = 2048
 
 // Lookup returns the value of a label, and whether it exists.
@@ -22,6 +24,8 @@ func (l *Labels) Lookup(name string) (string, bool) {
 	if len(l.entries) <= maxScannedLabels {
 		return l.entries.lookup(name)
 	}
+
+	// Concurrent calls may each build the map. That is harmless, as all are equal.
 	if l.byName.Load() == nil {
 		l.byName.Store(new(l.Map()))
 	}
@@ -29,7 +33,8 @@ func (l *Labels) Lookup(name string) (string, bool) {
 	return value, ok
 }
 
-// Equal reports whether two sets have the same labels in the same order. API servers sort them.
+// Equal reports whether two sets have the same labels in the same order. API
+// servers sort them.
 func (l *Labels) Equal(other *Labels) bool { return l.entries == other.entries }
 
 // Has reports whether a label exists.
@@ -55,8 +60,9 @@ func (l *Labels) Map() map[string]string {
 	return maps.Collect(l.All)
 }
 
-// stringEntries is an encoded map: names and values in turn, each after its length. The last entry
-// of a name counts.
+// stringEntries is an encoded map. Names and values alternate, each preceded by
+// its length as a uvarint, so app=web is "\x03app\x03web". If a name is
+// repeated, its last entry counts.
 type stringEntries string
 
 func appendEntry(dst []byte, name, value string) []byte {
@@ -68,6 +74,7 @@ func (e stringEntries) all(yield func(name, value string) bool) {
 	}
 }
 
+// next removes the first name or value from e, and returns it.
 func (e *stringEntries) next() string {
 	length, n := readUvarint(unsafeBytes(string(*e)), 0)
 	text := (*e)[n:][:length]

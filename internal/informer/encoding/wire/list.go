@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
+// Field numbers of runtime.Unknown, of lists and of metav1.Status, from the
+// generated.proto files of k8s.io/apimachinery.
 const (
 	unknownTypeMeta = 1
 	unknownRaw      = 2
@@ -26,14 +28,28 @@ const (
 	statusMessage = 3
 )
 
-// protobufListReader reads a list in protobuf: the prefix, then a runtime.Unknown that contains the
-// list.
+// protobufListReader reads a list in protobuf, one field at a time, so that the
+// whole list is never in memory. The body looks like this:
+//
+//	"k8s\x00"
+//	runtime.Unknown     the envelope
+//	  1: typeMeta       its kind is, for example, "PodList"
+//	  2: raw            the list
+//	    1: metadata
+//	    2: items        once for each item
 type protobufListReader struct {
 	streamWindow
-	limit  int
-	inside bool  // the current field belongs to the list, not to the envelope
-	end    int64 // of the list or envelope in the stream
-	listed bool  // the list was read
+	limit int
+
+	// inside is set while the fields belong to the list, not to the envelope.
+	inside bool
+
+	// end is the offset in the stream at which the list ends. Outside the list
+	// it is math.MaxInt64, because the envelope has no length.
+	end int64
+
+	// listed is set at the end of the list. Only then may the stream end.
+	listed bool
 	kind   string
 	meta   ListMeta
 }
@@ -50,12 +66,15 @@ func (p *protobufListReader) next(f *frame) error {
 			return err
 		}
 	}
+
 	for {
+		// More fields of the envelope may follow the list.
 		if p.inside && p.offset == p.end {
 			p.inside = false
 			p.listed = true
 			p.end = math.MaxInt64
 		}
+
 		num, length, err := p.readFieldHeader()
 		switch {
 		case err == io.EOF && p.listed && !p.inside:
@@ -79,7 +98,8 @@ func (p *protobufListReader) next(f *frame) error {
 	}
 }
 
-// asListError says that the whole list is bad.
+// asListError marks err as an error of the whole list, after which the reader
+// cannot continue, and returns it.
 func asListError(err error) error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		e.Object = false
@@ -98,14 +118,16 @@ func (p *protobufListReader) readPrefix() error {
 	return nil
 }
 
-// readFieldHeader reads the tag and length of the next field. The length of a number is 0. It returns io.EOF
-// only if the stream ends before the field.
+// readFieldHeader reads the tag and length of the next field. It consumes a
+// varint field entirely, and returns 0 as its number and length. It returns
+// io.EOF only if the stream ends before the field.
 func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int64, err error) {
 	began := p.offset
 	num, typ, n := protowire.ConsumeTag(p.bytes())
 	v, size := protowire.ConsumeVarint(p.bytes()[max(n, 0):])
 	switch err := protowire.ParseError(min(n, size)); {
-	case err == io.ErrUnexpectedEOF: // so far
+	case err == io.ErrUnexpectedEOF:
+		// The header has not fully arrived. Read more, and start over.
 		if err := p.fill(0); err != nil && p.size() > 0 {
 			return 0, 0, p.unexpectedEOFError(err, "a protobuf field")
 		} else if err != nil {
@@ -115,9 +137,11 @@ func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int
 	case err != nil || typ != protowire.BytesType && typ != protowire.VarintType:
 		return 0, 0, &Error{Offset: began, What: "malformed protobuf field"}
 	case typ == protowire.VarintType:
-		num = 0 // lists have no numbers; next skips it
+		// No field of interest is a varint, so let next skip it.
+		num = 0
 		v = 0
 	}
+
 	p.skip(n + size)
 	if p.offset > p.end || v > uint64(p.end-p.offset) {
 		return 0, 0, &Error{Offset: began, What: "protobuf field is longer than the message around it"}
@@ -127,12 +151,15 @@ func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int
 
 // readMessage reads a message. It is valid until the next field is read.
 func (p *protobufListReader) readMessage(what string, length int64) (messageReader, error) {
+	// A message over the limit is skipped, so that the next one can be read.
 	if err := checkSize(what, p.offset, length, p.limit); err != nil {
 		return messageReader{}, cmp.Or(p.unexpectedEOFError(p.discard(length), what), err)
 	}
+
 	if err := p.fillAtLeast(int(length)); err != nil {
 		return messageReader{}, p.unexpectedEOFError(err, what)
 	}
+
 	m := messageReader{data: p.bytes()[:length], base: int(p.offset)}
 	p.skip(int(length))
 	return m, nil
@@ -152,6 +179,8 @@ func (p *protobufListReader) readTypeMeta(length int64) error {
 			m.readString(&p.kind, "typeMeta.kind")
 		}
 	}
+
+	// The string points into the window, which the next read may overwrite.
 	p.kind = strings.Clone(p.kind)
 	return cmp.Or(err, m.err)
 }
@@ -166,12 +195,15 @@ func (p *protobufListReader) readListMeta(length int64) error {
 			m.readString(&p.meta.Continue, "metadata.continue")
 		}
 	}
+
+	// The strings point into the window, which the next read may overwrite.
 	p.meta.ResourceVersion = strings.Clone(p.meta.ResourceVersion)
 	p.meta.Continue = strings.Clone(p.meta.Continue)
 	return cmp.Or(err, m.err)
 }
 
-// enterBodyObject enters the list in the envelope.
+// enterBodyObject enters the list in the envelope. It fails if the envelope
+// holds something else, such as a Status.
 func (p *protobufListReader) enterBodyObject(length int64) error {
 	switch {
 	case p.kind == statusKind:
@@ -186,6 +218,7 @@ func (p *protobufListReader) enterBodyObject(length int64) error {
 	case p.kind != "" && !strings.HasSuffix(p.kind, "List"): // all built-in lists have this suffix
 		return notAListError(p.offset, fmt.Sprintf("its kind is %q", p.kind))
 	}
+
 	p.inside = true
 	p.end = p.offset + length
 	return nil
@@ -214,6 +247,7 @@ func (j *jsonListReader) next(f *frame) error {
 			return err
 		}
 	}
+
 	for s.err == nil {
 		first := j.first
 		j.first = false
@@ -243,6 +277,7 @@ func (j *jsonListReader) enterBodyObject() error {
 	if c := s.peek(); c != '{' {
 		return notAListError(s.base, fmt.Sprintf("it begins with %q", c))
 	}
+
 	j.begun = true
 	j.first = s.enterObjectOrArray()
 	return nil
@@ -256,10 +291,14 @@ func (j *jsonListReader) readMember() error {
 	if !ok {
 		return s.err
 	}
-	name := strings.Clone(s.keyBytes(key)) // the buffer may change; a key over the limit has no name
+
+	// The name is copied, because reading on may change the buffer. It is empty
+	// if the key is over the limit.
+	name := strings.Clone(s.keyBytes(key))
 	if !s.consumeColon() {
 		return s.err
 	}
+
 	s.beginValue()
 	at := s.base
 	var into any
@@ -281,8 +320,11 @@ func (j *jsonListReader) readMember() error {
 	case name == "items" && s.peek() != 'n':
 		return notAListError(at, fmt.Sprintf("its items begin with %q", s.peek()))
 	case name == "items":
+		// The items are null, which is an empty list.
 		j.listed = true
 	}
+
+	// The other members are small, so encoding/json decodes those of interest.
 	s.skipValue()
 	if into == nil || s.err != nil {
 		return s.err
@@ -302,6 +344,7 @@ func (j *jsonListReader) readItem(f *frame) error {
 	s.beginValue()
 	began := s.base
 	f.offset = began
+
 	var bad error
 	if s.peek() == '{' {
 		bad = s.scanFrameObject(f)
@@ -309,6 +352,7 @@ func (j *jsonListReader) readItem(f *frame) error {
 		bad = s.valueError("item is not an object")
 		s.skipValue()
 	}
+
 	if err := cmp.Or(s.err, checkSize("item", began, s.base+int64(s.pos)-began, s.limit)); err != nil {
 		return err
 	}
@@ -316,7 +360,8 @@ func (j *jsonListReader) readItem(f *frame) error {
 	return bad
 }
 
-// finishList is called after the list's object.
+// finishList is called after the closing brace of the body. It returns io.EOF if
+// the body was a list and nothing follows it, and another error otherwise.
 func (j *jsonListReader) finishList() error {
 	s := &j.scanner
 	switch {
@@ -325,6 +370,8 @@ func (j *jsonListReader) finishList() error {
 	case !j.listed && !strings.HasSuffix(j.kind, "List"):
 		return notAListError(0, fmt.Sprintf("it has no items, and its kind is %q", j.kind))
 	}
+
+	// This is where a well-formed body gives io.EOF.
 	if err := s.nextDocument(); err != nil {
 		return err
 	}

@@ -7,14 +7,15 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Mask selects some fields of objects, in both encodings. Make one with NewMask. It is safe for concurrent use after
-// the last call of a Keep method.
+// Mask selects some fields of objects, in both encodings. Make one with NewMask.
+// It is safe for concurrent use after the last call of a Keep method.
 type Mask struct {
 	json     fieldTree[string]
 	protobuf fieldTree[protowire.Number]
 }
 
-// fieldTree has the selected fields of a message, or of each element of a list. A nil tree selects the whole value.
+// fieldTree has the selected fields of a message, or of each element of a list.
+// A nil tree selects the whole value.
 type fieldTree[K comparable] map[K]fieldTree[K]
 
 // add selects the whole value at the end of a path, which must not be empty.
@@ -27,11 +28,13 @@ func (t fieldTree[K]) add(path []K) {
 		t[path[0]] = fieldTree[K]{}
 		t[path[0]].add(path[1:])
 	case inner != nil:
+		// If inner is nil, a shorter path already selects the whole value.
 		inner.add(path[1:])
 	}
 }
 
-// NewMask returns a mask for the metadata that informers and controllers need of each object.
+// NewMask returns a mask for the metadata that informers and controllers need of
+// each object.
 func NewMask() *Mask {
 	m := &Mask{json: fieldTree[string]{}, protobuf: fieldTree[protowire.Number]{}}
 	for name, number := range map[string]protowire.Number{
@@ -51,7 +54,9 @@ func NewMask() *Mask {
 	return m
 }
 
-// KeepJSON selects the value at the end of a path of member names. A path leads through arrays without a step.
+// KeepJSON selects the value at the end of a path of member names. Arrays add
+// nothing to a path: "spec", "containers", "image" selects the image of every
+// container.
 func (m *Mask) KeepJSON(path ...string) { m.json.add(path) }
 
 // KeepsJSON reports whether the mask selects the whole value at the end of a path.
@@ -67,13 +72,16 @@ func (m *Mask) KeepsJSON(path ...string) bool {
 	return false
 }
 
-// KeepProtobuf is like KeepJSON for field numbers. All fields but the last one must be messages.
+// KeepProtobuf is like KeepJSON for field numbers. All fields but the last one
+// must be messages.
 func (m *Mask) KeepProtobuf(path ...protowire.Number) { m.protobuf.add(path) }
 
-// Masked returns an object with only the fields of a mask. It shares no memory with o. The error is an *Error.
+// Masked returns an object with only the fields of a mask. It shares no memory
+// with o. The error is an *Error.
 func (o *Object) Masked(m *Mask) (*Object, error) {
 	b := scratchPool.Get().(*scratch)
 	defer b.release()
+
 	var err error
 	o.withBytes(func(raw []byte) {
 		if o.encoding == Protobuf {
@@ -88,6 +96,7 @@ func (o *Object) Masked(m *Mask) (*Object, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	masked, err := NewObject(o.encoding, bytes.Clone(b.window))
 	if err != nil {
 		return nil, err
@@ -97,15 +106,18 @@ func (o *Object) Masked(m *Mask) (*Object, error) {
 	return masked, nil
 }
 
-// IsMasked reports whether the object comes from Masked, and so lacks fields that the server has.
+// IsMasked reports whether the object comes from Masked, and so lacks fields
+// that the server has.
 func (o *Object) IsMasked() bool { return o.masked }
 
-// SetView gives a masked object its decoded form. Call SetView before the object is shared.
+// SetView gives a masked object its decoded form. Call SetView before the object
+// is shared.
 func (o *Object) SetView(view any) { o.view = view }
 
 // View returns the argument of SetView, or nil.
 func (o *Object) View() any { return o.view }
 
+// appendMaskedProtobuf appends the selected fields of a message to dst.
 func appendMaskedProtobuf(dst []byte, message messageReader, fields fieldTree[protowire.Number]) ([]byte, error) {
 	for message.next() {
 		inner, isSelected := fields[message.num]
@@ -116,6 +128,9 @@ func appendMaskedProtobuf(dst []byte, message messageReader, fields fieldTree[pr
 			dst = append(dst, message.data[message.start:message.pos]...)
 			continue
 		}
+
+		// Only a part of this field is selected. Its new length is known only
+		// after it has been written, and is then inserted before it.
 		dst = protowire.AppendTag(dst, message.num, protowire.BytesType)
 		begin := len(dst)
 		var err error
@@ -137,6 +152,7 @@ func (s *scanner) appendMasked(dst []byte, fields fieldTree[string]) []byte {
 	case fields != nil && first == '[':
 		return s.appendMaskedArray(dst, fields)
 	}
+
 	begin := s.pos
 	s.skipValue()
 	return append(dst, s.buf[begin:s.pos]...)
@@ -146,6 +162,7 @@ func (s *scanner) appendMaskedObject(dst []byte, fields fieldTree[string]) []byt
 	if !s.enterObjectOrArray() {
 		return dst
 	}
+
 	dst = append(dst, '{')
 	begin := len(dst)
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
@@ -154,6 +171,7 @@ func (s *scanner) appendMaskedObject(dst []byte, fields fieldTree[string]) []byt
 			s.skipValue()
 			continue
 		}
+
 		if len(dst) > begin {
 			dst = append(dst, ',')
 		}
@@ -169,6 +187,7 @@ func (s *scanner) appendMaskedArray(dst []byte, fields fieldTree[string]) []byte
 	if !s.enterObjectOrArray() {
 		return dst
 	}
+
 	dst = append(dst, '[')
 	begin := len(dst)
 	for ok := s.nextElement(true); ok; ok = s.nextElement(false) {

@@ -7,23 +7,31 @@ import (
 	"github.com/gocampus/hark/internal/informer/encoding/dedup"
 )
 
-// compactMasked stores a masked object and its view: see contributing/decisions/0030-views.md. old is its stored version, and
-// sibling has the same labels. Both may be nil.
+// compactMasked stores a masked object and its view: see
+// contributing/decisions/0030-views.md. old is its stored version, and sibling
+// has the same labels. Both may be nil.
 func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 	o := s.object
 	if sibling != nil && sibling.Key() == o.Key() {
 		sibling = nil
 	}
+
 	if !o.isSmallUpdateOf(old) {
 		o.shareView(cmp.Or(sibling, c.lastMasked.Value()))
 	}
-	o.shareView(old) // last, because it may already share more with other objects
 
+	// The previous version comes last, so that its parts win. They may already
+	// be shared with more objects.
+	o.shareView(old)
+
+	// Even without a base, a patch need not repeat the labels and the identity.
 	if !s.tryMasked(maskedBase(o, old, sibling)) {
 		s.encode(nil)
 		s.accept(nil)
 	}
 	o.setData(s.best)
+
+	// Later siblings find their base through the object in the index.
 	hasNewBase := o.base != nil && sibling != nil && sibling.base == nil
 	if sibling == nil || hasNewBase { // later siblings find the base through o
 		c.byLabels.add(o)
@@ -31,21 +39,24 @@ func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 	}
 }
 
-// isSmallUpdateOf reports whether the object has the labels of old, which may be nil, and has hardly grown. Comparing
-// it with other objects would then find little that old does not share already.
+// isSmallUpdateOf reports whether the object has the labels of old, which may be
+// nil, and has hardly grown. Comparing it with other objects would then find
+// little that old does not share already.
 func (o *Object) isSmallUpdateOf(old *Object) bool {
 	return old != nil && old.labels == o.labels && o.Size() <= old.Size()*9/8
 }
 
-// shareView lets the object's view use the equal parts of another one's. similar may be nil.
+// shareView lets the object's view use the equal parts of another one's. similar
+// may be nil.
 func (o *Object) shareView(similar *Object) {
 	if similar != nil && o.mayReferTo(similar) {
 		o.view = dedup.Share(o.view, similar.view)
 	}
 }
 
-// maskedBase returns the base for a masked object, or nil. It is a copy of the first object with these labels. It has
-// no view, which would stay in memory after that object has changed, and no base of its own.
+// maskedBase returns the base for a masked object, or nil. It is a copy of the
+// first object with these labels. It has no view, which would stay in memory
+// after that object has changed, and no base of its own.
 func maskedBase(o, old, sibling *Object) *Object {
 	hasMaskedBase := func(other *Object) bool { return other != nil && other.masked && other.base != nil }
 	switch {
@@ -61,7 +72,8 @@ func maskedBase(o, old, sibling *Object) *Object {
 	return nil
 }
 
-// tryMasked accepts a result of maskedBase if it is worth its memory, and reports whether it did.
+// tryMasked accepts a result of maskedBase and returns true, unless that base
+// costs too much to read or to keep.
 func (s *baseSearch) tryMasked(base *Object) bool {
 	size := len(s.raw)
 	if base == nil || !s.object.mayReferTo(base) {
@@ -70,7 +82,11 @@ func (s *baseSearch) tryMasked(base *Object) bool {
 	if base.Size() > 8*size { // reading it would cost too much
 		return false
 	}
+
 	s.encode(base)
+
+	// The base and the patch must stay within the 1.5 times that Compact
+	// promises, and the patch must make good use of the base.
 	if base.StoredSize() > min(size*3/2-len(s.patch), 3*s.encoder.fromBase) {
 		return false
 	}

@@ -9,24 +9,38 @@ import (
 // Owner is a controlling owner reference.
 type Owner struct{ APIVersion, Kind, Name, UID string }
 
-// scannedMeta receives the metadata that a scan reads. Its strings are slices of the scanned bytes.
+// scannedMeta receives the metadata that a scan reads. Its strings are slices of
+// the scanned bytes.
 type scannedMeta struct {
 	key             key.Key
 	uid             string
 	resourceVersion string
 	deleting        bool
-	owner           Owner      // the controlling owner
-	owned           bool       // it was found
-	truncated       bool       // input: the bytes end after the metadata
-	metadataFields  int        // number of metadata fields; protobuf allows several
-	end             int        // the end of the last one
-	cutting         bool       // input: find managedFields (protobuf only)
-	edits           []byteEdit // the edits that remove them
-	length          int        // the edit of the current metadata field's length
-	collected       stringMap
+	owner           Owner // the controlling owner
+	owned           bool  // it was found
+
+	// truncated is set by the caller to end a scan of JSON after the first
+	// metadata field. The bytes after that may be missing.
+	truncated bool
+
+	// metadataFields counts the metadata fields, of which an object may have
+	// several. end is the position after the last one.
+	metadataFields int
+	end            int // the end of the last one
+
+	// cutting is set by the caller to have a scan of protobuf collect the edits
+	// that remove managedFields: see cut.go.
+	cutting bool
+	edits   []byteEdit // the edits that remove them
+
+	// lengthEdit is the index of the edit for the current metadata field's length.
+	length int
+
+	collected stringMap
 }
 
-// stringMap collects the labels or the annotations. The zero stringMap collects nothing.
+// stringMap collects the labels or the annotations. The zero stringMap collects
+// nothing.
 type stringMap struct {
 	field   protowire.Number // input: metaLabels or metaAnnotations
 	entries []byte           // see stringEntries
@@ -36,6 +50,8 @@ func (m *stringMap) lookup(name string) (string, bool) {
 	return stringEntries(unsafeString(m.entries)).lookup(name)
 }
 
+// scanMetadata reads the metadata of an object into m. The metadata of the flat
+// form is protobuf.
 func scanMetadata(encoding Encoding, raw []byte, m *scannedMeta) error {
 	if encoding == JSON {
 		return scanJSON(raw, m)

@@ -11,14 +11,18 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// Object is one version of one object, as the server sent it. It is immutable. An Object that a
-// reader returns is borrowed: it, its key and its strings are valid until the reader's next call.
+// Object is one version of one object, as the server sent it. It is immutable.
+// An Object that a reader returns is borrowed: it, its key and its strings are
+// valid until the reader's next call.
 type Object struct {
-	identity      string // namespace, name and UID
+	// identity is the namespace, the name and the UID in one string. The latter
+	// two begin at nameAt and uidAt.
+	identity      string
 	nameAt, uidAt int32
-	version       Version
 
-	// blocks and then data have the object's bytes, or its patch.
+	version Version
+
+	// The object's bytes, or its patch, are the blocks followed by data.
 	blocks *[]*[blockSize]byte // nil for most objects
 	data   string
 
@@ -31,11 +35,18 @@ type Object struct {
 	patched  bool
 	deflated bool // blocks and data are compressed
 	indexed  bool // it was offered as a base
-	shared   bool // another object has used it as a base; only the Compactor reads this, and sets it later
+
+	// shared is set once an object with another key uses this one as a base.
+	// That happens after it is published, so only the Compactor may read it.
+	shared bool
 
 	encoding Encoding
 	size     int32
-	head     uint16 // the first bytes with all of the metadata; 0: unknown
+
+	// head is the length of a prefix of the bytes that contains all of the
+	// metadata, or 0 if that is unknown.
+	head uint16
+
 	deleting bool
 	secret   bool // see MarkSecret
 	text     bool // see MarkText
@@ -43,13 +54,14 @@ type Object struct {
 	borrowed bool // data and the strings are slices of a reader's buffer
 }
 
-// NewObject returns an Object with the bytes raw, which the caller must not change any more. The
-// object needs a name.
+// NewObject returns an Object with the bytes raw, which the caller must not
+// change any more. The object needs a name.
 func NewObject(encoding Encoding, raw []byte) (*Object, error) {
 	var m scannedMeta
 	if err := scanMetadata(encoding, raw, &m); err != nil {
 		return nil, err
 	}
+
 	o, err := newObject(encoding, raw, &m, new([]byte))
 	if err != nil {
 		return nil, err
@@ -57,7 +69,7 @@ func NewObject(encoding Encoding, raw []byte) (*Object, error) {
 	return &o, nil
 }
 
-// newObject returns an Object with the bytes raw and the metadata m. It overwrites and keeps identity.
+// newObject is like assemble, but fails if the object has no name.
 func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) (Object, error) {
 	if m.key.Name == "" {
 		return Object{}, &Error{What: "object has no metadata.name", Object: true}
@@ -65,8 +77,8 @@ func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) 
 	return assemble(encoding, raw, m, identity), nil
 }
 
-// NewFlat returns an Object in the encoding Flat, which needs no name. Its View is what package flat needs to read it.
-// NewFlat panics if the metadata is malformed.
+// NewFlat returns an Object in the encoding Flat, which needs no name. Its View is
+// what package flat needs to read it. NewFlat panics if the metadata is malformed.
 func NewFlat(raw []byte, view any) *Object {
 	var m scannedMeta
 	if err := scanMetadata(Flat, raw, &m); err != nil {
@@ -77,19 +89,31 @@ func NewFlat(raw []byte, view any) *Object {
 	return &o
 }
 
-// MarkCompact makes a Compactor return the object as it is. Call MarkCompact before the object is shared.
+// MarkCompact makes a Compactor return the object as it is. Call MarkCompact
+// before the object is shared.
 func (o *Object) MarkCompact() { o.labels = o.Labels() }
 
+// assemble returns an Object with the bytes raw and the metadata m. It
+// overwrites the buffer identity, to which the result then refers.
 func assemble(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) Object {
 	nameAt, uidAt := len(m.key.Namespace), len(m.key.Namespace)+len(m.key.Name)
 	if size := uidAt + len(m.uid); cap(*identity) < size {
 		*identity = make([]byte, size)
 	}
 	*identity = append(append(append((*identity)[:0], m.key.Namespace...), m.key.Name...), m.uid...)
+
 	o := Object{
-		identity: unsafeString(*identity), nameAt: int32(nameAt), uidAt: int32(uidAt), version: ParseVersion(m.resourceVersion),
-		data: unsafeString(raw), size: int32(len(raw)), encoding: encoding, deleting: m.deleting,
+		identity: unsafeString(*identity),
+		nameAt:   int32(nameAt),
+		uidAt:    int32(uidAt),
+		version:  ParseVersion(m.resourceVersion),
+		data:     unsafeString(raw),
+		size:     int32(len(raw)),
+		encoding: encoding,
+		deleting: m.deleting,
 	}
+
+	// The scan may have seen the bytes before managedFields were removed.
 	if end := positionAfterEdits(m.edits, m.end); m.metadataFields == 1 && end <= math.MaxUint16 {
 		o.head = uint16(end)
 	}
@@ -101,6 +125,7 @@ func (o *Object) Clone() *Object {
 	if !o.borrowed {
 		return o
 	}
+
 	c := *o
 	c.identity = strings.Clone(o.identity)
 	c.data = strings.Clone(o.data)
@@ -118,16 +143,17 @@ func (o *Object) IsCompact() bool { return o.labels != nil || o.Size() > maxComp
 // IsText reports whether MarkText was called.
 func (o *Object) IsText() bool { return o.text }
 
-// MarkSecret marks the object as a Secret. A Compactor then takes its bases only from its own
-// namespace. Call MarkSecret before the object is shared.
+// MarkSecret marks the object as a Secret. A Compactor then takes its bases only
+// from its own namespace. Call MarkSecret before the object is shared.
 func (o *Object) MarkSecret() { o.secret = true }
 
-// MarkText marks the object as one that is mostly text, such as a ConfigMap. A Compactor then
-// compresses it, and each read takes longer. Call MarkText before the object is shared.
+// MarkText marks the object as one that is mostly text, such as a ConfigMap. A
+// Compactor then compresses it, and each read takes longer. Call MarkText before
+// the object is shared.
 func (o *Object) MarkText() { o.text = true }
 
-// Key returns the namespace and name. Its type has no name, so it is assignable to watch.Key, which this package
-// cannot import. Convert it before you print it.
+// Key returns the namespace and name. Its type has no name, so it is assignable to
+// watch.Key, which this package cannot import. Convert it before you print it.
 func (o *Object) Key() struct{ Namespace, Name string } {
 	return key.Key{Namespace: o.identity[:o.nameAt], Name: o.identity[o.nameAt:o.uidAt]}
 }
@@ -147,6 +173,8 @@ func (o *Object) Owner() (owner Owner) {
 	o.withMetadata(func(raw []byte) {
 		var m scannedMeta
 		_ = o.scanMetadata(raw, &m) // it succeeded when the object was read
+
+		// The strings point into raw, which is valid only during this call.
 		owner = Owner{strings.Clone(m.owner.APIVersion), strings.Clone(m.owner.Kind), strings.Clone(m.owner.Name), strings.Clone(m.owner.UID)}
 	})
 	return owner
@@ -172,17 +200,21 @@ func (o *Object) Equal(other *Object) (equal bool) {
 	if o == other {
 		return true
 	}
+
+	// Compare the cheap fields first, because the bytes may have to be expanded.
 	mayBeEqual := o.encoding == other.encoding && o.size == other.size && o.version == other.version
 	if !mayBeEqual {
 		return false
 	}
+
 	o.withBytes(func(a []byte) {
 		other.withBytes(func(b []byte) { equal = bytes.Equal(a, b) })
 	})
 	return equal
 }
 
-// Size returns the number of the object's bytes. A compacted object takes less memory.
+// Size returns the number of the object's bytes. A compacted object takes less
+// memory.
 func (o *Object) Size() int { return int(o.size) }
 
 // AppendBytes appends a copy of the object's bytes to dst.
@@ -197,12 +229,14 @@ func (o *Object) AppendBytes(dst []byte) []byte {
 // isWhole reports whether blocks and data have the object's bytes as they are.
 func (o *Object) isWhole() bool { return !o.patched && !o.deflated }
 
-// withBytes calls read with the object's bytes. read must neither change nor keep them.
+// withBytes calls read with the object's bytes. read must neither change nor
+// keep them.
 func (o *Object) withBytes(read func(raw []byte)) {
 	if o.isWhole() && o.blocks == nil {
 		read(unsafeBytes(o.data))
 		return
 	}
+
 	b := scratchPool.Get().(*scratch)
 	defer b.release()
 	b.window = b.window[:0]
@@ -234,10 +268,13 @@ func (o *Object) Label(name string) (string, bool) { return o.Labels().Lookup(na
 // Annotation returns the value of an annotation, and whether the object has it.
 func (o *Object) Annotation(name string) (string, bool) {
 	value, ok := stringEntries(unsafeString(o.appendEntries(nil, metaAnnotations))).lookup(name)
-	return strings.Clone(value), ok // it must not keep the others in memory
+
+	// Without the copy, the value would keep all annotations in memory.
+	return strings.Clone(value), ok
 }
 
-// appendEntries appends the labels or annotations to an empty buffer. A malformed map has no entries.
+// appendEntries appends the labels or annotations to an empty buffer. A
+// malformed map has no entries.
 func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
 	m := scannedMeta{collected: stringMap{field: field, entries: empty}}
 	o.withMetadata(func(raw []byte) {
@@ -248,7 +285,8 @@ func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
 	return m.collected.entries
 }
 
-// scanMetadata reads the metadata from the object's bytes. The strings in m are slices of raw.
+// scanMetadata reads the metadata from the object's bytes. The strings in m are
+// slices of raw.
 func (o *Object) scanMetadata(raw []byte, m *scannedMeta) error {
 	m.truncated = o.head > 0
 	if m.truncated {

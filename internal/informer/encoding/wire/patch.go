@@ -9,27 +9,54 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A patch appends an object's bytes to a window, which has the bytes of a similar object: its base.
-// It is a form of LZ77, with these steps until its end:
+// A patch describes an object by its differences from a similar object, its
+// base. It is a form of LZ77. The base is put into a buffer, the window, and the
+// patch appends the object to it. For example:
+//
+//	base     name=web-1;image=nginx     (22 bytes)
+//	object   name=web-22;image=nginx
+//
+//	patch               appends
+//	0                   an empty literal
+//	4×9+inStep          "name=web-", from 22 bytes back
+//	2 '2' '2'           the literal "22"
+//	4×12+newStep, +1    ";image=nginx", from 23 bytes back
+//	0                   an empty literal
+//
+// Literals alternate with matches, and a patch ends after a literal:
 //
 //	uvarint   the length of a literal
 //	…         the literal
 //	uvarint   4 × the length of a match, + its mode
 //	varint    the match's argument, if the mode has one
 //
-// A match repeats bytes that the window has at some distance before its end. The step is the distance
-// to the corresponding place in the base.
+// A match repeats the bytes that lie at some distance before the end of the
+// window. The distance to the corresponding place in the base is called the
+// step. It stays the same until a field is longer or shorter than in the base,
+// so a match need not repeat it. Above, the longer name raises it from 22 to 23.
 const (
-	inStep      = iota // the distance is the step
-	newStep            // the argument is added to the step first
-	nearby             // the argument is the distance: the match is not in the base
-	hexadecimal        // no match and no argument: so many bytes follow, and each stands for two digits
+	// inStep is the mode of a match whose distance is the step.
+	inStep = iota
+
+	// newStep is like inStep, but first adds its argument to the step.
+	newStep
+
+	// nearby is for a match outside the base. Its argument is the distance, and
+	// the step does not change.
+	nearby
+
+	// hexadecimal takes the place of a match. As many bytes follow as the length
+	// says, and each stands for two hexadecimal digits.
+	hexadecimal
 )
 
-// appendPatched appends the size bytes that a patch makes. The base begins at window[base].
+// appendPatched applies a patch, and appends the resulting size bytes to the
+// window. The base begins at window[base]. The patch is not validated, so it
+// must come from appendPatch.
 func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 	end, step := len(window), len(window)-base
 	window = slices.Grow(window, size)[:end+size]
+
 	for at := 0; ; {
 		var literal, match, argument int
 		literal, at = readUvarint(patch, at)
@@ -40,12 +67,14 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 		if at == len(patch) {
 			return window
 		}
+
 		match, at = readUvarint(patch, at)
 		if match&3 == hexadecimal {
 			end += hex.Encode(window[end:], patch[at:][:match>>2])
 			at += match >> 2
 			continue
 		}
+
 		distance := step
 		if mode := match & 3; mode != inStep {
 			argument, at = readUvarint(patch, at)
@@ -55,7 +84,10 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 				distance = step
 			}
 		}
-		for from, to := end-distance, end+match>>2; end < to; { // a match may overlap its result
+
+		// A match that is longer than its distance repeats its own output, and
+		// takes more than one copy.
+		for from, to := end-distance, end+match>>2; end < to; {
 			end += copy(window[end:to], window[from:end])
 		}
 	}
@@ -77,30 +109,44 @@ const (
 	minInStep = 4 // the shortest match without an argument
 	minMatch  = 6 // the shortest other match
 	stride    = 4 // the distance between the indexed positions of a base
-	// maxProbes limits the search for one patch. The rest of the object then becomes a literal.
+	// maxProbes limits the search for one patch, because anybody can write data
+	// that is slow to search. The rest of the object then becomes a literal.
 	maxProbes = 1 << 17
 )
 
-// patchEncoder makes patches. It is for one goroutine.
+// patchEncoder makes patches. It is not safe for concurrent use.
 type patchEncoder struct {
-	positions []uint32 // in the window, by the hash of minMatch bytes
-	fromBase  int      // the bytes that the last patch takes from its base
+	// positions is a hash table from minMatch bytes to a place in the window
+	// where they occur. Entries overwrite each other, so each is only a hint.
+	positions []uint32
+
+	// fromBase is the number of bytes that the last patch copies from its base.
+	fromBase int
 }
 
-// appendPatch appends a patch that makes window[start:] from window[:start]. The base is window[:baseEnd].
+// appendPatch appends a patch that makes window[start:] from window[:start]. The
+// base is window[:baseEnd].
 func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []byte {
+	// The size of the table follows that of the window, from 2⁸ to 2¹⁸ entries.
 	width := min(max(bits.Len(uint(len(window)))-1, 8), 18)
 	positions := slices.Grow(e.positions[:0], 1<<width)[:1<<width]
 	clear(positions)
 	e.positions = positions
 	e.fromBase = 0
+
+	// Words are little-endian, so a shift to the left keeps their first bytes.
 	slot := func(word uint64) *uint32 { return &positions[word<<(64-8*minMatch)*hashFactor>>(uint(64-width)%64)] }
+
+	// Index what precedes the object. No whole word begins after last.
 	last := len(window) - 8
 	for at := min(start-1, last); at >= 0; at -= stride {
 		*slot(loadWord(window, at)) = uint32(at)
 	}
+
+	// The patch so far covers window[start:written].
 	step, written := start, start
 	for at, probes := max(start, 1), 0; at <= last && probes < maxProbes; probes++ {
+		// The first candidate for a match comes from the table.
 		word := loadWord(window, at)
 		position := slot(word)
 		from, length := int(*position), 0
@@ -108,21 +154,31 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		if from != at-step && (word^loadWord(window, from))<<(64-8*minMatch) == 0 {
 			length = commonPrefix(window[at:], window[from:])
 		}
+
+		// The second is one step back. It needs no argument, so it wins even if
+		// it is a little shorter.
 		if step > 0 && (word^loadWord(window, at-step))<<(64-8*minInStep) == 0 {
 			if n := commonPrefix(window[at:], window[at-step:]); n+minMatch-minInStep >= length {
 				from = at - step
 				length = n
 			}
 		}
+
+		// The longer nothing matches, the more positions are skipped, to get
+		// quickly through data that does not compress.
 		if length == 0 {
 			at += 1 + (at-written)/128*2 // hurry through data that does not compress
 			continue
 		}
+
+		// Not every position is indexed or probed, so the match may begin earlier.
 		for at > written && from > 0 && window[at-1] == window[from-1] {
 			at--
 			from--
 			length++
 		}
+
+		// Write the bytes that did not match, and then the match.
 		patch = appendLiteral(patch, window[written:at])
 		switch distance := at - from; {
 		case distance == step:
@@ -133,17 +189,23 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		default:
 			patch = binary.AppendVarint(binary.AppendUvarint(patch, uint64(4*length+nearby)), int64(distance))
 		}
+
 		e.fromBase += max(0, min(length, baseEnd-from))
 		at += length
 		written = at
 	}
+
 	return appendLiteral(patch, window[written:])
 }
 
-// appendLiteral appends a literal. Digests and container IDs are much of a patch, and take half their length.
+// appendLiteral appends a literal to a patch. It packs long runs of hexadecimal
+// digits into half their length, because digests and container IDs make up much
+// of a patch.
 func appendLiteral(patch, literal []byte) []byte {
 	const minDigits = 16
 	isDigit := func(c byte) bool { return c-'0' < 10 || c-'a' < 6 }
+
+	// A run of minDigits cannot fit between two of the positions that are tested.
 	for at := minDigits - 1; at < len(literal); at += minDigits {
 		begin, end := at, at
 		for end < len(literal) && isDigit(literal[end]) {
@@ -152,9 +214,12 @@ func appendLiteral(patch, literal []byte) []byte {
 		for begin > 0 && isDigit(literal[begin-1]) {
 			begin--
 		}
+
 		if n := (end - begin) / 2; 2*n >= minDigits {
 			patch = binary.AppendUvarint(appendSized(patch, literal[:begin]), uint64(4*n+hexadecimal))
 			patch, _ = hex.AppendDecode(patch, literal[begin:][:2*n]) // they are digits
+
+			// Start over with the rest of the literal.
 			literal = literal[begin+2*n:]
 			at = -1
 		}
@@ -172,8 +237,10 @@ const hashFactor = 0x9E3779B97F4A7C15
 
 func loadWord(b []byte, at int) uint64 { return binary.LittleEndian.Uint64(b[at : at+8]) }
 
-// commonPrefix returns the number of equal first bytes. b is at least as long as a.
+// commonPrefix returns the length of the common prefix of a and b. b must be at
+// least as long as a.
 func commonPrefix(a, b []byte) (n int) {
+	// Narrow the difference down by blocks, then by words, and then by bytes.
 	for n+64 <= len(a) && string(a[n:n+64]) == string(b[n:n+64]) {
 		n += 64
 	}

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Field numbers from the generated.proto files of k8s.io/apimachinery. Every built-in kind has its
-// ObjectMeta in field 1.
+// Field numbers from the generated.proto files of k8s.io/apimachinery. Every
+// built-in kind has its ObjectMeta in field 1.
 const (
 	objectMetadata = 1
 
@@ -59,6 +59,7 @@ func (m *messageReader) next() bool {
 	if m.err != nil || m.pos >= len(m.data) {
 		return false
 	}
+
 	m.start = m.pos
 	num, typ, n := protowire.ConsumeTag(m.data[m.pos:])
 	if n < 0 {
@@ -67,6 +68,7 @@ func (m *messageReader) next() bool {
 	m.num = num
 	m.typ = typ
 	m.pos += n
+
 	switch rest := m.data[m.pos:]; typ {
 	case protowire.BytesType:
 		m.body, n = protowire.ConsumeBytes(rest)
@@ -82,6 +84,7 @@ func (m *messageReader) next() bool {
 	return true
 }
 
+// failMalformed sets err for an error code of protowire, and returns false.
 func (m *messageReader) failMalformed(code int) bool {
 	m.err = &Error{
 		Offset: int64(m.base + m.start),
@@ -120,28 +123,31 @@ func (m *messageReader) nestedMessage(name string) messageReader {
 	return messageReader{data: m.body, base: m.base + m.pos - len(m.body)}
 }
 
-// unsafeString returns b as a string without a copy. b must not change while the string is in use. An
-// Object's bytes are immutable, and borrowed strings are valid only until the reader's next call.
+// unsafeString returns b as a string without a copy. b must not change while the
+// string is in use. An Object's bytes are immutable, and borrowed strings are
+// valid only until the reader's next call.
 func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // unsafeBytes returns s as bytes without a copy. The caller must not change them.
 func unsafeBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// scanProtobuf reads the metadata of a protobuf message. Like the API's decoders, it merges
-// repeated metadata fields and does not check UTF-8. Unlike them, it refuses varints of more than
-// 64 bits and groups with a wrong end.
+// scanProtobuf reads the metadata of a protobuf message. Like the API's
+// decoders, it merges repeated metadata fields and does not check UTF-8. Unlike
+// them, it refuses varints of more than 64 bits and groups with a wrong end.
 func scanProtobuf(raw []byte, m *scannedMeta) error {
 	object := messageReader{data: raw}
 	for object.next() {
 		if object.num != objectMetadata {
 			continue
 		}
+
 		meta := object.nestedMessage("metadata")
 		m.beginMetadataLengthEdit(&object, &meta)
 		if err := scanObjectMeta(&meta, m); err != nil {
 			return err
 		}
 		m.dropUnusedLengthEdit()
+
 		m.metadataFields++
 		m.end = object.pos
 	}
@@ -161,7 +167,9 @@ func scanObjectMeta(f *messageReader, m *scannedMeta) error {
 		case metaResourceVersion:
 			f.readString(&m.resourceVersion, "metadata.resourceVersion")
 		case metaDeletionTimestamp:
-			m.deleting = f.expectType(protowire.BytesType, "metadata.deletionTimestamp") && len(f.body) > 0
+			// An empty message is the zero time, which counts as not set.
+			m.deleting = f.expectType(protowire.BytesType, "metadata.deletionTimestamp") &&
+				len(f.body) > 0
 		case metaLabels, metaAnnotations:
 			if f.num == m.collected.field {
 				f.err = m.collected.scanEntry(f.nestedMessage("a map of the metadata"))
@@ -216,15 +224,17 @@ func scanOwner(f messageReader) (owner Owner, controls bool, err error) {
 	return owner, controls, f.err
 }
 
-// envelopePrefix is the beginning of every protobuf body and object of the API, but not of watch
-// frames.
+// envelopePrefix is the beginning of every protobuf body and object of the API,
+// but not of watch frames.
 const envelopePrefix = "k8s\x00"
 
-// unwrapEnvelope returns the message in an envelope, which is the prefix and a runtime.Unknown.
+// unwrapEnvelope returns the message in an envelope, which consists of the prefix
+// and a runtime.Unknown. If the envelope names a kind, it is stored in kind.
 func unwrapEnvelope(f messageReader, kind *string) (object messageReader, err error) {
 	if len(f.data) < len(envelopePrefix) || string(f.data[:len(envelopePrefix)]) != envelopePrefix {
 		return object, &Error{Offset: int64(f.base), What: `protobuf without the prefix "k8s\x00"`, Object: true}
 	}
+
 	f.pos = len(envelopePrefix)
 	for f.next() {
 		if f.num == unknownTypeMeta {

@@ -8,19 +8,22 @@ import (
 	"strings"
 )
 
-// DefaultMaxObject is the default size limit of one object or frame: 16 MiB. etcd refuses objects
-// of more than 1.5 MiB by default.
+// DefaultMaxObject is the default size limit of one object or frame: 16 MiB.
+// etcd refuses objects of more than 1.5 MiB by default.
 const DefaultMaxObject = 16 << 20
 
 // Options of the readers. The zero value is ready to use.
 type Options struct {
-	// MaxObject limits the bytes of one object or frame; 0 or less means DefaultMaxObject.
+	// MaxObject limits the bytes of one object or frame; 0 or less means
+	// DefaultMaxObject.
 	MaxObject int
 	// KeepManagedFields keeps metadata.managedFields; by default they are removed.
 	KeepManagedFields bool
-	// Kind makes events that name another kind unreadable; "" accepts all.
+	// Kind is the expected kind of a watch. An event that names another kind
+	// gives an error. If Kind is empty, all are accepted.
 	Kind string
-	// FreeIdleBuffer makes a watch wait for events in a small buffer. WatchEvent.More is then false more often.
+	// FreeIdleBuffer makes a watch wait for events in a small buffer.
+	// WatchEvent.More is then false more often.
 	FreeIdleBuffer bool
 }
 
@@ -41,8 +44,8 @@ type WatchEvent struct {
 	ResourceVersion string
 	// InitialEventsEnd is set on the BOOKMARK at the end of a streaming list.
 	InitialEventsEnd bool
-	// Status has the bytes of an ERROR's Status, in protobuf with its envelope. They are valid
-	// until the next call of Next.
+	// Status has the bytes of an ERROR's Status, in protobuf with its envelope.
+	// They are valid until the next call of Next.
 	Status []byte
 	// More reports that Next returns the next event without reading from the stream.
 	More bool
@@ -68,14 +71,15 @@ type reader struct {
 	raw      []byte // reused: the object without managedFields
 }
 
-// frame is a frame of a watch or an item of a list. Its bytes are in the source's window.
+// frame is a frame of a watch or an item of a list. Its bytes are in the
+// source's window.
 type frame struct {
 	eventType string // of a watch
 	kind      string // of an event's object, or ""; borrowed
 	object    []byte // nil if there is none
 	offset    int64  // of object in the stream; without an object, that of the frame
 
-	// In JSON these were found together with the object's end.
+	// The JSON scanner finds these while it looks for the end of the object.
 	kindAt         stringSpan
 	edits          []byteEdit // these remove managedFields
 	metadataFields int        // the number of members "metadata"
@@ -89,17 +93,20 @@ type frameSource interface {
 	release(err error)
 }
 
-// next reads the next frame. Before that it frees the last one, because the next one may take
-// long to arrive.
+// next reads the next frame. Before that it frees the last one, because the next
+// one may take long to arrive.
 func (r *reader) next(from frameSource) error {
 	if r.err != nil {
 		return r.err
 	}
+
 	r.clearFrame()
 	err := from.next(&r.frame)
 	if err == nil {
 		return nil
 	}
+
+	// Unless the error concerns only one object, the stream is over.
 	if e, ok := errors.AsType[*Error](err); !ok || !e.Object {
 		r.err = err
 		r.clearFrame()
@@ -108,6 +115,8 @@ func (r *reader) next(from frameSource) error {
 	return err
 }
 
+// clearFrame drops all references to the last frame. It keeps the buffers for
+// reuse, unless they have grown large.
 func (r *reader) clearFrame() {
 	r.frame = frame{edits: resetEdits(r.frame.edits)}
 	r.object = Object{}
@@ -118,7 +127,8 @@ func (r *reader) clearFrame() {
 	}
 }
 
-// readObject returns the Object of the frame. It is valid until the next call of next.
+// readObject returns the Object of the frame. It is valid until the next call of
+// next.
 func (r *reader) readObject() (*Object, error) {
 	f := &r.frame
 	raw, err := f.object, error(nil)
@@ -127,27 +137,33 @@ func (r *reader) readObject() (*Object, error) {
 		err = scanProtobuf(raw, &r.meta)
 		raw = r.applyEdits(raw, r.meta.edits)
 	} else {
+		// The frame's scan has already found the edits and checked the grammar.
+		// So this one can stop after the metadata, unless that is repeated.
 		if !r.keepManagedFields {
 			raw = r.applyEdits(raw, f.edits)
 		}
 		r.meta.truncated = f.metadataFields == 1
 		err = scanJSON(raw, &r.meta)
 	}
+
 	if err == nil {
 		r.object, err = newObject(r.encoding, raw, &r.meta, &r.identity)
 	}
 	if err != nil {
+		// The edits have shifted the offsets, so prefer the error that the
+		// original bytes give.
 		if _, uncut := NewObject(r.encoding, f.object); uncut != nil {
 			err = uncut // with its offset in the original object
 		}
 		return nil, shiftErrorOffset(err, f.offset)
 	}
+
 	r.object.borrowed = true
 	return &r.object, nil
 }
 
-// applyEdits applies the edits to raw and returns the result. It is valid until the next
-// call.
+// applyEdits applies the edits to raw and returns the result. It is valid until
+// the next call.
 func (r *reader) applyEdits(raw []byte, edits []byteEdit) []byte {
 	if len(edits) == 0 {
 		return raw
@@ -164,7 +180,8 @@ func shiftErrorOffset(err error, by int64) error {
 	return err
 }
 
-// ListReader reads the items of a list. It keeps one item in memory. It is for one goroutine.
+// ListReader reads the items of a list. It keeps one item in memory. It is for
+// one goroutine.
 type ListReader struct {
 	reader
 	items interface {
@@ -185,9 +202,9 @@ func NewListReader(r io.Reader, encoding Encoding, o Options) *ListReader {
 	return l
 }
 
-// Next returns the next item, which is valid until the next call, or io.EOF at the end of a
-// complete list. After an *Error with Object set, the next call returns the next item. All other
-// errors are final. A body that is not a list is an error.
+// Next returns the next item, which is valid until the next call, or io.EOF at the
+// end of a complete list. After an *Error with Object set, the next call returns
+// the next item. All other errors are final. A body that is not a list is an error.
 func (l *ListReader) Next() (*Object, error) {
 	if err := l.next(l.items); err != nil {
 		return nil, err
@@ -195,7 +212,8 @@ func (l *ListReader) Next() (*Object, error) {
 	return l.readObject()
 }
 
-// Meta returns the metadata of the list. It is complete once Next has returned io.EOF.
+// Meta returns the metadata of the list. It is complete once Next has returned
+// io.EOF.
 func (l *ListReader) Meta() ListMeta { return l.items.listMeta() }
 
 // ItemKind returns the kind that a JSON list implies for its items, because those
@@ -209,12 +227,14 @@ func (l *ListReader) ItemKind() (apiVersion, kind string) {
 	return list.apiVersion, strings.TrimSuffix(list.kind, "List")
 }
 
-// notAListError returns the error for another valid body.
+// notAListError returns the error for a body that holds something other than a
+// list.
 func notAListError(offset int64, what string) error {
 	return &Error{Offset: offset, What: "body is not a list: " + what}
 }
 
-// WatchReader reads the events of a watch. It keeps one frame in memory. It is for one goroutine.
+// WatchReader reads the events of a watch. It keeps one frame in memory. It is
+// for one goroutine.
 type WatchReader struct {
 	reader
 	frames interface {
@@ -232,6 +252,7 @@ func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
 	if o.FreeIdleBuffer {
 		window.idle = make([]byte, idleSize)
 	}
+
 	if encoding == JSON {
 		w.frames = &jsonWatchReader{scanner{src: new(window), limit: o.maxObjectSize()}}
 	} else {
@@ -240,13 +261,14 @@ func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
 	return w
 }
 
-// Next returns the next event, or io.EOF if the stream ends between two frames. The event's Object
-// is valid until the next call. After an *Error with Object set, the next call returns the next
-// event. All other errors are final.
+// Next returns the next event, or io.EOF if the stream ends between two frames.
+// The event's Object is valid until the next call. After an *Error with Object
+// set, the next call returns the next event. All other errors are final.
 func (r *WatchReader) Next() (WatchEvent, error) {
 	if err := r.next(r.frames); err != nil {
 		return WatchEvent{}, err
 	}
+
 	f := &r.frame
 	e := WatchEvent{Type: f.eventType, More: r.frames.more()}
 	var err error
@@ -279,6 +301,7 @@ func (r *WatchReader) readBookmark(e *WatchEvent) error {
 	if err := scanMetadata(r.encoding, r.frame.object, &m); err != nil {
 		return shiftErrorOffset(err, r.frame.offset)
 	}
+
 	e.ResourceVersion = strings.Clone(m.resourceVersion)
 	end, _ := m.collected.lookup(initialEventsEnd)
 	e.InitialEventsEnd = end == "true"
@@ -297,18 +320,21 @@ func internEventType(t string) string {
 
 var eventTypes = [...]string{"MODIFIED", "ADDED", "DELETED", "BOOKMARK", "ERROR"}
 
-// WithoutManagedFields returns a copy of o without metadata.managedFields, as a reader returns it. It returns o
-// if that fails.
+// WithoutManagedFields returns a copy of o without metadata.managedFields, as a
+// reader returns it. It returns o if that fails.
 func (o *Object) WithoutManagedFields() *Object {
 	var cut *Object
 	var err error
 	if o.encoding == Protobuf {
 		r := reader{encoding: Protobuf, frame: frame{object: o.AppendBytes(nil)}}
 		cut, err = r.readObject()
-	} else { // the scanner of lists finds the field
+	} else {
+		// In JSON, the field is found while a frame is scanned, so wrap the
+		// object in a list.
 		list := append(o.AppendBytes([]byte(`{"items":[`)), "]}"...)
 		cut, err = NewListReader(bytes.NewReader(list), JSON, Options{MaxObject: len(list)}).Next()
 	}
+
 	if err != nil {
 		return o
 	}

@@ -5,10 +5,12 @@ import (
 	"unique"
 )
 
-// Version is a parsed resourceVersion. The zero Version means none. Versions can be compared with
-// ==.
+// Version is a parsed resourceVersion. The zero Version means none. Versions can
+// be compared with ==.
 type Version struct {
-	number uint64                // 0: see text
+	// At most one field is set: number for a positive decimal integer, and text
+	// for any other version.
+	number uint64
 	text   unique.Handle[string] // of a version that is not a positive decimal integer
 }
 
@@ -17,6 +19,9 @@ func ParseVersion(text string) Version {
 	if text == "" {
 		return Version{}
 	}
+
+	// A version with a leading zero stays text, so that String returns it
+	// unchanged.
 	if text[0] > '0' && text[0] <= '9' {
 		if number, err := strconv.ParseUint(text, 10, 64); err == nil {
 			return Version{number: number}
@@ -36,8 +41,8 @@ func (v Version) String() string {
 	return strconv.FormatUint(v.number, 10)
 }
 
-// Number returns the version as an integer, or 0 if it is not one. The versions of built-in and
-// custom resources are integers that only grow (KEP-5504).
+// Number returns the version as an integer, or 0 if it is not one. The versions
+// of built-in and custom resources are integers that only grow (KEP-5504).
 func (v Version) Number() uint64 { return v.number }
 
 // Older reports whether both versions are integers and v is the lower one.

@@ -7,16 +7,17 @@ import (
 )
 
 const (
+	// Field numbers of metav1.WatchEvent and runtime.RawExtension.
 	watchEventType   = 1
 	watchEventObject = 2
 	rawExtensionRaw  = 1
 
-	// frameHeader is the length of a frame, in 4 bytes, big-endian.
+	// frameHeader is the size of the big-endian length that precedes each frame.
 	frameHeader = 4
 )
 
-// protobufWatchReader reads the frames of a watch in protobuf. Each has a length and a
-// metav1.WatchEvent, whose object is in an envelope.
+// protobufWatchReader reads the frames of a watch in protobuf. Each has a length
+// and a metav1.WatchEvent, whose object is in an envelope.
 type protobufWatchReader struct {
 	streamWindow
 	limit int
@@ -29,14 +30,18 @@ func (p *protobufWatchReader) next(f *frame) error {
 		}
 		return p.unexpectedEOFError(err, "the length of a frame")
 	}
+
+	// A frame over the limit is skipped, so that the next one can be read.
 	began, length := p.offset, int64(binary.BigEndian.Uint32(p.bytes()))
 	if err := checkSize("frame", began, length, p.limit); err != nil {
 		return cmp.Or(p.unexpectedEOFError(p.discard(frameHeader+length), "a frame that is over the limit"), err)
 	}
+
 	end := frameHeader + int(length)
 	if err := p.fillAtLeast(end); err != nil {
 		return p.unexpectedEOFError(err, "a frame")
 	}
+
 	event := messageReader{data: p.bytes()[frameHeader:end], base: int(began) + frameHeader}
 	p.skip(end)
 	f.offset = began
@@ -45,10 +50,12 @@ func (p *protobufWatchReader) next(f *frame) error {
 
 func (p *protobufWatchReader) more() bool {
 	rest := p.bytes()
-	return len(rest) >= frameHeader && uint64(len(rest)) >= frameHeader+uint64(binary.BigEndian.Uint32(rest))
+	return len(rest) >= frameHeader &&
+		uint64(len(rest)) >= frameHeader+uint64(binary.BigEndian.Uint32(rest))
 }
 
-// readEvent reads a WatchEvent. It takes the object out of its envelope, except for a Status.
+// readEvent reads a WatchEvent. It takes the object out of its envelope, except
+// for a Status.
 func readEvent(event messageReader, f *frame) error {
 	var object messageReader
 	var name string
@@ -66,10 +73,12 @@ func readEvent(event messageReader, f *frame) error {
 			event.err = extension.err
 		}
 	}
+
 	f.eventType = internEventType(name)
 	if event.err != nil || len(object.data) == 0 {
 		return event.err
 	}
+
 	if f.eventType != "ERROR" {
 		var err error
 		object, err = unwrapEnvelope(object, &f.kind)
@@ -77,6 +86,7 @@ func readEvent(event messageReader, f *frame) error {
 			return err
 		}
 	}
+
 	f.object = object.data
 	if f.object != nil {
 		f.offset = int64(object.base)
@@ -84,7 +94,8 @@ func readEvent(event messageReader, f *frame) error {
 	return nil
 }
 
-// jsonWatchReader reads the frames of a watch in JSON. Each is a document with a type and an object.
+// jsonWatchReader reads the frames of a watch in JSON. Each is a document with a
+// type and an object.
 type jsonWatchReader struct{ scanner }
 
 func (j *jsonWatchReader) next(f *frame) error {
@@ -92,6 +103,7 @@ func (j *jsonWatchReader) next(f *frame) error {
 	if err := s.nextDocument(); err != nil {
 		return err
 	}
+
 	began := s.base
 	f.offset = began
 	bad := s.scanEvent(f)
@@ -104,13 +116,15 @@ func (j *jsonWatchReader) more() bool {
 	return bytes.IndexByte(rest, '\n') >= 0
 }
 
-// scanEvent consumes one frame. It returns an error of the frame's content. An error of the JSON text
-// is in s.err.
+// scanEvent consumes one frame. It returns an error of the frame's content. An
+// error of the JSON text is in s.err.
 func (s *scanner) scanEvent(f *frame) (bad error) {
 	if s.peek() != '{' {
 		s.failUnexpected("an event")
 		return nil
 	}
+
+	// The buffer may move while the frame arrives, so note only positions for now.
 	s.enterObjectOrArray()
 	var name, object stringSpan
 	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
@@ -128,6 +142,8 @@ func (s *scanner) scanEvent(f *frame) (bad error) {
 			s.skipValue()
 		}
 	}
+
+	// The caller reports both of these.
 	if s.err != nil || s.exceedsLimit {
 		return nil
 	}

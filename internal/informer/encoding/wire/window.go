@@ -12,7 +12,8 @@ const (
 	idleSize = 512
 	// bufferSize is the size of the first buffer.
 	bufferSize = 16 << 10
-	// busySize is the size of the buffer while much data arrives. It saves system calls.
+	// busySize is the size of the buffer while much data arrives. It saves
+	// system calls.
 	busySize = 64 << 10
 	// keepBuffer is the size limit of a buffer that is reused.
 	keepBuffer = 256 << 10
@@ -25,19 +26,26 @@ var (
 	busyBuffers = sync.Pool{New: func() any { return new([busySize]byte) }}
 )
 
-// streamWindow has the bytes of a stream that were read and not yet skipped. It grows only when it is
-// full, so that a wrong length in the stream causes no large allocation.
+// streamWindow has the bytes of a stream that were read and not yet skipped. It
+// grows only when it is full, so that a wrong length in the stream causes no
+// large allocation.
 type streamWindow struct {
-	r          io.Reader
-	buf        []byte // idle, or from a pool, unless it is larger
-	idle       []byte // takes the place of buf whenever the window is empty; may be nil
-	start, end int    // the window is buf[start:end]
-	busy       bool   // the last read returned much data
-	offset     int64  // of buf[start] in the stream
-	err        error  // the end of the stream: io.EOF or an *Error
+	r io.Reader
+
+	// buf is idle, a buffer from one of the pools, or a larger one.
+	buf []byte
+
+	// idle is a small buffer that replaces buf whenever the window is empty. It
+	// is nil without Options.FreeIdleBuffer.
+	idle       []byte
+	start, end int   // the window is buf[start:end]
+	busy       bool  // the last read returned much data
+	offset     int64 // of buf[start] in the stream
+	err        error // the end of the stream: io.EOF or an *Error
 }
 
-// bytes returns the bytes in the window. They are valid until the next fill or release.
+// bytes returns the bytes in the window. They are valid until the next fill or
+// release.
 func (w *streamWindow) bytes() []byte { return w.buf[w.start:w.end] }
 
 // size returns the number of bytes in the window.
@@ -75,12 +83,13 @@ func (w *streamWindow) discard(n int64) error {
 	}
 }
 
-// fill reads at least one more byte, or returns io.EOF or an *Error. want is the number of bytes
-// that the window should have in the end.
+// fill reads at least one more byte, or returns io.EOF or an *Error. want is the
+// number of bytes that the window should have in the end.
 func (w *streamWindow) fill(want int) error {
 	if w.err != nil {
 		return w.err
 	}
+
 	w.makeRoom(want)
 	for range maxEmptyReads {
 		n, err := w.r.Read(w.buf[w.end:])
@@ -88,13 +97,16 @@ func (w *streamWindow) fill(want int) error {
 			n = 0
 			err = errors.New("the reader returned an impossible count")
 		}
+
 		w.end += n
 		w.busy = n >= bufferSize || w.end == len(w.buf)
 		if err != nil {
 			w.fail(err)
 		}
+
 		if n > 0 {
-			return nil // an error counts after these bytes
+			// If there was an error too, the next call returns it.
+			return nil
 		}
 		if err != nil {
 			return w.err
@@ -115,6 +127,9 @@ func (w *streamWindow) fail(err error) {
 // makeRoom makes space at the end of buf.
 func (w *streamWindow) makeRoom(want int) {
 	size := w.size()
+
+	// An empty window may have a long wait ahead, so it gives up a buffer that
+	// is larger than it needs.
 	if size == 0 {
 		w.start = 0
 		w.end = 0
@@ -126,16 +141,21 @@ func (w *streamWindow) makeRoom(want int) {
 			w.returnToPool()
 		}
 	}
+
 	switch room := len(w.buf) - w.end; {
 	case len(w.buf) < bufferSize:
+		// There is no buffer, or only the idle one.
 		w.replaceBuffer(buffers.Get().(*[bufferSize]byte)[:])
 	case len(w.buf) == bufferSize && w.busy:
 		w.replaceBuffer(busyBuffers.Get().(*[busySize]byte)[:])
 	case w.start > 0 && (room < len(w.buf)/4 || size < len(w.buf)/8):
+		// Move the bytes to the front if room is short, or if they are few.
 		copy(w.buf, w.bytes())
 		w.start = 0
 		w.end = size
 	case room == 0:
+		// want may come from a wrong length in the stream, so the buffer at most
+		// doubles.
 		w.replaceBuffer(make([]byte, min(2*size, max(want, size+bufferSize))))
 	}
 }
@@ -149,7 +169,8 @@ func (w *streamWindow) replaceBuffer(buf []byte) {
 	w.end = n
 }
 
-// returnToPool returns buf to its pool.
+// returnToPool gives up buf, and returns it to the pool for its size if there is
+// one.
 func (w *streamWindow) returnToPool() {
 	switch len(w.buf) {
 	case bufferSize:
@@ -168,7 +189,8 @@ func (w *streamWindow) release(err error) {
 	w.returnToPool()
 }
 
-// unexpectedEOFError returns err, or an *Error for an io.EOF inside something.
+// unexpectedEOFError turns io.EOF into an *Error that says what the stream ended
+// inside. It returns any other err, including nil, as it is.
 func (w *streamWindow) unexpectedEOFError(err error, inside string) error {
 	if err == io.EOF {
 		return &Error{Offset: w.offset + int64(w.size()), What: "stream ends inside " + inside, Err: io.ErrUnexpectedEOF}
