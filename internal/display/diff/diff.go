@@ -27,27 +27,28 @@ type Change struct {
 type Op uint8
 
 const (
-	// Changed: the field is in both versions.
+	// Changed means that the field is in both versions.
 	Changed Op = iota
-	// Added: the field is in the new version only.
+	// Added means that the field is only in the new version.
 	Added
-	// Removed: the field is in the old version only.
+	// Removed means that the field is only in the old version.
 	Removed
 )
 
-// ignoredPaths has the fields that Compare leaves out, because every write changes them.
+// ignoredPaths has the fields that Compare leaves out, because every write
+// changes them.
 var ignoredPaths = map[string]bool{
 	"metadata.managedFields":   true,
 	"metadata.resourceVersion": true,
 }
 
-// maxPath is the length in bytes beyond which a path is not continued. Otherwise each of many
-// fields would copy a long name above it.
+// maxPath is the length in bytes beyond which a path is not extended. Without a
+// limit, one long name would be copied into the path of every field below it.
 const maxPath = 512
 
-// Compare returns the changes from old to new, ordered by path segments. It
-// ignores metadata.managedFields and metadata.resourceVersion. An added or removed
-// field is one change, together with everything in it. So is a field with a very long path.
+// Compare returns the changes from old to new, ordered by path segments. It ignores
+// metadata.managedFields and metadata.resourceVersion. An added or removed field is
+// one change, together with everything in it. So is a field with a very long path.
 func Compare(old, new map[string]any) []Change {
 	var c comparison
 	c.compareObjects("", old, new)
@@ -57,11 +58,14 @@ func Compare(old, new map[string]any) []Change {
 // comparison collects changes on a walk through two trees.
 type comparison struct{ changes []Change }
 
+// compareValues descends into two objects or two lists, and compares anything
+// else as a whole.
 func (c *comparison) compareValues(path string, old, new any) {
 	if len(path) > maxPath {
 		c.compareWhole(path, old, new)
 		return
 	}
+
 	switch old := old.(type) {
 	case map[string]any:
 		if new, ok := new.(map[string]any); ok {
@@ -92,6 +96,7 @@ func (c *comparison) compareObjects(path string, old, new map[string]any) {
 		}
 	}
 	slices.Sort(names)
+
 	for _, name := range names {
 		at := appendField(path, name)
 		if ignoredPaths[at] {

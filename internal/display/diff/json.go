@@ -13,6 +13,7 @@ func (c Change) MarshalJSON() ([]byte, error) {
 		Old  *any   `json:"old,omitempty"`
 		New  *any   `json:"new,omitempty"`
 	}
+
 	out := sides{Path: c.Path}
 	if c.Op != Added {
 		out.Old = &c.Old
@@ -31,5 +32,7 @@ func compactJSON(v any) ([]byte, error) {
 	if err := encoder.Encode(v); err != nil {
 		return nil, err
 	}
+
+	// Encode ends its output with a newline.
 	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n")), nil
 }

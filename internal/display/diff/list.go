@@ -14,12 +14,15 @@ var mergeKeys = [...]string{
 	"devicePath", "ip", "topologyKey", "resourceName",
 }
 
+// compareLists matches the elements of two lists by a merge key if they have
+// one, and otherwise by their position.
 func (c *comparison) compareLists(path string, old, new []any) {
 	if !allAreObjects(old) || !allAreObjects(new) {
 		// A list of plain values (arguments, finalizers) is compared as a whole.
 		c.compareWhole(path, old, new)
 		return
 	}
+
 	if name, ok := mergeKey(old, new); ok {
 		c.compareKeyedLists(path, name, old, new)
 		return
@@ -31,8 +34,13 @@ func (c *comparison) compareLists(path string, old, new []any) {
 	}
 }
 
-// compareKeyedLists compares two lists whose elements are identified by the field name. It
-// reports the old elements, then the new ones, then a changed order.
+// compareKeyedLists compares two lists whose elements are identified by the
+// field name. It reports changed and removed elements, then added ones, and then
+// a changed order. From the containers a, b, c to c, b, d, that gives:
+//
+//	containers[name=a]    removed
+//	containers[name=d]    added
+//	containers[*].name    changed from [a b c] to [c b d]
 func (c *comparison) compareKeyedLists(path, name string, old, new []any) {
 	before, after := indexByKey(old, name), indexByKey(new, name)
 	var keptOld, keptNew []any
@@ -50,6 +58,9 @@ func (c *comparison) compareKeyedLists(path, name string, old, new []any) {
 		}
 		c.compareOptional(path+elementSelector(name, id), nil, false, after[id], true)
 	}
+
+	// Only the elements in both lists count, so that adding or removing one is
+	// not also reported as a new order.
 	if !slices.Equal(keptOld, keptNew) {
 		c.addChange(path+"[*]."+name, keyValues(old, name), keyValues(new, name))
 	}
@@ -75,6 +86,8 @@ func mergeKey(old, new []any) (string, bool) {
 	return "", false
 }
 
+// isUniqueKey reports whether the field name holds a different string or number
+// in every element. The elements must be objects.
 func isUniqueKey(name string, list []any) bool {
 	seen := make(map[any]bool, len(list))
 	for _, element := range list {

@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// Managed returns the paths of the fields in an entry of managedFields. fieldsV1 is the JSON of
-// its set: https://kubernetes.io/docs/reference/using-api/server-side-apply/. An element of a list
-// that has several keys, or none, is returned as the whole list.
+// Managed returns the paths of the fields in an entry of managedFields. fieldsV1
+// is the JSON of its set:
+// https://kubernetes.io/docs/reference/using-api/server-side-apply/. An element
+// of a list that has several keys, or none, is returned as the whole list.
 func Managed(fieldsV1 []byte) []string {
 	var fields map[string]any
 	if json.Unmarshal(fieldsV1, &fields) != nil {
@@ -16,10 +17,17 @@ func Managed(fieldsV1 []byte) []string {
 	return appendManagedPaths(nil, "", fields)
 }
 
+// appendManagedPaths appends the paths of the leaves of a field set, in no
+// particular order. For example,
+//
+//	{"f:conditions": {"k:{\"type\":\"Ready\"}": {"f:reason": {}}}}
+//
+// below the path status gives status.conditions[type=Ready].reason.
 func appendManagedPaths(paths []string, path string, fields map[string]any) []string {
 	if len(fields) == 0 || len(path) > maxPath {
 		return append(paths, path)
 	}
+
 	for name, value := range fields {
 		below, _ := value.(map[string]any)
 		at := path
@@ -27,7 +35,9 @@ func appendManagedPaths(paths []string, path string, fields map[string]any) []st
 			at = appendField(path, f)
 		} else if s := managedElementSelector(name); s != "" {
 			at += s
-		} else { // "." is the field itself, and "v:" a plain value of a list
+		} else {
+			// The path ends here. "." is the field itself, and other names, such
+			// as "v:…", are elements of a list that a path cannot select.
 			below = nil
 		}
 		paths = appendManagedPaths(paths, at, below)
@@ -35,8 +45,8 @@ func appendManagedPaths(paths []string, path string, fields map[string]any) []st
 	return paths
 }
 
-// managedElementSelector returns the selector of an element of a list that has one key, such as
-// k:{"type":"Ready"}, or "".
+// managedElementSelector returns the selector of an element of a list that has
+// one key, such as k:{"type":"Ready"}, or "".
 func managedElementSelector(name string) string {
 	var keys map[string]any
 	text, ok := strings.CutPrefix(name, "k:")

@@ -22,6 +22,8 @@ func appendField(path, name string) string {
 // [name=web].
 func elementSelector(name string, id any) string {
 	value := fmt.Sprint(id)
+
+	// Between brackets a dot is no separator, so [ip=10.0.0.1] needs no quotes.
 	if !isPlainName(strings.ReplaceAll(value, ".", "_")) {
 		if _, isText := id.(string); isText {
 			value = strconv.Quote(value)
