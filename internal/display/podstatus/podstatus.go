@@ -1,4 +1,5 @@
-// Package podstatus returns the columns READY, STATUS and RESTARTS of "kubectl get pods".
+// Package podstatus returns the columns READY, STATUS and RESTARTS of "kubectl
+// get pods".
 package podstatus
 
 import (
@@ -10,7 +11,8 @@ import (
 
 // Summary has the columns READY, STATUS and RESTARTS.
 type Summary struct {
-	// Ready is how many of Containers are ready. Sidecars count, other init containers do not.
+	// Ready is how many of Containers are ready. Sidecars count, other init
+	// containers do not.
 	Ready, Containers int
 	Status            string
 	Restarts          int
@@ -18,6 +20,8 @@ type Summary struct {
 
 // Of summarizes a pod.
 func Of(p *corev1.Pod) Summary {
+	// The status starts as the phase. Each later step may override it with
+	// something more specific.
 	s := Summary{Containers: len(p.Spec.Containers), Status: string(p.Status.Phase)}
 	if p.Status.Reason != "" {
 		s.Status = p.Status.Reason
@@ -25,10 +29,13 @@ func Of(p *corev1.Pod) Summary {
 	if scheduled := findCondition(p, corev1.PodScheduled); scheduled.Reason == corev1.PodReasonSchedulingGated {
 		s.Status = scheduled.Reason
 	}
+
 	initialized := s.addInitContainers(p)
 	if initialized || findCondition(p, corev1.PodInitialized).Status == corev1.ConditionTrue {
 		s.addContainers(p)
 	}
+
+	// A pod that has finished keeps its status while it is deleted.
 	if p.DeletionTimestamp != nil {
 		switch {
 		case p.Status.Reason == "NodeLost":
@@ -40,8 +47,9 @@ func Of(p *corev1.Pod) Summary {
 	return s
 }
 
-// addInitContainers handles the init containers up to the first one that has not finished, and reports
-// whether all have. Once the pod is initialized, only restarts of sidecars count.
+// addInitContainers adds the init containers to the summary, up to the first one
+// that the pod still waits for. It returns true if there is none. Once the pod
+// is initialized, only the restarts of sidecars count.
 func (s *Summary) addInitContainers(p *corev1.Pod) (initialized bool) {
 	sidecars := map[string]bool{}
 	for _, c := range p.Spec.InitContainers {
@@ -50,12 +58,15 @@ func (s *Summary) addInitContainers(p *corev1.Pod) (initialized bool) {
 			s.Containers++
 		}
 	}
+
 	all, ofSidecars := 0, 0
 	for i, c := range p.Status.InitContainerStatuses {
 		all += int(c.RestartCount)
 		if sidecars[c.Name] {
 			ofSidecars += int(c.RestartCount)
 		}
+
+		// The pod moves on when an init container succeeds, or a sidecar starts.
 		switch {
 		case c.State.Terminated != nil && c.State.Terminated.ExitCode == 0:
 			continue
@@ -65,6 +76,8 @@ func (s *Summary) addInitContainers(p *corev1.Pod) (initialized bool) {
 			}
 			continue
 		}
+
+		// The pod is waiting for this container.
 		s.Status = fmt.Sprintf("Init:%d/%d", i, len(p.Spec.InitContainers))
 		if reason := Reason(c.State); reason != "" && reason != "PodInitializing" {
 			s.Status = "Init:" + reason
@@ -75,11 +88,13 @@ func (s *Summary) addInitContainers(p *corev1.Pod) (initialized bool) {
 		}
 		return false
 	}
+
 	s.Restarts = ofSidecars
 	return true
 }
 
-// addContainers handles the containers. The first one that does not run gives the status.
+// addContainers adds the regular containers to the summary. It goes backwards,
+// so that the first one with a reason for not running determines the status.
 func (s *Summary) addContainers(p *corev1.Pod) {
 	running := false
 	for _, c := range slices.Backward(p.Status.ContainerStatuses) {
@@ -91,6 +106,8 @@ func (s *Summary) addContainers(p *corev1.Pod) {
 			running = true
 		}
 	}
+
+	// One completed container does not complete a pod in which another still runs.
 	if s.Status == "Completed" && running {
 		s.Status = "NotReady"
 		if findCondition(p, corev1.PodReady).Status == corev1.ConditionTrue {
