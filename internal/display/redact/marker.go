@@ -9,10 +9,10 @@ import (
 	"fmt"
 )
 
-// Marker replaces values by marks: REDACTED/ and seven characters, which is valid base64. A mark
-// changes when the value changes, and shows nothing else. Equal values in other fields or objects
-// have other marks. Marks depend on a random key, so nobody can find the value by trying. A Marker
-// is safe for concurrent use.
+// Marker replaces values by marks. A mark is REDACTED/ followed by seven
+// characters, which is valid base64. It changes when the value changes, and reveals
+// nothing else: equal values in other fields or objects have different marks, and a
+// random key prevents checking a guess. A Marker is safe for concurrent use.
 type Marker struct{ key [32]byte }
 
 // NewMarker returns a Marker with a random key.
@@ -27,10 +27,12 @@ func (m *Marker) Secret(secret map[string]any) {
 	maskSecret(secret, encodedAndDecodedValues(secret), m.replacerFor(secret))
 }
 
-// replacerFor returns the marks of one object.
+// replacerFor returns the replacer that marks the values of one object. It
+// leaves alone those that are already replaced.
 func (m *Marker) replacerFor(object map[string]any) replacer {
 	metadata, _ := object["metadata"].(map[string]any)
 	uid := fmt.Sprint(metadata["uid"])
+
 	return func(field, name string, value any) any {
 		if text, ok := value.(string); ok && isMask(text) {
 			return text
@@ -44,6 +46,8 @@ func (m *Marker) markFor(uid, place string, value any) string {
 	hash := hmac.New(sha256.New, m.key[:])
 	content, _ := json.Marshal([]any{uid, place, value}) // never fails for decoded JSON
 	_, _ = hash.Write(content)                           // never fails
+
+	// A mark is as long as MaskChanged, which is how isMask recognizes it.
 	mark := base64.StdEncoding.EncodeToString(hash.Sum(nil))
 	return Mask + "/" + mark[:len(MaskChanged)-len(Mask)-1]
 }

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// Mask replaces a value of a Secret. It is valid base64, so that the Secret can still be
-	// decoded.
+	// Mask replaces a value of a Secret. It is valid base64, so that the Secret
+	// can still be decoded.
 	Mask = "REDACTED"
 	// MaskChanged replaces a value that differs from the older version.
 	MaskChanged = "REDACTED/CHANGED"
@@ -26,25 +26,30 @@ func isMask(value string) bool {
 // Applies reports whether a kind is the Secret of the core group.
 func Applies(group, kind string) bool { return group == "" && kind == "Secret" }
 
-// Secret replaces all values of data and stringData, and labels and annotations that may contain a
-// copy of them, such as kubectl's last-applied-configuration. It keeps the names of the keys.
+// Secret replaces all values of data and stringData, and labels and annotations
+// that may contain a copy of them, such as kubectl's last-applied-configuration.
+// It keeps the names of the keys.
 func Secret(secret map[string]any) {
 	maskSecret(secret, encodedAndDecodedValues(secret), maskReplacer(nil))
 }
 
-// Pair replaces the values of two versions of one Secret. A comparison still shows which values
-// have changed.
+// Pair replaces the values of two versions of one Secret. A comparison still
+// shows which values have changed.
 func Pair(old, new map[string]any) {
-	leaks := append(encodedAndDecodedValues(old), encodedAndDecodedValues(new)...) // either may have a copy of the other's
+	// Either version may contain a copy of the other's values.
+	leaks := append(encodedAndDecodedValues(old), encodedAndDecodedValues(new)...)
+
+	// The new version goes first, because it is compared with the old values.
 	maskSecret(new, leaks, maskReplacer(old))
 	maskSecret(old, leaks, maskReplacer(nil))
 }
 
-// replacer returns the replacement of a value. field is data, stringData or annotations, and
-// name is the key in it.
+// replacer returns the replacement of a value. field is data, stringData or
+// annotations, and name is the key in it.
 type replacer func(field, name string, value any) any
 
-// maskReplacer returns a replacement by Mask, or by MaskChanged for values that differ from older.
+// maskReplacer returns a replacement by Mask, or by MaskChanged for values that
+// differ from older.
 func maskReplacer(older map[string]any) replacer {
 	return func(field, name string, value any) any {
 		before, had := valueOf(older, field, name)
@@ -60,6 +65,7 @@ func valueOf(object map[string]any, field, name string) (any, bool) {
 	if field == "annotations" {
 		object, _ = object["metadata"].(map[string]any)
 	}
+
 	if name == "" {
 		value := object[field]
 		return value, value != nil
@@ -69,12 +75,14 @@ func valueOf(object map[string]any, field, name string) (any, bool) {
 	return value, had
 }
 
-// maskSecret replaces the values of a Secret, and leaks in its labels and annotations.
+// maskSecret replaces the values of a Secret, and leaks in its labels and
+// annotations.
 func maskSecret(secret map[string]any, leaks []string, replace replacer) {
 	for _, field := range [...]string{"data", "stringData"} {
 		values, ok := secret[field].(map[string]any)
 		if !ok && secret[field] != nil {
-			secret[field] = replace(field, "", secret[field]) // not a map
+			// The field is malformed, but may still hold a secret.
+			secret[field] = replace(field, "", secret[field])
 			continue
 		}
 		for name, value := range values {
@@ -83,13 +91,17 @@ func maskSecret(secret map[string]any, leaks []string, replace replacer) {
 			}
 		}
 	}
+
 	search := lazyPatterns(leaks)
 	maskAnnotations(secret, search, replace)
+
 	metadata, _ := secret["metadata"].(map[string]any)
 	labels, _ := metadata["labels"].(map[string]any)
 	for name, value := range labels {
 		if written, _ := value.(string); search().maskMatches(written) != written {
-			labels[name] = Mask // the other replacements are not valid in a label
+			// The other replacements contain a slash, which is not valid in a
+			// label value.
+			labels[name] = Mask
 		}
 	}
 }
@@ -122,6 +134,7 @@ func encodedAndDecodedValues(secret map[string]any) []string {
 			out = append(out, value)
 		}
 	}
+
 	for _, name := range [...]string{"data", "stringData"} {
 		values, _ := secret[name].(map[string]any)
 		for _, value := range values {
@@ -138,16 +151,20 @@ func encodedAndDecodedValues(secret map[string]any) []string {
 	return out
 }
 
-// mayContainSecret reports whether an annotation may contain a copy of the Secret: by its name, because
-// it contains JSON or gzip in base64, or because it contains one of the values.
+// mayContainSecret reports whether an annotation may contain a copy of the
+// Secret: by its name, because it contains JSON or gzip in base64, or because it
+// contains one of the values.
 func mayContainSecret(name string, value any, leaks func() *patterns) bool {
 	written, ok := value.(string)
 	if !ok {
-		return true // not a string
+		// A value that is not a string cannot be searched.
+		return true
 	}
 	if strings.Contains(name, "last-applied") || isMask(written) {
 		return true
 	}
+
+	// "H4sI" is the gzip header in base64.
 	document := strings.TrimSpace(written)
 	for _, start := range [...]string{"{", "[", "H4sI"} {
 		if strings.HasPrefix(document, start) {

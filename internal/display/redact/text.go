@@ -14,18 +14,20 @@ import (
 	"unicode/utf8"
 )
 
-// Text replaces the values of Secrets in a text. The search is a best effort. It finds values of
-// at least six bytes and their parts: lines, strings in JSON, values of settings, and passwords
-// in URLs. They may be escaped for Go, JSON, URLs, HTML or a shell. Call Text before a text is cut.
-// A text that is too expensive to search is replaced by Withheld.
+// Text replaces the values of Secrets in a text. The search is a best effort. It
+// finds values of at least six bytes and their parts: lines, strings in JSON,
+// values of settings, and passwords in URLs. They may be escaped for Go, JSON,
+// URLs, HTML or a shell. Call Text before a text is cut. A text that is too
+// expensive to search is replaced by Withheld.
 func Text(text string, secrets ...map[string]any) string { return TextFunc(secrets...)(text) }
 
-// TextFunc returns a function like Text for several texts. It prepares the search once, at its first
-// call. The function is safe for concurrent use.
+// TextFunc returns a function like Text for several texts. It prepares the
+// search once, at its first call. The function is safe for concurrent use.
 func TextFunc(secrets ...map[string]any) func(text string) string {
 	if sizeOfValues(secrets) > maxValueBytes {
 		return withhold
 	}
+
 	search := sync.OnceValue(func() *patterns {
 		var values []string
 		for _, secret := range secrets {
@@ -41,7 +43,8 @@ func TextFunc(secrets ...map[string]any) func(text string) string {
 	}
 }
 
-// maxValueBytes bounds the values that TextFunc prepares a search for, as they are written in JSON.
+// maxValueBytes bounds the values that TextFunc prepares a search for, as they
+// are written in JSON.
 const maxValueBytes = 512 << 10
 
 func sizeOfValues(secrets []map[string]any) (size int) {
@@ -57,7 +60,8 @@ func sizeOfValues(secrets []map[string]any) (size int) {
 	return size
 }
 
-// withhold replaces a text that is long enough to have a value. It keeps a line feed at the end.
+// withhold replaces a text by Withheld, unless it is too short to contain a
+// value. It keeps a final newline.
 func withhold(text string) string {
 	if len(text) < shortestLeak {
 		return text
@@ -65,29 +69,41 @@ func withhold(text string) string {
 	return Withheld + text[len(strings.TrimSuffix(text, "\n")):]
 }
 
-// patterns is the set of texts to search for. The time of a search does not depend on their number.
+// patterns is the set of texts to search for. The time of a search does not
+// depend on their number.
+//
+// For example, the value "token=hunter22" adds itself and its part "hunter22" as
+// pieces. The latter sets bit 8 of lengths["hunter"]. A search looks up the six
+// bytes at each position of a text in lengths. In "bad hunter22!" it finds
+// "hunter", so it looks up eight bytes in pieces, and gives "bad REDACTED!".
 type patterns struct {
 	// pieces have shortestLeak to pieceSize bytes.
 	pieces map[string]bool
-	// lengths has an entry for the first shortestLeak bytes of each piece. Bit n is set if such a
-	// piece has n bytes.
+	// lengths has an entry for the first shortestLeak bytes of each piece. Bit n
+	// is set if such a piece has n bytes.
 	lengths map[string]uint64
 	// split has the texts whose parts were added.
 	split map[string]bool
-	// splitBudget is the number of bytes that may still be split for the current value.
+	// splitBudget is the number of bytes that may still be split for the current
+	// value.
 	splitBudget int
 }
 
 const (
-	// pieceSize is the length in bytes of the pieces of a long text. They also find a value that
-	// a program has cut or folded.
+	// pieceSize is the length in bytes of the pieces into which a long value is
+	// divided. They match even if a program has truncated or wrapped the value.
+	// It must be below 64, the number of bits in an entry of lengths.
 	pieceSize = 32
-	// splitsPerByte limits how often the bytes of a value are split. Parts have parts, as in a=b=c=d.
+	// splitsPerByte limits how often the bytes of a value are split. Parts have
+	// parts, as in a=b=c=d.
 	splitsPerByte = 16
-	// lookupsPerByte limits the search of a text. A text with all kinds of escapes needs 31.
+	// lookupsPerByte limits the search of a text. A text with all kinds of
+	// escapes needs 31.
 	lookupsPerByte = 40
 )
 
+// patternsOf returns the patterns for the values, their parts, and the encodings
+// in which programs usually print bytes.
 func patternsOf(values []string) *patterns {
 	p := &patterns{pieces: map[string]bool{}, lengths: map[string]uint64{}, split: map[string]bool{}}
 	for _, value := range values {
@@ -121,7 +137,8 @@ func (p *patterns) add(text string) {
 	p.addPiece(text[max(0, len(text)-pieceSize):])
 }
 
-// addPiece leaves out the line ends around a piece, so that a replacement keeps the end of a line.
+// addPiece adds a piece without the newlines around it, so that masking a match
+// does not join two lines.
 func (p *patterns) addPiece(piece string) {
 	piece = strings.Trim(piece, "\r\n")
 	if len(piece) >= shortestLeak {
@@ -131,20 +148,28 @@ func (p *patterns) addPiece(piece string) {
 }
 
 var (
-	setting     = regexp.MustCompile(`^[\w .@"-]+[:=]\s*["']?(.*?)["']?,?$`)
+	// setting captures the value in a line such as key=value or "key": "value".
+	setting = regexp.MustCompile(`^[\w .@"-]+[:=]\s*["']?(.*?)["']?,?$`)
+
+	// urlPassword captures the password in user:password@host.
 	urlPassword = regexp.MustCompile(`:([^:/@\s]+)@`)
 )
 
+// addWithParts adds a value and, while splitBudget lasts, the parts of it that a
+// program might print on their own.
 func (p *patterns) addWithParts(value string) {
 	if len(value) < shortestLeak || p.split[value] {
 		return
 	}
 	p.add(value)
+
 	if len(value) > p.splitBudget {
 		return
 	}
 	p.splitBudget -= len(value)
 	p.split[value] = true
+
+	// The value may wrap others, in JSON or in base64.
 	var document any
 	if json.Unmarshal([]byte(value), &document) == nil {
 		p.addStrings(document)
@@ -152,6 +177,7 @@ func (p *patterns) addWithParts(value string) {
 	if decoded, err := base64.StdEncoding.DecodeString(value); err == nil && utf8.Valid(decoded) {
 		p.addWithParts(string(decoded))
 	}
+
 	value = strings.TrimSpace(value)
 	if strings.Contains(value, "\n") {
 		for line := range strings.Lines(value) {
@@ -159,6 +185,8 @@ func (p *patterns) addWithParts(value string) {
 		}
 		return
 	}
+
+	// A single line may be a setting, or contain a URL with a password.
 	p.add(value)
 	for _, part := range [...]*regexp.Regexp{setting, urlPassword} {
 		if len(value) > 4<<10 {
@@ -170,6 +198,7 @@ func (p *patterns) addWithParts(value string) {
 	}
 }
 
+// addStrings adds all string values in a decoded JSON document, with their parts.
 func (p *patterns) addStrings(document any) {
 	switch document := document.(type) {
 	case string:
@@ -185,22 +214,26 @@ func (p *patterns) addStrings(document any) {
 	}
 }
 
-// maskMatches puts one Mask in the place of matches that overlap or touch. If the search is too
-// expensive, it withholds the text.
+// maskMatches puts one Mask in the place of matches that overlap or touch. If
+// the search is too expensive, it withholds the text.
 func (p *patterns) maskMatches(text string) string {
 	if len(p.pieces) == 0 {
 		return text
 	}
+
 	plain := unescapedText{text, make([]int, len(text)+1)}
 	for i := range plain.origin {
 		plain.origin[i] = i
 	}
+
+	// Escapes may be nested, as for a URL inside JSON.
 	hidden := make([]bool, len(text))
 	s := textSearch{patterns: p, hidden: hidden, budget: lookupsPerByte * len(text)}
 	s.markMatches(plain, 2) // as for a URL in JSON
 	if s.budget < 0 {
 		return withhold(text)
 	}
+
 	var out strings.Builder
 	for i := range len(text) {
 		if !hidden[i] {
@@ -219,7 +252,9 @@ type textSearch struct {
 	budget int    // the look-ups that are left; below 0 the search is given up
 }
 
-// markMatches marks the original bytes of each match in d, below up to depth levels of escapes.
+// markMatches finds the matches in d, and marks the bytes of the original text
+// that they come from. It then decodes up to depth levels of escapes, and
+// searches those results too.
 func (s *textSearch) markMatches(d unescapedText, depth int) {
 	marked := 0 // the end of the marked original bytes
 	for start := 0; start+shortestLeak <= len(d.text); start++ {
@@ -232,6 +267,7 @@ func (s *textSearch) markMatches(d unescapedText, depth int) {
 		}
 		marked = max(marked, end)
 	}
+
 	if depth == 0 {
 		return
 	}
@@ -260,37 +296,50 @@ func (s *textSearch) longestPiece(text string) int {
 	return 0
 }
 
-// unescapedText is a text after some of its escapes were decoded.
+// unescapedText is a text in which some escapes have been decoded. For example,
+// "a%20b" becomes the text "a b" with the origins 0, 1, 4 and 5.
 type unescapedText struct {
 	text   string
 	origin []int // for each byte and for the end: the offset in the original text
 }
 
-// escapeScheme is a way to write special characters. Encoders differ in which characters they escape,
-// so the search decodes the text instead of encoding the values.
+// escapeScheme is a way to write special characters. Encoders differ in which
+// characters they escape, so the search decodes the text instead of encoding the
+// values.
 type escapeScheme struct {
 	escape   *regexp.Regexp
 	unescape func(string) string
 }
 
 var escapings = [...]escapeScheme{
+	// Strings of Go and JSON. A surrogate pair counts as one escape.
 	{regexp.MustCompile(`\\(u[dD][89abAB]\w\w\\u\w{4}|u\w{4}|U\w{8}|x\w\w|[0-7]{3}|.)`), unescapeBackslash},
+
+	// URLs. A plus stands for itself in a path, and for a space in a query.
 	{regexp.MustCompile(`%[[:xdigit:]]{2}`), unescapeURL},
 	{regexp.MustCompile(`%[[:xdigit:]]{2}|\+`), unescapeURL},
+
+	// HTML entities.
 	{regexp.MustCompile(`&#?\w+;`), html.UnescapeString},
+
+	// A single quote within single quotes, as in a shell or YAML.
 	{regexp.MustCompile(`'\\''|'"'"'|''`), func(string) string { return "'" }},
 }
 
+// decode returns d with all escapes of this scheme decoded.
 func (e escapeScheme) decode(d unescapedText) unescapedText {
 	matches := e.escape.FindAllStringIndex(d.text, -1)
 	if matches == nil {
 		return d
 	}
+
 	var text strings.Builder
 	origin, end := make([]int, 0, len(d.origin)), 0
 	for _, match := range matches {
 		text.WriteString(d.text[end:match[0]] + e.unescape(d.text[match[0]:match[1]]))
 		origin = append(origin, d.origin[end:match[0]]...)
+
+		// All bytes that an escape stands for have their origin at its start.
 		for len(origin) < text.Len() {
 			origin = append(origin, d.origin[match[0]])
 		}
@@ -299,6 +348,8 @@ func (e escapeScheme) decode(d unescapedText) unescapedText {
 	return unescapedText{text.String() + d.text[end:], append(origin, d.origin[end:]...)}
 }
 
+// unescapeBackslash decodes an escape of Go or JSON. From any other escape, it
+// just removes the backslash.
 func unescapeBackslash(escape string) string {
 	quoted := `"` + escape + `"`
 	text, err := strconv.Unquote(quoted)
@@ -313,7 +364,8 @@ func unescapeURL(escape string) string {
 	return text
 }
 
-// Error is an error whose text has no values of Secrets. The first call of Text may take milliseconds.
+// Error is an error whose text has no values of Secrets. The first call of Text
+// may take milliseconds.
 type Error struct {
 	Cause error
 	Text  func() string
