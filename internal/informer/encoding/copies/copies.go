@@ -51,7 +51,7 @@ type key struct {
 type entry struct {
 	cleanup runtime.Cleanup // of the object
 	flat    *wire.Object    // set by the second read, unless the codec refuses the object
-	refused bool
+	refused bool            // the codec has refused the object, so it is not tried again
 }
 
 // Decode returns a new T, which the caller may modify. The result and the errors
