@@ -48,7 +48,8 @@ func valuesOf[T any](c *Cache, gvk schema.GroupVersionKind) *Values {
 
 		// If another goroutine changes the list first, it may have added the
 		// same form. So search again, whether or not the swap succeeds.
-		c.forms.CompareAndSwap(first, &form{reflect.TypeFor[T](), gvk, NewValues(reflect.TypeFor[*T]()), first})
+		added := &form{reflect.TypeFor[T](), gvk, NewValues(reflect.TypeFor[*T]()), first}
+		c.forms.CompareAndSwap(first, added)
 	}
 }
 
@@ -71,7 +72,9 @@ const (
 
 // Read decodes an object for a Get or a List. listLength is the number of objects
 // that the reader gets, or NoList. Read returns the errors of kube.Kind.Decode.
-func Read[T any](c *Cache, kind kube.Kind, object *watch.Object, access Access, listLength int) (*T, error) {
+func Read[T any](
+	c *Cache, kind kube.Kind, object *watch.Object, access Access, listLength int,
+) (*T, error) {
 	if object == nil {
 		return nil, errNoObject
 	}

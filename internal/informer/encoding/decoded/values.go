@@ -155,7 +155,9 @@ func (v *Values) Take(object *watch.Object) any {
 
 // lockWithValue returns the locked slot of an object and its value, which it
 // decodes if necessary. After an error nothing is locked.
-func (v *Values) lockWithValue(object *watch.Object, decode DecodeFunc) (s *slot, value any, wasDecoded bool, err error) {
+func (v *Values) lockWithValue(
+	object *watch.Object, decode DecodeFunc,
+) (s *slot, value any, wasDecoded bool, err error) {
 	s = v.lockSlot(object)
 	if s == nil {
 		s = v.addSlot(object)
