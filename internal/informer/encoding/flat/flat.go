@@ -58,7 +58,9 @@ type Codec struct {
 func NewCodec(pointer reflect.Type) *Codec {
 	plansMu.Lock()
 	defer plansMu.Unlock()
-	return &Codec{pointer: pointer, plan: plans.planFor(pointer.Elem(), false)}
+
+	const notOpaque = false
+	return &Codec{pointer: pointer, plan: plans.planFor(pointer.Elem(), notOpaque)}
 }
 
 // All Codecs share their plans, as the decoders of encoding/json do. A program
@@ -102,7 +104,9 @@ func (c *Codec) Encode(object metav1.Object) *wire.Object {
 
 // EncodeWith is like Encode, but uses the given header instead of the object's own.
 // isText is true if long strings make up most of the object: see DecodeText.
-func (c *Codec) EncodeWith(header metav1.ObjectMeta, object metav1.Object) (encoded *wire.Object, isText bool) {
+func (c *Codec) EncodeWith(
+	header metav1.ObjectMeta, object metav1.Object,
+) (encoded *wire.Object, isText bool) {
 	buffer := buffers.Get().(*[]byte)
 	defer release(buffer)
 
@@ -120,8 +124,11 @@ func (c *Codec) EncodeWith(header metav1.ObjectMeta, object metav1.Object) (enco
 func message(header *metav1.ObjectMeta, value []byte) []byte {
 	metadata, _ := header.Marshal() // none of its fields can fail
 	raw := make([]byte, 0, len(metadata)+len(value)+16)
-	raw = protowire.AppendBytes(protowire.AppendTag(raw, metadataField, protowire.BytesType), metadata)
-	return protowire.AppendBytes(protowire.AppendTag(raw, valueField, protowire.BytesType), value)
+
+	raw = protowire.AppendTag(raw, metadataField, protowire.BytesType)
+	raw = protowire.AppendBytes(raw, metadata)
+	raw = protowire.AppendTag(raw, valueField, protowire.BytesType)
+	return protowire.AppendBytes(raw, value)
 }
 
 // Wrap returns an object that holds a value itself, instead of its flat form.

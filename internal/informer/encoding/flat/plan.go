@@ -19,12 +19,12 @@ const (
 	formZero      form = iota // nothing; only the zero value is accepted
 	formScalar                // its memory, which has no pointer
 	formString                // the length and the bytes
-	formStruct                // 1 + the index and the value of each field that is not zero, and then 0
+	formStruct                // 1 + the index and the value of each nonzero field, then 0
 	formArray                 // the elements
 	formPointer               // 0 for nil, or 1 and the value
 	formSlice                 // 0 for nil, or 1 + the length and the elements
 	formBytes                 // the same for bytes
-	formMap                   // 0 for nil, or 1 + the length and the entries in the order of their keys
+	formMap                   // 0 for nil, or 1 + the length and the entries, sorted by key
 	formStringMap             // the same for map[string]string
 	formJSONMap               // the same for map[string]any
 	formAny                   // 0 for nil, or 1 + the index of the type in jsonTypes and the value
@@ -128,7 +128,9 @@ func formOf(t reflect.Type, opaque bool) form {
 }
 
 // appendFields appends the fields of the struct t, which begins at an offset.
-func (known planner) appendFields(fields []field, t reflect.Type, offset uintptr, opaque bool) []field {
+func (known planner) appendFields(
+	fields []field, t reflect.Type, offset uintptr, opaque bool,
+) []field {
 	for f := range t.Fields() {
 		fieldIsOpaque := opaque || isOpaque(t, f)
 		switch {

@@ -163,7 +163,8 @@ func (r *reader) readMap(p *plan, at unsafe.Pointer) {
 	}
 
 	entries := reflect.MakeMapWithSize(p.goType, length)
-	key, value := reflect.New(p.goType.Key()).Elem(), reflect.New(p.elem.goType)
+	key := reflect.New(p.goType.Key()).Elem()
+	value := reflect.New(p.elem.goType)
 	for range length {
 		key.SetString(r.readString())
 
@@ -212,7 +213,7 @@ func (r *reader) readAny(p *plan) any {
 	// Strings and maps make up most of an unstructured object, and need no
 	// reflection.
 	dynamic := p.dynamic[n-1]
-	switch dynamic.form { // most of an unstructured object needs no reflection
+	switch dynamic.form {
 	case formString:
 		return r.readString()
 	case formJSONMap:

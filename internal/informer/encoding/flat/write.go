@@ -139,7 +139,9 @@ func (w *writer) writeMap(p *plan, entries reflect.Value) bool {
 
 	// The keys are sorted so that equal maps give equal bytes.
 	keys := entries.MapKeys()
-	slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortFunc(keys, func(a, b reflect.Value) int {
+		return strings.Compare(a.String(), b.String())
+	})
 
 	// The values of a map have no address, so each is copied to a place that has.
 	value := reflect.New(p.elem.goType)
@@ -197,13 +199,14 @@ func (w *writer) writeAny(p *plan, value any) bool {
 }
 
 func (w *writer) writeHandle(handle unique.Handle[string]) {
-	if handle == (unique.Handle[string]{}) {
-		w.writeLength(0, true)
+	isNil := handle == unique.Handle[string]{}
+	if isNil {
+		w.writeLength(0, isNil)
 		return
 	}
 
 	text := handle.Value()
-	w.writeLength(len(text), false)
+	w.writeLength(len(text), isNil)
 	w.data = append(w.data, text...)
 }
 
