@@ -73,7 +73,8 @@ func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
 	p.zeroObjects.New = func() any { return reflect.New(kindType).Interface() }
 	_, p.ReadsProtobuf = reflect.New(kindType).Interface().(protobufDecoder)
 	p.NeedsSchema = kindType == reflect.TypeFor[unstructured.Unstructured]()
-	p.hasQuantity = contains(viewType, reflect.TypeFor[resource.Quantity](), map[reflect.Type]bool{})
+	quantity := reflect.TypeFor[resource.Quantity]()
+	p.hasQuantity = contains(viewType, quantity, map[reflect.Type]bool{})
 
 	if err := p.planRoot(); err != nil {
 		return nil, fmt.Errorf("view %s of %s: %w", viewType, kindType, err)
@@ -87,13 +88,15 @@ func (p *Plan) planRoot() error {
 		return errors.New("the argument of kube.View must be a struct, such as corev1.Pod")
 	}
 	if KindType(p.kindType) != nil {
-		return errors.New("the argument of kube.View is a view itself: use the type of a kind, such as corev1.Pod")
+		return errors.New("the argument of kube.View is a view itself: " +
+			"use the type of a kind, such as corev1.Pod")
 	}
 	if decodesItself(p.viewType) {
 		return errors.New("a view must not have its own UnmarshalJSON")
 	}
 	if decodesItself(p.kindType) && !p.NeedsSchema {
-		return errors.New("a view would skip the UnmarshalJSON of the kind; kube.View[unstructured.Unstructured] reads what the server sends")
+		return errors.New("a view would skip the UnmarshalJSON of the kind; " +
+			"kube.View[unstructured.Unstructured] reads what the server sends")
 	}
 
 	fields, err := viewFieldsOf(p.viewType)
@@ -359,7 +362,9 @@ func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
 			return nil, unknownNameError(at, f.name, namesOf(kindFields))
 		}
 		if slices.Contains(source.options, "string") {
-			return nil, fmt.Errorf("%s has the JSON option string in the kind, which a view does not support", at.inside(source))
+			return nil, fmt.Errorf(
+				"%s has the JSON option string in the kind, which a view does not support",
+				at.inside(source))
 		}
 
 		// Equal types are usually assigned as a whole, but reflect can copy an
@@ -462,7 +467,8 @@ func viewFieldsOf(t reflect.Type) ([]field, error) {
 	fields, err := checkedFieldsOf(t)
 	for _, f := range fields {
 		if f.isBehindPointer {
-			return nil, fmt.Errorf("the field %q is in an embedded pointer: embed the struct itself", f.name)
+			return nil, fmt.Errorf(
+				"the field %q is in an embedded pointer: embed the struct itself", f.name)
 		}
 	}
 	return fields, err
@@ -473,7 +479,8 @@ func viewFieldsOf(t reflect.Type) ([]field, error) {
 func checkedFieldsOf(t reflect.Type) ([]field, error) {
 	for member := range t.Fields() {
 		name := member.Tag.Get("json")
-		if hasName := name != "" && name != "-"; hasName && !member.IsExported() && !member.Anonymous {
+		hasName := name != "" && name != "-"
+		if hasName && !member.IsExported() && !member.Anonymous {
 			return nil, fmt.Errorf("the field %s is not exported", member.Name)
 		}
 	}
@@ -482,7 +489,8 @@ func checkedFieldsOf(t reflect.Type) ([]field, error) {
 	for i, f := range fields {
 		switch {
 		case slices.Contains(f.options, "string"):
-			return nil, fmt.Errorf("the field %q has the JSON option string, which a view does not support", f.name)
+			return nil, fmt.Errorf(
+				"the field %q has the JSON option string, which a view does not support", f.name)
 		case slices.Contains(namesOf(fields[:i]), f.name):
 			return nil, fmt.Errorf("two fields have the JSON name %q", f.name)
 		}
@@ -538,7 +546,9 @@ func contains(t, wanted reflect.Type, seen map[reflect.Type]bool) bool {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return contains(t.Elem(), wanted, seen)
 	case reflect.Struct:
-		return slices.ContainsFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool { return contains(f.Type, wanted, seen) })
+		return slices.ContainsFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool {
+			return contains(f.Type, wanted, seen)
+		})
 	}
 	return false
 }

@@ -11,13 +11,16 @@ import (
 // wrong message, or fill only that field. TypeMeta and ObjectMeta both have the
 // method, so a struct that embeds both inherits none.
 func HasOwnUnmarshal(t reflect.Type) bool {
-	if _, ok := reflect.Zero(reflect.PointerTo(t)).Interface().(interface{ Unmarshal([]byte) error }); !ok || t.Kind() != reflect.Struct {
+	_, hasUnmarshal := reflect.Zero(reflect.PointerTo(t)).Interface().(protobufDecoder)
+	if !hasUnmarshal || t.Kind() != reflect.Struct {
 		return false
 	}
 
 	embedded := 0
 	for f := range t.Fields() {
-		if f.Anonymous && (f.Type == reflect.TypeFor[metav1.TypeMeta]() || f.Type == reflect.TypeFor[metav1.ObjectMeta]()) {
+		isMeta := f.Type == reflect.TypeFor[metav1.TypeMeta]() ||
+			f.Type == reflect.TypeFor[metav1.ObjectMeta]()
+		if f.Anonymous && isMeta {
 			embedded++
 		}
 	}
