@@ -75,7 +75,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	// Share the labels with the previous version or a sibling, if possible.
 	b.labels = o.appendEntries(b.labels[:0], metaLabels)
 	labels := stringEntries(unsafeString(b.labels))
-	sibling, newLabels := c.byLabels.get(labels), false
+	sibling := c.byLabels.get(labels)
+	newLabels := false
 	switch {
 	case old != nil && old.labels != nil && old.labels.entries == labels:
 		result.labels = old.labels
@@ -124,12 +125,13 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 // result as a base for others.
 func (c *Compactor) searchBySketch(s *baseSearch) {
 	sketch := newSketch(s.raw)
-	root, rootDistance := c.roots.nearest(&sketch, s.object)
-	template, distance := c.templates.nearest(&sketch, s.object)
+	root, rootDistance := c.roots.useNearest(&sketch, s.object)
+	template, distance := c.templates.useNearest(&sketch, s.object)
 
 	// A template makes the chain longer, so it must be clearly nearer than the
 	// root.
-	found := distance < rootDistance-rootDistance/4 && s.try(template) || s.try(root)
+	prefersTemplate := distance < rootDistance-rootDistance/4
+	found := prefersTemplate && s.try(template) || s.try(root)
 
 	o := s.object
 	switch depth := o.depth(); {
@@ -150,7 +152,7 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 		// is left to deflate, which saves more.
 		if depth == 0 && !o.text {
 			s.encode(nil)
-			if len(s.patch) <= o.Size()/3 { // it repeats itself
+			if len(s.patch) <= o.Size()/3 {
 				s.accept(nil)
 			}
 		}
@@ -194,7 +196,8 @@ func (s *baseSearch) try(base *Object) (good bool) {
 
 	// Add up the bytes that a read of the chain expands, those that it keeps in
 	// memory, and those in earlier versions that no other object has used.
-	size, expanded, retained, ownVersions := len(s.raw), 0, 0, 0
+	size := len(s.raw)
+	var expanded, retained, ownVersions int
 	for b := base; b != nil; b = b.base {
 		expanded += b.Size()
 		retained += b.StoredSize() + len(b.labels.entries)
@@ -209,11 +212,15 @@ func (s *baseSearch) try(base *Object) (good bool) {
 
 	s.encode(base)
 	cost := len(s.patch)
+
 	// The bases stay in memory after their deletion, so they must be worth it.
 	// An update must not keep much of the old data.
-	if retained > min((size-cost)*3/2, 3*s.encoder.fromBase) || ownVersions+cost > size+size/50 {
+	isWorthKeeping := retained <= min((size-cost)*3/2, 3*s.encoder.fromBase)
+	keepsOldData := ownVersions+cost > size+size/50
+	if !isWorthKeeping || keepsOldData {
 		return false
 	}
+
 	// A good patch has little more than the times and IDs of the object.
 	good = cost <= 128+size/12
 	if !good && base.base != nil {

@@ -32,24 +32,25 @@ func resetEdits(edits []byteEdit) []byteEdit {
 // reduces.
 func (m *scannedMeta) beginMetadataLengthEdit(object, meta *messageReader) {
 	if m.cutting {
-		_, _, tag := protowire.ConsumeTag(object.data[object.start:])
-		m.length = len(m.edits)
-		m.edits = append(m.edits, byteEdit{object.base + object.start + tag, meta.base, len(meta.data)})
+		_, _, tagSize := protowire.ConsumeTag(object.data[object.start:])
+		lengthAt := object.base + object.start + tagSize
+		m.lengthEdit = len(m.edits)
+		m.edits = append(m.edits, byteEdit{lengthAt, meta.base, len(meta.data)})
 	}
 }
 
 // dropUnusedLengthEdit drops the edit of the length if nothing was removed.
 func (m *scannedMeta) dropUnusedLengthEdit() {
-	if m.cutting && len(m.edits) == m.length+1 {
-		m.edits = m.edits[:m.length]
+	if m.cutting && len(m.edits) == m.lengthEdit+1 {
+		m.edits = m.edits[:m.lengthEdit]
 	}
 }
 
 // removeRange removes [start, end) from the current metadata field. Adjacent
 // entries become one edit.
 func (m *scannedMeta) removeRange(start, end int) {
-	m.edits[m.length].length -= end - start
-	if last := len(m.edits) - 1; last > m.length && m.edits[last].end == start {
+	m.edits[m.lengthEdit].length -= end - start
+	if last := len(m.edits) - 1; last > m.lengthEdit && m.edits[last].end == start {
 		m.edits[last].end = end
 		return
 	}

@@ -20,8 +20,8 @@ type scanner struct {
 	buf   []byte
 	pos   int
 	base  int64 // offset of buf[0] in the stream or object
-	depth int   // of open objects and arrays
-	err   error // the first error; final
+	depth int   // the number of open objects and arrays
+	err   error // the first error, which is never cleared
 
 	src          *streamWindow
 	limit        int  // the size limit of a value from a window
@@ -123,6 +123,12 @@ func (s *scanner) leaveObjectOrArray() {
 	s.depth--
 	s.pos++
 }
+
+// These tell nextMember and nextElement where the scanner is in its container.
+const (
+	atStart    = true  // right after the opening bracket
+	afterValue = false // before a comma or the closing bracket
+)
 
 // nextMember moves to the next value of the current object: it consumes the
 // comma (unless first is set), the key and the colon. At the end of the object

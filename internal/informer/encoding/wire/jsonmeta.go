@@ -13,7 +13,7 @@ func scanJSON(raw []byte, m *scannedMeta) error {
 	}
 
 	s.enterObjectOrArray()
-	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
+	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
 		if s.keyBytes(key) != "metadata" {
 			s.skipValue()
 			continue
@@ -51,7 +51,7 @@ func (s *scanner) scanMetadata(m *scannedMeta) {
 		return
 	}
 
-	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
+	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
 		switch s.keyBytes(key) {
 		case "name":
 			s.readString(&m.key.Name, "metadata.name")
@@ -127,7 +127,7 @@ func (s *scanner) scanStringMap(m *stringMap, field protowire.Number) {
 		return
 	}
 
-	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
+	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
 		if first := s.peek(); first != '"' && first != 'n' {
 			// The other entries still count, so that a selector finds the
 			// malformed object.
@@ -155,7 +155,7 @@ func (s *scanner) scanControllerRef(dst *Owner) {
 
 	s.enterObjectOrArray()
 	owned := false
-	for ok := s.nextElement(true); ok; ok = s.nextElement(false) {
+	for ok := s.nextElement(atStart); ok; ok = s.nextElement(afterValue) {
 		if owner, controls := s.scanOwner(); controls && !owned {
 			*dst = owner
 			owned = true
@@ -169,7 +169,7 @@ func (s *scanner) scanOwner() (owner Owner, controls bool) {
 	if !s.enterObject("an owner reference") {
 		return owner, false
 	}
-	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
+	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
 		switch s.keyBytes(key) {
 		case "apiVersion":
 			s.readString(&owner.APIVersion, "an owner's apiVersion")

@@ -5,12 +5,29 @@ import (
 	"math/bits"
 )
 
+// This file skips JSON values while it checks their grammar. It does not recurse:
+// scanner.nest records whether each open container is an object or an array.
+//
+// Two paths take turns. The fast one handles compact JSON that is already in the
+// buffer. At anything else it stops, and the general path takes one step. Only that
+// path reads from the stream and reports errors. For {"a":[1,2.5,true],"b":"x"}:
+//
+//	fastSkip          {"a":[1,          stops before the fraction
+//	skipOrEnter       2.5
+//	skipToNextValue   ,
+//	fastSkip          true],"b":"x"}    stops at the floor
+//
+// The floor is the depth at which the skipped value began.
+
 // skipValue consumes one value of any type. It returns false after an error.
 func (s *scanner) skipValue() bool {
-	for floor := s.depth; ; {
-		if !s.fastSkip(floor) && !s.skipOrEnter() {
-			continue // before a value
+	floor := s.depth
+	for {
+		isAfterValue := s.fastSkip(floor) || s.skipOrEnter()
+		if !isAfterValue {
+			continue
 		}
+
 		if s.err != nil || !s.skipToNextValue(floor) {
 			return s.err == nil
 		}
@@ -67,7 +84,8 @@ func (s *scanner) skipTooDeep() {
 
 // recordContainerType records whether the new container is an object.
 func (s *scanner) recordContainerType(object bool) {
-	word, bit := s.depth/64, uint64(1)<<(s.depth%64)
+	word := s.depth / 64
+	bit := uint64(1) << (s.depth % 64)
 	if object {
 		s.nest[word] |= bit
 	} else {
@@ -79,10 +97,10 @@ func (s *scanner) recordContainerType(object bool) {
 // It returns false if the container is empty.
 func (s *scanner) skipToFirstValue(c byte) bool {
 	if c == '{' {
-		_, ok := s.nextMember(true)
+		_, ok := s.nextMember(atStart)
 		return ok
 	}
-	return s.nextElement(true)
+	return s.nextElement(atStart)
 }
 
 // skipToNextValue moves from the end of a value to the next one, and leaves the
@@ -91,9 +109,9 @@ func (s *scanner) skipToNextValue(floor int) bool {
 	for s.depth > floor && s.err == nil {
 		ok := false
 		if s.closingBracket(s.depth) == '}' {
-			_, ok = s.nextMember(false)
+			_, ok = s.nextMember(afterValue)
 		} else {
-			ok = s.nextElement(false)
+			ok = s.nextElement(afterValue)
 		}
 		if ok {
 			return true
@@ -117,7 +135,7 @@ func (s *scanner) fastSkip(floor int) bool {
 		case s.depth == maxDepth:
 			// skipOrEnter reports the error.
 			return false
-		case b[s.pos+1] == c+2: // {} or []
+		case b[s.pos+1] == closerOf(c):
 			s.pos += 2
 		case !s.setPosition(fastEnter(b, s.pos)):
 			return false
@@ -131,12 +149,20 @@ func (s *scanner) fastSkip(floor int) bool {
 		for s.depth > floor && s.pos < len(b) && b[s.pos] == s.closingBracket(s.depth) {
 			s.leaveObjectOrArray()
 		}
-		if s.depth == floor || !s.setPosition(fastNextValue(b, s.pos, s.closingBracket(s.depth))) {
+		if s.depth == floor {
+			return true
+		}
+
+		next := fastNextValue(b, s.pos, s.closingBracket(s.depth))
+		if !s.setPosition(next) {
 			return true
 		}
 	}
 	return false
 }
+
+// closerOf returns '}' for '{', and ']' for '['. Both pairs are two apart in ASCII.
+func closerOf(opener byte) byte { return opener + 2 }
 
 // setPosition moves to i and returns true, unless i is -1.
 func (s *scanner) setPosition(i int) bool {

@@ -54,7 +54,7 @@ func (s *scanner) nextDocument() error {
 		// The buffer held only white space. Let go of it before waiting for
 		// more, because the window may replace it.
 		s.beginValue()
-		s.buf = nil // the window may drop it
+		s.buf = nil
 		if err := s.src.fill(s.limit); err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (s *scanner) scanFrameObject(f *frame) error {
 func (s *scanner) scanFrameMembers(f *frame) {
 	start := s.pos
 	s.enterObjectOrArray()
-	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
+	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
 		if name := s.keyBytes(key); name != "metadata" {
 			if name == "kind" && s.peek() == '"' {
 				f.kindAt, _ = s.scanString()

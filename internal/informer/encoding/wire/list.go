@@ -50,11 +50,12 @@ type protobufListReader struct {
 
 	// listed is set at the end of the list. Only then may the stream end.
 	listed bool
-	kind   string
-	meta   ListMeta
+
+	kind string
+	meta ListMeta
 }
 
-func newProtobufItems(r io.Reader, limit int) *protobufListReader {
+func newProtobufListReader(r io.Reader, limit int) *protobufListReader {
 	return &protobufListReader{streamWindow: streamWindow{r: r}, limit: limit, end: math.MaxInt64}
 }
 
@@ -144,7 +145,10 @@ func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int
 
 	p.skip(n + size)
 	if p.offset > p.end || v > uint64(p.end-p.offset) {
-		return 0, 0, &Error{Offset: began, What: "protobuf field is longer than the message around it"}
+		return 0, 0, &Error{
+			Offset: began,
+			What:   "protobuf field is longer than the message around it",
+		}
 	}
 	return num, int64(v), nil
 }
@@ -353,7 +357,8 @@ func (j *jsonListReader) readItem(f *frame) error {
 		s.skipValue()
 	}
 
-	if err := cmp.Or(s.err, checkSize("item", began, s.base+int64(s.pos)-began, s.limit)); err != nil {
+	size := s.base + int64(s.pos) - began
+	if err := cmp.Or(s.err, checkSize("item", began, size, s.limit)); err != nil {
 		return err
 	}
 	f.object = s.buf[:s.pos]

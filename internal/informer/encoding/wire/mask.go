@@ -118,7 +118,9 @@ func (o *Object) SetView(view any) { o.view = view }
 func (o *Object) View() any { return o.view }
 
 // appendMaskedProtobuf appends the selected fields of a message to dst.
-func appendMaskedProtobuf(dst []byte, message messageReader, fields fieldTree[protowire.Number]) ([]byte, error) {
+func appendMaskedProtobuf(
+	dst []byte, message messageReader, fields fieldTree[protowire.Number],
+) ([]byte, error) {
 	for message.next() {
 		inner, isSelected := fields[message.num]
 		if !isSelected {
@@ -139,7 +141,8 @@ func appendMaskedProtobuf(dst []byte, message messageReader, fields fieldTree[pr
 			return dst, err
 		}
 		var length [10]byte
-		dst = slices.Insert(dst, begin, protowire.AppendVarint(length[:0], uint64(len(dst)-begin))...)
+		prefix := protowire.AppendVarint(length[:0], uint64(len(dst)-begin))
+		dst = slices.Insert(dst, begin, prefix...)
 	}
 	return dst, message.err
 }
@@ -165,7 +168,7 @@ func (s *scanner) appendMaskedObject(dst []byte, fields fieldTree[string]) []byt
 
 	dst = append(dst, '{')
 	begin := len(dst)
-	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
+	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
 		inner, isSelected := fields[s.keyBytes(key)]
 		if !isSelected {
 			s.skipValue()
@@ -190,7 +193,7 @@ func (s *scanner) appendMaskedArray(dst []byte, fields fieldTree[string]) []byte
 
 	dst = append(dst, '[')
 	begin := len(dst)
-	for ok := s.nextElement(true); ok; ok = s.nextElement(false) {
+	for ok := s.nextElement(atStart); ok; ok = s.nextElement(afterValue) {
 		if len(dst) > begin {
 			dst = append(dst, ',')
 		}

@@ -33,7 +33,7 @@ func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 
 	// Later siblings find their base through the object in the index.
 	hasNewBase := o.base != nil && sibling != nil && sibling.base == nil
-	if sibling == nil || hasNewBase { // later siblings find the base through o
+	if sibling == nil || hasNewBase {
 		c.byLabels.add(o)
 		c.lastMasked = weak.Make(o)
 	}
@@ -58,7 +58,10 @@ func (o *Object) shareView(similar *Object) {
 // first object with these labels. It has no view, which would stay in memory
 // after that object has changed, and no base of its own.
 func maskedBase(o, old, sibling *Object) *Object {
-	hasMaskedBase := func(other *Object) bool { return other != nil && other.masked && other.base != nil }
+	hasMaskedBase := func(other *Object) bool {
+		return other != nil && other.masked && other.base != nil
+	}
+
 	switch {
 	case hasMaskedBase(sibling):
 		return sibling.base

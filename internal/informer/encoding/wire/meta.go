@@ -16,8 +16,8 @@ type scannedMeta struct {
 	uid             string
 	resourceVersion string
 	deleting        bool
-	owner           Owner // the controlling owner
-	owned           bool  // it was found
+	owner           Owner // the first controlling owner
+	owned           bool  // owner is set (protobuf only)
 
 	// truncated is set by the caller to end a scan of JSON after the first
 	// metadata field. The bytes after that may be missing.
@@ -26,15 +26,15 @@ type scannedMeta struct {
 	// metadataFields counts the metadata fields, of which an object may have
 	// several. end is the position after the last one.
 	metadataFields int
-	end            int // the end of the last one
+	end            int
 
 	// cutting is set by the caller to have a scan of protobuf collect the edits
 	// that remove managedFields: see cut.go.
 	cutting bool
-	edits   []byteEdit // the edits that remove them
+	edits   []byteEdit
 
 	// lengthEdit is the index of the edit for the current metadata field's length.
-	length int
+	lengthEdit int
 
 	collected stringMap
 }
@@ -42,7 +42,7 @@ type scannedMeta struct {
 // stringMap collects the labels or the annotations. The zero stringMap collects
 // nothing.
 type stringMap struct {
-	field   protowire.Number // input: metaLabels or metaAnnotations
+	field   protowire.Number // set by the caller: metaLabels or metaAnnotations
 	entries []byte           // see stringEntries
 }
 

@@ -31,10 +31,10 @@ type Object struct {
 
 	// A Compactor sets these.
 	labels   *Labels
-	base     *Object // of the patch; may be nil
-	patched  bool
-	deflated bool // blocks and data are compressed
-	indexed  bool // it was offered as a base
+	base     *Object // what the patch refers to, if anything
+	patched  bool    // blocks and data hold a patch
+	deflated bool    // blocks and data are compressed
+	indexed  bool    // it was offered as a base
 
 	// shared is set once an object with another key uses this one as a base.
 	// That happens after it is published, so only the Compactor may read it.
@@ -96,7 +96,8 @@ func (o *Object) MarkCompact() { o.labels = o.Labels() }
 // assemble returns an Object with the bytes raw and the metadata m. It
 // overwrites the buffer identity, to which the result then refers.
 func assemble(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) Object {
-	nameAt, uidAt := len(m.key.Namespace), len(m.key.Namespace)+len(m.key.Name)
+	nameAt := len(m.key.Namespace)
+	uidAt := nameAt + len(m.key.Name)
 	if size := uidAt + len(m.uid); cap(*identity) < size {
 		*identity = make([]byte, size)
 	}
@@ -175,7 +176,12 @@ func (o *Object) Owner() (owner Owner) {
 		_ = o.scanMetadata(raw, &m) // it succeeded when the object was read
 
 		// The strings point into raw, which is valid only during this call.
-		owner = Owner{strings.Clone(m.owner.APIVersion), strings.Clone(m.owner.Kind), strings.Clone(m.owner.Name), strings.Clone(m.owner.UID)}
+		owner = Owner{
+			APIVersion: strings.Clone(m.owner.APIVersion),
+			Kind:       strings.Clone(m.owner.Kind),
+			Name:       strings.Clone(m.owner.Name),
+			UID:        strings.Clone(m.owner.UID),
+		}
 	})
 	return owner
 }

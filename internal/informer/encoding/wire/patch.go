@@ -50,11 +50,18 @@ const (
 	hexadecimal
 )
 
+// The mode of a match is in the lowest bits of its number.
+const (
+	modeBits = 2
+	modeMask = 1<<modeBits - 1
+)
+
 // appendPatched applies a patch, and appends the resulting size bytes to the
 // window. The base begins at window[base]. The patch is not validated, so it
 // must come from appendPatch.
 func appendPatched(window []byte, base int, patch []byte, size int) []byte {
-	end, step := len(window), len(window)-base
+	end := len(window)
+	step := end - base
 	window = slices.Grow(window, size)[:end+size]
 
 	for at := 0; ; {
@@ -69,14 +76,16 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 		}
 
 		match, at = readUvarint(patch, at)
-		if match&3 == hexadecimal {
-			end += hex.Encode(window[end:], patch[at:][:match>>2])
-			at += match >> 2
+		length := match >> modeBits
+		mode := match & modeMask
+		if mode == hexadecimal {
+			end += hex.Encode(window[end:], patch[at:][:length])
+			at += length
 			continue
 		}
 
 		distance := step
-		if mode := match & 3; mode != inStep {
+		if mode != inStep {
 			argument, at = readUvarint(patch, at)
 			distance = int(protowire.DecodeZigZag(uint64(argument)))
 			if mode == newStep {
@@ -87,7 +96,7 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 
 		// A match that is longer than its distance repeats its own output, and
 		// takes more than one copy.
-		for from, to := end-distance, end+match>>2; end < to; {
+		for from, to := end-distance, end+length; end < to; {
 			end += copy(window[end:to], window[from:end])
 		}
 	}
@@ -135,7 +144,12 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 	e.fromBase = 0
 
 	// Words are little-endian, so a shift to the left keeps their first bytes.
-	slot := func(word uint64) *uint32 { return &positions[word<<(64-8*minMatch)*hashFactor>>(uint(64-width)%64)] }
+	const matchShift = 64 - 8*minMatch
+	const inStepShift = 64 - 8*minInStep
+	slot := func(word uint64) *uint32 {
+		hash := (word << matchShift) * hashFactor
+		return &positions[hash>>(uint(64-width)%64)]
+	}
 
 	// Index what precedes the object. No whole word begins after last.
 	last := len(window) - 8
@@ -151,13 +165,13 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		position := slot(word)
 		from, length := int(*position), 0
 		*position = uint32(at)
-		if from != at-step && (word^loadWord(window, from))<<(64-8*minMatch) == 0 {
+		if from != at-step && (word^loadWord(window, from))<<matchShift == 0 {
 			length = commonPrefix(window[at:], window[from:])
 		}
 
 		// The second is one step back. It needs no argument, so it wins even if
 		// it is a little shorter.
-		if step > 0 && (word^loadWord(window, at-step))<<(64-8*minInStep) == 0 {
+		if step > 0 && (word^loadWord(window, at-step))<<inStepShift == 0 {
 			if n := commonPrefix(window[at:], window[at-step:]); n+minMatch-minInStep >= length {
 				from = at - step
 				length = n
@@ -167,7 +181,7 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		// The longer nothing matches, the more positions are skipped, to get
 		// quickly through data that does not compress.
 		if length == 0 {
-			at += 1 + (at-written)/128*2 // hurry through data that does not compress
+			at += 1 + (at-written)/128*2
 			continue
 		}
 
@@ -182,12 +196,14 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 		patch = appendLiteral(patch, window[written:at])
 		switch distance := at - from; {
 		case distance == step:
-			patch = binary.AppendUvarint(patch, uint64(4*length+inStep))
+			patch = binary.AppendUvarint(patch, uint64(length<<modeBits+inStep))
 		case from < baseEnd:
-			patch = binary.AppendVarint(binary.AppendUvarint(patch, uint64(4*length+newStep)), int64(distance-step))
+			patch = binary.AppendUvarint(patch, uint64(length<<modeBits+newStep))
+			patch = binary.AppendVarint(patch, int64(distance-step))
 			step = distance
 		default:
-			patch = binary.AppendVarint(binary.AppendUvarint(patch, uint64(4*length+nearby)), int64(distance))
+			patch = binary.AppendUvarint(patch, uint64(length<<modeBits+nearby))
+			patch = binary.AppendVarint(patch, int64(distance))
 		}
 
 		e.fromBase += max(0, min(length, baseEnd-from))
@@ -216,7 +232,8 @@ func appendLiteral(patch, literal []byte) []byte {
 		}
 
 		if n := (end - begin) / 2; 2*n >= minDigits {
-			patch = binary.AppendUvarint(appendSized(patch, literal[:begin]), uint64(4*n+hexadecimal))
+			patch = appendSized(patch, literal[:begin])
+			patch = binary.AppendUvarint(patch, uint64(n<<modeBits+hexadecimal))
 			patch, _ = hex.AppendDecode(patch, literal[begin:][:2*n]) // they are digits
 
 			// Start over with the rest of the literal.

@@ -232,7 +232,11 @@ const envelopePrefix = "k8s\x00"
 // and a runtime.Unknown. If the envelope names a kind, it is stored in kind.
 func unwrapEnvelope(f messageReader, kind *string) (object messageReader, err error) {
 	if len(f.data) < len(envelopePrefix) || string(f.data[:len(envelopePrefix)]) != envelopePrefix {
-		return object, &Error{Offset: int64(f.base), What: `protobuf without the prefix "k8s\x00"`, Object: true}
+		return object, &Error{
+			Offset: int64(f.base),
+			What:   `protobuf without the prefix "k8s\x00"`,
+			Object: true,
+		}
 	}
 
 	f.pos = len(envelopePrefix)

@@ -61,7 +61,7 @@ type ListMeta struct {
 type reader struct {
 	encoding          Encoding
 	keepManagedFields bool
-	err               error // final
+	err               error // once set, every call of next returns it
 
 	// The current frame or list item. All of them use the same, borrowed Object.
 	frame    frame
@@ -131,7 +131,8 @@ func (r *reader) clearFrame() {
 // next.
 func (r *reader) readObject() (*Object, error) {
 	f := &r.frame
-	raw, err := f.object, error(nil)
+	raw := f.object
+	var err error
 	if r.encoding == Protobuf {
 		r.meta.cutting = !r.keepManagedFields
 		err = scanProtobuf(raw, &r.meta)
@@ -153,7 +154,7 @@ func (r *reader) readObject() (*Object, error) {
 		// The edits have shifted the offsets, so prefer the error that the
 		// original bytes give.
 		if _, uncut := NewObject(r.encoding, f.object); uncut != nil {
-			err = uncut // with its offset in the original object
+			err = uncut
 		}
 		return nil, shiftErrorOffset(err, f.offset)
 	}
@@ -197,7 +198,7 @@ func NewListReader(r io.Reader, encoding Encoding, o Options) *ListReader {
 	if encoding == JSON {
 		l.items = &jsonListReader{scanner: newStreamScanner(r, o.maxObjectSize())}
 	} else {
-		l.items = newProtobufItems(r, o.maxObjectSize())
+		l.items = newProtobufListReader(r, o.maxObjectSize())
 	}
 	return l
 }
@@ -247,7 +248,11 @@ type WatchReader struct {
 
 // NewWatchReader returns a reader for the body of a watch. It may read ahead.
 func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
-	w := &WatchReader{kind: o.Kind, reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
+	w := &WatchReader{
+		kind:   o.Kind,
+		reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields},
+	}
+
 	window := streamWindow{r: r}
 	if o.FreeIdleBuffer {
 		window.idle = make([]byte, idleSize)

@@ -33,7 +33,7 @@ func newSketch(raw []byte) (s sketch) {
 	// One bit stands for each bucket. Different hashes agree in it half of the
 	// time, so unrelated objects that fill the buckets have a distance near 128.
 	for i, hash := range &largest {
-		s[i/64] |= hash >> 40 & 1 << (i % 64)
+		s[i/64] |= (hash >> 40 & 1) << (i % 64)
 	}
 	return s
 }
@@ -64,11 +64,13 @@ func (x *sketchIndex) add(s sketch, o *Object) {
 	*x = append(*x, sketchedObject{s, weak.Make(o)})
 }
 
-// nearest returns the most similar object that may be the base of target and is
+// useNearest returns the most similar object that may be the base of target and is
 // not much larger, and marks it as recently used. If there is none, it returns
 // nil and math.MaxInt.
-func (x sketchIndex) nearest(s *sketch, target *Object) (found *Object, distance int) {
-	fits := func(o *Object) bool { return o.StoredSize() <= target.Size()*9/8 && target.mayReferTo(o) }
+func (x sketchIndex) useNearest(s *sketch, target *Object) (found *Object, distance int) {
+	fits := func(o *Object) bool {
+		return o.StoredSize() <= target.Size()*9/8 && target.mayReferTo(o)
+	}
 
 	distance = math.MaxInt
 	at := 0
@@ -95,7 +97,7 @@ func (x sketchIndex) nearest(s *sketch, target *Object) (found *Object, distance
 // random ones.
 type labelIndex struct {
 	objects map[uint64]weak.Pointer[Object] // by the hash of the labels
-	pruneAt int
+	pruneAt int                             // the size at which add drops entries
 }
 
 var labelSeed = maphash.MakeSeed()
@@ -118,7 +120,8 @@ func (x *labelIndex) add(o *Object) {
 // get returns an object with these labels, or nil.
 func (x *labelIndex) get(labels stringEntries) *Object {
 	// Different labels may have the same hash.
-	if o := x.objects[maphash.Comparable(labelSeed, labels)].Value(); o != nil && o.labels.entries == labels {
+	o := x.objects[maphash.Comparable(labelSeed, labels)].Value()
+	if o != nil && o.labels.entries == labels {
 		return o
 	}
 	return nil

@@ -11,7 +11,7 @@ type Version struct {
 	// At most one field is set: number for a positive decimal integer, and text
 	// for any other version.
 	number uint64
-	text   unique.Handle[string] // of a version that is not a positive decimal integer
+	text   unique.Handle[string]
 }
 
 // ParseVersion parses a resourceVersion. Every text is valid.

@@ -32,9 +32,11 @@ func (p *protobufWatchReader) next(f *frame) error {
 	}
 
 	// A frame over the limit is skipped, so that the next one can be read.
-	began, length := p.offset, int64(binary.BigEndian.Uint32(p.bytes()))
+	began := p.offset
+	length := int64(binary.BigEndian.Uint32(p.bytes()))
 	if err := checkSize("frame", began, length, p.limit); err != nil {
-		return cmp.Or(p.unexpectedEOFError(p.discard(frameHeader+length), "a frame that is over the limit"), err)
+		discardErr := p.discard(frameHeader + length)
+		return cmp.Or(p.unexpectedEOFError(discardErr, "a frame that is over the limit"), err)
 	}
 
 	end := frameHeader + int(length)
@@ -127,7 +129,7 @@ func (s *scanner) scanEvent(f *frame) (bad error) {
 	// The buffer may move while the frame arrives, so note only positions for now.
 	s.enterObjectOrArray()
 	var name, object stringSpan
-	for key, ok := s.nextMember(true); ok; key, ok = s.nextMember(false) {
+	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
 		switch what, c := s.keyBytes(key), s.peek(); {
 		case what == "type" && c == '"':
 			name, _ = s.scanString()

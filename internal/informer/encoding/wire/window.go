@@ -37,7 +37,8 @@ type streamWindow struct {
 
 	// idle is a small buffer that replaces buf whenever the window is empty. It
 	// is nil without Options.FreeIdleBuffer.
-	idle       []byte
+	idle []byte
+
 	start, end int   // the window is buf[start:end]
 	busy       bool  // the last read returned much data
 	offset     int64 // of buf[start] in the stream
@@ -193,7 +194,11 @@ func (w *streamWindow) release(err error) {
 // inside. It returns any other err, including nil, as it is.
 func (w *streamWindow) unexpectedEOFError(err error, inside string) error {
 	if err == io.EOF {
-		return &Error{Offset: w.offset + int64(w.size()), What: "stream ends inside " + inside, Err: io.ErrUnexpectedEOF}
+		return &Error{
+			Offset: w.offset + int64(w.size()),
+			What:   "stream ends inside " + inside,
+			Err:    io.ErrUnexpectedEOF,
+		}
 	}
 	return err
 }
