@@ -42,21 +42,25 @@ func (c *comparison) compareLists(path string, old, new []any) {
 //	containers[name=d]    added
 //	containers[*].name    changed from [a b c] to [c b d]
 func (c *comparison) compareKeyedLists(path, name string, old, new []any) {
-	before, after := indexByKey(old, name), indexByKey(new, name)
+	const present, absent = true, false
+	before := indexByKey(old, name)
+	after := indexByKey(new, name)
+
 	var keptOld, keptNew []any
 	for _, id := range keyValues(old, name) {
 		element, kept := after[id]
-		c.compareOptional(path+elementSelector(name, id), before[id], true, element, kept)
+		c.compareOptional(path+elementSelector(name, id), before[id], present, element, kept)
 		if kept {
 			keptOld = append(keptOld, id)
 		}
 	}
+
 	for _, id := range keyValues(new, name) {
 		if _, kept := before[id]; kept {
 			keptNew = append(keptNew, id)
 			continue
 		}
-		c.compareOptional(path+elementSelector(name, id), nil, false, after[id], true)
+		c.compareOptional(path+elementSelector(name, id), nil, absent, after[id], present)
 	}
 
 	// Only the elements in both lists count, so that adding or removing one is

@@ -36,7 +36,9 @@ func elementSelector(name string, id any) string {
 func isPlainName(name string) bool {
 	for _, r := range name {
 		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
-		if !letter && (r < '0' || r > '9') && r != '_' && r != '-' && r != '$' {
+		digit := r >= '0' && r <= '9'
+		punctuation := r == '_' || r == '-' || r == '$'
+		if !letter && !digit && !punctuation {
 			return false
 		}
 	}
