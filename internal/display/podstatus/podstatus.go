@@ -26,7 +26,8 @@ func Of(p *corev1.Pod) Summary {
 	if p.Status.Reason != "" {
 		s.Status = p.Status.Reason
 	}
-	if scheduled := findCondition(p, corev1.PodScheduled); scheduled.Reason == corev1.PodReasonSchedulingGated {
+	scheduled := findCondition(p, corev1.PodScheduled)
+	if scheduled.Reason == corev1.PodReasonSchedulingGated {
 		s.Status = scheduled.Reason
 	}
 
