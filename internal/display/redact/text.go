@@ -105,7 +105,12 @@ const (
 // patternsOf returns the patterns for the values, their parts, and the encodings
 // in which programs usually print bytes.
 func patternsOf(values []string) *patterns {
-	p := &patterns{pieces: map[string]bool{}, lengths: map[string]uint64{}, split: map[string]bool{}}
+	p := &patterns{
+		pieces:  map[string]bool{},
+		lengths: map[string]uint64{},
+		split:   map[string]bool{},
+	}
+
 	for _, value := range values {
 		p.splitBudget = splitsPerByte * len(value)
 		p.addWithParts(value)
@@ -227,9 +232,10 @@ func (p *patterns) maskMatches(text string) string {
 	}
 
 	// Escapes may be nested, as for a URL inside JSON.
+	const escapeLevels = 2
 	hidden := make([]bool, len(text))
 	s := textSearch{patterns: p, hidden: hidden, budget: lookupsPerByte * len(text)}
-	s.markMatches(plain, 2) // as for a URL in JSON
+	s.markMatches(plain, escapeLevels)
 	if s.budget < 0 {
 		return withhold(text)
 	}
@@ -313,7 +319,10 @@ type escapeScheme struct {
 
 var escapings = [...]escapeScheme{
 	// Strings of Go and JSON. A surrogate pair counts as one escape.
-	{regexp.MustCompile(`\\(u[dD][89abAB]\w\w\\u\w{4}|u\w{4}|U\w{8}|x\w\w|[0-7]{3}|.)`), unescapeBackslash},
+	{
+		regexp.MustCompile(`\\(u[dD][89abAB]\w\w\\u\w{4}|u\w{4}|U\w{8}|x\w\w|[0-7]{3}|.)`),
+		unescapeBackslash,
+	},
 
 	// URLs. A plus stands for itself in a path, and for a space in a query.
 	{regexp.MustCompile(`%[[:xdigit:]]{2}`), unescapeURL},
@@ -334,7 +343,8 @@ func (e escapeScheme) decode(d unescapedText) unescapedText {
 	}
 
 	var text strings.Builder
-	origin, end := make([]int, 0, len(d.origin)), 0
+	origin := make([]int, 0, len(d.origin))
+	end := 0
 	for _, match := range matches {
 		text.WriteString(d.text[end:match[0]] + e.unescape(d.text[match[0]:match[1]]))
 		origin = append(origin, d.origin[end:match[0]]...)
