@@ -28,6 +28,7 @@ import (
 type Compactor struct {
 	// byLabels finds a sibling, which is an object with the same labels.
 	byLabels labelIndex
+
 	// roots and templates hold the objects for which no good base was found. A
 	// root has no base, and a template is a patch of a root.
 	roots, templates sketchIndex
@@ -63,7 +64,7 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	b := scratchPool.Get().(*scratch)
 	defer b.release()
 
-	// The strings of o may be borrowed, so the result needs others.
+	// The strings of o may be borrowed, so the result must not keep them.
 	result := new(*o)
 	result.borrowed = false
 	if old != nil && old.identity == o.identity {
@@ -105,7 +106,7 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 		c.byLabels.add(result)
 	}
 
-	// From now on, these bases serve more than their own later versions.
+	// Mark the bases that belong to other objects as shared: see try.
 	for base := result.base; base != nil; base = base.base {
 		base.shared = base.shared || base.Key() != result.Key()
 	}
