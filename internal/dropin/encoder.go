@@ -141,6 +141,9 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch
 	// Indexes and handlers that come soon get this value without decoding it
 	// again.
 	_, _ = i.values.Share(object, func(*watch.Object) (any, error) { return value, nil })
+	if stored != nil {
+		i.values.PassOn((*watch.Object)(stored), object)
+	}
 	return object
 }
 

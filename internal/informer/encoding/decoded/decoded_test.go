@@ -261,6 +261,7 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 		want        string // for each read, D if it decodes
 	}{
 		{"a burst of updates", "get update get update get update get", "DDDD"},
+		{"updates of a hot object", "long long update long 50s update 50s update 50s get", "DD-D"},
 		{"resyncs", "get 30s get 30s get 30s get", "DDDD"},
 		{"handlers", "share share share share", "DDDD"},
 		{"rare short lists", "short 20s short 20s short 20s short", "DDDD"},
@@ -285,7 +286,11 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 				case err == nil:
 					time.Sleep(pause)
 				case step == "update":
-					stored = object(t, wire.Protobuf, pod("a", "8"))
+					next := object(t, wire.Protobuf, pod("a", "8"))
+					arrived, _ := values.Share(next, func(*watch.Object) (any, error) { return new(corev1.Pod), nil })
+					values.PassOn(stored, next)
+					runtime.KeepAlive(arrived)
+					stored = next
 				case step == "share":
 					got = append(got, '-')
 					_, _ = values.Share(stored, decode)

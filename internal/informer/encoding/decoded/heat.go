@@ -3,6 +3,8 @@ package decoded
 import (
 	"time"
 	"weak"
+
+	"github.com/gocampus/hark/watch"
 )
 
 // This file decides which values are kept although nobody holds them. That
@@ -66,6 +68,27 @@ func (h *heat) noteKeptRead(listLength int) {
 	if listLength != NoList {
 		h.isIdle = false
 	}
+}
+
+// PassOn keeps the value of a new version if that of the old one is kept. The
+// lists that have made an object hot will return its new version too.
+func (v *Values) PassOn(old, next *watch.Object) {
+	s := v.lockSlot(old)
+	if s == nil {
+		return
+	}
+	isHot := s.kept != nil
+	inherited := s.heat
+	s.mu.Unlock()
+	if !isHot {
+		return
+	}
+
+	s = v.addSlot(next)
+	s.kept = v.valueIn(s)
+	s.heat = inherited
+	s.mu.Unlock()
+	v.sweepLater(s)
 }
 
 // sweepLater registers slots that keep their values.
