@@ -139,6 +139,33 @@ func (f networkFault) play(w *world, api string, start func(*world) hasStatus) (
 	return noticed
 }
 
+func TestInformers_reportAServerThatSendsOnlyTheHeadersOfWatches(t *testing.T) {
+	for api, start := range informersOfSecrets {
+		for _, healthy := range []time.Duration{10 * time.Second, 5 * time.Minute} {
+			inWorld(t, func(w *world) {
+				i := start(w)
+				w.pass(healthy)
+				lift := w.server.Inject(harktest.Fault{Resource: "secrets", Silent: true})
+				w.server.CloseWatches()
+
+				w.pass(170 * time.Second)
+				for range 120 {
+					if s := i.Status().Reflector; !s.Stale || s.Reason == nil {
+						w.Fatalf("%s, at %v: the status is %+v", api, time.Since(w.began), s)
+					}
+					w.pass(10 * time.Second)
+				}
+
+				lift()
+				w.pass(2 * time.Minute)
+				if s := i.Status().Reflector; s.Stale || s.Reason != nil {
+					w.Errorf("%s: after the fault the status is %+v", api, s)
+				}
+			})
+		}
+	}
+}
+
 func TestInformers_reportAFirstListThatHangs(t *testing.T) {
 	for api, start := range informersOfSecrets {
 		inWorld(t, func(w *world) {

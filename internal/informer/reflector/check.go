@@ -46,7 +46,8 @@ func (m *machine) hasBeenSilent() bool {
 
 // openVersionCheck begins a check, which fails unless it ends within limit.
 func (m *machine) openVersionCheck(limit time.Duration, now time.Time, out *effects) {
-	m.noBookmarks = !m.bookmarks && m.refusal == nil && m.hasBeenSilent()
+	m.checksSilence = m.refusal == nil && m.hasBeenSilent()
+	m.noBookmarks = !m.bookmarks && m.checksSilence
 	m.silence = 0
 
 	m.startDeadlines(watch.PhaseChecking, now, limit, limit)

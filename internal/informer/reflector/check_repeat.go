@@ -29,6 +29,14 @@ const (
 // does not get the retries of both.
 func (l *loop) repeatFailedCheck(ctx context.Context) {
 	failure := l.m.takeFailedCheck()
+
+	// A quiet watch is no failure, and neither is a slow check. But if the server
+	// says nothing to either, the headers of a new watch may be a proxy's.
+	if failure == errSilent && l.m.checksSilence {
+		l.isServerSilent = true
+		l.reportFailure(errSilent)
+	}
+
 	isRepeating := l.checkEnded != nil && !chans.IsClosed(l.checkEnded)
 	if failure == nil || isRepeating {
 		return

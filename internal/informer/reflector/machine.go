@@ -79,6 +79,8 @@ type machine struct {
 	// checkFailure is the error of a check that could not rule out a restore. It
 	// is set until a check or list succeeds, or takeFailedCheck passes it on.
 	checkFailure *watch.Error
+	// checksSilence says that silent watches were the cause of the last check.
+	checksSilence bool
 	// polling is set while lists work and watches do not. A list then follows each
 	// failed watch.
 	polling bool

@@ -132,6 +132,9 @@ type loop struct {
 	// checkEnded. Both are nil before the first one.
 	cancelCheck context.CancelFunc
 	checkEnded  chan struct{}
+	// isServerSilent is set when neither a watch nor its check has delivered
+	// anything, until the next success.
+	isServerSilent bool
 }
 
 // nextInput waits for the next input of the running request or pause.

@@ -71,6 +71,13 @@ func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
 		event, err = l.stream.Next()
 	}()
 
+	if l.isServerSilent {
+		select {
+		case <-came:
+		case <-l.checkEnded:
+		}
+	}
+
 	quiet := time.NewTimer(healthyWatch)
 	defer quiet.Stop()
 	select {

@@ -72,6 +72,7 @@ func (l *loop) staleAfter(err *watch.Error) time.Duration {
 
 // noteSuccess records that the sink follows the server.
 func (l *loop) noteSuccess() {
+	l.isServerSilent = false
 	l.r.goneSince.Store(nil)
 	l.endStaleness()
 }
