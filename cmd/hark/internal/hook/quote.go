@@ -1,6 +1,8 @@
 package hook
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/gocampus/hark/internal/display/redact"
@@ -43,8 +45,13 @@ type redactor func(text string) string
 // Secret, and for those of related Secrets. All texts of a run share it,
 // because it prepares the search once.
 func (r *Request) newRedactor() redactor {
+	related := slices.Collect(maps.Values(r.Related))
+	for _, byType := range r.Optional {
+		related = slices.AppendSeq(related, maps.Values(byType))
+	}
+
 	versions := r.secretVersions()
-	for _, objects := range r.Related {
+	for _, objects := range related {
 		for _, o := range objects {
 			if o["apiVersion"] == "v1" && o["kind"] == "Secret" {
 				versions = append(versions, o)

@@ -143,9 +143,13 @@ func programAdvice(env *cmdutil.Env, command hook.Command) string {
 
 // checkScript rejects a script that the system cannot start.
 func checkScript(env *cmdutil.Env, path string) error {
+	if runtime.GOOS == "windows" {
+		// Windows does not use "#!" lines.
+		return nil
+	}
 	file, err := os.Open(path)
-	if err != nil || runtime.GOOS == "windows" {
-		// A program need not be readable, and Windows does not use "#!" lines.
+	if err != nil {
+		// A program need not be readable.
 		return nil
 	}
 	defer func() { _ = file.Close() }()

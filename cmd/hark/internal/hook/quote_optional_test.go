@@ -1,0 +1,20 @@
+package hook
+
+import (
+	"encoding/base64"
+	"strings"
+	"testing"
+)
+
+func TestRedactor_hidesTheSecretsOfOptionalRelations(t *testing.T) {
+	const password = "correct-horse-battery"
+	secret := map[string]any{
+		"apiVersion": "v1", "kind": "Secret",
+		"data": map[string]any{"password": base64.StdEncoding.EncodeToString([]byte(password))},
+	}
+	r := &Request{Optional: map[string]map[string][]map[string]any{"owned": {"secrets": {secret}}}}
+
+	if text := r.newRedactor()("cannot log in with " + password); strings.Contains(text, password) {
+		t.Errorf("the password is not hidden in %q", text)
+	}
+}
