@@ -66,3 +66,10 @@ func TestPatchEncoder_givesUpAnExpensiveSearch(t *testing.T) {
 		t.Error("the patch makes other bytes")
 	}
 }
+
+func TestWatchReader_refusesAnEventWithTwoObjects(t *testing.T) {
+	const event = `{"type":"ADDED","object":{"metadata":{"name":"a","managedFields":[]}},"object":{}}`
+	if _, err := NewWatchReader(bytes.NewBufferString(event), JSON, Options{}).Next(); err == nil {
+		t.Error("no error")
+	}
+}

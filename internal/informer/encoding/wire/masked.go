@@ -68,11 +68,21 @@ func maskedBase(o, old, sibling *Object) *Object {
 	case hasMaskedBase(old) && old.labels == o.labels:
 		return old.base
 	case sibling != nil && sibling.masked:
-		base := new(*sibling)
-		base.view = nil
-		return base
+		return sibling.withoutValues()
 	}
 	return nil
+}
+
+// withoutValues returns a copy that has neither a view nor decoded values. It
+// cannot copy the whole struct, because readers may be writing its field decoded.
+func (o *Object) withoutValues() *Object {
+	return &Object{
+		identity: o.identity, nameAt: o.nameAt, uidAt: o.uidAt, version: o.version,
+		blocks: o.blocks, data: o.data, labels: o.labels, base: o.base,
+		patched: o.patched, deflated: o.deflated, indexed: o.indexed, shared: o.shared,
+		encoding: o.encoding, size: o.size, head: o.head,
+		deleting: o.deleting, secret: o.secret, text: o.text, masked: o.masked,
+	}
 }
 
 // tryMasked accepts a result of maskedBase and returns true, unless that base

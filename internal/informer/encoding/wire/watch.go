@@ -133,7 +133,7 @@ func (s *scanner) scanEvent(f *frame) (bad error) {
 		switch what, c := s.keyBytes(key), s.peek(); {
 		case what == "type" && c == '"':
 			name, _ = s.scanString()
-		case what == "object" && c == '{':
+		case what == "object" && c == '{' && object.end == 0: // a second one is malformed
 			object.start = s.pos
 			bad = cmp.Or(bad, s.scanFrameObject(f))
 			object.end = s.pos
