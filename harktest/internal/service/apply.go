@@ -24,6 +24,8 @@ import (
 
 type fieldManager = managedfields.FieldManager
 
+// managerKey identifies a field manager. Each subresource has its own, because
+// it ignores other fields.
 type managerKey struct {
 	kind        *kind.Kind
 	subresource string
@@ -33,6 +35,7 @@ type managerKey struct {
 // because that takes longer than the server's start.
 func (s *Service) fieldManager(t Target) (*fieldManager, error) {
 	k := managerKey{t.Kind, t.Subresource}
+
 	s.mu.Lock()
 	get := s.managers[k]
 	if get == nil {
@@ -40,33 +43,43 @@ func (s *Service) fieldManager(t Target) (*fieldManager, error) {
 		s.managers[k] = get
 	}
 	s.mu.Unlock()
+
+	// Creating a manager is slow, so it happens outside the lock.
 	return get()
 }
 
+// newFieldManager returns a field manager for the target's kind and
+// subresource.
 func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 	c := fieldManagerScheme{kind: t.Kind}
 	ignored := map[string][]string{}
 	for _, k := range kinds.VersionsOf(t.Kind) {
-		// The main endpoint of a custom resource knows only its own version, as in the API.
+		// The main endpoint of a custom resource knows only its own version, as in
+		// the API.
 		if k.GVK == t.Kind.GVK || !k.Custom || t.Subresource != "" {
 			ignored[k.GVK.GroupVersion().String()] = ignoredFields(k, t.Subresource)
 		}
 	}
+
+	// Without a schema, the manager deduces the structure from the object.
+	// client-go has schemas for the built-in kinds, but not for Scale.
 	create, types := managedfields.NewDefaultCRDFieldManager, managedfields.NewDeducedTypeConverter()
-	if scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() && t.Kind != scaleKind { // client-go has no schema of Scale
+	if scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() && t.Kind != scaleKind {
 		create = managedfields.NewDefaultFieldManager
 		types = applyconfigurations.NewTypeConverter(scheme.Scheme)
 	}
+
 	return create(types, c, c, c, t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource, excludeFilters(create, rootPath, ignored))
 }
 
-// fieldManagerScheme is the part of a scheme that the field manager of a kind needs.
+// fieldManagerScheme is the part of a scheme that the field manager of a kind
+// needs.
 type fieldManagerScheme struct {
 	kind *kind.Kind
 }
 
-// ConvertToVersion implements runtime.ObjectConvertor. The field manager converts objects
-// to the versions that their managers have used.
+// ConvertToVersion implements runtime.ObjectConvertor. The field manager
+// converts objects to the versions that their managers have used.
 func (c fieldManagerScheme) ConvertToVersion(in runtime.Object, target runtime.GroupVersioner) (runtime.Object, error) {
 	from := in.GetObjectKind().GroupVersionKind()
 	to := target.(schema.GroupVersion).WithKind(from.Kind)
@@ -79,9 +92,12 @@ func (c fieldManagerScheme) ConvertToVersion(in runtime.Object, target runtime.G
 		converted.SetGroupVersionKind(c.kind.GVK.GroupKind().WithVersion(to.Version))
 		return converted, nil
 	}
-	if from != c.kind.GVK || to != from { // a kind with a Go type has one version
+
+	// A kind with a Go type has only one version.
+	if from != c.kind.GVK || to != from {
 		return nil, runtime.NewNotRegisteredErrForKind(kind.SchemeName, to)
 	}
+
 	if isUnstructured {
 		in = c.kind.New()
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, in); err != nil {
@@ -117,21 +133,25 @@ func emptyObject(k *kind.Kind) runtime.Object {
 	return obj
 }
 
-// defaultAndTrack prunes and defaults the object of a request. Then it makes the request's manager
-// the owner of the fields that differ from old, which is nil for a new object.
+// defaultAndTrack prunes and defaults the object of a request. Then it makes
+// the request's manager the owner of the fields that differ from old, which is
+// nil for a new object.
 func (s *Service) defaultAndTrack(t Target, old *object.Version, next runtime.Object, o WriteOptions) (runtime.Object, error) {
 	if o.tracked {
 		return next, nil
 	}
 	applyDefaults(t.Kind, next)
+
 	if !s.options.TrackFields && (old == nil || len(old.Meta().GetManagedFields()) == 0) {
 		metadataOf(next).SetManagedFields(nil)
 		return next, nil
 	}
+
 	m, err := s.fieldManager(t)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
+
 	live := t.Kind.New()
 	if old != nil {
 		live = old.Copy()
@@ -148,6 +168,8 @@ func (s *Service) Apply(t Target, body []byte, o WriteOptions) (version *object.
 	if err != nil {
 		return nil, false, err
 	}
+
+	// Try again if another client changes or creates the object in the meantime.
 	o.tracked = true
 	for {
 		version, created, err = s.apply(t, wanted, o)
@@ -161,15 +183,19 @@ func (s *Service) Apply(t Target, body []byte, o WriteOptions) (version *object.
 func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstructured, error) {
 	wanted := &unstructured.Unstructured{}
 	var err error
-	if !json.Valid(body) { // clients send JSON, which is far slower to read as YAML
+
+	// Clients usually send JSON, which is far slower to read as YAML.
+	if !json.Valid(body) {
 		body, err = yaml.YAMLToJSON(body)
 	}
 	if err == nil {
-		err = utiljson.Unmarshal(body, &wanted.Object) // numbers become int64, like those of other requests
+		// This decoder turns integers into int64, like those of other requests.
+		err = utiljson.Unmarshal(body, &wanted.Object)
 	}
 	if err != nil {
 		return nil, BadRequest("error encoding patch: %v", strings.TrimPrefix(err.Error(), "error converting YAML to JSON: "))
 	}
+
 	switch {
 	case o.Manager == "":
 		return nil, BadRequest("PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for apply patch")
@@ -180,20 +206,28 @@ func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstru
 	case len(wanted.GetManagedFields()) > 0:
 		return nil, BadRequest("metadata.managedFields must be nil")
 	}
-	if err := object.CheckMeta(wanted); err != nil { // the API returns an internal error here
+
+	// A real server answers this with an internal error, not a bad request.
+	if err := object.CheckMeta(wanted); err != nil {
 		return nil, fmt.Errorf("failed to create typed patch object (%s; %s): %w", t.Key(), t.Kind.GVK, err)
 	}
-	if wanted.GetNamespace() != "" { // without one it stays without until it is created
+
+	// An object without a namespace gets one later, when it is created or
+	// updated.
+	if wanted.GetNamespace() != "" {
 		return wanted, setOrCheckNamespace(t, wanted)
 	}
 	return wanted, nil
 }
 
+// apply makes one attempt at Apply. The boolean is true if it tried to create
+// the object.
 func (s *Service) apply(t Target, wanted *unstructured.Unstructured, o WriteOptions) (*object.Version, bool, error) {
 	m, err := s.fieldManager(t)
 	if err != nil {
 		return nil, false, apierrors.NewInternalError(err)
 	}
+
 	record := s.store.Get(t.Kind.StorageName(), t.Key())
 	if record == nil {
 		if t.Subresource != "" {
@@ -202,6 +236,7 @@ func (s *Service) apply(t Target, wanted *unstructured.Unstructured, o WriteOpti
 		version, err := s.createByApply(t, m, wanted, o)
 		return version, true, err
 	}
+
 	version, err := s.tryUpdate(t, record, func(current runtime.Object) (runtime.Object, error) {
 		current.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
 		return m.Apply(current, wanted.DeepCopy(), o.Manager, o.Force)
@@ -209,11 +244,13 @@ func (s *Service) apply(t Target, wanted *unstructured.Unstructured, o WriteOpti
 	return version, false, err
 }
 
+// createByApply creates a missing object by applying wanted to an empty one.
 func (s *Service) createByApply(t Target, m *fieldManager, wanted *unstructured.Unstructured, o WriteOptions) (*object.Version, error) {
 	obj, err := m.Apply(emptyObject(t.Kind), wanted.DeepCopy(), o.Manager, o.Force)
 	if err != nil {
 		return nil, err
 	}
+
 	accessor := metadataOf(obj)
 	if accessor.GetName() == "" {
 		return nil, CheckName(obj, t)

@@ -32,7 +32,9 @@ type WriteOptions struct {
 	// Warn sends a warning to the client. It may be nil.
 	Warn func(warning string)
 
-	tracked bool // the object has its defaults and managedFields already
+	// tracked is set once the object has its defaults and managedFields, or needs
+	// none. defaultAndTrack then leaves it alone.
+	tracked bool
 }
 
 func (o WriteOptions) warn(warnings ...string) {
@@ -58,9 +60,13 @@ func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.
 		return nil, BadRequest("%v", err)
 	}
 	deduplicateOwners(m, o)
+
 	if m.GetGenerateName() == "" {
 		return s.tryCreate(t, obj, o)
 	}
+
+	// Each attempt gets a copy, because it writes the generated name into the
+	// object. If the client chose the name, another attempt cannot help.
 	generated := m.GetName() == ""
 	for attempt := 1; ; attempt++ {
 		version, err := s.tryCreate(t, obj.DeepCopyObject(), o)
@@ -73,8 +79,9 @@ func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.
 	}
 }
 
-// CreateNamespaces creates namespaces with these names. They have no managedFields: creating the
-// first field manager of a process would take longer than the rest of the start.
+// CreateNamespaces creates namespaces with these names. They have no
+// managedFields: creating the first field manager of a process would take
+// longer than the rest of the start.
 func (s *Service) CreateNamespaces(names ...string) error {
 	for _, name := range names {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -103,14 +110,18 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err != nil {
 		return nil, err
 	}
+
 	setSystemMetadata(t.Kind, metadataOf(obj))
-	if t.Kind.Status && t.Kind.StorageName() != "nodes" { // a kubelet sends the status with the new node
+
+	// Nodes keep their status, because a kubelet sends it with the new node.
+	if t.Kind.Status && t.Kind.StorageName() != "nodes" {
 		clearStatus(obj)
 	}
 	if err := prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
 	s.beforeStore(obj, nil)
+
 	if err := validateCreate(t, obj); err != nil {
 		return nil, err
 	}
@@ -127,15 +138,18 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 	if err := checkEncodable(version); err != nil {
 		return nil, err
 	}
+
 	if o.DryRun {
 		if s.store.Get(t.Kind.StorageName(), t.Key()) != nil {
 			return nil, s.alreadyExistsError(t)
 		}
 		return version, nil
 	}
+
 	if v := version.Meta().GetResourceVersion(); v != "" && v != "0" {
 		return nil, errors.New("resourceVersion should not be set on objects to be created")
 	}
+
 	err = s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version})
 	if errors.Is(err, mvcc.ErrConflict) {
 		return nil, s.alreadyExistsError(t)
@@ -146,8 +160,8 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 	return version, nil
 }
 
-// alreadyExistsError returns the API's error for a taken name. It mentions when the old
-// object is being deleted.
+// alreadyExistsError returns the API's error for a taken name. It mentions when
+// the old object is being deleted.
 func (s *Service) alreadyExistsError(t Target) error {
 	err := apierrors.NewAlreadyExists(t.Kind.Resource(), t.Name)
 	record := s.store.Get(t.Kind.StorageName(), t.Key())
@@ -157,7 +171,8 @@ func (s *Service) alreadyExistsError(t Target) error {
 	return err
 }
 
-// checkNamespaceForCreate checks the namespace.
+// checkNamespaceForCreate gives a new object the namespace of the request, and
+// checks that the namespace accepts new objects.
 func (s *Service) checkNamespaceForCreate(t Target, m metav1.Object) error {
 	if err := setOrCheckNamespace(t, m); err != nil {
 		return err
@@ -177,6 +192,7 @@ func (s *Service) admitNamespace(t Target, name string) error {
 	if record.Value.Meta().GetDeletionTimestamp() == nil {
 		return nil
 	}
+
 	err := apierrors.NewForbidden(t.Kind.Resource(), name, errors.New("unable to create new content in namespace "+t.Namespace+" because it is being terminated"))
 	err.ErrStatus.Details.Causes = append(err.ErrStatus.Details.Causes, metav1.StatusCause{
 		Type: "NamespaceTerminating", Message: "namespace " + t.Namespace + " is being terminated", Field: "metadata.namespace",
@@ -184,8 +200,8 @@ func (s *Service) admitNamespace(t Target, name string) error {
 	return err
 }
 
-// setOrCheckNamespace sets the namespace of the request, and rejects an object with
-// another one. Cluster-scoped objects lose their namespace.
+// setOrCheckNamespace sets the namespace of the request, and rejects an object
+// with another one. Cluster-scoped objects lose their namespace.
 func setOrCheckNamespace(t Target, m metav1.Object) error {
 	if t.Kind.Namespaced && m.GetNamespace() != "" && m.GetNamespace() != t.Namespace {
 		return BadRequest("the namespace of the provided object does not match the namespace sent on the request")
@@ -222,16 +238,20 @@ func deduplicateOwners(m metav1.Object, o WriteOptions) {
 		return
 	}
 	m.SetOwnerReferences(unique)
+
 	when := ""
-	if o.tracked { // the API looks at the result of a patch only after its webhooks
+
+	// A real server looks at the result of a patch only after its webhooks have
+	// run, and its warning says so.
+	if o.tracked {
 		when = " after mutating admission happens"
 	}
 	o.warn(".metadata.ownerReferences contains duplicate entries" + when + "; API server dedups owner references in 1.20+, and may reject such " +
-		"requests as early as 1.24; please fix your requests; duplicate UID(s) observed: " + strings.Join(repeated, ", ")) // the API's words
+		"requests as early as 1.24; please fix your requests; duplicate UID(s) observed: " + strings.Join(repeated, ", "))
 }
 
-// setSystemMetadata sets the UID, creation time, generated name and generation of a new
-// object.
+// setSystemMetadata sets the UID, creation time, generated name and generation
+// of a new object.
 func setSystemMetadata(k *kind.Kind, m metav1.Object) {
 	m.SetUID(uuid.NewUUID())
 	m.SetCreationTimestamp(metav1.Time{Time: time.Now().UTC().Truncate(time.Second)})

@@ -26,6 +26,7 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
+// setDefaultPointer makes a nil field point to its default.
 func setDefaultPointer[T any](field **T, value T) {
 	if *field == nil {
 		*field = &value
@@ -39,6 +40,7 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 		obj.GetObjectKind().SetGroupVersionKind(k.GVK)
 	}
 	k.SetSchemaDefaults(obj)
+
 	switch o := obj.(type) {
 	case *corev1.Pod:
 		defaultPod(o)
@@ -71,7 +73,8 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 	case *batchv1.Job:
 		defaultJob(o)
 	case *corev1.ReplicationController:
-		setDefaultPointer(&o.Spec.Replicas, 1) // for the scale subresource
+		// The scale subresource reads this field.
+		setDefaultPointer(&o.Spec.Replicas, 1)
 	}
 }
 
@@ -90,6 +93,7 @@ func defaultDeployment(d *appsv1.Deployment) {
 		setDefaultPointer(&d.Spec.Strategy.RollingUpdate.MaxUnavailable, intstr.FromString("25%"))
 		setDefaultPointer(&d.Spec.Strategy.RollingUpdate.MaxSurge, intstr.FromString("25%"))
 	}
+
 	setDefaultPointer(&d.Spec.RevisionHistoryLimit, 10)
 	setDefaultPointer(&d.Spec.ProgressDeadlineSeconds, 600)
 	defaultPodSpec(&d.Spec.Template.Spec)
@@ -99,6 +103,7 @@ func defaultStatefulSet(s *appsv1.StatefulSet) {
 	setDefaultPointer(&s.Spec.Replicas, 1)
 	setDefaultPointer(&s.Spec.RevisionHistoryLimit, 10)
 	setDefault(&s.Spec.PodManagementPolicy, appsv1.OrderedReadyPodManagement)
+
 	strategy := &s.Spec.UpdateStrategy
 	if strategy.Type == "" {
 		strategy.Type = appsv1.RollingUpdateStatefulSetStrategyType
@@ -107,9 +112,11 @@ func defaultStatefulSet(s *appsv1.StatefulSet) {
 	if strategy.RollingUpdate != nil {
 		setDefaultPointer(&strategy.RollingUpdate.Partition, 0)
 	}
+
 	setDefaultPointer(&s.Spec.PersistentVolumeClaimRetentionPolicy, appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{})
 	setDefault(&s.Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted, appsv1.RetainPersistentVolumeClaimRetentionPolicyType)
 	setDefault(&s.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled, appsv1.RetainPersistentVolumeClaimRetentionPolicyType)
+
 	for i := range s.Spec.VolumeClaimTemplates {
 		defaultClaim(&s.Spec.VolumeClaimTemplates[i])
 	}
@@ -126,10 +133,13 @@ func defaultJob(j *batchv1.Job) {
 		setDefaultPointer(&j.Spec.Completions, 1)
 	}
 	setDefaultPointer(&j.Spec.Parallelism, 1)
+
+	// The first default that is set wins, so special cases come first.
 	if j.Spec.BackoffLimitPerIndex != nil {
 		setDefaultPointer(&j.Spec.BackoffLimit, math.MaxInt32)
 	}
 	setDefaultPointer(&j.Spec.BackoffLimit, 6)
+
 	setDefaultPointer(&j.Spec.CompletionMode, batchv1.NonIndexedCompletion)
 	setDefaultPointer(&j.Spec.Suspend, false)
 	setDefaultPointer(&j.Spec.ManualSelector, false)
@@ -137,6 +147,7 @@ func defaultJob(j *batchv1.Job) {
 		setDefaultPointer(&j.Spec.PodReplacementPolicy, batchv1.Failed)
 	}
 	setDefaultPointer(&j.Spec.PodReplacementPolicy, batchv1.TerminatingOrFailed)
+
 	if len(j.Labels) == 0 {
 		j.Labels = maps.Clone(j.Spec.Template.Labels)
 	}
@@ -153,11 +164,13 @@ func defaultService(s *corev1.Service) {
 	}
 }
 
+// defaultSecret sets the type, and moves the write-only stringData into data.
 func defaultSecret(s *corev1.Secret) {
 	setDefault(&s.Type, corev1.SecretTypeOpaque)
 	if len(s.StringData) == 0 {
 		return
 	}
+
 	if s.Data == nil {
 		s.Data = map[string][]byte{}
 	}

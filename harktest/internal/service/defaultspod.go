@@ -8,6 +8,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
+// defaultPod sets the defaults of a pod, including those that a pod template
+// does not get.
 func defaultPod(p *corev1.Pod) {
 	for _, containers := range [][]corev1.Container{p.Spec.InitContainers, p.Spec.Containers} {
 		for i := range containers {
@@ -20,27 +22,34 @@ func defaultPod(p *corev1.Pod) {
 			}
 		}
 	}
+
 	setDefaultPointer(&p.Spec.EnableServiceLinks, true)
 	if grace := p.Spec.TerminationGracePeriodSeconds; grace != nil && *grace < 0 {
 		p.Spec.TerminationGracePeriodSeconds = ptr.To[int64](1)
 	}
+
+	// podIP must be the first of podIPs. If they disagree, podIP wins.
 	switch s := &p.Status; {
 	case s.PodIP != "" && (len(s.PodIPs) == 0 || s.PodIPs[0].IP != s.PodIP):
 		s.PodIPs = []corev1.PodIP{{IP: s.PodIP}}
 	case len(s.PodIPs) > 0:
 		s.PodIP = s.PodIPs[0].IP
 	}
+
 	defaultPodSpec(&p.Spec)
 }
 
+// defaultPodSpec sets the defaults that pods and pod templates share.
 func defaultPodSpec(p *corev1.PodSpec) {
 	setDefault(&p.ServiceAccountName, p.DeprecatedServiceAccount)
 	p.DeprecatedServiceAccount = p.ServiceAccountName
+
 	setDefault(&p.RestartPolicy, corev1.RestartPolicyAlways)
 	setDefault(&p.DNSPolicy, corev1.DNSClusterFirst)
 	setDefault(&p.SchedulerName, corev1.DefaultSchedulerName)
 	setDefaultPointer(&p.SecurityContext, corev1.PodSecurityContext{})
 	setDefaultPointer(&p.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds)
+
 	for i := range p.Volumes {
 		defaultVolume(&p.Volumes[i].VolumeSource)
 	}
@@ -55,6 +64,8 @@ func defaultPodSpec(p *corev1.PodSpec) {
 	}
 }
 
+// defaultVolume sets the defaults of a volume. One without a source becomes an
+// emptyDir.
 func defaultVolume(v *corev1.VolumeSource) {
 	switch {
 	case *v == (corev1.VolumeSource{}):
@@ -99,6 +110,7 @@ func defaultContainer(c *corev1.Container) {
 	setDefault(&c.TerminationMessagePath, corev1.TerminationMessagePathDefault)
 	setDefault(&c.TerminationMessagePolicy, corev1.TerminationMessageReadFile)
 	setDefault(&c.ImagePullPolicy, defaultPullPolicy(c.Image))
+
 	for i := range c.Ports {
 		setDefault(&c.Ports[i].Protocol, corev1.ProtocolTCP)
 	}
@@ -107,6 +119,7 @@ func defaultContainer(c *corev1.Container) {
 			setDefault(&v.ValueFrom.FieldRef.APIVersion, "v1")
 		}
 	}
+
 	if c.Lifecycle != nil {
 		for _, handler := range []*corev1.LifecycleHandler{c.Lifecycle.PostStart, c.Lifecycle.PreStop} {
 			if handler != nil {
@@ -139,11 +152,15 @@ func defaultHTTPGet(a *corev1.HTTPGetAction) {
 	}
 }
 
-// untagged matches the valid images without a digest and without another tag than latest.
+// untagged matches valid image names that have no digest, and either no tag or
+// the tag "latest".
 var untagged = regexp.MustCompile(`^([\w.:\[\]-]+/)?[a-z0-9]+(([._]|__|-+|/)[a-z0-9]+)*(:latest)?$`)
 
-// defaultPullPolicy returns Always for a valid image without a tag or with the tag latest.
+// defaultPullPolicy returns Always for a valid image without a tag or with the
+// tag latest.
 func defaultPullPolicy(image string) corev1.PullPolicy {
+	// Look for the tag only after the last slash, because a colon may also
+	// precede the port of a registry.
 	name := image[strings.LastIndexByte(image, '/')+1:]
 	name, _, digest := strings.Cut(name, "@")
 	_, tag, tagged := strings.Cut(name, ":")

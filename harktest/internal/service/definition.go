@@ -73,11 +73,14 @@ type definitionVersion struct {
 	} `json:"selectableFields"`
 }
 
+// readDefinition parses a CRD, which the server keeps as an unstructured
+// object.
 func readDefinition(obj runtime.Object) (*definition, error) {
 	u, ok := obj.(*unstructured.Unstructured)
 	if !ok {
 		return nil, fmt.Errorf("service: a definition of type %T", obj)
 	}
+
 	var d definition
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &d); err != nil {
 		return nil, BadRequest("CustomResourceDefinition in version \"v1\" cannot be handled as a CustomResourceDefinition: %v", err)
@@ -91,6 +94,7 @@ func setDefinitionDefaults(u *unstructured.Unstructured) {
 	if err != nil {
 		return // initDefinitionStatus returns the error
 	}
+
 	setDefault(&d.Spec.Names.Singular, strings.ToLower(d.Spec.Names.Kind))
 	setDefault(&d.Spec.Names.ListKind, d.Spec.Names.Kind+"List")
 	spec, ok := u.Object["spec"].(map[string]any)
@@ -101,12 +105,14 @@ func setDefinitionDefaults(u *unstructured.Unstructured) {
 	if spec["preserveUnknownFields"] == false {
 		delete(spec, "preserveUnknownFields")
 	}
+
 	if spec["conversion"] == nil {
 		spec["conversion"] = map[string]any{"strategy": "None"}
 	}
 	webhook := []string{"conversion", "webhook", "clientConfig", "service"}
 	if service, found, _ := unstructured.NestedMap(spec, webhook...); found && service["port"] == nil {
-		_ = unstructured.SetNestedField(spec, int64(443), append(webhook, "port")...) // its parents are maps
+		// This cannot fail, because NestedMap has found that all parents are maps.
+		_ = unstructured.SetNestedField(spec, int64(443), append(webhook, "port")...)
 	}
 }
 
@@ -116,6 +122,7 @@ func initDefinitionStatus(obj runtime.Object) error {
 	if err != nil {
 		return err
 	}
+
 	u := obj.(*unstructured.Unstructured)
 	u.Object["status"] = map[string]any{}
 	return addStoredVersion(u, d)
@@ -141,6 +148,7 @@ func addStoredVersion(u *unstructured.Unstructured, d *definition) error {
 	if len(stored) == 0 {
 		return nil
 	}
+
 	if err := unstructured.SetNestedStringSlice(u.Object, stored, "status", "storedVersions"); err != nil {
 		return BadRequest("%v", err)
 	}
@@ -167,12 +175,13 @@ func (n definitionNames) toUnstructured() map[string]any {
 	return fields
 }
 
-// servedKinds returns the kinds that a definition serves, storage version first. It
-// returns none until the names are accepted.
+// servedKinds returns the kinds that a definition serves, storage version
+// first. It returns none until the names are accepted.
 func (d *definition) servedKinds() []*kind.Kind {
 	if !d.Status.isConditionTrue(conditionEstablished) {
 		return nil
 	}
+
 	versions := slices.Clone(d.Spec.Versions)
 	slices.SortStableFunc(versions, func(a, b definitionVersion) int {
 		if a.Storage == b.Storage {
@@ -182,10 +191,14 @@ func (d *definition) servedKinds() []*kind.Kind {
 		}
 		return 1
 	})
+
 	var kinds []*kind.Kind
 	for i, v := range versions {
 		k := d.kindForVersion(v)
-		k.FromHub = storageReader(k) // also of the first: objects may be stored as another version
+
+		// Even the storage version needs a conversion, because objects may have
+		// been stored before it became the storage version.
+		k.FromHub = storageReader(k)
 		if i > 0 {
 			k.Hub = kinds[0]
 			k.ToHub = storageWriter(kinds[0])
@@ -197,6 +210,7 @@ func (d *definition) servedKinds() []*kind.Kind {
 	return kinds
 }
 
+// kindForVersion describes one version of a CRD under its accepted names.
 func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 	names := d.Status.AcceptedNames
 	k := &kind.Kind{
@@ -214,6 +228,7 @@ func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 		Warning:    d.deprecationWarning(v),
 		Schema:     runtime.DeepCopyJSON(v.Schema.OpenAPIV3Schema),
 	}
+
 	if scale := v.Subresources.Scale; scale != nil {
 		trim := func(path string) string { return strings.TrimPrefix(path, ".") }
 		k.Scale = &kind.Scale{Spec: trim(scale.SpecReplicasPath), Status: trim(scale.StatusReplicasPath), Selector: trim(scale.LabelSelectorPath)}
@@ -227,7 +242,8 @@ func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 	return k
 }
 
-// deprecationWarning returns the warning for clients of a deprecated version, or "".
+// deprecationWarning returns the warning for clients of a deprecated version,
+// or "".
 func (d *definition) deprecationWarning(v definitionVersion) string {
 	switch {
 	case !v.Deprecated:
@@ -235,12 +251,15 @@ func (d *definition) deprecationWarning(v definitionVersion) string {
 	case v.DeprecationWarning != nil:
 		return *v.DeprecationWarning
 	}
+
+	// Recommend the highest version above v that is served and not deprecated.
 	better := ""
 	for _, other := range d.Spec.Versions {
 		if other.Served && !other.Deprecated && version.CompareKubeAwareVersionStrings(other.Name, cmp.Or(better, v.Name)) > 0 {
 			better = other.Name
 		}
 	}
+
 	warning := fmt.Sprintf("%s/%s %s is deprecated", d.Spec.Group, v.Name, d.Spec.Names.Kind)
 	if better != "" {
 		warning += fmt.Sprintf("; use %s/%s %s", d.Spec.Group, better, d.Spec.Names.Kind)
@@ -248,15 +267,16 @@ func (d *definition) deprecationWarning(v definitionVersion) string {
 	return warning
 }
 
-// storageReader returns a function that converts stored custom resources to kind k. As in the
-// API, they do not get the defaults of k.
+// storageReader returns a function that converts stored custom resources to
+// kind k. As in the API, they do not get the defaults of k.
 func storageReader(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
 	return func(obj runtime.Object) (runtime.Object, error) {
 		return copyAsKind(k, obj), nil
 	}
 }
 
-// storageWriter returns a function that converts custom resources to the storage kind k.
+// storageWriter returns a function that converts custom resources to the
+// storage kind k.
 func storageWriter(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
 	return func(obj runtime.Object) (runtime.Object, error) {
 		stored := copyAsKind(k, obj)

@@ -39,8 +39,8 @@ func (s *definitionStatus) isConditionTrue(condition string) bool {
 	return slices.ContainsFunc(s.Conditions, func(c definitionCondition) bool { return c.Type == condition && c.Status == "True" })
 }
 
-// setCondition sets a condition. It changes the time of the last transition only if the
-// status changes.
+// setCondition sets a condition. It changes the time of the last transition
+// only if the status changes.
 func (s *definitionStatus) setCondition(c definitionCondition) {
 	c.LastTransitionTime = time.Now().UTC().Format(time.RFC3339)
 	i := slices.IndexFunc(s.Conditions, func(old definitionCondition) bool { return old.Type == c.Type })
@@ -48,6 +48,7 @@ func (s *definitionStatus) setCondition(c definitionCondition) {
 		s.Conditions = append(s.Conditions, c)
 		return
 	}
+
 	if old := s.Conditions[i]; old.Status == c.Status {
 		c.LastTransitionTime = old.LastTransitionTime
 	}
@@ -64,6 +65,7 @@ func setDefinitionStatus(u *unstructured.Unstructured, s definitionStatus) error
 		}
 		conditions = append(conditions, fields)
 	}
+
 	if err := unstructured.SetNestedSlice(u.Object, conditions, "status", "conditions"); err != nil {
 		return err
 	}
@@ -82,6 +84,7 @@ func (s *Service) takenNames(group, except string) takenNames {
 			t.add(d.Status.AcceptedNames)
 		}
 	}
+
 	for _, k := range s.kinds.All() {
 		if k.Definition == "" && k.GVK.Group == group {
 			t.add(definitionNames{Plural: k.Plural, Singular: k.Singular, ShortNames: k.Short, Kind: k.GVK.Kind, ListKind: k.GVK.Kind + "List"})
@@ -104,6 +107,9 @@ func (t takenNames) add(n definitionNames) {
 func (d *definition) acceptNames(taken takenNames) {
 	want, names := d.Spec.Names, d.Status.AcceptedNames
 	accepted := definitionCondition{Type: conditionNamesAccepted, Status: "True", Reason: "NoConflicts", Message: "no conflicts found"}
+
+	// take accepts one name, unless it is in use. If several names conflict, the
+	// condition reports the last one.
 	take := func(reason, wanted string, has *string, taken map[string]bool) {
 		if wanted != *has && taken[wanted] {
 			accepted.Status = "False"
@@ -113,8 +119,10 @@ func (d *definition) acceptNames(taken takenNames) {
 		}
 		*has = wanted
 	}
+
 	take("PluralConflict", want.Plural, &names.Plural, taken.resources)
 	take("SingularConflict", want.Singular, &names.Singular, taken.resources)
+
 	var conflicts []string
 	for _, short := range want.ShortNames {
 		if !slices.Contains(names.ShortNames, short) && taken.resources[short] {
@@ -133,9 +141,11 @@ func (d *definition) acceptNames(taken takenNames) {
 		accepted.Reason = "ShortNamesConflict"
 		accepted.Message = "[" + strings.Join(conflicts, ", ") + "]"
 	}
+
 	take("KindConflict", want.Kind, &names.Kind, taken.kinds)
 	take("ListKindConflict", want.ListKind, &names.ListKind, taken.kinds)
 	names.Categories = want.Categories
+
 	d.Status.AcceptedNames = names
 	d.Status.setCondition(accepted)
 	d.setEstablished(accepted.Status == "True")

@@ -27,12 +27,18 @@ const cleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io"
 
 // servedDefinition holds the served kinds of one definition.
 type servedDefinition struct {
-	uid         types.UID
-	generation  int64
-	names       definitionNames
-	kinds       []*kind.Kind
-	terminating bool // no more objects may be created
-	purging     bool // somebody is deleting the objects
+	uid        types.UID
+	generation int64
+	names      definitionNames
+	kinds      []*kind.Kind
+
+	// terminating is set once the CRD is being deleted. No more objects may be
+	// created from then on.
+	terminating bool
+
+	// purging is set between beginPurge and endPurge. It keeps each removal from
+	// starting another purge.
+	purging bool
 }
 
 type storeChange = mvcc.Change[*object.Version]
@@ -49,25 +55,32 @@ func (s *Service) commit(t Target, c storeChange) error {
 		s.reconcileDefinitions(c.Key.Name)
 		return nil
 	case t.Kind.Definition != "" && c.Expect == 0:
+		// This creates a custom resource. The lock is held until it is stored, so
+		// that the deletion of its CRD cannot begin in between and miss it.
 		s.publishing.RLock()
 		defer s.publishing.RUnlock()
 		if err := s.checkDefinitionActive(t); err != nil {
 			return err
 		}
 	}
-	before := s.store.Get(c.Resource, c.Key) // the commit succeeds only if this is still the newest version
+
+	// The commit succeeds only if this is still the newest version.
+	before := s.store.Get(c.Resource, c.Key)
 	if _, err := s.store.Commit(c); err != nil {
 		return err
 	}
+
 	s.reportChange(t, before, c)
 	if c.Delete && t.Kind.Definition != "" {
-		s.finalizeDefinition(c.Resource) // the definition has the same name
+		// The CRD, which is named after the resource, may be waiting for this
+		// removal.
+		s.finalizeDefinition(c.Resource)
 	}
 	return nil
 }
 
-// checkDefinitionActive rejects a new object whose definition is gone or being deleted. The
-// caller holds s.publishing.
+// checkDefinitionActive rejects a new object whose definition is gone or being
+// deleted. The caller holds s.publishing.
 func (s *Service) checkDefinitionActive(t Target) error {
 	d := s.defined[t.Kind.StorageName()]
 	switch {
@@ -83,12 +96,14 @@ func (s *Service) checkDefinitionActive(t Target) error {
 func (s *Service) commitDefinition(c storeChange) error {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
+
 	if c.Delete {
 		if _, err := s.store.Commit(c); err != nil {
 			return err
 		}
 		return s.updateServedKinds(c.Key.Name, nil, nil)
 	}
+
 	d, err := s.setAcceptedNames(c.Value)
 	if err != nil {
 		return err
@@ -99,7 +114,8 @@ func (s *Service) commitDefinition(c storeChange) error {
 	return s.updateServedKinds(c.Key.Name, d, c.Value)
 }
 
-// setAcceptedNames sets the accepted names of a definition that is about to be stored.
+// setAcceptedNames sets the accepted names of a definition that is about to be
+// stored.
 func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 	d, err := readDefinition(v.Object())
 	if err != nil {
@@ -111,6 +127,7 @@ func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 	if v.Meta().GetDeletionTimestamp() != nil {
 		return d, nil
 	}
+
 	d.acceptNames(s.takenNames(d.Spec.Group, d.Metadata.Name))
 	for _, k := range d.servedKinds() {
 		if other := s.kinds.ByResource(k.GVR()); other != nil && other.Definition == "" {
@@ -120,8 +137,8 @@ func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 	return d, setDefinitionStatus(v.Object().(*unstructured.Unstructured), d.Status)
 }
 
-// updateServedKinds updates the registry for a new version of a definition, or removes its
-// kinds if v is nil. The caller holds s.publishing for writing.
+// updateServedKinds updates the registry for a new version of a definition, or
+// removes its kinds if v is nil. The caller holds s.publishing for writing.
 func (s *Service) updateServedKinds(name string, d *definition, v *object.Version) error {
 	old := s.defined[name]
 	if old == nil {
@@ -131,15 +148,20 @@ func (s *Service) updateServedKinds(name string, d *definition, v *object.Versio
 		delete(s.defined, name)
 		return s.kinds.Replace(old.kinds, nil)
 	}
+
 	next := &servedDefinition{
 		uid: d.Metadata.UID, generation: d.Metadata.Generation, names: d.Status.AcceptedNames, kinds: old.kinds,
 		terminating: d.Metadata.DeletionTimestamp != nil, purging: old.purging,
 	}
 	s.defined[name] = next
+
+	// Replacing a kind ends its watches, so keep the kinds if nothing about them
+	// has changed.
 	established := d.Status.isConditionTrue(conditionEstablished)
 	if old.uid == next.uid && old.generation == next.generation && equality.Semantic.DeepEqual(old.names, next.names) && established == (len(old.kinds) > 0) {
-		return nil // the served kinds have not changed
+		return nil
 	}
+
 	s.dropFieldManagers(old.kinds)
 	next.kinds = d.servedKinds()
 	return s.kinds.Replace(old.kinds, next.kinds)
@@ -157,24 +179,30 @@ func (s *Service) ServedKind(gvr schema.GroupVersionResource) *kind.Kind {
 	if k := s.kinds.ByResource(gvr); k != nil {
 		return k
 	}
-	s.publishing.RLock() // wait for a definition that is being published
+
+	// A CRD is stored just before its kinds are registered. The client may have
+	// seen it already, so wait for commitDefinition and look again.
+	s.publishing.RLock()
 	defer s.publishing.RUnlock()
 	return s.kinds.ByResource(gvr)
 }
 
-// reconcileDefinitions handles the consequences of a changed definition: it is removed if it is
-// being deleted and has no objects, and names that became free go to other
-// definitions.
+// reconcileDefinitions handles the consequences of a changed definition: it is
+// removed if it is being deleted and has no objects, and names that became free
+// go to other definitions.
 func (s *Service) reconcileDefinitions(name string) {
 	s.finalizeDefinition(name)
-	_, group, _ := strings.Cut(name, ".") // its name is that of the resource
+
+	// The name of a CRD has the form PLURAL.GROUP.
+	_, group, _ := strings.Cut(name, ".")
 	for record := range s.store.LatestSnapshot(crdStorage).All("", key.Key{}) {
 		d, err := readDefinition(record.Value.Object())
 		if err != nil || d.Spec.Group != group || d.Metadata.Name == name || d.Status.isConditionTrue(conditionNamesAccepted) || d.Metadata.DeletionTimestamp != nil {
 			continue
 		}
 		s.editDefinition(d.Metadata.Name, func(u *unstructured.Unstructured) bool {
-			// commitDefinition accepts the names.
+			// This only finds out whether a write is needed. It is commitDefinition
+			// that stores the accepted names.
 			next, err := readDefinition(u)
 			if err != nil {
 				return false
@@ -200,6 +228,7 @@ func (s *Service) editDefinition(name string, edit func(*unstructured.Unstructur
 		if !edit(u) {
 			return
 		}
+
 		t := Target{Kind: record.Value.Kind(), Name: name}
 		version := object.New(t.Kind, u)
 		var err error
@@ -224,6 +253,7 @@ func markDefinitionDeleting(u *unstructured.Unstructured) error {
 	return setTerminating(u, "InstanceDeletionPending", "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon")
 }
 
+// setTerminating sets the Terminating condition of a CRD.
 func setTerminating(u *unstructured.Unstructured, reason, message string) error {
 	d, err := readDefinition(u)
 	if err != nil {
@@ -233,23 +263,27 @@ func setTerminating(u *unstructured.Unstructured, reason, message string) error 
 	return setDefinitionStatus(u, d.Status)
 }
 
-// finalizeDefinition deletes the objects of a definition that is being deleted, and then the
-// definition. It is called again when the last object is removed.
+// finalizeDefinition deletes the objects of a definition that is being deleted,
+// and then the definition. It is called again when the last object is removed.
 func (s *Service) finalizeDefinition(name string) {
 	kinds, ok := s.beginPurge(name)
 	if !ok {
 		return
 	}
+
 	if len(kinds) > 0 {
 		s.deleteAllOfKind(kinds[0])
 	}
 	s.endPurge(name)
-	// This check comes after endPurge, because later removals call finalize again.
+
+	// Look for remaining objects only after endPurge. An earlier removal is then
+	// seen here, and a later one runs finalizeDefinition again.
 	empty := true
 	for range s.store.LatestSnapshot(name).All("", key.Key{}) {
 		empty = false
 		break
 	}
+
 	s.editDefinition(name, func(u *unstructured.Unstructured) bool {
 		if u.GetDeletionTimestamp() == nil || !slices.Contains(u.GetFinalizers(), cleanupFinalizer) {
 			return false
@@ -258,6 +292,7 @@ func (s *Service) finalizeDefinition(name string) {
 			u.SetFinalizers(slices.DeleteFunc(u.GetFinalizers(), func(f string) bool { return f == cleanupFinalizer }))
 			return true
 		}
+
 		d, err := readDefinition(u)
 		if err != nil || slices.ContainsFunc(d.Status.Conditions, func(c definitionCondition) bool { return c.Reason == "InstanceDeletionInProgress" }) {
 			return false
@@ -266,11 +301,13 @@ func (s *Service) finalizeDefinition(name string) {
 	})
 }
 
-// beginPurge returns the kinds whose objects must be deleted. ok is false if there
-// are none, or another purge is running.
+// beginPurge claims the deletion of a CRD's objects, and returns its kinds. ok
+// is false if the CRD is not being deleted, or another purge is running.
+// Otherwise the caller must call endPurge.
 func (s *Service) beginPurge(name string) (kinds []*kind.Kind, ok bool) {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
+
 	d := s.defined[name]
 	if d == nil || !d.terminating || d.purging {
 		return nil, false
@@ -287,7 +324,8 @@ func (s *Service) endPurge(name string) {
 	}
 }
 
-// deleteAllOfKind deletes all objects of a kind. Objects with finalizers stay for now.
+// deleteAllOfKind deletes all objects of a kind. Objects with finalizers stay
+// for now.
 func (s *Service) deleteAllOfKind(k *kind.Kind) {
 	t := Target{Kind: k}
 	for record := range s.store.LatestSnapshot(k.StorageName()).All("", key.Key{}) {

@@ -19,8 +19,9 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// markedFor is the time between the marking of a pod and its removal, if one request
-// does both. A real server needs it for two writes, and controllers see the mark.
+// markedFor is the time between the marking of a pod and its removal, if one
+// request does both. A real server needs it for two writes, and controllers see
+// the mark.
 const markedFor = time.Millisecond
 
 // undeletableNamespaces are the namespaces that cannot be deleted.
@@ -32,14 +33,15 @@ var schemaNamespaces = schema.GroupResource{Resource: "namespaces"}
 // finalizers or a grace period. gone reports which. The returned version is the
 // object's last one.
 //
-// If beforeRemoval is not nil, Delete calls it when it has decided to remove an object without
-// marking it. It then removes the newest version, also if that has finalizers.
+// If beforeRemoval is not nil, Delete calls it when it has decided to remove an
+// object without marking it. It then removes the newest version, also if that
+// has finalizers.
 func (s *Service) Delete(t Target, o metav1.DeleteOptions, beforeRemoval func()) (version *object.Version, gone bool, err error) {
 	return s.deleteTarget(t, deleteRequest{options: o, beforeRemoval: beforeRemoval})
 }
 
-// DeleteInOneStep is like Delete, but an object that can be removed at once is not marked
-// first.
+// DeleteInOneStep is like Delete, but an object that can be removed at once is
+// not marked first.
 func (s *Service) DeleteInOneStep(t Target, o metav1.DeleteOptions) error {
 	_, _, err := s.deleteTarget(t, deleteRequest{options: o, oneStep: true})
 	return err
@@ -47,14 +49,19 @@ func (s *Service) DeleteInOneStep(t Target, o metav1.DeleteOptions) error {
 
 // deleteRequest describes how an object is deleted.
 type deleteRequest struct {
-	options       metav1.DeleteOptions
-	oneStep       bool   // do not mark an object that is removed immediately
-	beforeRemoval func() // see Delete
+	options metav1.DeleteOptions
+
+	// oneStep skips the marking of an object that is removed at once.
+	oneStep bool
+
+	// beforeRemoval may be nil. See Delete.
+	beforeRemoval func()
 }
 
 func (d deleteRequest) dryRun() bool { return len(d.options.DryRun) > 0 }
 
-// deleteTarget deletes an object. It tries again if another client writes the object meanwhile.
+// deleteTarget deletes an object. It tries again if another client writes the
+// object meanwhile.
 func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Version, gone bool, err error) {
 	if s.options.BeforeDelete != nil {
 		s.options.BeforeDelete(t, &d.options)
@@ -65,6 +72,7 @@ func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Versi
 	if t.Kind.StorageName() == "namespaces" && slices.Contains(undeletableNamespaces, t.Name) {
 		return nil, false, apierrors.NewForbidden(schemaNamespaces, t.Name, errors.New("this namespace may not be deleted"))
 	}
+
 	for {
 		record := s.store.Get(t.Kind.StorageName(), t.Key())
 		if record == nil {
@@ -77,6 +85,13 @@ func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Versi
 	}
 }
 
+// tryDelete makes one attempt at Delete. It returns mvcc.ErrConflict if the
+// record is out of date. What happens depends on the object:
+//
+//	ConfigMap                    removed
+//	ConfigMap with a finalizer   marked with a deletionTimestamp
+//	running pod                  marked, with its grace period
+//	pod without a node           marked, and then removed
 func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.Version, bool, error) {
 	old, err := record.Value.ConvertTo(t.Kind)
 	if err != nil {
@@ -86,8 +101,11 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 	if err := checkDeletePreconditions(t, old.Meta(), o.Preconditions); err != nil {
 		return nil, false, err
 	}
+
 	next := object.New(t.Kind, old.Copy())
 	m := next.Meta()
+
+	// A CRD is only marked here. finalizeDefinition removes it after its objects.
 	if definition, ok := next.Object().(*unstructured.Unstructured); ok && t.Kind.StorageName() == crdStorage && m.GetDeletionTimestamp() == nil {
 		if err := markDefinitionDeleting(definition); err != nil {
 			return nil, false, err
@@ -95,10 +113,15 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 		version, err := s.commitUpdate(t, record, next, d.dryRun())
 		return version, false, err
 	}
+
+	// Only a shorter grace period changes a deletion that is under way.
 	graceful, grace := gracePeriod(next.Object(), m, o)
 	if current := m.GetDeletionGracePeriodSeconds(); graceful && current != nil && *current == grace && m.GetDeletionTimestamp() != nil {
-		return old, false, nil // only a shorter grace period changes a running deletion
+		return old, false, nil
 	}
+
+	// The propagation policy may add or remove a finalizer, so it comes before
+	// the choice between marking and removing.
 	m.SetFinalizers(propagationFinalizers(m, o))
 	isBlocked := len(m.GetFinalizers()) > 0 || waitsForContentDeletion(next.Object())
 	gone := grace == 0 && !isBlocked
@@ -116,10 +139,12 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 		version, err := s.removeRecord(t, record, old, d.dryRun())
 		return version, true, err
 	}
+
 	version, err := s.storeIfChanged(t, record, next.Object(), d.dryRun())
 	if err != nil || !gone || d.dryRun() {
 		return version, gone, err
 	}
+
 	// The API always marks a pod before it removes it.
 	if old.Meta().GetDeletionTimestamp() == nil {
 		time.Sleep(markedFor)
@@ -134,12 +159,13 @@ func (s *Service) removeMarked(t Target, marked *object.Version) (*object.Versio
 	if record == nil || record.Value.Meta().GetUID() != marked.Meta().GetUID() {
 		return marked, true, nil // another request has removed it
 	}
+
 	version, err := s.commitRemoval(t, record)
 	return version, true, err
 }
 
-// removeNewest removes the object that has the name now. Like a real server it checks only the
-// preconditions.
+// removeNewest removes the object that has the name now. Like a real server it
+// checks only the preconditions.
 func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Version, error) {
 	for {
 		record := s.store.Get(t.Kind.StorageName(), t.Key())
@@ -149,6 +175,7 @@ func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Versi
 		if err := checkDeletePreconditions(t, record.Value.Meta(), p); err != nil {
 			return nil, err
 		}
+
 		version, err := s.commitRemoval(t, record)
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return version, err
@@ -156,8 +183,8 @@ func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Versi
 	}
 }
 
-// removeRecord deletes a record and returns answer. As on a real server the event has
-// the stored state, without the marks of the deleting request.
+// removeRecord deletes a record and returns answer. As on a real server the
+// event has the stored state, without the marks of the deleting request.
 func (s *Service) removeRecord(t Target, record *Record, answer *object.Version, dryRun bool) (*object.Version, error) {
 	if dryRun {
 		return answer, nil
@@ -166,8 +193,8 @@ func (s *Service) removeRecord(t Target, record *Record, answer *object.Version,
 	return answer, err
 }
 
-// commitRemoval deletes a record and returns its last version, which has the deletion's
-// resourceVersion.
+// commitRemoval deletes a record and returns its last version, which has the
+// deletion's resourceVersion.
 func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, error) {
 	last := object.New(record.Value.Kind(), record.Value.Copy())
 	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: last, Delete: true})
@@ -200,6 +227,7 @@ func gracePeriod(obj runtime.Object, m metav1.Object, o metav1.DeleteOptions) (g
 	if m.GetDeletionTimestamp() != nil {
 		return shortenedGracePeriod(m, o.GracePeriodSeconds)
 	}
+
 	switch {
 	case pod.Spec.NodeName == "" || pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded:
 		seconds = 0
@@ -216,13 +244,14 @@ func gracePeriod(obj runtime.Object, m metav1.Object, o metav1.DeleteOptions) (g
 	return true, seconds
 }
 
-// shortenedGracePeriod returns the grace period of an object that is already being deleted.
-// Another deletion can only shorten it.
+// shortenedGracePeriod returns the grace period of an object that is already
+// being deleted. Another deletion can only shorten it.
 func shortenedGracePeriod(m metav1.Object, wish *int64) (graceful bool, seconds int64) {
 	current := int64(0)
 	if m.GetDeletionGracePeriodSeconds() != nil {
 		current = *m.GetDeletionGracePeriodSeconds()
 	}
+
 	switch {
 	case current <= 0:
 		return false, 0
@@ -234,6 +263,10 @@ func shortenedGracePeriod(m metav1.Object, wish *int64) (graceful bool, seconds 
 	return true, *wish
 }
 
+// markGracefulDeletion sets the deletionTimestamp to the end of the grace
+// period. A shortened period counts from the first request: if a pod was
+// deleted at 12:00:00 with 30 seconds, a second request with 10 seconds moves
+// the timestamp from 12:00:30 to 12:00:10.
 func markGracefulDeletion(m metav1.Object, grace int64) {
 	requested := time.Now()
 	if at := m.GetDeletionTimestamp(); at != nil {
@@ -243,11 +276,14 @@ func markGracefulDeletion(m metav1.Object, grace int64) {
 	} else if m.GetGeneration() > 0 {
 		m.SetGeneration(m.GetGeneration() + 1)
 	}
+
 	at := metav1.Time{Time: requested.Add(time.Duration(grace) * time.Second).UTC().Truncate(time.Second)}
 	m.SetDeletionTimestamp(&at)
 	m.SetDeletionGracePeriodSeconds(&grace)
 }
 
+// markDeleting marks an object that waits for finalizers, but not for a grace
+// period.
 func markDeleting(obj runtime.Object, m metav1.Object) {
 	now := metav1.Time{Time: time.Now().UTC().Truncate(time.Second)}
 	if m.GetDeletionTimestamp() == nil && m.GetGeneration() > 0 {
@@ -256,6 +292,7 @@ func markDeleting(obj runtime.Object, m metav1.Object) {
 	if at := m.GetDeletionTimestamp(); at == nil || at.After(now.Time) {
 		m.SetDeletionTimestamp(&now)
 	}
+
 	if namespace, ok := obj.(*corev1.Namespace); ok {
 		namespace.Status.Phase = corev1.NamespaceTerminating
 		return
@@ -263,8 +300,8 @@ func markDeleting(obj runtime.Object, m metav1.Object) {
 	m.SetDeletionGracePeriodSeconds(new(int64))
 }
 
-// waitsForContentDeletion reports whether an object waits for a controller that removes its
-// contents.
+// waitsForContentDeletion reports whether an object waits for a controller that
+// removes its contents.
 func waitsForContentDeletion(obj runtime.Object) bool {
 	namespace, ok := obj.(*corev1.Namespace)
 	return ok && len(namespace.Spec.Finalizers) > 0
@@ -273,24 +310,29 @@ func waitsForContentDeletion(obj runtime.Object) bool {
 // propagationFinalizers adds the finalizers of the propagation policy. A garbage
 // collector removes them again.
 func propagationFinalizers(m metav1.Object, o metav1.DeleteOptions) []string {
+	// OrphanDependents is deprecated, but a real server still reads it.
 	var want string
 	switch {
 	case o.PropagationPolicy != nil && *o.PropagationPolicy == metav1.DeletePropagationForeground:
 		want = metav1.FinalizerDeleteDependents
 	case o.PropagationPolicy != nil && *o.PropagationPolicy == metav1.DeletePropagationOrphan,
-		o.PropagationPolicy == nil && o.OrphanDependents != nil && *o.OrphanDependents: // still read by the API
+		o.PropagationPolicy == nil && o.OrphanDependents != nil && *o.OrphanDependents:
 		want = metav1.FinalizerOrphanDependents
-	case o.PropagationPolicy == nil && o.OrphanDependents == nil: // still read by the API
+	case o.PropagationPolicy == nil && o.OrphanDependents == nil:
 		return m.GetFinalizers()
 	}
+
 	finalizers := slices.DeleteFunc(slices.Clone(m.GetFinalizers()), func(f string) bool {
 		return f == metav1.FinalizerDeleteDependents || f == metav1.FinalizerOrphanDependents
 	})
 	if want != "" {
 		finalizers = append(finalizers, want)
 	}
+
+	// Keep the original order if the set is the same, so that the object does not
+	// change.
 	if sets.New(finalizers...).Equal(sets.New(m.GetFinalizers()...)) {
-		return m.GetFinalizers() // in their order
+		return m.GetFinalizers()
 	}
 	return finalizers
 }
@@ -302,13 +344,14 @@ func (s *Service) FinalizeNamespace(t Target, obj runtime.Object, o WriteOptions
 	return s.Replace(t, obj, o)
 }
 
-// DeleteCollection deletes all objects that a list returns, and returns them. It passes
-// beforeRemoval to each Delete.
+// DeleteCollection deletes all objects that a list returns, and returns them.
+// It passes beforeRemoval to each Delete.
 func (s *Service) DeleteCollection(t Target, l ListOptions, o metav1.DeleteOptions, beforeRemoval func()) (*List, error) {
 	list, err := s.List(t, l)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, record := range list.Records {
 		t.Namespace = record.Key.Namespace
 		t.Name = record.Key.Name

@@ -49,6 +49,7 @@ func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, er
 	if o.FieldSelector == nil || o.FieldSelector.Empty() {
 		return sel, nil
 	}
+
 	transformed, err := o.FieldSelector.Transform(func(name, value string) (string, string, error) {
 		known, ok := object.FieldName(t.Kind, name)
 		if !ok {
@@ -59,6 +60,7 @@ func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, er
 	if err != nil {
 		return sel, BadRequest("%v", err)
 	}
+
 	sel.fields = transformed
 	sel.name, _ = transformed.RequiresExactMatch("metadata.name")
 	return sel, nil
@@ -68,6 +70,7 @@ func (sel *objectSelector) empty() bool {
 	return sel.labels.Empty() && sel.fields.Empty()
 }
 
+// matches reports whether a record is selected.
 func (sel *objectSelector) matches(r *Record) bool {
 	if sel.namespace != "" && r.Key.Namespace != sel.namespace || sel.name != "" && r.Key.Name != sel.name {
 		return false
@@ -86,14 +89,19 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	snapshot, start, err := s.snapshotForList(t.Kind, o)
 	if err != nil {
 		return nil, err
 	}
+
+	// A real server answers resourceVersion "0" from its cache, and ignores the
+	// limit.
 	limit := o.Limit
 	if o.ResourceVersion == "0" && o.Continue == "" {
-		limit = 0 // a server answers "any version" whole, from its cache
+		limit = 0
 	}
+
 	list := &List{ResourceVersion: strconv.FormatUint(snapshot.Version, 10)}
 	list.fillPage(snapshot, sel, start, limit)
 	return list, nil
@@ -109,6 +117,9 @@ func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*o
 	if err != nil {
 		return none, key.Key{}, BadRequest("invalid resource version: %v", err)
 	}
+
+	// Without resourceVersionMatch, a paginated list asks for exactly its
+	// version, and any other list for one that is at least as new.
 	exact := o.ResourceVersionMatch == metav1.ResourceVersionMatchExact || o.ResourceVersionMatch == "" && o.Limit > 0
 	if exact && version > 0 {
 		snapshot, err := s.store.SnapshotAt(k.StorageName(), version)
@@ -120,6 +131,7 @@ func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*o
 		}
 		return snapshot, key.Key{}, nil
 	}
+
 	snapshot := s.store.LatestSnapshot(k.StorageName())
 	if version > snapshot.Version {
 		return none, key.Key{}, tooLargeVersionError(version, snapshot.Version)
@@ -127,11 +139,16 @@ func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*o
 	return snapshot, key.Key{}, nil
 }
 
+// fillPage adds up to limit matching records that follow start. A limit of 0
+// means all of them.
 func (l *List) fillPage(snapshot mvcc.Snapshot[*object.Version], sel objectSelector, start key.Key, limit int64) {
 	for record := range snapshot.All(sel.namespace, start) {
 		if !sel.matches(record) {
 			continue
 		}
+
+		// The page ends only when one more match turns up, so that the last page
+		// has no continue token.
 		if limit > 0 && int64(len(l.Records)) == limit {
 			last := l.Records[limit-1].Key
 			l.Continue = encodeContinue(int64(snapshot.Version), last)
@@ -145,8 +162,8 @@ func (l *List) fillPage(snapshot mvcc.Snapshot[*object.Version], sel objectSelec
 	}
 }
 
-// continueToken is a continue token: the version of the list and the last returned key.
-// Version -1 continues with the newest state.
+// continueToken is a continue token: the version of the list and the last
+// returned key. Version -1 continues with the newest state.
 type continueToken struct {
 	APIVersion string `json:"v"`
 	Version    int64  `json:"rv"`
@@ -163,6 +180,8 @@ func encodeContinue(version int64, last key.Key) string {
 	return base64.RawURLEncoding.EncodeToString(data)
 }
 
+// decodeContinue parses a continue token, and also returns the key after which
+// the next page begins.
 func decodeContinue(text string) (continueToken, key.Key, error) {
 	var t continueToken
 	data, err := base64.RawURLEncoding.DecodeString(text)
@@ -172,6 +191,7 @@ func decodeContinue(text string) (continueToken, key.Key, error) {
 	if err != nil {
 		return t, key.Key{}, BadRequest("invalid continue token: continue key is not valid: %v", err)
 	}
+
 	namespace, name, ok := strings.Cut(t.Start, "/")
 	if t.APIVersion != tokenVersion || t.Version == 0 || !ok {
 		return t, key.Key{}, BadRequest("invalid continue token: continue key is not valid: incorrect encoded start resourceVersion (version %s)", t.APIVersion)
@@ -185,6 +205,7 @@ const expiredContinue = "The provided continue parameter is too old to display a
 	"provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk " +
 	"was returned and now may show up in the list."
 
+// snapshotForContinue is snapshotForList for the pages after the first.
 func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.Version], key.Key, error) {
 	var none mvcc.Snapshot[*object.Version]
 	if o.ResourceVersion != "" && o.ResourceVersion != "0" {
@@ -194,11 +215,13 @@ func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (mvcc.Snapsho
 	if err != nil {
 		return none, key.Key{}, err
 	}
+
 	if t.Version < 0 {
 		return s.store.LatestSnapshot(k.StorageName()), start, nil
 	}
 	snapshot, err := s.store.SnapshotAt(k.StorageName(), uint64(t.Version))
 	if err != nil {
+		// Offer a token that goes on from the same key in the newest state.
 		expired := apierrors.NewResourceExpired(expiredContinue)
 		expired.ErrStatus.ListMeta.Continue = encodeContinue(-1, start)
 		return none, key.Key{}, expired

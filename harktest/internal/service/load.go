@@ -43,8 +43,9 @@ func (s *Service) LoadOrReplace(t Target, obj runtime.Object) error {
 	}
 }
 
-// seedObject stores an object under the next version. mvcc.ErrConflict means that it exists, or with
-// replace that another request has changed it meanwhile.
+// seedObject stores an object under the next resourceVersion. It returns
+// mvcc.ErrConflict if the object exists or, when replace is set, if another
+// request has changed it in the meantime.
 func (s *Service) seedObject(t Target, obj runtime.Object, replace bool) error {
 	if err := object.CheckMeta(obj); err != nil {
 		return err
@@ -54,6 +55,7 @@ func (s *Service) seedObject(t Target, obj runtime.Object, replace bool) error {
 		return err
 	}
 	t.Kind = t.Kind.StorageKind()
+
 	m, err := meta.Accessor(obj)
 	if err != nil {
 		return err
@@ -64,12 +66,14 @@ func (s *Service) seedObject(t Target, obj runtime.Object, replace bool) error {
 	if wrong := content.IsPathSegmentName(m.GetName()); len(wrong) > 0 {
 		return fmt.Errorf("metadata.name: %q %s", m.GetName(), strings.Join(wrong, ", "))
 	}
+
 	m.SetNamespace(t.Namespace)
 	if t.Kind.Namespaced && s.store.Get("namespaces", key.Key{Name: t.Namespace}) == nil {
 		if err := s.CreateNamespaces(t.Namespace); err != nil && !apierrors.IsAlreadyExists(err) {
 			return err
 		}
 	}
+
 	fillRequiredMetadata(t.Kind, m, obj)
 	version := object.New(t.Kind, obj)
 	version.PrepareForPack()
@@ -80,12 +84,15 @@ func (s *Service) seedObject(t Target, obj runtime.Object, replace bool) error {
 	if err := s.commit(t, c); err != nil {
 		return err
 	}
+
+	// Packing encodes the object, so it must wait until the commit has set the
+	// resourceVersion.
 	version.Pack()
 	return nil
 }
 
-// ForceRemove removes an object at once, despite finalizers and grace period. An object
-// that does not exist is ignored.
+// ForceRemove removes an object at once, despite finalizers and grace period.
+// An object that does not exist is ignored.
 func (s *Service) ForceRemove(t Target) error {
 	t.Kind = t.Kind.StorageKind()
 	for {

@@ -64,6 +64,7 @@ func (s *Service) patchObject(gvk schema.GroupVersionKind, current runtime.Objec
 	if err != nil {
 		return nil, err
 	}
+
 	obj, unknown, err := s.decoder.DecodePatched(after, gvk)
 	switch {
 	case err != nil && p.Type == types.StrategicMergePatchType:
@@ -74,6 +75,8 @@ func (s *Service) patchObject(gvk schema.GroupVersionKind, current runtime.Objec
 		return nil, invalidPatchError(string(after), unknown)
 	}
 	p.WarnAbout(unknown)
+
+	// CRDs have no Go type here, so the decoder has not checked their fields.
 	if gvk.GroupKind() == definitionKind {
 		if _, err := readDefinition(obj); err != nil {
 			return nil, invalidPatchError(string(after), err)
@@ -86,13 +89,15 @@ func invalidPatchError(value string, err error) error {
 	return apierrors.NewInvalid(schema.GroupKind{}, "", field.ErrorList{field.Invalid(field.NewPath("patch"), value, err.Error())})
 }
 
-// invalidStrategicResultError returns the API's error for an invalid result of a strategic
-// merge patch. The API does not convert these to JSON, so the words differ.
+// invalidStrategicResultError returns the API's error for an invalid result of
+// a strategic merge patch. The API does not convert these to JSON, so the words
+// differ.
 func invalidStrategicResultError(after []byte, current runtime.Object, p Patch, err error) error {
 	var result, patch map[string]any
 	if json.Unmarshal(after, &result) != nil || json.Unmarshal(p.Data, &patch) != nil {
 		return invalidPatchError(string(after), err)
 	}
+
 	empty := reflect.New(reflect.TypeOf(current).Elem()).Interface()
 	if cause := runtime.DefaultUnstructuredConverter.FromUnstructured(result, empty); cause != nil {
 		err = cause
@@ -100,6 +105,8 @@ func invalidStrategicResultError(after []byte, current runtime.Object, p Patch, 
 	return invalidPatchError(fmt.Sprintf("%+v", patch), err)
 }
 
+// applyPatch returns the patched JSON. A strategic merge patch takes its merge
+// keys from the Go type of prototype.
 func applyPatch(before []byte, prototype runtime.Object, p Patch) ([]byte, error) {
 	switch p.Type {
 	case types.JSONPatchType:
@@ -112,6 +119,7 @@ func applyPatch(before []byte, prototype runtime.Object, p Patch) ([]byte, error
 		if err := json.Unmarshal(p.Data, &fields); err != nil {
 			return nil, BadRequest("error decoding patch: %v", err)
 		}
+
 		after, err := jsonpatch.MergePatch(before, p.Data)
 		if err != nil {
 			return nil, BadRequest("error decoding patch: %v", err)
@@ -133,6 +141,7 @@ func applyJSONPatch(before, data []byte) ([]byte, error) {
 		return nil, apierrors.NewRequestEntityTooLargeError(
 			fmt.Sprintf("The allowed maximum operations in a JSON patch is %d, got %d", maxPatchOperations, len(operations)))
 	}
+
 	after, err := operations.Apply(before)
 	if err != nil {
 		return nil, unprocessableError(err.Error())
@@ -140,6 +149,8 @@ func applyJSONPatch(before, data []byte) ([]byte, error) {
 	return after, nil
 }
 
+// strategicPatchError converts an error of a strategic merge patch to the
+// API's. It returns nil for nil.
 func strategicPatchError(err error) error {
 	switch {
 	case err == nil:

@@ -25,6 +25,7 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 	if b.Target.Name == "" {
 		return nil, BadRequest("the target of a binding needs a name")
 	}
+
 	t.Subresource = "binding"
 	o.tracked = true // a binding has no field manager
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
@@ -37,6 +38,7 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 		case pod.Spec.NodeName != "":
 			return nil, t.bindingConflict(errors.New("pod " + pod.Name + " is already assigned to node \"" + pod.Spec.NodeName + "\""))
 		}
+
 		pod.Spec.NodeName = b.Target.Name
 		if pod.Annotations == nil && len(b.Annotations) > 0 {
 			pod.Annotations = map[string]string{}
@@ -51,6 +53,8 @@ func (t Target) bindingConflict(err error) error {
 	return apierrors.NewConflict(schema.GroupResource{Resource: "pods/binding"}, t.Name, err)
 }
 
+// setCondition makes a condition of a pod true. The transition time changes
+// only if it was not true before.
 func setCondition(status *corev1.PodStatus, kind corev1.PodConditionType) {
 	now := metav1.Time{Time: time.Now().UTC().Truncate(time.Second)}
 	for i := range status.Conditions {
@@ -64,5 +68,6 @@ func setCondition(status *corev1.PodStatus, kind corev1.PodConditionType) {
 			return
 		}
 	}
+
 	status.Conditions = append(status.Conditions, corev1.PodCondition{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: now})
 }

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// prepareForCreate sets the fields that the API sets in new objects of some kinds: the
-// first status, and labels with the object's own name.
+// prepareForCreate sets the fields that the API sets in new objects of some
+// kinds: the first status, and labels with the object's own name.
 func prepareForCreate(t Target, obj runtime.Object) error {
 	switch o := obj.(type) {
 	case *corev1.Pod:
@@ -25,12 +25,15 @@ func prepareForCreate(t Target, obj runtime.Object) error {
 	case *batchv1.Job:
 		generateJobSelector(o)
 	case *corev1.Namespace:
-		setNamespaceNameLabel(o) // its name may have been generated
+		// The defaults could not set the label if the name was generated after
+		// them.
+		setNamespaceNameLabel(o)
 		o.Status.Phase = corev1.NamespaceActive
 		if !slices.Contains(o.Spec.Finalizers, corev1.FinalizerKubernetes) {
 			o.Spec.Finalizers = append(o.Spec.Finalizers, corev1.FinalizerKubernetes)
 		}
 	}
+
 	if t.Kind.StorageName() == crdStorage {
 		return initDefinitionStatus(obj)
 	}
@@ -43,25 +46,31 @@ func (s *Service) beforeStore(next, old runtime.Object) {
 	}
 }
 
-// generateJobSelector labels the pods of a job with its name and UID, and selects them by the UID.
+// generateJobSelector labels the pods of a job with its name and UID, and
+// selects them by the UID.
 func generateJobSelector(j *batchv1.Job) {
 	if *j.Spec.ManualSelector {
 		return
 	}
+
 	uid := string(j.UID)
 	generated := labels.Set{batchv1.JobNameLabel: j.Name, "job-name": j.Name, batchv1.ControllerUidLabel: uid, "controller-uid": uid}
 	j.Spec.Template.Labels = labels.Merge(generated, j.Spec.Template.Labels)
 	setDefaultPointer(&j.Spec.Selector, metav1.LabelSelector{})
 	j.Spec.Selector.MatchLabels = labels.Merge(labels.Set{batchv1.ControllerUidLabel: uid}, j.Spec.Selector.MatchLabels)
+
 	if len(j.Labels) == 0 {
 		j.Labels = maps.Clone(j.Spec.Template.Labels)
 	}
 }
 
+// prepareKindForUpdate sets the fields that the API maintains when a CRD or a
+// pod is updated.
 func prepareKindForUpdate(t Target, next, old runtime.Object) error {
 	if t.Kind.StorageName() == crdStorage {
 		return prepareDefinitionUpdate(next)
 	}
+
 	if o, ok := next.(*corev1.Pod); ok {
 		// Admission sets the priority only once, so a pod keeps it.
 		before := old.(*corev1.Pod)
@@ -86,6 +95,7 @@ func qosClass(p *corev1.PodSpec) corev1.PodQOSClass {
 			guaranteed = guaranteed && !limit.IsZero() && request.Cmp(limit) == 0
 		}
 	}
+
 	switch {
 	case !set:
 		return corev1.PodQOSBestEffort
@@ -98,8 +108,8 @@ func qosClass(p *corev1.PodSpec) corev1.PodQOSClass {
 // notReadySeconds is how long pods stay on a node that is not ready.
 const notReadySeconds = 300
 
-// addDefaultTolerations lets a pod stay for notReadySeconds on a node that is not ready
-// or unreachable, unless the pod has its own toleration.
+// addDefaultTolerations lets a pod stay for notReadySeconds on a node that is
+// not ready or unreachable, unless the pod has its own toleration.
 func addDefaultTolerations(p *corev1.Pod) {
 	for _, taint := range []string{corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable} {
 		tolerated := slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {

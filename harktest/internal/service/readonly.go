@@ -26,9 +26,9 @@ func clearStatus(obj runtime.Object) {
 	}
 }
 
-// restoreReadOnlyFields restores the fields that a request cannot change. An update of the
-// object keeps the status. An update of a subresource keeps everything outside it.
-// next gets parts of old, so old must be a copy.
+// restoreReadOnlyFields restores the fields that a request cannot change. An
+// update of the object keeps the status. An update of a subresource keeps
+// everything outside it. next gets parts of old, so old must be a copy.
 func restoreReadOnlyFields(t Target, next, old runtime.Object) {
 	switch {
 	case t.Subresource == "status":
@@ -40,6 +40,9 @@ func restoreReadOnlyFields(t Target, next, old runtime.Object) {
 	case t.Subresource == "" && t.Kind.Status, t.Subresource == "finalize":
 		restoreField(next, old, "status")
 	}
+
+	// The finalizers in a namespace's spec change only through its finalize
+	// subresource.
 	if namespace, ok := next.(*corev1.Namespace); ok && t.Subresource == "" {
 		namespace.Spec.Finalizers = old.(*corev1.Namespace).Spec.Finalizers
 	}
@@ -55,8 +58,8 @@ func defaultStatus(next, old runtime.Object) {
 	}
 }
 
-// statusKeepsMetadata reports whether an update of the status ignores all metadata. Most
-// older kinds accept metadata together with a status.
+// statusKeepsMetadata reports whether an update of the status ignores all
+// metadata. Most older kinds accept metadata together with a status.
 func statusKeepsMetadata(k *kind.Kind) bool {
 	switch k.GVK.Group {
 	case "", "apps", "autoscaling", "batch", "policy":
@@ -65,7 +68,8 @@ func statusKeepsMetadata(k *kind.Kind) bool {
 	return k.Custom || k.Plural != "ingresses" && k.Plural != "certificatesigningrequests"
 }
 
-// restoreStatusMetadata restores the metadata that an update of the status cannot change.
+// restoreStatusMetadata restores the metadata that an update of the status
+// cannot change.
 func restoreStatusMetadata(k *kind.Kind, next, old runtime.Object) {
 	m, from := metadataOf(next), metadataOf(old)
 	switch {
@@ -84,8 +88,8 @@ func restoreStatusMetadata(k *kind.Kind, next, old runtime.Object) {
 	}
 }
 
-// ignoredFields returns the fields that restoreReadOnlyFields restores. A manager does not become
-// their owner by sending them.
+// ignoredFields returns the fields that restoreReadOnlyFields restores. A
+// manager does not become their owner by sending them.
 func ignoredFields(k *kind.Kind, subresource string) []string {
 	switch {
 	case !k.Status:
@@ -104,6 +108,8 @@ func ignoredFields(k *kind.Kind, subresource string) []string {
 	return []string{"spec"}
 }
 
+// restoreField copies one top-level field, given by its JSON name, from old to
+// next.
 func restoreField(next, old runtime.Object, part string) {
 	if u, ok := next.(*unstructured.Unstructured); ok {
 		if value, found := old.(*unstructured.Unstructured).Object[part]; found {
@@ -113,12 +119,15 @@ func restoreField(next, old runtime.Object, part string) {
 		}
 		return
 	}
+
 	name := strings.ToUpper(part[:1]) + part[1:]
 	if field := reflect.ValueOf(next).Elem().FieldByName(name); field.IsValid() {
 		field.Set(reflect.ValueOf(old).Elem().FieldByName(name))
 	}
 }
 
+// restoreAllFieldsExcept copies the top-level fields from old to next, except
+// for part, the metadata, apiVersion and kind.
 func restoreAllFieldsExcept(next, old runtime.Object, part string) {
 	if u, ok := next.(*unstructured.Unstructured); ok {
 		for name := range u.Object {
@@ -133,6 +142,7 @@ func restoreAllFieldsExcept(next, old runtime.Object, part string) {
 		}
 		return
 	}
+
 	to, from := reflect.ValueOf(next).Elem(), reflect.ValueOf(old).Elem()
 	for i := range to.NumField() {
 		if name := to.Type().Field(i).Name; !isTypeOrObjectMeta(name) && !strings.EqualFold(name, part) {
@@ -141,8 +151,8 @@ func restoreAllFieldsExcept(next, old runtime.Object, part string) {
 	}
 }
 
-// isTypeOrObjectMeta reports whether a field, by its JSON or Go name, is metadata, apiVersion
-// or kind.
+// isTypeOrObjectMeta reports whether a field, by its JSON or Go name, is
+// metadata, apiVersion or kind.
 func isTypeOrObjectMeta(name string) bool {
 	switch name {
 	case "metadata", "apiVersion", "kind", "ObjectMeta", "TypeMeta":
@@ -156,6 +166,7 @@ func specChanged(k *kind.Kind, next, old runtime.Object) bool {
 	if u, ok := next.(*unstructured.Unstructured); ok {
 		return customSpecChanged(k, u.Object, old.(*unstructured.Unstructured).Object)
 	}
+
 	to, from := reflect.ValueOf(next).Elem(), reflect.ValueOf(old).Elem()
 	for i := range to.NumField() {
 		name := to.Type().Field(i).Name
@@ -166,7 +177,9 @@ func specChanged(k *kind.Kind, next, old runtime.Object) bool {
 			return true
 		}
 	}
-	// Some metadata counts, too.
+
+	// For these kinds, a part of the metadata also counts as a change of the
+	// spec.
 	switch o := next.(type) {
 	case *appsv1.Deployment:
 		return !equality.Semantic.DeepEqual(o.Annotations, old.(*appsv1.Deployment).Annotations)
@@ -176,6 +189,8 @@ func specChanged(k *kind.Kind, next, old runtime.Object) bool {
 	return false
 }
 
+// customSpecChanged is specChanged for unstructured objects. The status counts
+// too, unless it is a subresource.
 func customSpecChanged(k *kind.Kind, next, old map[string]any) bool {
 	counts := func(name string) bool { return !isTypeOrObjectMeta(name) && !(k.Status && name == "status") }
 	for name, value := range next {
@@ -183,6 +198,8 @@ func customSpecChanged(k *kind.Kind, next, old map[string]any) bool {
 			return true
 		}
 	}
+
+	// The first loop does not see fields that were removed.
 	for name := range old {
 		if _, found := next[name]; counts(name) && !found {
 			return true

@@ -25,6 +25,7 @@ func (s *Service) GetScale(t Target) (*autoscalingv1.Scale, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	scale, err := scaleOfVersion(t.Kind, version)
 	if err == nil && scale.Spec.Replicas == noReplicas {
 		return nil, apierrors.NewInternalError(fmt.Errorf("the spec replicas field %q does not exist", "."+t.Kind.Scale.Spec))
@@ -32,7 +33,8 @@ func (s *Service) GetScale(t Target) (*autoscalingv1.Scale, error) {
 	return scale, err
 }
 
-// noReplicas is the number of replicas of a custom resource that lacks the field, as in the API.
+// noReplicas is the number of replicas of a custom resource that lacks the
+// field, as in the API.
 const noReplicas = math.MinInt32
 
 func scaleOfVersion(k *kind.Kind, v *object.Version) (*autoscalingv1.Scale, error) {
@@ -49,6 +51,7 @@ func scaleOf(k *kind.Kind, obj runtime.Object) (*autoscalingv1.Scale, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m := metadataOf(obj)
 	scale := &autoscalingv1.Scale{
 		TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling/v1", Kind: "Scale"},
@@ -57,6 +60,7 @@ func scaleOf(k *kind.Kind, obj runtime.Object) (*autoscalingv1.Scale, error) {
 			ResourceVersion: m.GetResourceVersion(), CreationTimestamp: m.GetCreationTimestamp(),
 		},
 	}
+
 	scale.Spec.Replicas = int32At(fields, k.Scale.Spec)
 	if _, found := kind.Lookup(fields, k.Scale.Spec); !found && k.IsUnstructured() {
 		scale.Spec.Replicas = noReplicas
@@ -66,6 +70,7 @@ func scaleOf(k *kind.Kind, obj runtime.Object) (*autoscalingv1.Scale, error) {
 	return scale, err
 }
 
+// int32At returns the number at a path, or 0 if there is none.
 func int32At(fields map[string]any, path string) int32 {
 	value, _ := kind.Lookup(fields, path)
 	switch n := value.(type) {
@@ -84,6 +89,7 @@ func selectorText(fields map[string]any, path string) (string, error) {
 	if path == "" || !found {
 		return "", nil
 	}
+
 	switch s := value.(type) {
 	case string:
 		return s, nil
@@ -95,6 +101,7 @@ func selectorText(fields map[string]any, path string) (string, error) {
 			}
 			return labels.FormatLabels(set), nil
 		}
+
 		var selector metav1.LabelSelector
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(s, &selector); err != nil {
 			return "", err
@@ -132,13 +139,16 @@ func (s *Service) PatchScale(t Target, p Patch, o WriteOptions) (*autoscalingv1.
 	if p.Type != types.ApplyYAMLPatchType {
 		return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) { return s.patchObject(scaleKind.GVK, current, p) }, o)
 	}
+
 	wanted, err := parseApplyBody(t.scaleTarget(), p.Data, o)
 	if err != nil {
 		return nil, err
 	}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(wanted.Object, &autoscalingv1.Scale{}, true); err != nil {
-		return nil, fmt.Errorf("failed to create typed patch object (/; %v): %w", scaleKind.GVK, err) // 500, as the API answers it
+		// A real server also answers this with code 500.
+		return nil, fmt.Errorf("failed to create typed patch object (/; %v): %w", scaleKind.GVK, err)
 	}
+
 	m, err := s.fieldManager(t.scaleTarget())
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
@@ -151,6 +161,8 @@ func (s *Service) PatchScale(t Target, p Patch, o WriteOptions) (*autoscalingv1.
 
 // updateScale updates an object by a change of its Scale.
 func (s *Service) updateScale(t Target, change Transform, o WriteOptions) (*autoscalingv1.Scale, error) {
+	// changeReplicas records who owns the replicas, so the update of the whole
+	// object must not do that again.
 	whole := o
 	whole.tracked = true
 	version, err := s.Update(t, func(current runtime.Object) (runtime.Object, error) {
@@ -162,8 +174,9 @@ func (s *Service) updateScale(t Target, change Transform, o WriteOptions) (*auto
 	return scaleOfVersion(t.Kind, version)
 }
 
-// changeReplicas applies a change of its Scale to an object. The Scale has the owners of the
-// object's replicas meanwhile, so that an apply finds conflicts.
+// changeReplicas derives the Scale of an object, changes it, and writes the
+// result back. The Scale carries the managers of the object's replicas, so that
+// an apply detects conflicts with them.
 func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform, o WriteOptions) (runtime.Object, error) {
 	owners := managedfields.NewScaleHandler(metadataOf(obj).GetManagedFields(), t.Kind.GVK.GroupVersion(), s.replicasPaths(t.Kind))
 	old, err := scaleOf(t.Kind, obj)
@@ -173,6 +186,7 @@ func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform,
 	if err != nil {
 		return nil, err
 	}
+
 	changed, err := change(old.DeepCopy())
 	if err == nil {
 		changed, err = s.defaultAndTrack(t.scaleTarget(), object.New(scaleKind, old), changed, o)
@@ -180,6 +194,7 @@ func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform,
 	if err != nil {
 		return nil, err
 	}
+
 	scale := changed.(*autoscalingv1.Scale)
 	if scale.Spec.Replicas == noReplicas {
 		return nil, BadRequest("the spec replicas field %q cannot be empty", "."+t.Kind.Scale.Spec)
@@ -190,6 +205,9 @@ func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform,
 	if err := setReplicas(obj, t.Kind.Scale.Spec, scale.Spec.Replicas); err != nil {
 		return nil, err
 	}
+
+	// If the Scale has a resourceVersion, it becomes the precondition of the
+	// update.
 	m := metadataOf(obj)
 	m.SetResourceVersion(cmp.Or(scale.ResourceVersion, m.GetResourceVersion()))
 	entries, err := owners.ToParent(scale.ManagedFields)
@@ -200,7 +218,9 @@ func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform,
 // replicasPaths returns the path of the replicas in each version of a kind.
 func (s *Service) replicasPaths(k *kind.Kind) managedfields.ResourcePathMappings {
 	paths := managedfields.ResourcePathMappings{}
-	for _, version := range append(s.kinds.VersionsOf(k), k) { // k may have been replaced meanwhile
+
+	// k is added because the registry may have replaced it in the meantime.
+	for _, version := range append(s.kinds.VersionsOf(k), k) {
 		path := rootPath
 		if version.Scale != nil {
 			path = appendPath(rootPath, version.Scale.Spec)
@@ -219,6 +239,7 @@ func setReplicas(obj runtime.Object, path string, replicas int32) error {
 	if err := unstructured.SetNestedField(fields, int64(replicas), strings.Split(path, ".")...); err != nil {
 		return err
 	}
+
 	if u, ok := obj.(*unstructured.Unstructured); ok {
 		u.Object = fields
 		return nil

@@ -23,28 +23,30 @@ import (
 // Record is a stored version with its key.
 type Record = mvcc.Record[*object.Version]
 
-// Options of a Service.
+// Options configures a Service.
 type Options struct {
 	// TrackFields records managedFields for every write, as a real server does. By
 	// default only objects changed by server-side apply have them.
 	TrackFields bool
-	// BeforeStore may change each object that is created or updated. old is nil for a creation, and must not be changed. BeforeStore
-	// may be nil.
+	// BeforeStore may change each object that is created or updated. old is nil
+	// for a creation, and must not be changed. BeforeStore may be nil.
 	BeforeStore func(next, old runtime.Object)
-	// OnChange is called after each change of an object, by the goroutine that has made it. old is nil for a creation,
-	// and new for a removal. OnChange may be nil.
+	// OnChange is called after each change of an object, by the goroutine that
+	// has made it. old is nil for a creation, and new for a removal. OnChange may
+	// be nil.
 	OnChange func(t Target, old, new *object.Version)
 	// BeforeDelete may change the options of each deletion. It may be nil.
 	BeforeDelete func(Target, *metav1.DeleteOptions)
 }
 
-// Author says who makes a request. The service only passes it on to OnChange and BeforeDelete.
+// Author says who makes a request. The service only passes it on to OnChange
+// and BeforeDelete.
 type Author uint8
 
 // The authors.
 const (
 	User       Author = iota // the test itself
-	Cluster                  // the story
+	Cluster                  // the simulated controllers of package story
 	Controller               // the controller that a check runs
 	Others                   // the stand-ins for other controllers in a check
 )
@@ -56,7 +58,8 @@ func WithAuthor(ctx context.Context, a Author) context.Context {
 	return context.WithValue(ctx, authorKey{}, a)
 }
 
-// AuthorOf returns the author of WithAuthor, or User.
+// AuthorOf returns the author that WithAuthor has set, or User if there is
+// none.
 func AuthorOf(ctx context.Context) Author {
 	a, _ := ctx.Value(authorKey{}).(Author)
 	return a
@@ -89,7 +92,7 @@ func (s *Service) Kinds() *kind.Registry { return s.kinds }
 // Decoder returns the decoder of request bodies.
 func (s *Service) Decoder() *object.Decoder { return s.decoder }
 
-// Store returns the store below.
+// Store returns the underlying store.
 func (s *Service) Store() *mvcc.Store[*object.Version] { return s.store }
 
 // Target identifies the object or the objects of a request.
@@ -110,8 +113,8 @@ func (t Target) conflictError(err error) error {
 	return apierrors.NewConflict(t.Kind.Resource(), t.Name, err)
 }
 
-// kindConflictError is like conflictError, but names the kind instead of the resource. The API
-// does so for deletions.
+// kindConflictError is like conflictError, but names the kind instead of the
+// resource. The API does so for deletions.
 func (t Target) kindConflictError(err error) error {
 	kind := schema.GroupResource{Group: t.Kind.GVK.Group, Resource: t.Kind.GVK.Kind}
 	return apierrors.NewConflict(kind, t.Name, err)
@@ -126,6 +129,7 @@ func (s *Service) GetAt(t Target, resourceVersion string) (*object.Version, erro
 	if err != nil {
 		return nil, err
 	}
+
 	if current := s.store.Version(); version > current {
 		return nil, tooLargeVersionError(version, current)
 	}
@@ -177,8 +181,8 @@ func tooLargeVersionError(version, current uint64) error {
 	return e
 }
 
-// GenericStatusError returns the API's standard Status for a code, with a message that is not about an
-// object.
+// GenericStatusError returns the API's standard Status for a code, with a
+// message that is not about an object.
 func GenericStatusError(code int, message string) error {
 	return apierrors.NewGenericServerResponse(code, "", schema.GroupResource{}, "", message, 0, false)
 }
@@ -217,6 +221,7 @@ func CheckName(obj runtime.Object, t Target) error {
 	if err != nil {
 		return BadRequest("%v", err)
 	}
+
 	if m.GetName() == "" {
 		return BadRequest("the name of the object (%s based on URL) was undeterminable: name must be provided", t.Name)
 	}

@@ -49,6 +49,7 @@ func nameValidator(k *kind.Kind) validation.ValidateNameFunc {
 	return validation.NameIsDNSSubdomain
 }
 
+// validatePathSegment accepts any name that can be a segment of a URL path.
 func validatePathSegment(name string, prefix bool) []string {
 	if prefix {
 		return content.IsPathSegmentPrefix(name)
@@ -56,7 +57,8 @@ func validatePathSegment(name string, prefix bool) []string {
 	return content.IsPathSegmentName(name)
 }
 
-// validateContent rejects only objects that the server cannot work with. old may be nil.
+// validateContent rejects only objects that the server cannot work with. old
+// may be nil.
 func validateContent(t Target, obj, old runtime.Object) field.ErrorList {
 	switch obj := obj.(type) {
 	case *appsv1.Deployment:
@@ -83,11 +85,14 @@ func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 	if err != nil {
 		return field.ErrorList{field.Invalid(nil, field.OmitValueType{}, err.Error())}
 	}
+
 	errs := d.validateServable()
 	if old == nil {
 		return errs
 	}
-	// Stored objects have the scope in their key, and contain the kind.
+
+	// The scope and the kind cannot change once the CRD is served, because stored
+	// objects have the scope in their key, and contain the kind.
 	if before, err := readDefinition(old); err == nil && before.Status.isConditionTrue(conditionEstablished) {
 		errs = append(errs, validation.ValidateImmutableField(d.Spec.Scope, before.Spec.Scope, field.NewPath("spec", "scope"))...)
 		errs = append(errs, validation.ValidateImmutableField(d.Spec.Names.Kind, before.Spec.Names.Kind, field.NewPath("spec", "names", "kind"))...)
@@ -95,7 +100,8 @@ func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 	return errs
 }
 
-// validateServable checks the fields from which the paths and the storage of a kind follow.
+// validateServable checks the fields from which the paths and the storage of a
+// kind follow.
 func (d *definition) validateServable() field.ErrorList {
 	var errs field.ErrorList
 	spec := field.NewPath("spec")
@@ -104,6 +110,7 @@ func (d *definition) validateServable() field.ErrorList {
 			errs = append(errs, field.Invalid(path, name, problem))
 		}
 	}
+
 	if d.Metadata.Name != d.Spec.Names.Plural+"."+d.Spec.Group {
 		errs = append(errs, field.Invalid(metadataPath.Child("name"), d.Metadata.Name, `must be spec.names.plural+"."+spec.group`))
 	}
@@ -112,6 +119,7 @@ func (d *definition) validateServable() field.ErrorList {
 	if scopes := []string{"Cluster", "Namespaced"}; !slices.Contains(scopes, d.Spec.Scope) {
 		errs = append(errs, field.NotSupported(spec.Child("scope"), d.Spec.Scope, scopes))
 	}
+
 	var names, stored []string
 	for i, v := range d.Spec.Versions {
 		path := spec.Child("versions").Index(i).Child("name")

@@ -48,6 +48,7 @@ func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	w := &Watch{selection: sel}
 	streaming := o.SendInitialEvents != nil && *o.SendInitialEvents
 	switch {
@@ -55,11 +56,14 @@ func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 		w.marksEnd = o.AllowWatchBookmarks
 		return w, w.startWithInitialEvents(s, t, version, lag)
 	case o.SendInitialEvents == nil && version == 0:
+		// By default, a watch without a version begins with the existing objects.
 		return w, w.startWithInitialEvents(s, t, 0, lag)
 	case version == 0:
+		// The client has declined the initial events.
 		_, w.cursor = s.store.WatchNewest(t.Kind.StorageName(), lag)
 		return w, nil
 	}
+
 	w.cursor, err = s.store.Watch(t.Kind.StorageName(), version, lag)
 	if err != nil {
 		return nil, storeErrorToAPI(err)
@@ -67,11 +71,14 @@ func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 	return w, nil
 }
 
+// startWithInitialEvents makes the watch begin with the newest state, which
+// must be at least as new as version.
 func (w *Watch) startWithInitialEvents(s *Service, t Target, version uint64, lag int) error {
 	snapshot, cursor := s.store.WatchNewest(t.Kind.StorageName(), lag)
 	if version > snapshot.Version {
 		return tooLargeVersionError(version, snapshot.Version)
 	}
+
 	for record := range snapshot.All(w.selection.namespace, key.Key{}) {
 		if w.selection.matches(record) {
 			w.initial = append(w.initial, record)
@@ -82,8 +89,8 @@ func (w *Watch) startWithInitialEvents(s *Service, t Target, version uint64, lag
 	return nil
 }
 
-// InitialObjects returns the objects to be sent first, the version that they show, and
-// whether a bookmark must end them.
+// InitialObjects returns the objects to be sent first, the version that they
+// show, and whether a bookmark must end them.
 func (w *Watch) InitialObjects() (records []*Record, version uint64, marksEnd bool) {
 	return w.initial, w.at, w.marksEnd
 }
@@ -103,11 +110,13 @@ const pollLimit = 512
 // Poll returns the next events without blocking. After an error the watch must be
 // closed: it was too slow, or the store was renumbered.
 func (w *Watch) Poll() (Batch, error) {
+	// The caller is done with the initial objects, so release them.
 	w.initial = nil
 	read, err := w.cursor.Poll(pollLimit)
 	if err != nil {
 		return Batch{}, err
 	}
+
 	batch := Batch{Version: read.Version, Wake: read.Wake, Events: make([]Event, 0, len(read.Events))}
 	for i := range read.Events {
 		if event, ok := w.selection.eventFor(&read.Events[i]); ok {
@@ -117,13 +126,14 @@ func (w *Watch) Poll() (Batch, error) {
 	return batch, nil
 }
 
-// eventFor returns the event that a watch with this selection sends for a change. An
-// object that begins to match is ADDED. An object that no longer matches is
-// DELETED.
+// eventFor returns the event that a watch with this selection sends for a
+// change. An object that begins to match is ADDED. An object that no longer
+// matches is DELETED.
 func (sel *objectSelector) eventFor(e *mvcc.Event[*object.Version]) (Event, bool) {
 	if sel.namespace != "" && e.Current.Key.Namespace != sel.namespace {
 		return Event{}, false
 	}
+
 	before := e.Prev != nil && (sel.empty() || sel.matches(e.Prev))
 	after := e.Type != mvcc.Deleted && (sel.empty() || sel.matches(e.Current))
 	switch {
@@ -134,6 +144,8 @@ func (sel *objectSelector) eventFor(e *mvcc.Event[*object.Version]) (Event, bool
 	case before && e.Type == mvcc.Deleted:
 		return Event{watch.Deleted, e.Current.Value}, true
 	case before:
+		// The object still exists, but has left the selection. The event has the
+		// last state that matched, with the version of the change.
 		version := strconv.FormatUint(e.Version(), 10)
 		return Event{watch.Deleted, e.Prev.Value.WithResourceVersion(version)}, true
 	}
