@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// checkAccess returns an error for a request that is refused: one from a web page, or
-// one without the token.
+// checkAccess returns an error for a request that is refused: one from a web
+// page, or one without the token.
 func (h *Handler) checkAccess(r *http.Request) error {
 	switch {
 	case isCrossOrigin(r):
@@ -23,6 +23,7 @@ func (h *Handler) checkAccess(r *http.Request) error {
 	case h.options.Token == "" || isPublic(r.URL.Path):
 		return nil
 	}
+
 	if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+h.options.Token)) == 0 {
 		return apierrors.NewUnauthorized("Unauthorized")
 	}
@@ -33,23 +34,27 @@ func forbiddenError(message string) error {
 	return apierrors.NewGenericServerResponse(http.StatusForbidden, "", schema.GroupResource{}, "", message, 0, true)
 }
 
-// isCrossOrigin reports whether a browser sent a request for a page of another origin.
+// isCrossOrigin reports whether a browser sent a request for a page of another
+// origin.
 func isCrossOrigin(r *http.Request) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
 		return site != "same-origin" && site != "none"
 	}
+
+	// Not every browser sends Sec-Fetch-Site, so fall back on the origin.
 	origin := r.Header.Get("Origin")
 	u, err := url.Parse(origin)
 	return origin != "" && (err != nil || u.Host != r.Host)
 }
 
-// isDNSRebinding reports whether a request to a loopback address names another host. A
-// web page of that host could send it (DNS rebinding).
+// isDNSRebinding reports whether a request to a loopback address names another
+// host. A web page of that host could send it (DNS rebinding).
 func isDNSRebinding(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if !ok || !local.IP.IsLoopback() {
 		return false
 	}
+
 	name := (&url.URL{Host: r.Host}).Hostname()
 	return name != "localhost" && !strings.HasSuffix(name, ".localhost") && net.ParseIP(name) == nil
 }

@@ -25,6 +25,8 @@ import (
 // maxBody is the API's size limit of a request's body, in bytes.
 const maxBody = 3 << 20
 
+// readBody reads the body of a request. It fails if that is longer than
+// maxBody.
 func readBody(r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
 	if err != nil {
@@ -43,11 +45,14 @@ func bufferBody(r *http.Request) error {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil
 	}
+
 	kept, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
 	if err == nil {
 		_, err = io.Copy(io.Discard, r.Body)
 	}
-	r.Body = io.NopCloser(bytes.NewReader(kept)) // the server closes its own
+
+	// The server closes the original body itself.
+	r.Body = io.NopCloser(bytes.NewReader(kept))
 	return err
 }
 
@@ -56,6 +61,8 @@ func (h *Handler) readObject(w http.ResponseWriter, r *http.Request, k *kind.Kin
 	return h.readObjectOfKind(w, r, k.GVK, object.AcceptedMediaTypes(k))
 }
 
+// readObjectOfKind reads the body, which must have one of the given media
+// types.
 func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string) (runtime.Object, error) {
 	mediaType, err := requestMediaType(r, types)
 	if err != nil {
@@ -65,6 +72,7 @@ func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk s
 	if err != nil {
 		return nil, err
 	}
+
 	obj, err := h.service.Decoder().Decode(body, mediaType, gvk, parseFieldValidation(w, r))
 	if errors.Is(err, object.ErrMediaType) {
 		return nil, unsupportedMediaError(types)
@@ -72,7 +80,8 @@ func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk s
 	return obj, err
 }
 
-// adviseJSON adds a remedy to the refusal of a CRD's media type. Its clientset sends protobuf, which a real server accepts.
+// adviseJSON adds advice to the error for a CRD in an unsupported media type.
+// The clientset for CRDs sends protobuf, which a real server accepts.
 func adviseJSON(err error, gvk schema.GroupVersionKind) error {
 	if refusal, ok := errors.AsType[*apierrors.StatusError](err); ok && gvk.Group == "apiextensions.k8s.io" {
 		refusal.ErrStatus.Message += `; harktest cannot read CRDs in protobuf, so set ContentType in the client's rest.Config to "application/json"`
@@ -80,9 +89,9 @@ func adviseJSON(err error, gvk schema.GroupVersionKind) error {
 	return err
 }
 
-// parseFieldValidation reads the parameter fieldValidation. Unknown fields are an
-// error, cause a warning (the default), or are ignored. parseWriteOptions has already
-// refused other values.
+// parseFieldValidation reads the parameter fieldValidation. Unknown fields are
+// an error, cause a warning (the default), or are ignored. parseWriteOptions
+// has already refused other values.
 func parseFieldValidation(w http.ResponseWriter, r *http.Request) object.FieldValidation {
 	switch r.URL.Query().Get("fieldValidation") {
 	case metav1.FieldValidationStrict:
@@ -117,6 +126,7 @@ func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOpt
 func validateWriteOptions(r *http.Request) error {
 	query := r.URL.Query()
 	dryRun, fields, manager := query["dryRun"], query.Get("fieldValidation"), query.Get("fieldManager")
+
 	switch r.Method {
 	case http.MethodPost:
 		o := metav1.CreateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}

@@ -41,6 +41,7 @@ func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error
 	return nil
 }
 
+// rootPaths returns the paths that a request for "/" lists.
 func (h *Handler) rootPaths() []string {
 	paths := []string{"/api", "/apis", "/healthz", "/livez", "/openapi/v2", "/openapi/v3", "/readyz", "/version"}
 	for _, g := range h.service.Kinds().Groups() {
@@ -70,10 +71,12 @@ func (h *Handler) serveGroups(w http.ResponseWriter, r *http.Request, core bool)
 		}
 		return writeAggregated(w, list, aggregatedType)
 	}
+
 	if core {
 		versions := &metav1.APIVersions{Versions: []string{"v1"}, ServerAddressByClientCIDRs: []metav1.ServerAddressByClientCIDR{{ClientCIDR: "0.0.0.0/0", ServerAddress: r.Host}}}
 		return h.writeObject(w, r, http.StatusOK, schema.GroupVersionKind{Kind: "APIVersions"}, versions)
 	}
+
 	list := &metav1.APIGroupList{Groups: []metav1.APIGroup{}}
 	for _, g := range h.service.Kinds().Groups() {
 		if g.Name != "" {
@@ -98,12 +101,14 @@ func writeAggregated(w http.ResponseWriter, list runtime.Object, contentType str
 	if err != nil {
 		return err
 	}
+
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Add("Vary", "Accept")
 	_, _ = w.Write(body)
 	return nil
 }
 
+// aggregatedGroup describes a group in the format of aggregated discovery.
 func aggregatedGroup(g kind.Group) discoveryv2.APIGroupDiscovery {
 	group := discoveryv2.APIGroupDiscovery{ObjectMeta: metav1.ObjectMeta{Name: g.Name}}
 	for _, v := range g.Versions {
@@ -124,6 +129,7 @@ func aggregatedResource(k *kind.Kind) discoveryv2.APIResourceDiscovery {
 	if k.Namespaced {
 		resource.Scope = discoveryv2.ScopeNamespace
 	}
+
 	for _, s := range k.Subresources() {
 		resource.Subresources = append(resource.Subresources, discoveryv2.APISubresourceDiscovery{
 			Subresource: s.Name, ResponseKind: responseKind(k, s.GVK), Verbs: s.Verbs,
@@ -141,6 +147,7 @@ func responseKind(k *kind.Kind, gvk schema.GroupVersionKind) *metav1.GroupVersio
 	return &metav1.GroupVersionKind{Group: gvk.Group, Version: gvk.Version, Kind: gvk.Kind}
 }
 
+// apiGroup describes a group in the format of unaggregated discovery.
 func apiGroup(g kind.Group) metav1.APIGroup {
 	group := metav1.APIGroup{Name: g.Name}
 	for _, v := range g.Versions {
@@ -150,6 +157,7 @@ func apiGroup(g kind.Group) metav1.APIGroup {
 	return group
 }
 
+// serveGroup answers /apis/GROUP.
 func (h *Handler) serveGroup(w http.ResponseWriter, r *http.Request, name string) error {
 	for _, g := range h.service.Kinds().Groups() {
 		if g.Name == name && name != "" {
@@ -178,14 +186,18 @@ func (h *Handler) serveResources(w http.ResponseWriter, r *http.Request, group, 
 			}
 		}
 	}
+
 	return h.serveUnknownResource(w, r, RequestInfo{Group: group})
 }
 
+// apiResources describes a kind and its subresources in the format of
+// unaggregated discovery.
 func apiResources(k *kind.Kind) []metav1.APIResource {
 	resources := []metav1.APIResource{{
 		Name: k.Plural, SingularName: k.Singular, Namespaced: k.Namespaced, Kind: k.GVK.Kind,
 		Verbs: k.AllVerbs(), ShortNames: k.Short, Categories: k.Categories,
 	}}
+
 	for _, s := range k.Subresources() {
 		resource := metav1.APIResource{Name: k.Plural + "/" + s.Name, Namespaced: k.Namespaced, Kind: s.GVK.Kind, Verbs: s.Verbs}
 		if s.GVK.GroupVersion() != k.GVK.GroupVersion() {

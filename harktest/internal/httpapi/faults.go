@@ -17,18 +17,22 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// serveWithFaults carries out the faults that apply to a request. It serves the request unless a
-// fault has answered it.
+// serveWithFaults carries out the faults that apply to a request. It serves the
+// request unless a fault has answered it.
 func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info RequestInfo) {
 	effects := h.matchFaults(r, info)
 	if slices.ContainsFunc(effects, appliedFault.delaysResponse) && bufferBody(r) != nil {
 		return // the client went away
 	}
+
 	for i := range effects {
 		e := &effects[i]
 		if e.Delay > 0 && sleep.For(r.Context(), e.Delay) != nil {
 			return
 		}
+
+		// Silent watches and error events are left to applyInterruptFault, because
+		// they may begin after some events.
 		switch {
 		case e.Refuse:
 			abortConnection(w)
@@ -38,10 +42,12 @@ func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info R
 			h.writeError(w, r, &apierrors.StatusError{ErrStatus: *e.status()})
 			return
 		}
+
 		if e.BytesPerSecond > 0 || e.CutAfterBytes > 0 {
 			w = &throttledWriter{ResponseWriter: w, request: r, effect: &e.Rule, left: e.CutAfterBytes}
 		}
 	}
+
 	h.serve(w, r, info, effects)
 }
 
@@ -51,10 +57,12 @@ type appliedFault struct {
 	info RequestInfo
 }
 
+// matchFaults returns the faults that apply to a request.
 func (h *Handler) matchFaults(r *http.Request, info RequestInfo) []appliedFault {
 	if h.options.Faults == nil {
 		return nil
 	}
+
 	matched := h.options.Faults.Match(info.faultRequest())
 	effects := make([]appliedFault, len(matched))
 	for i, m := range matched {
@@ -77,6 +85,7 @@ func (e *appliedFault) status() *metav1.Status {
 	if code == 0 && (e.Status != nil || e.EventError) {
 		code = http.StatusInternalServerError
 	}
+
 	if e.Status != nil {
 		status := e.Status.DeepCopy()
 		status.Code = cmp.Or(status.Code, int32(code))
@@ -85,6 +94,8 @@ func (e *appliedFault) status() *metav1.Status {
 	if code == 0 {
 		return nil
 	}
+
+	// Retry-After counts whole seconds, so round up.
 	seconds := int((e.RetryAfter + time.Second - 1) / time.Second)
 	status := e.statusFor(code, seconds)
 	if e.Message != "" {
@@ -136,7 +147,8 @@ func (e *appliedFault) statusFor(code, seconds int) *metav1.Status {
 
 var errInjected = errors.New("injected fault")
 
-// forbiddenMessage returns the message of the API's authorizer for a forbidden request.
+// forbiddenMessage returns the message of the API's authorizer for a forbidden
+// request.
 func (i RequestInfo) forbiddenMessage() error {
 	resource := i.Resource
 	if i.Subresource != "" {
@@ -146,14 +158,16 @@ func (i RequestInfo) forbiddenMessage() error {
 	if i.Namespace != "" {
 		where = fmt.Sprintf("in the namespace %q", i.Namespace)
 	}
-	return fmt.Errorf("User %q cannot %s resource %q in API group %q %s", userName, i.Verb, resource, i.Group, where) // the API's words
+
+	// This is the wording of a real server.
+	return fmt.Errorf("User %q cannot %s resource %q in API group %q %s", userName, i.Verb, resource, i.Group, where)
 }
 
 // abortConnection closes the connection without a response.
 func abortConnection(http.ResponseWriter) { panic(http.ErrAbortHandler) }
 
-// hangUntilLifted blocks until the client gives up or the fault is lifted, and then closes
-// the connection.
+// hangUntilLifted blocks until the client gives up or the fault is lifted, and
+// then closes the connection.
 func hangUntilLifted(r *http.Request, e *appliedFault) {
 	select {
 	case <-r.Context().Done():
@@ -162,12 +176,14 @@ func hangUntilLifted(r *http.Request, e *appliedFault) {
 	panic(http.ErrAbortHandler)
 }
 
-// removalDelay returns a function that waits for the RemovalDelay of the faults, or nil if they
-// have none. If the client gives up, the function closes the connection, and the object stays.
+// removalDelay returns a function that waits for the RemovalDelay of the
+// faults, or nil if they have none. If the client gives up, the function closes
+// the connection, and the object stays.
 func removalDelay(r *http.Request, effects []appliedFault) func() {
 	if !slices.ContainsFunc(effects, func(e appliedFault) bool { return e.RemovalDelay > 0 }) {
 		return nil
 	}
+
 	return func() {
 		for _, e := range effects {
 			if e.RemovalDelay == 0 {
@@ -183,7 +199,7 @@ func removalDelay(r *http.Request, effects []appliedFault) func() {
 	}
 }
 
-// throttledWriter is a slow connection, or one that breaks.
+// throttledWriter simulates a connection that is slow, or that breaks.
 type throttledWriter struct {
 	http.ResponseWriter
 	request *http.Request
@@ -208,6 +224,7 @@ func (w *throttledWriter) Write(data []byte) (int, error) {
 				return written, w.request.Context().Err()
 			}
 		}
+
 		cut := w.effect.CutAfterBytes > 0 && len(piece) >= w.left
 		if cut {
 			piece = piece[:w.left]
@@ -216,6 +233,8 @@ func (w *throttledWriter) Write(data []byte) (int, error) {
 		written += n
 		w.left -= n
 		data = data[len(piece):]
+
+		// Without a flush, the piece would wait in the buffer of net/http.
 		if cut || w.effect.BytesPerSecond > 0 {
 			_ = http.NewResponseController(w.ResponseWriter).Flush()
 		}

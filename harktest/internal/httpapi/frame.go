@@ -14,10 +14,13 @@ import (
 
 // frameEncoder encodes the events of one watch.
 type frameEncoder struct {
-	request     *http.Request
-	kind        *kind.Kind
-	media       responseFormat
-	columnsSent bool // the columns of a table were sent
+	request *http.Request
+	kind    *kind.Kind
+	media   responseFormat
+
+	// columnsSent is set after the first event. Only that one has the column
+	// definitions of a table.
+	columnsSent bool
 }
 
 // appendEvent appends the frame of a change.
@@ -30,13 +33,15 @@ func (f *frameEncoder) appendEvent(dst []byte, t watch.EventType, v *object.Vers
 	return f.appendFrame(dst, t, body)
 }
 
-// appendFrame appends the frame of an encoded document. In protobuf it begins with its length.
+// appendFrame appends the frame of an encoded document. In protobuf it begins
+// with its length.
 func (f *frameEncoder) appendFrame(dst []byte, t watch.EventType, body []byte) ([]byte, error) {
 	if f.media.isProtobuf() {
 		event := metav1.WatchEvent{Type: string(t), Object: runtime.RawExtension{Raw: body}}
 		raw, err := event.Marshal()
 		return append(binary.BigEndian.AppendUint32(dst, uint32(len(raw))), raw...), err
 	}
+
 	dst = append(append(dst, `{"type":"`...), t...)
 	dst = append(append(dst, `","object":`...), body...)
 	return append(dst, '}', '\n'), nil
@@ -46,7 +51,7 @@ func (f *frameEncoder) appendFrame(dst []byte, t watch.EventType, body []byte) (
 // initial events (KEP-3157).
 func (f *frameEncoder) appendBookmark(dst []byte, version uint64, end bool) ([]byte, error) {
 	obj := f.kind.New()
-	m := obj.(metav1.Object) // kinds are objects by registration
+	m := obj.(metav1.Object) // every registered kind has metadata
 	m.SetResourceVersion(formatResourceVersion(version))
 	if end {
 		m.SetAnnotations(map[string]string{metav1.InitialEventsAnnotationKey: "true"})

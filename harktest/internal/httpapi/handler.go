@@ -13,16 +13,17 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// Options of a Handler.
+// Options configures a Handler.
 type Options struct {
-	// BookmarkInterval between bookmarks on a quiet watch. It must be positive.
+	// BookmarkInterval is the time between bookmarks on a quiet watch. It must be
+	// positive.
 	BookmarkInterval time.Duration
 	// WatchTimeout ends a watch that asked for no timeout. It must be positive.
 	WatchTimeout time.Duration
 	// WatchLag is the maximum number of unread events of a watch; 0 means as many as
 	// the history keeps.
 	WatchLag int
-	// NoCompression never compresses lists.
+	// NoCompression turns off the compression of lists.
 	NoCompression bool
 	// NoStreamingLists refuses sendInitialEvents, as servers before 1.32 did.
 	NoStreamingLists bool
@@ -32,12 +33,12 @@ type Options struct {
 	NoAggregatedDiscovery bool
 	// Version is the response to /version.
 	Version version.Info
-	// Faults to carry out.
+	// Faults holds the faults to inject. It may be nil.
 	Faults *fault.Set
-	// Record is called when a request arrives. It returns a function that is called
-	// when the response begins, and again with ended set when the request is complete.
-	// code is the response's status code, or 0 if there was no response. All calls come
-	// from the goroutine that serves the request.
+	// Record is called when a request arrives. It returns a function that is
+	// called when the response begins, and again with ended set when the request
+	// is complete. code is the response's status code, or 0 if there was no
+	// response. All calls come from the goroutine that serves the request.
 	Record func(r *http.Request, info RequestInfo) func(code int, ended bool)
 }
 
@@ -46,7 +47,9 @@ type Handler struct {
 	service *service.Service
 	options Options
 
-	mu      sync.Mutex // guards closing
+	mu sync.Mutex // guards closing
+	// closing is the channel that the open watches wait on. CloseWatches closes
+	// it, and makes a new one for later watches.
 	closing chan struct{}
 }
 
@@ -64,7 +67,8 @@ func (h *Handler) CloseWatches() {
 	close(closing)
 }
 
-// watchesClosed returns a channel that is closed when the current watches must end.
+// watchesClosed returns a channel that is closed when the current watches must
+// end.
 func (h *Handler) watchesClosed() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -78,7 +82,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.options.Record != nil {
 		recorder.onStatus = h.options.Record(r, info)
 	}
+
+	// The call is deferred because faults abort a request by panicking.
 	defer func() { recorder.onStatus(recorder.code, true) }()
+
 	if err := h.checkAccess(r); err != nil {
 		h.writeError(recorder, r, err)
 		return
@@ -122,13 +129,14 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, info RequestInfo
 	}
 }
 
-// serveResource answers a request for a resource. Like the functions that it calls, it writes
-// no response if it returns an error.
+// serveResource answers a request for a resource. Like the functions that it
+// calls, it writes no response if it returns an error.
 func (h *Handler) serveResource(w http.ResponseWriter, r *http.Request, info RequestInfo, effects []appliedFault) error {
 	k := h.service.ServedKind(info.GVR())
 	if k == nil || k.Unserved {
 		return h.serveUnknownResource(w, r, info)
 	}
+
 	t := service.Target{Kind: k, Namespace: info.Namespace, Name: info.Name, Subresource: info.Subresource, Author: service.AuthorOf(r.Context())}
 	if !pathMatchesScope(k, info) {
 		return notFoundError()
@@ -139,13 +147,15 @@ func (h *Handler) serveResource(w http.ResponseWriter, r *http.Request, info Req
 	if !supportsMethod(k, info) {
 		return methodNotAllowedError()
 	}
+
 	if info.Subresource != "" {
 		return h.serveSubresource(w, r, info, t)
 	}
 	return h.serveMainResource(w, r, info, t, effects)
 }
 
-// pathMatchesScope reports whether the path has a namespace if the kind needs one. Lists may omit it.
+// pathMatchesScope reports whether the path has a namespace if the kind needs
+// one. Lists may omit it.
 func pathMatchesScope(k *kind.Kind, info RequestInfo) bool {
 	if !k.Namespaced {
 		return info.Namespace == ""
@@ -153,11 +163,12 @@ func pathMatchesScope(k *kind.Kind, info RequestInfo) bool {
 	return info.Namespace != "" || info.Name == ""
 }
 
-// supportsMethod reports whether a path, of one object or of a collection, supports the
-// request's method.
+// supportsMethod reports whether a path, of one object or of a collection,
+// supports the request's method.
 func supportsMethod(k *kind.Kind, info RequestInfo) bool {
 	switch info.Verb {
 	case "create":
+		// A POST goes either to a collection, or to a subresource of one object.
 		return (info.Name == "") == (info.Subresource == "") && (info.Namespace != "" || !k.Namespaced)
 	case "update", "patch":
 		return info.Name != ""
@@ -169,7 +180,8 @@ func supportsMethod(k *kind.Kind, info RequestInfo) bool {
 	return false
 }
 
-// notFoundError is the API's response to an unknown path below a known group and version.
+// notFoundError is the API's response to an unknown path below a known group
+// and version.
 func notFoundError() error {
 	return service.GenericStatusError(http.StatusNotFound, "404 page not found")
 }
@@ -178,8 +190,8 @@ func methodNotAllowedError() error {
 	return service.GenericStatusError(http.StatusMethodNotAllowed, "405 method not allowed")
 }
 
-// serveUnknownResource answers a request for a resource that is not served. The response is a
-// Status if the group is built in, and plain text otherwise.
+// serveUnknownResource answers a request for a resource that is not served. The
+// response is a Status if the group is built in, and plain text otherwise.
 func (h *Handler) serveUnknownResource(w http.ResponseWriter, r *http.Request, info RequestInfo) error {
 	known := slices.ContainsFunc(h.service.Kinds().All(), func(k *kind.Kind) bool {
 		return !k.Custom && !k.Unserved && k.GVK.Group == info.Group
@@ -191,10 +203,12 @@ func (h *Handler) serveUnknownResource(w http.ResponseWriter, r *http.Request, i
 	return nil
 }
 
+// serveMainResource answers a request that names no subresource.
 func (h *Handler) serveMainResource(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target, effects []appliedFault) error {
 	if !t.Kind.SupportsVerb(info.Verb) {
 		return methodNotAllowedError()
 	}
+
 	switch info.Verb {
 	case "get":
 		return h.serveGet(w, r, t)

@@ -8,8 +8,9 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// outbox has what a watch has read from the store and not yet sent. It is empty between two polls, unless a fault
-// delays events. The length of the delay bounds it.
+// outbox holds the events that a watch has read from the store but not yet
+// sent. It is empty between two polls unless events are delayed, and then holds
+// those that arrived during the delay.
 type outbox struct {
 	faults   *fault.Set // may be nil
 	request  fault.Request
@@ -24,25 +25,32 @@ type outgoingBatch struct {
 	bookmark uint64 // 0 for none
 }
 
+// add queues the result of a poll, unless there is nothing to send.
 func (o *outbox) add(events []service.Event, bookmark uint64) {
 	if len(events) > 0 || bookmark > 0 {
 		o.batches = append(o.batches, outgoingBatch{read: time.Now(), events: events, bookmark: bookmark})
 	}
 }
 
-// sendDue writes the batches that have waited long enough. ok is false when the watch is over. If batches are left,
-// due or lifted fires when the next one may be due. Otherwise both are nil.
+// sendDue writes the batches that have waited long enough. ok is false when the
+// watch is over. If batches are left, due or lifted fires when the next one may
+// be due. Otherwise both are nil.
 func (o *outbox) sendDue(s *watchWriter) (due <-chan time.Time, lifted <-chan struct{}, ok bool) {
+	// The delay is looked up each time, so that lifting a fault also releases the
+	// events that are already waiting.
 	var delay time.Duration
 	if o.faults != nil {
 		delay, lifted = o.faults.EventDelay(o.request)
 	}
 	delay = max(delay, o.minDelay)
+
 	for len(o.batches) > 0 {
 		batch := o.batches[0]
 		if left := delay - time.Since(batch.read); left > 0 {
 			return time.After(left), lifted, true
 		}
+
+		// Clear the slot, so that the array does not keep the events alive.
 		o.batches[0] = outgoingBatch{}
 		o.batches = o.batches[1:]
 		if !s.writeEvents(batch.events) {
@@ -57,7 +65,8 @@ func (o *outbox) sendDue(s *watchWriter) (due <-chan time.Time, lifted <-chan st
 
 type eventDelayKey struct{}
 
-// WithEventDelay returns the context for a request in the same process whose watch is late, while other watches are not.
+// WithEventDelay returns a context that delays the events of the watches that
+// use it, and of no others. It works only for requests within the process.
 func WithEventDelay(ctx context.Context, delay time.Duration) context.Context {
 	return context.WithValue(ctx, eventDelayKey{}, delay)
 }

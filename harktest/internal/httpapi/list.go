@@ -37,6 +37,7 @@ func (h *Handler) writeList(w http.ResponseWriter, r *http.Request, k *kind.Kind
 	if err != nil {
 		return err
 	}
+
 	switch {
 	case m.form == asTable:
 		return writeTable(w, r, k, list, m)
@@ -63,7 +64,10 @@ func listKind(k *kind.Kind) schema.GroupVersionKind {
 	return k.GVK.GroupVersion().WithKind(k.GVK.Kind + "List")
 }
 
+// streamJSON writes a list item by item, without assembling it in memory.
 func (h *Handler) streamJSON(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat) error {
+	// Encode all items before the header is sent, while an error can still be
+	// reported. The size decides on compression, and the encodings are cached.
 	size := 0
 	for _, record := range list.Records {
 		raw, err := record.Value.JSON(k)
@@ -72,6 +76,7 @@ func (h *Handler) streamJSON(w http.ResponseWriter, r *http.Request, k *kind.Kin
 		}
 		size += len(raw)
 	}
+
 	out, finish := h.beginCompressibleResponse(w, r, m, size)
 	// All items were encoded above, so an error means that the client has
 	// disconnected.
@@ -81,18 +86,22 @@ func (h *Handler) streamJSON(w http.ResponseWriter, r *http.Request, k *kind.Kin
 	return nil
 }
 
+// writeJSONList writes a list as compact JSON.
 func writeJSONList(out io.Writer, k *kind.Kind, list *service.List) error {
 	head, err := json.Marshal(listMeta(list))
 	if err != nil {
 		return err
 	}
-	if k.Custom && list.Continue == "" { // as the API writes lists without a Go type
+
+	// A real server includes the empty token in lists of custom resources.
+	if k.Custom && list.Continue == "" {
 		head = append([]byte(`{"continue":"",`), head[1:]...)
 	}
 	gvk := listKind(k)
 	if _, err := io.WriteString(out, `{"kind":"`+gvk.Kind+`","apiVersion":"`+gvk.GroupVersion().String()+`","metadata":`+string(head)+`,"items":[`); err != nil {
 		return err
 	}
+
 	for i, record := range list.Records {
 		raw, err := record.Value.JSON(k)
 		if err != nil {
@@ -105,6 +114,7 @@ func writeJSONList(out io.Writer, k *kind.Kind, list *service.List) error {
 			return err
 		}
 	}
+
 	_, err = io.WriteString(out, `]}`)
 	return err
 }
@@ -117,6 +127,8 @@ func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind
 	if err != nil {
 		return err
 	}
+
+	// The envelope states the size of the list, so all items are encoded first.
 	size := protowire.SizeTag(1) + protowire.SizeBytes(len(head))
 	for _, record := range list.Records {
 		raw, err := record.Value.Protobuf(k)
@@ -125,10 +137,12 @@ func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind
 		}
 		size += protowire.SizeTag(2) + protowire.SizeBytes(len(raw))
 	}
+
 	out, finish := h.beginCompressibleResponse(w, r, m, size)
 	prefix := object.AppendEnvelopeHeader(nil, listKind(k), size)
 	prefix = protowire.AppendBytes(protowire.AppendTag(prefix, 1, protowire.BytesType), head)
 	_, _ = out.Write(prefix)
+
 	for _, record := range list.Records {
 		raw, _ := record.Value.Protobuf(k) // it was encoded above
 		prefix = protowire.AppendVarint(protowire.AppendTag(prefix[:0], 2, protowire.BytesType), uint64(len(raw)))
@@ -137,6 +151,7 @@ func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind
 			return nil // the client went away
 		}
 	}
+
 	_, _ = io.WriteString(out, protobufTail)
 	finish()
 	return nil
@@ -145,11 +160,12 @@ func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind
 // compressAbove is the size in bytes from which the API compresses a response.
 const compressAbove = 128 << 10
 
-// beginCompressibleResponse begins a response of about size bytes, compressed when it is large
-// and the client accepts it.
+// beginCompressibleResponse begins a response of about size bytes, compressed
+// when it is large and the client accepts it.
 func (h *Handler) beginCompressibleResponse(w http.ResponseWriter, r *http.Request, m responseFormat, size int) (out io.Writer, finish func()) {
 	w.Header().Set("Content-Type", m.encoding)
 	w.Header().Set("Cache-Control", "no-cache, private")
+
 	if size > compressAbove && !h.options.NoCompression && acceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
 		w.Header().Add("Vary", "Accept-Encoding")
@@ -160,6 +176,7 @@ func (h *Handler) beginCompressibleResponse(w http.ResponseWriter, r *http.Reque
 		}
 		return compressed, func() { _ = compressed.Close() }
 	}
+
 	w.WriteHeader(http.StatusOK)
 	buffered := bufio.NewWriterSize(w, 64<<10)
 	return buffered, func() { _ = buffered.Flush() }
@@ -177,6 +194,7 @@ func writeMetadataList(w http.ResponseWriter, list *service.List, m responseForm
 	for _, record := range list.Records {
 		partials.Items = append(partials.Items, *object.PartialMetadata(record.Value.Meta()))
 	}
+
 	body, err := encodeObject(metav1.SchemeGroupVersion.WithKind("PartialObjectMetadataList"), partials, m.isProtobuf())
 	if err != nil {
 		return err
@@ -190,6 +208,7 @@ func writeTable(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *serv
 	for _, record := range list.Records {
 		t.versions = append(t.versions, record.Value)
 	}
+
 	body, err := encodeTable(r, k, t)
 	if err != nil {
 		return err

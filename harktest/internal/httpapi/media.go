@@ -18,7 +18,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// objectRepresentation is how objects are answered.
+// objectRepresentation is the form in which a response presents its objects.
 type objectRepresentation uint8
 
 const (
@@ -61,6 +61,8 @@ type acceptClause struct {
 	quality   float64
 }
 
+// parseAccept returns the valid clauses of an Accept header, the most preferred
+// one first.
 func parseAccept(header string) []acceptClause {
 	var clauses []acceptClause
 	for text := range strings.SplitSeq(header, ",") {
@@ -74,6 +76,7 @@ func parseAccept(header string) []acceptClause {
 		}
 		clauses = append(clauses, acceptClause{mediaType, params, quality})
 	}
+
 	slices.SortStableFunc(clauses, func(a, b acceptClause) int {
 		switch {
 		case a.quality > b.quality:
@@ -95,23 +98,31 @@ func negotiate(r *http.Request, k *kind.Kind, objects bool) (responseFormat, err
 	if header == "" {
 		return m, nil
 	}
+
 	clauses := parseAccept(header)
+
+	// The router of a real server checks the media types before it looks at their
+	// parameters, and has an error message of its own.
 	if k != nil && !k.IsUnstructured() && !slices.ContainsFunc(clauses, func(c acceptClause) bool {
 		return c.mediaType == "*/*" || slices.Contains(types, c.mediaType)
-	}) { // the API's router checks this before the parameters
+	}) {
 		return m, service.GenericStatusError(http.StatusNotAcceptable, "406: Not Acceptable\n\nAvailable representations: "+strings.Join(types, ", "))
 	}
+
+	// The first clause that can be served wins.
 	for _, c := range clauses {
 		form, ok := c.representation()
 		if !ok || form != asWhole && !objects {
 			continue
 		}
+
 		m.form = form
 		switch {
 		case c.mediaType == "*/*" || c.mediaType == "application/*":
 			return m, nil
 		case form != asWhole && c.mediaType == object.MediaProtobuf && form != asTable:
-			m.encoding = c.mediaType // metadata has a protobuf form whatever the kind
+			// Metadata has a protobuf encoding even if its kind has none.
+			m.encoding = c.mediaType
 			return m, nil
 		case slices.Contains(types, c.mediaType):
 			m.encoding = c.mediaType
@@ -139,8 +150,8 @@ func negotiateList(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	return m, err
 }
 
-// checkListFormMismatch returns the API's error if the client wants the form of a list for one
-// object, or the reverse.
+// checkListFormMismatch returns the API's error if the client wants the form of
+// a list for one object, or the reverse.
 func checkListFormMismatch(wanted, is string, k *kind.Kind, suffix string) error {
 	group, _, _ := strings.Cut(k.GVK.Group, ".")
 	err := notAcceptableError(nil).(*apierrors.StatusError)
@@ -157,6 +168,7 @@ func (c acceptClause) representation() (objectRepresentation, bool) {
 	if c.params["g"] != metav1.GroupName || c.params["v"] != "v1" && c.params["v"] != "v1beta1" {
 		return asWhole, false
 	}
+
 	switch as {
 	case "Table":
 		return asTable, c.mediaType != object.MediaProtobuf
@@ -174,6 +186,7 @@ func negotiateStream(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	if m.form == asPartials {
 		m.form = asPartial
 	}
+
 	if err == nil && m.encoding == object.MediaYAML {
 		types := slices.DeleteFunc(supportedMediaTypes(k), func(t string) bool { return t == object.MediaYAML })
 		for i := range types {
@@ -204,6 +217,7 @@ func requestMediaType(r *http.Request, types []string) (string, error) {
 	if header == "" {
 		return object.MediaJSON, nil
 	}
+
 	mediaType, _, err := mime.ParseMediaType(header)
 	if err != nil || !slices.Contains(types, mediaType) {
 		return "", unsupportedMediaError(types)
@@ -217,6 +231,7 @@ func wantsPretty(r *http.Request) bool {
 	if pretty := r.URL.Query().Get("pretty"); pretty != "" {
 		return pretty == "true" || pretty == "1"
 	}
+
 	agent := r.UserAgent()
 	return strings.HasPrefix(agent, "curl/") || strings.HasPrefix(agent, "Wget") || strings.HasPrefix(agent, "Mozilla/")
 }

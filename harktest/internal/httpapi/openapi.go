@@ -35,6 +35,7 @@ func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []s
 			return notAcceptableError([]string{"application/json"})
 		}
 		return h.writePlainJSON(w, r, map[string]any{"swagger": "2.0", "info": h.openAPIInfo(), "paths": map[string]any{}, "definitions": map[string]any{}})
+
 	case slices.Equal(parts, []string{"v3"}):
 		paths := map[string]any{}
 		for _, g := range h.service.Kinds().Groups() {
@@ -44,9 +45,11 @@ func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []s
 			}
 		}
 		return h.writePlainJSON(w, r, map[string]any{"paths": paths})
+
 	case len(parts) > 1 && parts[0] == "v3":
 		return h.serveOpenAPIGroupVersion(w, r, strings.Join(parts[1:], "/"))
 	}
+
 	http.NotFound(w, r)
 	return nil
 }
@@ -62,6 +65,7 @@ func (h *Handler) openAPIV2Protobuf() []byte {
 	text := func(dst []byte, number protowire.Number, value string) []byte {
 		return protowire.AppendString(protowire.AppendTag(dst, number, protowire.BytesType), value)
 	}
+
 	info := text(text(nil, 1, "Kubernetes"), 2, h.options.Version.GitVersion)
 	return text(text(text(nil, 1, "2.0"), 2, string(info)), 8, "")
 }
@@ -77,6 +81,8 @@ func (h *Handler) openAPIInfo() map[string]any {
 	return map[string]any{"title": "Kubernetes", "version": h.options.Version.GitVersion}
 }
 
+// serveOpenAPIGroupVersion serves the OpenAPI v3 document for a path such as
+// "apis/apps/v1".
 func (h *Handler) serveOpenAPIGroupVersion(w http.ResponseWriter, r *http.Request, path string) error {
 	for _, g := range h.service.Kinds().Groups() {
 		for _, v := range g.Versions {

@@ -10,7 +10,9 @@ import (
 
 // RequestInfo describes a request, from its method and path.
 type RequestInfo struct {
-	Verb        string // get, list, watch, create, update, patch, delete, deletecollection; or the method in lower case
+	// Verb is get, list, watch, create, update, patch, delete or
+	// deletecollection. For any other request it is the method in lower case.
+	Verb        string
 	Group       string
 	Version     string
 	Resource    string // "" for paths that name no resource
@@ -47,20 +49,29 @@ func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 	default:
 		return info
 	}
-	old := parts[0] == "watch" && len(parts) > 1 // the old form of a watch's path
+
+	// A watch also has an older path, such as /api/v1/watch/pods.
+	old := parts[0] == "watch" && len(parts) > 1
 	if old {
 		parts = parts[1:]
 	}
+
 	info.parsePathSegments(parts)
 	info.Verb = verbOf(r.Method, info.Name, old || info.Name == "" && isTrue(query, "watch"))
 	return info
 }
 
+// parsePathSegments reads the part of a path that follows the version:
+//
+//	[namespaces/NAMESPACE/]RESOURCE[/NAME[/SUBRESOURCE[/REST]]]
 func (i *RequestInfo) parsePathSegments(parts []string) {
+	// In namespaces/a/status, the last segment is a subresource of the namespace,
+	// and not a resource within it. The same goes for finalize.
 	if parts[0] == "namespaces" && len(parts) > 2 && parts[2] != "status" && parts[2] != "finalize" {
 		i.Namespace = parts[1]
 		parts = parts[2:]
 	}
+
 	i.Resource = parts[0]
 	if len(parts) > 1 {
 		i.Name = parts[1]
@@ -73,11 +84,15 @@ func (i *RequestInfo) parsePathSegments(parts []string) {
 	}
 }
 
+// isTrue reads a boolean parameter as a real server does: every value but "0"
+// and "false" is true, even an empty one.
 func isTrue(query url.Values, name string) bool {
 	values, found := query[name]
-	return found && values[0] != "0" && !strings.EqualFold(values[0], "false") // as the API reads a bool
+	return found && values[0] != "0" && !strings.EqualFold(values[0], "false")
 }
 
+// verbOf returns the API verb for an HTTP method. name is empty for a
+// collection.
 func verbOf(method, name string, watch bool) string {
 	switch method {
 	case http.MethodPost:

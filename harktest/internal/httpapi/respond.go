@@ -20,12 +20,14 @@ import (
 // protobufTail ends an Unknown message: an empty content encoding and type.
 const protobufTail = "\x1a\x00\x22\x00"
 
-// encodeStoredObject encodes one object as kind k sees it, with its apiVersion and kind.
+// encodeStoredObject encodes one object as kind k sees it, with its apiVersion
+// and kind.
 func encodeStoredObject(k *kind.Kind, v *object.Version, protobuf bool) ([]byte, error) {
 	if protobuf {
 		raw, err := v.Protobuf(k)
 		return wrapInEnvelope(k.GVK, raw), err
 	}
+
 	raw, err := v.JSON(k)
 	if err != nil || k.IsUnstructured() {
 		return raw, err
@@ -45,6 +47,7 @@ func encodeObject(gvk schema.GroupVersionKind, obj runtime.Object, protobuf bool
 		raw, err := message.Marshal()
 		return wrapInEnvelope(gvk, raw), err
 	}
+
 	obj.GetObjectKind().SetGroupVersionKind(gvk)
 	return json.Marshal(obj)
 }
@@ -55,6 +58,7 @@ func (h *Handler) writeStoredObject(w http.ResponseWriter, r *http.Request, code
 	if err != nil {
 		return err
 	}
+
 	body, err := encodeNegotiated(r, m, k, v, true)
 	if err != nil {
 		return apierrors.NewInternalError(err)
@@ -63,7 +67,8 @@ func (h *Handler) writeStoredObject(w http.ResponseWriter, r *http.Request, code
 	return nil
 }
 
-// encodeNegotiated encodes one object in the negotiated form. columns names those of a table.
+// encodeNegotiated encodes one object in the negotiated form. If columns is
+// set, a table includes its column definitions.
 func encodeNegotiated(r *http.Request, m responseFormat, k *kind.Kind, v *object.Version, columns bool) ([]byte, error) {
 	switch m.form {
 	case asTable:
@@ -76,10 +81,13 @@ func encodeNegotiated(r *http.Request, m responseFormat, k *kind.Kind, v *object
 
 // writeObject writes an object that is not stored.
 func (h *Handler) writeObject(w http.ResponseWriter, r *http.Request, code int, gvk schema.GroupVersionKind, obj runtime.Object) error {
+	// Fall back on JSON, because even the error about an Accept header has to be
+	// sent in some form.
 	m, err := negotiate(r, nil, false)
 	if err != nil {
 		m = responseFormat{encoding: object.MediaJSON}
 	}
+
 	body, err := encodeObject(gvk, obj, m.isProtobuf())
 	if err != nil {
 		return err
@@ -104,11 +112,13 @@ func writeBody(w http.ResponseWriter, code int, m responseFormat, body []byte) {
 	if m.encoding == object.MediaJSON {
 		body = append(body, '\n')
 	}
+
 	w.Header().Set("Content-Type", m.encoding)
 	w.Header().Set("Cache-Control", "no-cache, private")
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(code)
-	// Ignore the error: the client has disconnected.
+
+	// An error only means that the client has disconnected.
 	_, _ = w.Write(body)
 }
 
@@ -121,12 +131,15 @@ func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) 
 	_ = h.writeObject(w, r, int(status.Code), statusKind, status) // a Status always encodes
 }
 
+// statusOf converts an error to a Status. Unknown errors get the code 500.
 func statusOf(err error) *metav1.Status {
-	var known apierrors.APIStatus // not an error type, so errors.AsType cannot be used
+	// APIStatus is not an error type, so errors.AsType cannot be used.
+	var known apierrors.APIStatus
 	if errors.As(err, &known) {
 		status := known.Status()
 		return &status
 	}
+
 	if errors.Is(err, object.ErrNoProtobuf) {
 		status := notAcceptableError([]string{object.MediaJSON, object.MediaYAML}).(*apierrors.StatusError).ErrStatus
 		return &status

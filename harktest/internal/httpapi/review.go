@@ -35,8 +35,10 @@ func (h *Handler) serveReview(w http.ResponseWriter, r *http.Request, t service.
 			NonResourceRules: []authorizationv1.NonResourceRule{{Verbs: all, NonResourceURLs: all}},
 		}
 	case *corev1.Binding:
+		// This has the same effect as a request to the pod's binding subresource.
 		pods := h.service.Kinds().ByResource(corev1.SchemeGroupVersion.WithResource("pods"))
 		return h.bindPod(w, r, service.Target{Kind: pods, Namespace: t.Namespace, Name: o.Name, Author: t.Author}, o)
 	}
+
 	return h.writeObject(w, r, http.StatusCreated, t.Kind.GVK, obj)
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// serveSubresource answers a request for a subresource. Those that return the
+// object itself, such as status, share the handlers of the main resource.
 func (h *Handler) serveSubresource(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target) error {
 	sub := t.Kind.Subresource(info.Subresource)
 	switch {
@@ -47,6 +49,7 @@ func (h *Handler) serveScale(w http.ResponseWriter, r *http.Request, info Reques
 
 var scaleGVK = autoscalingv1.SchemeGroupVersion.WithKind("Scale")
 
+// getOrUpdateScale carries out a get, patch or update of the scale subresource.
 func (h *Handler) getOrUpdateScale(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target) (*autoscalingv1.Scale, error) {
 	switch info.Verb {
 	case "get":
@@ -58,6 +61,7 @@ func (h *Handler) getOrUpdateScale(w http.ResponseWriter, r *http.Request, info 
 		}
 		return h.service.PatchScale(t, p, o)
 	}
+
 	o, err := parseWriteOptions(w, r)
 	if err != nil {
 		return nil, err
@@ -114,7 +118,8 @@ func (h *Handler) bindPod(w http.ResponseWriter, r *http.Request, t service.Targ
 	return h.writeSuccess(w, r)
 }
 
-// createEviction deletes the pod t. Unlike a real server it does not ask the disruption budgets.
+// createEviction deletes the pod t. Unlike a real server it does not ask the
+// disruption budgets.
 func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	eviction, err := readAs[*policyv1.Eviction](h, w, r, policyv1.SchemeGroupVersion.WithKind("Eviction"))
 	if err != nil {
@@ -123,11 +128,13 @@ func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t servi
 	if eviction.Name != t.Name {
 		return service.BadRequest("name in URL does not match name in Eviction object")
 	}
+
 	var o metav1.DeleteOptions
 	if eviction.DeleteOptions != nil {
 		o = *eviction.DeleteOptions
 	}
 	o.DryRun = append(o.DryRun, r.URL.Query()["dryRun"]...)
+
 	t.Subresource = ""
 	if _, _, err := h.service.Delete(t, o, nil); err != nil {
 		return err
@@ -135,11 +142,13 @@ func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t servi
 	return h.writeSuccess(w, r)
 }
 
-// serveLog answers an empty log: nothing runs in the containers of this server's pods.
+// serveLog answers an empty log: nothing runs in the containers of this
+// server's pods.
 func (h *Handler) serveLog(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	if _, err := h.service.Get(t); err != nil {
 		return err
 	}
+
 	w.Header().Set("Content-Type", "text/plain")
 	w.WriteHeader(http.StatusOK)
 	return nil

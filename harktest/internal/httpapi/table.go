@@ -17,7 +17,10 @@ import (
 type tableInput struct {
 	versions []*object.Version
 	meta     metav1.ListMeta
-	columns  bool // whether to name the columns; the first event of a watch does
+
+	// columns includes the column definitions. A watch sends them only with its
+	// first event.
+	columns bool
 }
 
 // encodeTable returns a metav1.Table in JSON.
@@ -29,9 +32,12 @@ func encodeTable(r *http.Request, k *kind.Kind, t *tableInput) ([]byte, error) {
 	if t.columns {
 		result.ColumnDefinitions = table.Columns(k)
 	}
+
+	// A table of a single object has the resourceVersion of that object.
 	if len(t.versions) == 1 && result.ResourceVersion == "" {
 		result.ResourceVersion = t.versions[0].Meta().GetResourceVersion()
 	}
+
 	for _, v := range t.versions {
 		row, err := tableRow(k, v, r.URL.Query().Get("includeObject"))
 		if err != nil {
@@ -42,16 +48,20 @@ func encodeTable(r *http.Request, k *kind.Kind, t *tableInput) ([]byte, error) {
 	return json.Marshal(&result)
 }
 
+// tableRow returns the row of an object. include is the request's includeObject
+// parameter, which says how much of the object the row carries.
 func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow, error) {
 	obj, err := v.ObjectAs(k)
 	if err != nil {
 		return metav1.TableRow{}, err
 	}
+
 	switch metav1.IncludeObjectPolicy(include) {
 	case "", metav1.IncludeNone, metav1.IncludeMetadata, metav1.IncludeObject:
 	default:
 		return metav1.TableRow{}, service.BadRequest("Unable to convert to Table as requested: includeObject: Invalid value: %q: must be 'Metadata', 'Object', 'None', or empty", include)
 	}
+
 	row := metav1.TableRow{Cells: table.Cells(k, obj, v.Meta())}
 	var raw []byte
 	switch metav1.IncludeObjectPolicy(include) {

@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 )
 
+// serveWatch opens a watch, and streams its events until it ends.
 func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target, effects []appliedFault) error {
 	o, err := parseListOptions(r)
 	if err == nil {
@@ -30,12 +31,18 @@ func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, info Reques
 	if err != nil {
 		return err
 	}
-	if t.Name != "" { // the old form of a path, /watch/…/NAME
+
+	// Only the older form of the path, /watch/…/NAME, has a name.
+	if t.Name != "" {
 		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", t.Name)
 	}
-	if bufferBody(r) != nil { // no watch has a body, but a client may send one
+
+	// A watch needs no body, but an unread one would hide that the client has
+	// disconnected.
+	if bufferBody(r) != nil {
 		return nil
 	}
+
 	faults := newWatchFaults(effects)
 	if faults.ignoreVersion && o.SendInitialEvents == nil {
 		o.ResourceVersion = ""
@@ -44,6 +51,7 @@ func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, info Reques
 	if err != nil && !isSentAsEvent(err) {
 		return err
 	}
+
 	s := &watchWriter{
 		frameEncoder: frameEncoder{request: r, kind: t.Kind, media: m}, w: w, control: http.NewResponseController(w), effects: faults,
 		outbox: outbox{faults: h.options.Faults, request: info.faultRequest(), minDelay: eventDelayOf(r.Context())},
@@ -57,7 +65,8 @@ func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, info Reques
 	return nil
 }
 
-// isSentAsEvent reports whether an error is sent as a watch event, as errors about the resourceVersion are.
+// isSentAsEvent reports whether an error is sent as a watch event, as errors
+// about the resourceVersion are.
 func isSentAsEvent(err error) bool {
 	return apierrors.IsResourceExpired(err) || apierrors.IsTimeout(err)
 }
@@ -77,9 +86,11 @@ func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.W
 	ends := h.watchesClosed()
 	clock := newWatchTimers(&h.options, o)
 	defer clock.stop()
+
 	if !s.applyInterruptFault() || !s.writeInitialEvents(changes) {
 		return
 	}
+
 	wantsBookmark := false
 	isRemoved := false
 	removed := k.Removed()
@@ -88,11 +99,14 @@ func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.W
 		if err != nil || chans.IsClosed(ends) {
 			return
 		}
+
+		// A bookmark is held back until the watch has caught up with the store.
 		hasReadAll := batch.Wake != nil
 		var bookmark uint64
 		if hasReadAll && wantsBookmark {
 			bookmark = batch.Version // 0 while the watch is at a future version
 		}
+
 		s.outbox.add(batch.Events, bookmark)
 		due, lifted, ok := s.outbox.sendDue(s)
 		if !ok {
@@ -101,10 +115,13 @@ func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.W
 		if !hasReadAll {
 			continue
 		}
+
+		// The watch of a removed kind ends once no delayed events are left.
 		isComplete := isRemoved && due == nil
 		if !s.flush() || isComplete {
 			return
 		}
+
 		wantsBookmark = false
 		select {
 		case <-batch.Wake:
@@ -114,7 +131,9 @@ func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.W
 			wantsBookmark = o.AllowWatchBookmarks
 		case <-clock.finalBookmark.C:
 			wantsBookmark = o.AllowWatchBookmarks
-		case <-removed: // send the earlier events first
+		case <-removed:
+			// Go round once more to send the remaining events. The closed channel
+			// must not wake the loop again.
 			isRemoved = true
 			removed = nil
 		case <-ends:
@@ -142,6 +161,7 @@ func newWatchTimers(options *Options, o metainternal.ListOptions) watchTimers {
 	if o.TimeoutSeconds != nil && *o.TimeoutSeconds > 0 {
 		timeout = time.Duration(*o.TimeoutSeconds) * time.Second
 	}
+
 	c := watchTimers{
 		bookmarks:     time.NewTicker(options.BookmarkInterval),
 		finalBookmark: time.NewTimer(timeout - bookmarkLead),
@@ -167,13 +187,17 @@ type watchWriter struct {
 	control *http.ResponseController
 	effects watchFaults
 	outbox  outbox
-	buffer  []byte
-	seen    int // number of events so far, for Fault.AfterEvents
+
+	// buffer holds the frames that have not been written to w yet.
+	buffer []byte
+	seen   int // number of events so far, for Fault.AfterEvents
 }
 
 // writeAbove is the number of buffered bytes above which events are written.
 const writeAbove = 64 << 10
 
+// writeHeader sends the header at once, so that the client need not wait for
+// the first event.
 func (s *watchWriter) writeHeader() {
 	s.w.Header().Set("Content-Type", s.media.watchContentType())
 	s.w.Header().Set("Cache-Control", "no-cache, private")
@@ -181,6 +205,8 @@ func (s *watchWriter) writeHeader() {
 	_ = s.control.Flush()
 }
 
+// writeInitialEvents writes the existing objects and, for a streaming list, the
+// bookmark that ends them.
 func (s *watchWriter) writeInitialEvents(changes *service.Watch) bool {
 	records, version, marksEnd := changes.InitialObjects()
 	if !s.effects.noInitial {
@@ -190,6 +216,7 @@ func (s *watchWriter) writeInitialEvents(changes *service.Watch) bool {
 			}
 		}
 	}
+
 	if !marksEnd || s.effects.noInitialEnd || s.effects.noBookmarks {
 		return true
 	}
@@ -221,6 +248,7 @@ func (s *watchWriter) writeEvent(e service.Event) bool {
 			return false
 		}
 	}
+
 	s.seen++
 	return s.applyInterruptFault()
 }
@@ -242,8 +270,9 @@ func (s *watchWriter) writeError(status *metav1.Status) {
 	}
 }
 
-// writeBufferIfLarge flushes the buffer if it is large. An object that cannot be encoded ends
-// the watch with an error event.
+// writeBufferIfLarge writes the buffer if it is large. err is the result of
+// encoding the last frame. If it is not nil, the watch ends with an error
+// event.
 func (s *watchWriter) writeBufferIfLarge(err error) bool {
 	if err != nil {
 		if frame, failed := s.appendError(s.buffer, statusOf(err)); failed == nil {
@@ -252,6 +281,7 @@ func (s *watchWriter) writeBufferIfLarge(err error) bool {
 		s.flush()
 		return false
 	}
+
 	if len(s.buffer) < writeAbove {
 		return true
 	}
@@ -267,6 +297,7 @@ func (s *watchWriter) writeBuffer() bool {
 	return err == nil
 }
 
+// flush writes the buffered frames, if any, and flushes the connection.
 func (s *watchWriter) flush() bool {
 	if len(s.buffer) == 0 {
 		return true

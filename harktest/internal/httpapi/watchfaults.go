@@ -14,11 +14,14 @@ type watchFaults struct {
 	ignoreVersion                        bool
 }
 
+// watchFault is a fault, and how far it has been carried out on one watch.
 type watchFault struct {
 	appliedFault
 	dropped, doubled    int
 	replayed, corrupted bool
-	recent              []service.Event // the last ones, for a replay
+
+	// recent holds the last ReplayEvents events before the fault takes effect.
+	recent []service.Event
 }
 
 func newWatchFaults(effects []appliedFault) watchFaults {
@@ -33,7 +36,13 @@ func newWatchFaults(effects []appliedFault) watchFaults {
 	return all
 }
 
-// eventsToSend returns the events to send instead of e, the n-th event of the watch.
+// eventsToSend returns the events to send in place of e, which n events have
+// preceded, and advances the faults. With AfterEvents set to 2, the events a b
+// c d are sent as:
+//
+//	DropEvents: 1     a b d
+//	DoubleEvents: 1   a b c c d
+//	ReplayEvents: 2   a b a b c d
 func (all *watchFaults) eventsToSend(n int, e service.Event) []service.Event {
 	result := []service.Event{e}
 	for _, f := range all.list {
@@ -41,6 +50,7 @@ func (all *watchFaults) eventsToSend(n int, e service.Event) []service.Event {
 			f.rememberForReplay(e)
 			continue
 		}
+
 		switch {
 		case f.dropped < f.DropEvents:
 			f.dropped++
@@ -66,13 +76,14 @@ func (f *watchFault) rememberForReplay(e service.Event) {
 	}
 }
 
-// applyInterruptFault ends or holds the watch if a fault asks for it. Otherwise it returns
-// true.
+// applyInterruptFault ends or holds the watch if a fault asks for it. Otherwise
+// it returns true.
 func (s *watchWriter) applyInterruptFault() bool {
 	for _, f := range s.effects.list {
 		if s.seen < f.AfterEvents {
 			continue
 		}
+
 		if f.Silent {
 			s.flush()
 			hangUntilLifted(s.request, &f.appliedFault)
@@ -85,12 +96,14 @@ func (s *watchWriter) applyInterruptFault() bool {
 	return true
 }
 
-// applyCorruptionFault damages the frame that begins at start, if a fault asks for it.
+// applyCorruptionFault damages the frame that begins at start, if a fault asks
+// for it.
 func (s *watchWriter) applyCorruptionFault(start int) {
 	for _, f := range s.effects.list {
 		if s.seen < f.AfterEvents || f.corrupted {
 			continue
 		}
+
 		if f.CutEvent {
 			s.buffer = s.buffer[:start+(len(s.buffer)-start)/2]
 			s.flush()
@@ -103,7 +116,8 @@ func (s *watchWriter) applyCorruptionFault(start int) {
 	}
 }
 
-// corruptObject makes the object in a frame undecodable. The frame itself stays valid.
+// corruptObject makes the object in a frame undecodable. The frame itself stays
+// valid.
 func (s *watchWriter) corruptObject(start int) {
 	frame := s.buffer[start:]
 	if s.media.isProtobuf() {
@@ -115,6 +129,8 @@ func (s *watchWriter) corruptObject(start int) {
 		}
 		return
 	}
+
+	// A number in place of the metadata is valid JSON, but not a valid object.
 	broken := bytes.Replace(frame, []byte(`"metadata":{`), []byte(`"metadata":7,"was":{`), 1)
 	s.buffer = append(s.buffer[:start], broken...)
 }

@@ -34,9 +34,12 @@ func (h *Handler) serveCreate(w http.ResponseWriter, r *http.Request, t service.
 	if err != nil {
 		return err
 	}
+
+	// Kinds that can only be created are never stored.
 	if slices.Equal(t.Kind.AllVerbs(), []string{"create"}) {
 		return h.serveReview(w, r, t, obj)
 	}
+
 	version, err := h.service.Create(t, obj, o)
 	if err != nil {
 		return err
@@ -49,6 +52,7 @@ func (h *Handler) serveUpdate(w http.ResponseWriter, r *http.Request, t service.
 	if err != nil {
 		return err
 	}
+
 	version, created, err := h.service.Put(t, obj, o)
 	if err != nil {
 		return err
@@ -81,6 +85,7 @@ func (h *Handler) servePatch(w http.ResponseWriter, r *http.Request, t service.T
 	if err != nil {
 		return err
 	}
+
 	if p.Type == types.ApplyYAMLPatchType {
 		version, created, err := h.service.Apply(t, p.Data, o)
 		if err != nil {
@@ -88,6 +93,7 @@ func (h *Handler) servePatch(w http.ResponseWriter, r *http.Request, t service.T
 		}
 		return h.writeStoredObject(w, r, successCode(created), t.Kind, version)
 	}
+
 	version, err := h.service.Patch(t, p, o)
 	if err != nil {
 		return err
@@ -95,24 +101,30 @@ func (h *Handler) servePatch(w http.ResponseWriter, r *http.Request, t service.T
 	return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
 }
 
+// readPatch reads the type, the body and the options of a patch request.
 func readPatch(w http.ResponseWriter, r *http.Request, k *kind.Kind) (service.Patch, service.WriteOptions, error) {
 	var p service.Patch
 	o, err := parseWriteOptions(w, r)
 	if err != nil {
 		return p, o, err
 	}
+
 	accepted := service.PatchTypes(k)
 	mediaType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || !slices.Contains(accepted, mediaType) {
 		if k.IsUnstructured() {
 			return p, o, unsupportedMediaError(accepted)
 		}
-		return p, o, service.GenericStatusError(http.StatusUnsupportedMediaType, "415: Unsupported Media Type") // the same text as a real server
+
+		// This is the wording of a real server.
+		return p, o, service.GenericStatusError(http.StatusUnsupportedMediaType, "415: Unsupported Media Type")
 	}
+
 	p.FieldValidation = parseFieldValidation(w, r)
 	p.Type = types.PatchType(mediaType)
 	if p.Type == types.ApplyYAMLPatchType {
-		o.Manager = r.URL.Query().Get("fieldManager") // an apply must name it
+		// An apply must name its manager. The user agent is no substitute.
+		o.Manager = r.URL.Query().Get("fieldManager")
 	}
 	p.Data, err = readBody(r)
 	return p, o, err
@@ -125,6 +137,7 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 	if err != nil {
 		return o, err
 	}
+
 	if len(body) > 0 {
 		mediaType, err := requestMediaType(r, supportedMediaTypes(nil))
 		if err != nil {
@@ -138,6 +151,7 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 	} else if err := internalscheme.ParameterCodec.DecodeParameters(r.URL.Query(), metav1.SchemeGroupVersion, &o); err != nil {
 		return o, service.BadRequest("%v", err)
 	}
+
 	if errs := validation.ValidateDeleteOptions(&o); len(errs) > 0 {
 		return o, invalidOptionsError("DeleteOptions", errs)
 	}
@@ -153,6 +167,7 @@ func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.
 	if err != nil {
 		return err
 	}
+
 	if !gone || deleteReturnsObject(t.Kind) {
 		return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
 	}
@@ -164,8 +179,8 @@ func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.
 	})
 }
 
-// deleteReturnsObject reports whether the response to a deletion is the object and not
-// a Status.
+// deleteReturnsObject reports whether the response to a deletion is the object
+// and not a Status.
 func deleteReturnsObject(k *kind.Kind) bool {
 	switch k.StorageName() {
 	case "pods", "services", "namespaces", "persistentvolumes", "persistentvolumeclaims", "serviceaccounts", "podtemplates", "resourcequotas",
@@ -185,6 +200,7 @@ func (h *Handler) serveDeleteCollection(w http.ResponseWriter, r *http.Request, 
 	if err != nil {
 		return err
 	}
+
 	list, err := h.service.DeleteCollection(t, listed, o, removalDelay(r, effects))
 	if err != nil {
 		return err
