@@ -29,14 +29,23 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-// builtinEntry is a line of the table of built-in kinds. names is the plural and the
-// short names; features are words:
-// cluster (not namespaced), status, scale, gen (has a generation),
-// all, ext (categories), nocollection (no deletecollection), create (only). Kinds without
-// an object are named after their plural.
+// builtinEntry is a row in the table of built-in kinds.
 type builtinEntry struct {
-	object   runtime.Object
-	names    string
+	// object is nil if k8s.io/api, or an older version of it, lacks the type.
+	object runtime.Object
+
+	// names lists the plural and then the short names. If object is nil, the
+	// plural has the form "plural/Kind".
+	names string
+
+	// features lists any of these words:
+	//
+	//	cluster        is not namespaced
+	//	status, scale  has that subresource
+	//	gen            has a generation
+	//	all, ext       is in the category "all" or "api-extensions"
+	//	nocollection   does not support deletecollection
+	//	create         supports only create
 	features string
 }
 
@@ -46,7 +55,8 @@ type groupEntries struct {
 	entries        []builtinEntry
 }
 
-// builtinTable holds the stable kinds, in the order of a server's discovery document.
+// builtinTable holds the stable kinds, in the order of a server's discovery
+// document.
 var builtinTable = []groupEntries{
 	{"", "v1", []builtinEntry{
 		{&corev1.Binding{}, "bindings", "create"},
@@ -164,7 +174,7 @@ var builtinTable = []groupEntries{
 	}},
 }
 
-// reviewTypes are the bodies of subresources that are no kinds of their own.
+// reviewTypes holds the types that occur only as the bodies of subresources.
 var reviewTypes = map[schema.GroupVersionKind]reflect.Type{
 	{Group: "autoscaling", Version: "v1", Kind: "Scale"}: reflect.TypeFor[autoscalingv1.Scale](),
 	{Group: "policy", Version: "v1", Kind: "Eviction"}:   reflect.TypeFor[policyv1.Eviction](),
@@ -186,6 +196,7 @@ func (e builtinEntry) toKind(group, version string) *Kind {
 	names := strings.Fields(e.names)
 	plural, kindName, _ := strings.Cut(names[0], "/")
 	k := &Kind{Plural: plural, Short: names[1:], Namespaced: true}
+
 	object := e.object
 	if object == nil {
 		object = newIfAvailable(schema.GroupVersionKind{Group: group, Version: version, Kind: kindName})
@@ -195,17 +206,20 @@ func (e builtinEntry) toKind(group, version string) *Kind {
 		kindName = k.typ.Name()
 	}
 	k.GVK = schema.GroupVersionKind{Group: group, Version: version, Kind: kindName}
+
 	for _, feature := range strings.Fields(e.features) {
 		k.enableFeature(feature)
 	}
 	return k
 }
 
-// newIfAvailable returns an object of a kind that only newer versions of k8s.io/api have, or nil.
+// newIfAvailable returns an object of a kind that only newer versions of
+// k8s.io/api have, or nil.
 func newIfAvailable(gvk schema.GroupVersionKind) runtime.Object {
+	// Programs may add their own types to the scheme. Those are ignored.
 	object, err := scheme.Scheme.New(gvk)
 	if err != nil || !strings.HasPrefix(reflect.TypeOf(object).Elem().PkgPath(), "k8s.io/api/") {
-		return nil // programs add other types to the scheme
+		return nil
 	}
 	return object
 }
@@ -233,7 +247,8 @@ func (k *Kind) enableFeature(feature string) {
 	}
 }
 
-// addSubresourcesAndWarnings adds the subresources beyond status and scale, and warnings.
+// addSubresourcesAndWarnings adds the subresources beyond status and scale, and
+// warnings.
 func addSubresourcesAndWarnings(kinds []*Kind) {
 	verbs := []string{"get", "patch", "update"}
 	create := []string{"create"}

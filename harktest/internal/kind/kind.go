@@ -20,6 +20,7 @@ type Kind struct {
 	Short      []string
 	Categories []string
 	Namespaced bool
+
 	// Status is true if there is a status subresource. The main resource then
 	// ignores changes of the status, and the subresource all other changes.
 	Status bool
@@ -27,10 +28,14 @@ type Kind struct {
 	Generation bool
 	// Scale is the scale subresource, or nil.
 	Scale *Scale
-	// Extra are further subresources: name to the kind that discovery names.
+
+	// Extra lists the subresources other than status and scale.
 	Extra []Subresource
-	// Verbs of the main resource; nil means all eight.
+
+	// Verbs lists the verbs of the main resource. If it is nil, all are
+	// supported.
 	Verbs []string
+
 	// Columns of a Table response for a custom resource; nil means NAME and AGE.
 	Columns []Column
 	// Schema is the OpenAPI schema of a custom resource, in decoded JSON; nil when
@@ -39,13 +44,15 @@ type Kind struct {
 	// SelectableFields are JSON paths that field selectors may name, for a
 	// custom resource: "spec.colour".
 	SelectableFields []string
-	// Hub is the version that custom resources are stored as. It is nil if they are stored as
-	// this kind. FromHub and ToHub convert objects and do not change their argument.
-	// A kind that is stored has a FromHub if its objects may have been stored as
-	// another kind.
+
+	// Hub is the version that custom resources are stored as. It is nil if they
+	// are stored as this kind. FromHub and ToHub convert objects and do not
+	// change their argument. A kind that is stored has a FromHub if its objects
+	// may have been stored as another kind.
 	Hub     *Kind
 	FromHub func(runtime.Object) (runtime.Object, error)
 	ToHub   func(runtime.Object) (runtime.Object, error)
+
 	// Custom is true for kinds defined by a CustomResourceDefinition.
 	Custom bool
 	// Definition is the UID of that CustomResourceDefinition; "" for a kind that was
@@ -67,12 +74,14 @@ func (k *Kind) SetSchemaDefaults(obj runtime.Object) {
 	}
 }
 
-// setSchemaDefaults sets the missing fields of a JSON value that have a default in an OpenAPI schema.
+// setSchemaDefaults sets the missing fields of a JSON value that have a default
+// in an OpenAPI schema.
 func setSchemaDefaults(value, schema any) {
 	rules, _ := schema.(map[string]any)
 	if rules == nil {
 		return
 	}
+
 	switch value := value.(type) {
 	case []any:
 		for _, item := range value {
@@ -82,11 +91,14 @@ func setSchemaDefaults(value, schema any) {
 		properties, _ := rules["properties"].(map[string]any)
 		for name, property := range properties {
 			rule, _ := property.(map[string]any)
+
+			// An explicit null counts as missing, unless the field is nullable.
 			if given, set := value[name]; rule["default"] != nil && (!set || given == nil && rule["nullable"] != true) {
 				value[name] = runtime.DeepCopyJSONValue(rule["default"])
 			}
 			setSchemaDefaults(value[name], rule)
 		}
+
 		for _, item := range value {
 			setSchemaDefaults(item, rules["additionalProperties"])
 		}
@@ -156,7 +168,7 @@ func (k *Kind) StorageKind() *Kind {
 	return k
 }
 
-// Removed is closed when the kind is no longer served.
+// Removed returns a channel that is closed when the kind is no longer served.
 func (k *Kind) Removed() <-chan struct{} { return k.gone }
 
 // IsUnstructured reports whether objects are kept as *unstructured.Unstructured.
@@ -178,8 +190,8 @@ var protobufMessage = reflect.TypeFor[interface {
 // Type returns the struct of a typed kind, nil for an unstructured one.
 func (k *Kind) Type() reflect.Type { return k.typ }
 
-// New returns an empty object. A typed one has no apiVersion and kind set, as
-// the API's own objects in lists; an unstructured one has.
+// New returns an empty object. Its apiVersion and kind are set only if it is
+// unstructured, as with the items of a real server's lists.
 func (k *Kind) New() runtime.Object {
 	if k.typ != nil {
 		return reflect.New(k.typ).Interface().(runtime.Object)
@@ -202,6 +214,7 @@ func (k *Kind) Subresources() []Subresource {
 	if k.Scale != nil {
 		all = append(all, Subresource{"scale", schema.GroupVersionKind{Group: "autoscaling", Version: "v1", Kind: "Scale"}, verbs})
 	}
+
 	if k.Custom {
 		return all
 	}

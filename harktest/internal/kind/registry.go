@@ -31,6 +31,7 @@ func NewRegistry() *Registry {
 		kinds:     map[schema.GroupVersionKind]*Kind{},
 		types:     map[reflect.Type]*Kind{},
 	}
+
 	for _, k := range builtinKinds() {
 		if err := r.Add(k); err != nil {
 			panic("kind: the table of built-in kinds: " + err.Error())
@@ -54,8 +55,12 @@ func (r *Registry) Replace(old, next []*Kind) error {
 		}
 		k.Singular = cmp.Or(k.Singular, strings.ToLower(k.GVK.Kind))
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	// Check all kinds before the first change, so that a failure leaves the
+	// registry as it was.
 	taken := func(other *Kind) bool { return other != nil && !slices.Contains(old, other) }
 	for i, k := range next {
 		twice := slices.ContainsFunc(next[:i], func(other *Kind) bool { return other.GVK == k.GVK || other.GVR() == k.GVR() })
@@ -63,6 +68,7 @@ func (r *Registry) Replace(old, next []*Kind) error {
 			return fmt.Errorf("kind %v is registered already", k.GVK)
 		}
 	}
+
 	for _, k := range old {
 		r.remove(k)
 	}
@@ -72,7 +78,7 @@ func (r *Registry) Replace(old, next []*Kind) error {
 	return nil
 }
 
-// add and remove are called with r.mu held for writing.
+// add registers a kind. The caller holds r.mu for writing.
 func (r *Registry) add(k *Kind) {
 	k.gone = make(chan struct{})
 	r.resources[k.GVR()] = k
@@ -84,10 +90,13 @@ func (r *Registry) add(k *Kind) {
 	r.changes++
 }
 
+// remove unregisters a kind, if it is registered, which ends its watches. The
+// caller holds r.mu for writing.
 func (r *Registry) remove(k *Kind) {
 	if r.resources[k.GVR()] != k {
 		return
 	}
+
 	delete(r.resources, k.GVR())
 	delete(r.kinds, k.GVK)
 	r.order = slices.DeleteFunc(r.order, func(other *Kind) bool { return other == k })
@@ -109,10 +118,12 @@ func (r *Registry) ByKind(gvk schema.GroupVersionKind) *Kind {
 	return r.kinds[gvk]
 }
 
-// ByObject returns the kind of an object, by its Go type or its apiVersion and kind.
+// ByObject returns the kind of an object, by its Go type or its apiVersion and
+// kind.
 func (r *Registry) ByObject(obj runtime.Object) *Kind {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
+
 	if t := reflect.TypeOf(obj); t != nil && t.Kind() == reflect.Pointer {
 		if k := r.types[t.Elem()]; k != nil {
 			return k
@@ -134,7 +145,7 @@ func (r *Registry) VersionsOf(k *Kind) []*Kind {
 	return slices.DeleteFunc(r.All(), func(other *Kind) bool { return other.StorageName() != name })
 }
 
-// ChangeCount counts the calls that changed the registry.
+// ChangeCount returns how many times a kind has been added or removed.
 func (r *Registry) ChangeCount() uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -160,20 +171,25 @@ func (r *Registry) Groups() []Group {
 		if k.Unserved {
 			continue
 		}
+
 		g := slices.IndexFunc(groups, func(g Group) bool { return g.Name == k.GVK.Group })
 		if g < 0 {
 			g = len(groups)
 			groups = append(groups, Group{Name: k.GVK.Group})
 		}
+
 		versions := groups[g].Versions
 		v := slices.IndexFunc(versions, func(v Version) bool { return v.Name == k.GVK.Version })
 		if v < 0 {
 			v = len(versions)
 			versions = append(versions, Version{Name: k.GVK.Version})
 		}
+
 		versions[v].Kinds = append(versions[v].Kinds, k)
 		groups[g].Versions = versions
 	}
+
+	// The preferred version comes first: v2, v1, v1beta1, v1alpha1.
 	for _, g := range groups {
 		slices.SortStableFunc(g.Versions, func(a, b Version) int { return version.CompareKubeAwareVersionStrings(b.Name, a.Name) })
 		for _, v := range g.Versions {
