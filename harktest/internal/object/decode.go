@@ -36,11 +36,15 @@ var errGone = apierrors.NewGenericServerResponse(http.StatusNotFound, "", schema
 
 // Decoder reads request bodies. It is safe for concurrent use.
 type Decoder struct {
-	kinds               *kind.Registry
+	kinds *kind.Registry
+
+	// Both maps are keyed by media type. The strict serializers also report
+	// unknown and duplicate fields.
 	serializers, strict map[string]runtime.Serializer
 }
 
-// AcceptedMediaTypes lists the media types that an object of a kind can be sent in.
+// AcceptedMediaTypes lists the media types that an object of a kind can be sent
+// in.
 func AcceptedMediaTypes(k *kind.Kind) []string {
 	types := []string{MediaJSON, MediaYAML}
 	if k.HasProtobuf() {
@@ -85,6 +89,7 @@ func (v FieldValidation) WarnAbout(strict error) {
 // Decode reads a body as an object of kind gvk. A body without a kind is also read
 // as gvk.
 func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionKind, v FieldValidation) (runtime.Object, error) {
+	// Warnings need a strict serializer too, because only that finds the fields.
 	set := d.serializers
 	if v.Strict || v.Warn != nil {
 		set = d.strict
@@ -93,11 +98,15 @@ func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionK
 	if serializer == nil {
 		return nil, ErrMediaType
 	}
+
 	if k := d.kinds.ByKind(gvk); k != nil && k.Custom {
 		if err := checkCustomResourceGVK(body, mediaType, gvk); err != nil {
 			return nil, err
 		}
 	}
+
+	// A strict decoding error comes with a usable object. It is handled last, so
+	// that the more serious errors take precedence.
 	obj, actual, err := serializer.Decode(body, &gvk, nil)
 	if err != nil && (obj == nil || !runtime.IsStrictDecodingError(err)) {
 		if actual != nil && *actual == gvk && runtime.IsNotRegisteredError(err) {
@@ -105,6 +114,7 @@ func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionK
 		}
 		return nil, decodeError(err, actual, gvk, body)
 	}
+
 	if actual != nil {
 		if mismatch := checkKind(*actual, gvk); mismatch != nil {
 			return nil, mismatch
@@ -113,6 +123,7 @@ func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionK
 	if wrong := CheckMeta(obj); wrong != nil {
 		return nil, decodeError(wrong, actual, gvk, body)
 	}
+
 	if err != nil && v.Strict {
 		return nil, decodeError(err, actual, gvk, body)
 	}
@@ -126,6 +137,7 @@ func CheckMeta(obj runtime.Object) error {
 	if !ok || u.Object["metadata"] == nil {
 		return nil
 	}
+
 	raw, err := json.Marshal(u.Object["metadata"])
 	if err != nil {
 		return err
@@ -140,6 +152,7 @@ func (d *Decoder) DecodePatched(body []byte, gvk schema.GroupVersionKind) (obj r
 	if err != nil && (obj == nil || !runtime.IsStrictDecodingError(err)) {
 		return nil, nil, err
 	}
+
 	if mismatch := checkKind(*actual, gvk); mismatch != nil {
 		return nil, nil, mismatch
 	}
@@ -149,17 +162,20 @@ func (d *Decoder) DecodePatched(body []byte, gvk schema.GroupVersionKind) (obj r
 	return obj, err, nil
 }
 
-// DecodeDeleteOptions reads the body of a delete. Its errors have the decoder's text.
+// DecodeDeleteOptions reads the body of a delete. Its errors have the decoder's
+// text.
 func (d *Decoder) DecodeDeleteOptions(body []byte, mediaType string) (*metav1.DeleteOptions, error) {
 	serializer := d.serializers[mediaType]
 	if serializer == nil {
 		return nil, ErrMediaType
 	}
+
 	gvk := metav1.SchemeGroupVersion.WithKind("DeleteOptions")
 	obj, actual, err := serializer.Decode(body, &gvk, &metav1.DeleteOptions{})
 	if err != nil {
 		return nil, err
 	}
+
 	options, ok := obj.(*metav1.DeleteOptions)
 	if !ok || actual.Kind != gvk.Kind {
 		return nil, runtime.NewNotRegisteredErrForKind(kind.SchemeName, *actual)
@@ -167,8 +183,8 @@ func (d *Decoder) DecodeDeleteOptions(body []byte, mediaType string) (*metav1.De
 	return options, nil
 }
 
-// checkCustomResourceGVK rejects a custom resource without apiVersion and kind, or with those
-// of another kind. Other objects may omit them.
+// checkCustomResourceGVK rejects a custom resource without apiVersion and kind,
+// or with those of another kind. Other objects may omit them.
 func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVersionKind) error {
 	asJSON := body
 	if mediaType == MediaYAML {
@@ -176,6 +192,7 @@ func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVers
 			asJSON = converted
 		}
 	}
+
 	var said struct {
 		metav1.TypeMeta `json:",inline"`
 		Metadata        struct{ Name string }
@@ -183,6 +200,7 @@ func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVers
 	if json.Unmarshal(asJSON, &said) != nil {
 		return nil // the decoder says what is wrong
 	}
+
 	switch got := said.GroupVersionKind(); {
 	case said.Kind == "":
 		return decodeError(runtime.NewMissingKindErr(string(body)), nil, want, body)
@@ -208,7 +226,8 @@ func checkKind(actual, want schema.GroupVersionKind) error {
 	return nil
 }
 
-// conversionErrorGroupName returns the name of a group in the API's conversion errors.
+// conversionErrorGroupName returns the name of a group in the API's conversion
+// errors.
 func conversionErrorGroupName(group string) string {
 	if group == "" {
 		return "core"
@@ -226,6 +245,7 @@ func bodyExcerpt(body []byte) string {
 	if len(body) > summaryLength {
 		more = " ..."
 	}
+
 	switch {
 	case len(body) == 0:
 		return "<empty>"
@@ -235,6 +255,8 @@ func bodyExcerpt(body []byte) string {
 	return hex.EncodeToString(shown) + more
 }
 
+// decodeError returns the API's error for a body that cannot be decoded. actual
+// is the kind that the body claims to have, and may be nil.
 func decodeError(err error, actual *schema.GroupVersionKind, want schema.GroupVersionKind, body []byte) error {
 	if actual != nil && actual.Kind != "" {
 		return apierrors.NewBadRequest(fmt.Sprintf("%s in version %q cannot be handled as a %s: %v", actual.Kind, actual.Version, want.Kind, err))

@@ -36,25 +36,37 @@ func AppendTypedJSON(dst []byte, gvk schema.GroupVersionKind, bare []byte) []byt
 	dst = append(dst, `","apiVersion":"`...)
 	dst = append(dst, gvk.GroupVersion().String()...)
 	dst = append(dst, '"')
+
 	if len(bare) > len(`{}`) {
 		dst = append(dst, ',')
 	}
 	return append(dst, bare[1:]...)
 }
 
-// AppendEnvelopeHeader is the start of a protobuf document: the magic bytes and the Unknown
-// message up to and including the length of its raw bytes. After the raw bytes
-// nothing needs to follow.
+// AppendEnvelopeHeader appends the start of a protobuf document, which is a
+// runtime.Unknown message behind the magic bytes:
+//
+//	"k8s\x00"
+//	field 1: TypeMeta{1: apiVersion, 2: kind}
+//	field 2: the encoded object, of size bytes
+//
+// The header ends with the length of field 2. The document is complete once the
+// caller has appended the object.
 func AppendEnvelopeHeader(dst []byte, gvk schema.GroupVersionKind, size int) []byte {
 	apiVersion := gvk.GroupVersion().String()
 	typeSize := protowire.SizeTag(1) + protowire.SizeBytes(len(apiVersion)) + protowire.SizeTag(2) + protowire.SizeBytes(len(gvk.Kind))
+
 	dst = append(dst, ProtobufMagic...)
+
+	// Field 1 is the TypeMeta.
 	dst = protowire.AppendTag(dst, 1, protowire.BytesType)
 	dst = protowire.AppendVarint(dst, uint64(typeSize))
 	dst = protowire.AppendTag(dst, 1, protowire.BytesType)
 	dst = protowire.AppendString(dst, apiVersion)
 	dst = protowire.AppendTag(dst, 2, protowire.BytesType)
 	dst = protowire.AppendString(dst, gvk.Kind)
+
+	// The content of field 2 is left to the caller.
 	dst = protowire.AppendTag(dst, 2, protowire.BytesType)
 	return protowire.AppendVarint(dst, uint64(size))
 }

@@ -55,11 +55,14 @@ func UnknownFieldError(k *kind.Kind, name string) string {
 	return strconv.Quote(name) + ` is not a known field selector: only "metadata.name", "metadata.namespace"`
 }
 
+// selectableFields returns the values that field selectors are matched against.
+// It must agree with fieldNames.
 func selectableFields(k *kind.Kind, obj runtime.Object, m metav1.Object) fields.Set {
 	set := fields.Set{"metadata.name": m.GetName()}
 	if k.Namespaced {
 		set["metadata.namespace"] = m.GetNamespace()
 	}
+
 	switch o := obj.(type) {
 	case *corev1.Pod:
 		addPodFields(set, o)
@@ -104,6 +107,7 @@ func addEventFields(set fields.Set, e *corev1.Event) {
 	set["involvedObject.apiVersion"] = e.InvolvedObject.APIVersion
 	set["involvedObject.resourceVersion"] = e.InvolvedObject.ResourceVersion
 	set["involvedObject.fieldPath"] = e.InvolvedObject.FieldPath
+
 	set["reason"] = e.Reason
 	set["type"] = e.Type
 	set["reportingComponent"] = e.ReportingController
@@ -113,6 +117,8 @@ func addEventFields(set fields.Set, e *corev1.Event) {
 	}
 }
 
+// addCustomFields adds the selectableFields of a CRD. A missing field has the
+// empty value.
 func addCustomFields(set fields.Set, k *kind.Kind, u *unstructured.Unstructured) {
 	for _, path := range k.SelectableFields {
 		if value, found := kind.Lookup(u.Object, path); found {

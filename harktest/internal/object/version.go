@@ -22,7 +22,10 @@ type Version struct {
 	kind *kind.Kind
 	// object is nil after Pack. It is then decoded from protobuf when needed.
 	object atomic.Pointer[runtime.Object]
-	meta   metav1.Object
+
+	// meta is available even after Pack. It is part of the object until
+	// PrepareForPack replaces it with a copy.
+	meta metav1.Object
 
 	json, protobuf lazyEncoding
 	fields         func() fields.Set // made when it is first needed
@@ -47,21 +50,29 @@ func (e *lazyEncoding) get(v *Version, encode func(runtime.Object) ([]byte, erro
 func New(k *kind.Kind, obj runtime.Object) *Version {
 	accessor, err := meta.Accessor(obj)
 	if err != nil {
-		panic("object: an object without metadata: " + err.Error()) // kinds are objects by registration
+		// Every registered kind has metadata.
+		panic("object: an object without metadata: " + err.Error())
 	}
+
+	// Typed objects are kept without apiVersion and kind, as they appear in
+	// lists.
 	if !k.IsUnstructured() {
 		obj.GetObjectKind().SetGroupVersionKind(emptyKind)
 	}
+
 	v := &Version{kind: k, meta: accessor}
 	v.object.Store(&obj)
 	v.fields = sync.OnceValue(func() fields.Set { return selectableFields(v.kind, v.Object(), v.meta) })
 	return v
 }
 
-// SetResourceVersion sets the resourceVersion. The store calls it before v can be read.
+// SetResourceVersion sets the resourceVersion. The store calls it before v can
+// be read.
 func (v *Version) SetResourceVersion(version uint64) {
 	text := strconv.FormatUint(version, 10)
 	v.meta.SetResourceVersion(text)
+
+	// After PrepareForPack, the object has metadata of its own to update.
 	if obj := v.object.Load(); obj != nil {
 		if accessor, err := meta.Accessor(*obj); err == nil && accessor != v.meta {
 			accessor.SetResourceVersion(text)
@@ -69,12 +80,14 @@ func (v *Version) SetResourceVersion(version uint64) {
 	}
 }
 
-// PrepareForPack makes it possible to Pack v later. It must be called before v is stored.
+// PrepareForPack makes it possible to Pack v later. It must be called before v
+// is stored.
 func (v *Version) PrepareForPack() {
 	obj := *v.object.Load()
 	if !v.kind.HasProtobuf() {
 		return
 	}
+
 	// The metadata is detached, so that it does not keep the rest alive.
 	if field := reflect.ValueOf(obj).Elem().FieldByName("ObjectMeta"); field.IsValid() {
 		if m, ok := field.Interface().(metav1.ObjectMeta); ok {
@@ -90,9 +103,12 @@ func (v *Version) Pack() {
 	if obj == nil {
 		return
 	}
+
+	// Releasing the object would free nothing while v.meta points into it.
 	if accessor, err := meta.Accessor(*obj); err != nil || accessor == v.meta {
 		return
 	}
+
 	if _, err := v.Protobuf(v.kind); err == nil {
 		v.object.Store(nil)
 	}
@@ -106,10 +122,12 @@ func (v *Version) Object() runtime.Object {
 	if obj := v.object.Load(); obj != nil {
 		return *obj
 	}
+
 	raw, err := v.Protobuf(v.kind)
 	obj := v.kind.New()
 	if err == nil {
-		err = obj.(interface{ Unmarshal([]byte) error }).Unmarshal(raw) // Pack has checked that Marshal exists
+		// Only kinds that have this method are packed.
+		err = obj.(interface{ Unmarshal([]byte) error }).Unmarshal(raw)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("object: an encoded %s does not decode: %v", v.kind.GVK.Kind, err))
@@ -146,27 +164,35 @@ func (v *Version) isStoredAs(k *kind.Kind) bool {
 	return k.FromHub == nil || k.GVK == v.kind.GVK
 }
 
-// ConvertTo returns the version converted to another kind of the same storage. Each
-// conversion is done once.
+// ConvertTo returns the version converted to another kind of the same storage.
+// Each conversion is done once.
 func (v *Version) ConvertTo(k *kind.Kind) (*Version, error) {
 	if v.isStoredAs(k) {
 		return v, nil
 	}
+
 	var others []*Version
 	if views := v.views.Load(); views != nil {
 		for _, view := range *views {
 			if view.kind == k {
 				return view, nil
 			}
-			if view.kind.GVK != k.GVK { // otherwise its definition has changed
+
+			// A view with the same GVK is left over from an earlier state of the CRD,
+			// and is dropped.
+			if view.kind.GVK != k.GVK {
 				others = append(others, view)
 			}
 		}
 	}
+
 	obj, err := k.FromHub(v.Object())
 	if err != nil {
 		return nil, err
 	}
+
+	// Concurrent calls may overwrite each other's views. That only costs another
+	// conversion.
 	view := New(k, obj)
 	others = append(others, view)
 	v.views.Store(&others)
@@ -205,8 +231,8 @@ func (v *Version) CheckEncodable() error {
 	return err
 }
 
-// UncachedProtobuf returns the protobuf message of a version that is not stored yet and
-// may still change.
+// UncachedProtobuf returns the protobuf message of a version that is not stored
+// yet and may still change.
 func (v *Version) UncachedProtobuf() ([]byte, error) { return encodeProtobuf(v.Object()) }
 
 // Protobuf returns the object as kind k sees it, as a bare protobuf message. It
