@@ -20,6 +20,8 @@ func Document(info map[string]any, base string, kinds []*kind.Kind) map[string]a
 	}
 }
 
+// addKind adds the schema of a kind, from its Go type or its CRD. A kind with
+// neither accepts any field.
 func addKind(schemas Schemas, k *kind.Kind) {
 	var schema Schema
 	switch {
@@ -32,15 +34,19 @@ func addKind(schemas Schemas, k *kind.Kind) {
 		schema = Schema{"type": "object", "x-kubernetes-preserve-unknown-fields": true}
 		schemas[k.GVK.Group+"."+k.GVK.Version+"."+k.GVK.Kind] = schema
 	}
+
 	schema["x-kubernetes-group-version-kind"] = []any{gvkOf(k)}
 }
 
-// withMeta returns a custom resource's schema with the fields that all objects have.
+// withMeta returns a custom resource's schema with the fields that all objects
+// have.
 func (all Schemas) withMeta(schema Schema) Schema {
-	schema = maps.Clone(schema) // it is shared
+	// The schema belongs to the kind, and must not be changed.
+	schema = maps.Clone(schema)
 	own, _ := schema["properties"].(Schema)
 	properties := Schema{}
 	maps.Copy(properties, own)
+
 	common := reflect.TypeFor[metav1.PartialObjectMetadata]()
 	all.addFields(common, docsOf(common), properties, new([]any))
 	schema["properties"] = properties
@@ -66,6 +72,7 @@ func Paths(base string, kinds []*kind.Kind) map[string]any {
 	return paths
 }
 
+// operation describes one action on a kind, with the parameters of a write.
 func operation(k *kind.Kind, action string) map[string]any {
 	parameter := func(name string) map[string]any {
 		return map[string]any{"name": name, "in": "query", "schema": Schema{"type": "string", "uniqueItems": true}}

@@ -38,12 +38,16 @@ func (all Schemas) Add(t reflect.Type) string {
 	if all[name] != nil {
 		return name
 	}
+
+	// Register the schema before visiting its fields, which may refer back to it.
 	schema := Schema{"type": "object"}
-	all[name] = schema // before its fields, which may refer to it
+	all[name] = schema
+
 	docs := docsOf(t)
 	if doc := docs[""]; doc != "" {
 		schema["description"] = doc
 	}
+
 	if leaf, ok := leaves[t]; ok {
 		for key, value := range leaf {
 			schema[key] = value
@@ -53,6 +57,7 @@ func (all Schemas) Add(t reflect.Type) string {
 		}
 		return name
 	}
+
 	properties, required := Schema{}, []any{}
 	all.addFields(t, docs, properties, &required)
 	if len(properties) > 0 {
@@ -64,6 +69,9 @@ func (all Schemas) Add(t reflect.Type) string {
 	return name
 }
 
+// addFields adds the JSON fields of a struct to properties, including those of
+// embedded structs. A field is required unless it is a pointer, or its tag lets
+// it be omitted.
 func (all Schemas) addFields(t reflect.Type, docs map[string]string, properties Schema, required *[]any) {
 	for i := range t.NumField() {
 		field := t.Field(i)
@@ -75,6 +83,7 @@ func (all Schemas) addFields(t reflect.Type, docs map[string]string, properties 
 			all.addFields(field.Type, docsOf(field.Type), properties, required)
 			continue
 		}
+
 		if tag == "" {
 			tag = field.Name
 		}
@@ -85,9 +94,12 @@ func (all Schemas) addFields(t reflect.Type, docs map[string]string, properties 
 	}
 }
 
-// propertySchema describes a field: its type, its documentation and how it is patched.
+// propertySchema describes a field: its type, its documentation and how it is
+// patched.
 func (all Schemas) propertySchema(field reflect.StructField, doc string) Schema {
 	schema := all.schemaOf(field.Type)
+
+	// OpenAPI 3.0 ignores the siblings of $ref, so the reference is wrapped.
 	if _, isRef := schema["$ref"]; isRef {
 		schema = Schema{"allOf": []any{schema}}
 	}
@@ -103,6 +115,8 @@ func (all Schemas) propertySchema(field reflect.StructField, doc string) Schema 
 	return schema
 }
 
+// schemaOf returns the schema of a type. Structs are added to all, and referred
+// to by name.
 func (all Schemas) schemaOf(t reflect.Type) Schema {
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -127,7 +141,9 @@ func (all Schemas) schemaOf(t reflect.Type) Schema {
 	case reflect.Float32, reflect.Float64:
 		return Schema{"type": "number", "format": "double"}
 	}
-	return Schema{} // anything
+
+	// The empty schema allows any value.
+	return Schema{}
 }
 
 // docsOf returns the documentation that a generated type carries: of its fields
@@ -148,6 +164,7 @@ func modelName(t reflect.Type) string {
 	for i, j := 0, len(parts)-1; i < j; i, j = i+1, j-1 {
 		parts[i], parts[j] = parts[j], parts[i]
 	}
+
 	name := strings.Join(parts, ".")
 	if path != "" {
 		name += "." + strings.ReplaceAll(path, "/", ".")
