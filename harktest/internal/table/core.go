@@ -14,20 +14,26 @@ import (
 	"github.com/gocampus/hark/internal/display/podstatus"
 )
 
+// addCorePrinters adds the printers for the core group. See newPrinter for the
+// prefixes of the column names.
 func addCorePrinters(add func(reflect.Type, printer)) {
 	add(newPrinter(podCells, "Name", "Ready", "Status", "Restarts", "Age", "+IP", "+Node", "+Nominated Node", "+Readiness Gates"))
 	add(newPrinter(serviceCells, "Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "+Selector"))
 	add(newPrinter(nodeCells, "Name", "Status", "Roles", "Age", "Version", "+Internal-IP", "+External-IP", "+OS-Image", "+Kernel-Version", "+Container-Runtime"))
 	add(newPrinter(eventCells, "Last Seen", "Type", "Reason", "Object", "+Subobject", "+Source", "Message", "+First Seen", "+Count", "+Name"))
+
 	add(newPrinter(func(n *corev1.Namespace, m metav1.Object) []any {
 		return []any{n.Name, string(n.Status.Phase), age(m)}
 	}, "Name", "Status", "Age"))
+
 	add(newPrinter(func(c *corev1.ConfigMap, m metav1.Object) []any {
 		return []any{c.Name, int64(len(c.Data) + len(c.BinaryData)), age(m)}
 	}, "Name", "Data", "Age"))
+
 	add(newPrinter(func(s *corev1.Secret, m metav1.Object) []any {
 		return []any{s.Name, string(s.Type), int64(len(s.Data)), age(m)}
 	}, "Name", "Type", "Data", "Age"))
+
 	add(newPrinter(func(s *corev1.ServiceAccount, m metav1.Object) []any {
 		return []any{s.Name, age(m)}
 	}, "Name", "Age"))

@@ -13,7 +13,8 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// customColumns returns the columns that a CustomResourceDefinition names, after the name.
+// customColumns returns the columns that a CustomResourceDefinition names,
+// after the name.
 func customColumns(k *kind.Kind) []metav1.TableColumnDefinition {
 	definitions := []metav1.TableColumnDefinition{{Name: "Name", Type: "string", Format: "name", Description: descriptions["name"]}}
 	for _, c := range k.Columns {
@@ -25,6 +26,8 @@ func customColumns(k *kind.Kind) []metav1.TableColumnDefinition {
 	return definitions
 }
 
+// customCells returns the name of an object, and a cell for each column of its
+// CRD.
 func customCells(k *kind.Kind, obj runtime.Object, m metav1.Object) []any {
 	cells := []any{m.GetName()}
 	u, ok := obj.(*unstructured.Unstructured)
@@ -48,6 +51,7 @@ func customCell(c kind.Column, object map[string]any) any {
 	if err != nil || len(results) == 0 || len(results[0]) == 0 {
 		return nil
 	}
+
 	if len(results[0]) == 1 {
 		return formatCell(c, results[0][0].Interface())
 	}
@@ -58,6 +62,8 @@ func customCell(c kind.Column, object map[string]any) any {
 	return strings.Join(texts, ",")
 }
 
+// formatCell formats a value for the type of its column. A date is shown as an
+// age.
 func formatCell(c kind.Column, value any) any {
 	switch c.Type {
 	case "date":

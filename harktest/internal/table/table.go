@@ -23,8 +23,9 @@ type printer struct {
 	cells   func(obj runtime.Object, m metav1.Object) []any
 }
 
-// newPrinter returns a printer for one Go type. A column's name may have prefixes: "+" for
-// a wide column, then "#" for numbers, "@" for dates or "?" for booleans.
+// newPrinter returns a printer for one Go type. A column's name may have
+// prefixes: "+" for a wide column, then "#" for numbers, "@" for dates or "?"
+// for booleans.
 func newPrinter[T runtime.Object](cells func(obj T, m metav1.Object) []any, names ...string) (reflect.Type, printer) {
 	p := printer{cells: func(obj runtime.Object, m metav1.Object) []any { return cells(obj.(T), m) }}
 	for _, name := range names {
@@ -50,6 +51,7 @@ func newPrinter[T runtime.Object](cells func(obj T, m metav1.Object) []any, name
 	return reflect.TypeFor[T](), p
 }
 
+// printers holds the printers of the built-in kinds by their pointer types.
 var printers = func() map[reflect.Type]printer {
 	all := map[reflect.Type]printer{}
 	add := func(t reflect.Type, p printer) { all[t] = p }
@@ -71,10 +73,12 @@ func Columns(k *kind.Kind) []metav1.TableColumnDefinition {
 	if len(k.Columns) > 0 {
 		return customColumns(k)
 	}
+
 	columns := nameAndAge
 	if p, found := printers[reflect.TypeOf(k.New())]; found {
 		columns = p.columns
 	}
+
 	definitions := make([]metav1.TableColumnDefinition, len(columns))
 	for i, c := range columns {
 		definitions[i] = metav1.TableColumnDefinition{Name: c.name, Type: c.kind}

@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 )
 
+// addWorkloadPrinters adds the printers for the kinds that manage pods. See
+// newPrinter for the prefixes of the column names.
 func addWorkloadPrinters(add func(reflect.Type, printer)) {
 	add(newPrinter(func(d *appsv1.Deployment, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&d.Spec.Template)
@@ -21,6 +23,7 @@ func addWorkloadPrinters(add func(reflect.Type, printer)) {
 			int64(d.Status.AvailableReplicas), age(m), names, images, metav1.FormatLabelSelector(d.Spec.Selector),
 		}
 	}, "Name", "Ready", "Up-to-date", "Available", "Age", "+Containers", "+Images", "+Selector"))
+
 	add(newPrinter(func(r *appsv1.ReplicaSet, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&r.Spec.Template)
 		return []any{
@@ -28,6 +31,7 @@ func addWorkloadPrinters(add func(reflect.Type, printer)) {
 			names, images, metav1.FormatLabelSelector(r.Spec.Selector),
 		}
 	}, "Name", "#Desired", "#Current", "#Ready", "Age", "+Containers", "+Images", "+Selector"))
+
 	add(newPrinter(func(r *corev1.ReplicationController, m metav1.Object) []any {
 		names, images := "<none>", "<none>"
 		if r.Spec.Template != nil {
@@ -38,10 +42,12 @@ func addWorkloadPrinters(add func(reflect.Type, printer)) {
 			names, images, formatLabels(r.Spec.Selector),
 		}
 	}, "Name", "#Desired", "#Current", "#Ready", "Age", "+Containers", "+Images", "+Selector"))
+
 	add(newPrinter(func(s *appsv1.StatefulSet, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&s.Spec.Template)
 		return []any{s.Name, fmt.Sprintf("%d/%d", s.Status.ReadyReplicas, deref(s.Spec.Replicas, 0)), age(m), names, images}
 	}, "Name", "Ready", "Age", "+Containers", "+Images"))
+
 	add(newPrinter(func(d *appsv1.DaemonSet, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&d.Spec.Template)
 		return []any{
@@ -50,7 +56,9 @@ func addWorkloadPrinters(add func(reflect.Type, printer)) {
 			names, images, metav1.FormatLabelSelector(d.Spec.Selector),
 		}
 	}, "Name", "#Desired", "#Current", "#Ready", "#Up-to-date", "#Available", "Node Selector", "Age", "+Containers", "+Images", "+Selector"))
+
 	add(newPrinter(jobCells, "Name", "Status", "Completions", "Duration", "Age", "+Containers", "+Images", "+Selector"))
+
 	add(newPrinter(func(c *batchv1.CronJob, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&c.Spec.JobTemplate.Spec.Template)
 		last := "<none>"
@@ -91,6 +99,7 @@ func jobCells(j *batchv1.Job, m metav1.Object) []any {
 	} else if deref(j.Spec.Parallelism, 0) <= 1 {
 		completions = fmt.Sprintf("%d/1", j.Status.Succeeded)
 	}
+
 	lasted := ""
 	if j.Status.StartTime != nil {
 		end := time.Now()
@@ -99,15 +108,19 @@ func jobCells(j *batchv1.Job, m metav1.Object) []any {
 		}
 		lasted = duration.HumanDuration(end.Sub(j.Status.StartTime.Time))
 	}
+
 	names, images := containerNamesAndImages(&j.Spec.Template)
 	return []any{j.Name, jobStatus(j), completions, lasted, age(m), names, images, metav1.FormatLabelSelector(j.Spec.Selector)}
 }
 
+// jobStatus sums up a job in one word.
 func jobStatus(j *batchv1.Job) string {
 	holds := map[batchv1.JobConditionType]bool{}
 	for _, c := range j.Status.Conditions {
 		holds[c.Type] = c.Status == corev1.ConditionTrue
 	}
+
+	// Several conditions may be true at once. The final ones take precedence.
 	switch {
 	case holds[batchv1.JobComplete]:
 		return "Complete"
