@@ -37,9 +37,11 @@ func addCorePrinters(add func(reflect.Type, printer)) {
 	add(newPrinter(func(s *corev1.ServiceAccount, m metav1.Object) []any {
 		return []any{s.Name, age(m)}
 	}, "Name", "Age"))
-	add(newPrinter(func(e *corev1.Endpoints, m metav1.Object) []any { // still served by the API
+
+	add(newPrinter(func(e *corev1.Endpoints, m metav1.Object) []any {
 		return []any{e.Name, formatEndpoints(e), age(m)}
 	}, "Name", "Endpoints", "Age"))
+
 	add(newPrinter(claimCells, "Name", "Status", "Volume", "Capacity", "Access Modes", "StorageClass", "VolumeAttributesClass", "Age", "+VolumeMode"))
 }
 
@@ -49,6 +51,7 @@ func podCells(p *corev1.Pod, m metav1.Object) []any {
 	if n := len(p.Spec.ReadinessGates); n > 0 {
 		gates = fmt.Sprintf("0/%d", n)
 	}
+
 	return []any{
 		p.Name, fmt.Sprintf("%d/%d", s.Ready, s.Containers), s.Status, strconv.Itoa(s.Restarts), age(m),
 		orNone(p.Status.PodIP), orNone(p.Spec.NodeName), nominated, gates,
@@ -65,6 +68,7 @@ func serviceCells(s *corev1.Service, m metav1.Object) []any {
 	case s.Spec.Type == corev1.ServiceTypeLoadBalancer:
 		external = "<pending>"
 	}
+
 	var ports []string
 	for _, port := range s.Spec.Ports {
 		text := fmt.Sprintf("%d/%s", port.Port, port.Protocol)
@@ -73,6 +77,7 @@ func serviceCells(s *corev1.Service, m metav1.Object) []any {
 		}
 		ports = append(ports, text)
 	}
+
 	return []any{
 		s.Name, string(s.Spec.Type), orNone(s.Spec.ClusterIP), external, orNone(strings.Join(ports, ",")), age(m), formatLabels(s.Spec.Selector),
 	}
@@ -91,6 +96,7 @@ func nodeCells(n *corev1.Node, m metav1.Object) []any {
 	if n.Spec.Unschedulable {
 		status += ",SchedulingDisabled"
 	}
+
 	var roles []string
 	for name := range n.Labels {
 		if role, ok := strings.CutPrefix(name, "node-role.kubernetes.io/"); ok && role != "" {
@@ -98,6 +104,7 @@ func nodeCells(n *corev1.Node, m metav1.Object) []any {
 		}
 	}
 	slices.Sort(roles)
+
 	info := n.Status.NodeInfo
 	return []any{
 		n.Name, status, orNone(strings.Join(roles, ",")), age(m), info.KubeletVersion, nodeAddress(n, corev1.NodeInternalIP), nodeAddress(n, corev1.NodeExternalIP),
@@ -105,6 +112,7 @@ func nodeCells(n *corev1.Node, m metav1.Object) []any {
 	}
 }
 
+// nodeAddress returns the first address of a type, or "<none>".
 func nodeAddress(n *corev1.Node, kind corev1.NodeAddressType) string {
 	for _, a := range n.Status.Addresses {
 		if a.Type == kind {
@@ -115,6 +123,7 @@ func nodeAddress(n *corev1.Node, kind corev1.NodeAddressType) string {
 }
 
 func eventCells(e *corev1.Event, _ metav1.Object) []any {
+	// Newer clients set eventTime and series in place of the two timestamps.
 	first, last := e.FirstTimestamp, e.LastTimestamp
 	if first.IsZero() {
 		first = metav1.NewTime(e.EventTime.Time)
@@ -125,17 +134,20 @@ func eventCells(e *corev1.Event, _ metav1.Object) []any {
 	if e.Series != nil {
 		last = metav1.NewTime(e.Series.LastObservedTime.Time)
 	}
+
 	object := strings.ToLower(e.InvolvedObject.Kind) + "/" + e.InvolvedObject.Name
 	source := cmp.Or(e.Source.Component, e.ReportingController)
 	if e.Source.Host != "" {
 		source += ", " + e.Source.Host
 	}
+
 	return []any{
 		formatTimeSince(last), e.Type, e.Reason, object, e.InvolvedObject.FieldPath, source, strings.TrimSpace(e.Message), formatTimeSince(first), int64(max(e.Count, 1)), e.Name,
 	}
 }
 
-func formatEndpoints(e *corev1.Endpoints) string { // still served by the API
+// formatEndpoints lists the first few combinations of a ready address and a port.
+func formatEndpoints(e *corev1.Endpoints) string {
 	var list []string
 	for _, subset := range e.Subsets {
 		for _, a := range subset.Addresses {
@@ -148,6 +160,7 @@ func formatEndpoints(e *corev1.Endpoints) string { // still served by the API
 }
 
 func claimCells(c *corev1.PersistentVolumeClaim, m metav1.Object) []any {
+	// Only a claim that is bound to a volume shows a capacity and access modes.
 	capacity, modes := "", []string{}
 	if c.Spec.VolumeName != "" {
 		storage := c.Status.Capacity[corev1.ResourceStorage]
@@ -159,16 +172,19 @@ func claimCells(c *corev1.PersistentVolumeClaim, m metav1.Object) []any {
 			modes = append(modes, short[mode])
 		}
 	}
+
 	status := string(c.Status.Phase)
 	if c.DeletionTimestamp != nil {
 		status = "Terminating"
 	}
+
 	return []any{
 		c.Name, status, c.Spec.VolumeName, capacity, strings.Join(modes, ","), deref(c.Spec.StorageClassName, ""),
 		deref(c.Spec.VolumeAttributesClassName, "<unset>"), age(m), string(deref(c.Spec.VolumeMode, "<unset>")),
 	}
 }
 
+// deref returns *p, or missing if p is nil.
 func deref[T any](p *T, missing T) T {
 	if p == nil {
 		return missing
