@@ -64,7 +64,8 @@ func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 	// Without a schema, the manager deduces the structure from the object.
 	// client-go has schemas for the built-in kinds, but not for Scale.
 	create, types := managedfields.NewDefaultCRDFieldManager, managedfields.NewDeducedTypeConverter()
-	if scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() && t.Kind != scaleKind {
+	hasSchema := scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() && t.Kind != scaleKind
+	if hasSchema {
 		create = managedfields.NewDefaultFieldManager
 		types = applyconfigurations.NewTypeConverter(scheme.Scheme)
 	}
@@ -173,7 +174,8 @@ func (s *Service) Apply(t Target, body []byte, o WriteOptions) (version *object.
 	o.tracked = true
 	for {
 		version, created, err = s.apply(t, wanted, o)
-		if !errors.Is(err, mvcc.ErrConflict) && !(created && apierrors.IsAlreadyExists(err)) {
+		lostRace := errors.Is(err, mvcc.ErrConflict) || created && apierrors.IsAlreadyExists(err)
+		if !lostRace {
 			return version, created, err
 		}
 	}

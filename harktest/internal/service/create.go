@@ -85,7 +85,8 @@ func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.
 func (s *Service) CreateNamespaces(names ...string) error {
 	for _, name := range names {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		if _, err := s.Create(Target{Kind: s.kinds.ByObject(namespace)}, namespace, WriteOptions{tracked: true}); err != nil {
+		t := Target{Kind: s.kinds.ByObject(namespace)}
+		if _, err := s.Create(t, namespace, WriteOptions{tracked: true}); err != nil {
 			return err
 		}
 	}
@@ -100,7 +101,7 @@ func conflictingName(err error) string {
 
 // tryCreate is Create with one attempt at a name.
 func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
-	if err := s.checkNamespaceForCreate(t, metadataOf(obj)); err != nil {
+	if err := s.setAndAdmitNamespace(t, metadataOf(obj)); err != nil {
 		return nil, err
 	}
 	clearSystemMetadata(metadataOf(obj))
@@ -171,9 +172,9 @@ func (s *Service) alreadyExistsError(t Target) error {
 	return err
 }
 
-// checkNamespaceForCreate gives a new object the namespace of the request, and
+// setAndAdmitNamespace gives a new object the namespace of the request, and
 // checks that the namespace accepts new objects.
-func (s *Service) checkNamespaceForCreate(t Target, m metav1.Object) error {
+func (s *Service) setAndAdmitNamespace(t Target, m metav1.Object) error {
 	if err := setOrCheckNamespace(t, m); err != nil {
 		return err
 	}
@@ -228,7 +229,8 @@ func deduplicateOwners(m metav1.Object, o WriteOptions) {
 	var unique []metav1.OwnerReference
 	var repeated []string
 	for _, ref := range m.GetOwnerReferences() {
-		if slices.ContainsFunc(unique, func(other metav1.OwnerReference) bool { return equality.Semantic.DeepEqual(ref, other) }) {
+		isSame := func(other metav1.OwnerReference) bool { return equality.Semantic.DeepEqual(ref, other) }
+		if slices.ContainsFunc(unique, isSame) {
 			repeated = append(repeated, string(ref.UID))
 		} else {
 			unique = append(unique, ref)

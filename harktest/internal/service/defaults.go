@@ -114,8 +114,9 @@ func defaultStatefulSet(s *appsv1.StatefulSet) {
 	}
 
 	setDefaultPointer(&s.Spec.PersistentVolumeClaimRetentionPolicy, appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{})
-	setDefault(&s.Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted, appsv1.RetainPersistentVolumeClaimRetentionPolicyType)
-	setDefault(&s.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled, appsv1.RetainPersistentVolumeClaimRetentionPolicyType)
+	retention := s.Spec.PersistentVolumeClaimRetentionPolicy
+	setDefault(&retention.WhenDeleted, appsv1.RetainPersistentVolumeClaimRetentionPolicyType)
+	setDefault(&retention.WhenScaled, appsv1.RetainPersistentVolumeClaimRetentionPolicyType)
 
 	for i := range s.Spec.VolumeClaimTemplates {
 		defaultClaim(&s.Spec.VolumeClaimTemplates[i])

@@ -121,7 +121,8 @@ func defaultContainer(c *corev1.Container) {
 	}
 
 	if c.Lifecycle != nil {
-		for _, handler := range []*corev1.LifecycleHandler{c.Lifecycle.PostStart, c.Lifecycle.PreStop} {
+		handlers := []*corev1.LifecycleHandler{c.Lifecycle.PostStart, c.Lifecycle.PreStop}
+		for _, handler := range handlers {
 			if handler != nil {
 				defaultHTTPGet(handler.HTTPGet)
 			}
@@ -164,7 +165,8 @@ func defaultPullPolicy(image string) corev1.PullPolicy {
 	name := image[strings.LastIndexByte(image, '/')+1:]
 	name, _, digest := strings.Cut(name, "@")
 	_, tag, tagged := strings.Cut(name, ":")
-	if !digest && (!tagged || tag == "latest") && untagged.MatchString(image) {
+	isLatest := !digest && (!tagged || tag == "latest")
+	if isLatest && untagged.MatchString(image) {
 		return corev1.PullAlways
 	}
 	return corev1.PullIfNotPresent

@@ -110,7 +110,8 @@ func setDefinitionDefaults(u *unstructured.Unstructured) {
 		spec["conversion"] = map[string]any{"strategy": "None"}
 	}
 	webhook := []string{"conversion", "webhook", "clientConfig", "service"}
-	if service, found, _ := unstructured.NestedMap(spec, webhook...); found && service["port"] == nil {
+	service, found, _ := unstructured.NestedMap(spec, webhook...)
+	if found && service["port"] == nil {
 		// This cannot fail, because NestedMap has found that all parents are maps.
 		_ = unstructured.SetNestedField(spec, int64(443), append(webhook, "port")...)
 	}
@@ -149,7 +150,8 @@ func addStoredVersion(u *unstructured.Unstructured, d *definition) error {
 		return nil
 	}
 
-	if err := unstructured.SetNestedStringSlice(u.Object, stored, "status", "storedVersions"); err != nil {
+	err := unstructured.SetNestedStringSlice(u.Object, stored, "status", "storedVersions")
+	if err != nil {
 		return BadRequest("%v", err)
 	}
 	return nil
@@ -163,7 +165,8 @@ func (n definitionNames) toUnstructured() map[string]any {
 			fields[name] = value
 		}
 	}
-	for name, values := range map[string][]string{"shortNames": n.ShortNames, "categories": n.Categories} {
+	lists := map[string][]string{"shortNames": n.ShortNames, "categories": n.Categories}
+	for name, values := range lists {
 		if len(values) > 0 {
 			list := make([]any, len(values))
 			for i, value := range values {
@@ -255,7 +258,8 @@ func (d *definition) deprecationWarning(v definitionVersion) string {
 	// Recommend the highest version above v that is served and not deprecated.
 	better := ""
 	for _, other := range d.Spec.Versions {
-		if other.Served && !other.Deprecated && version.CompareKubeAwareVersionStrings(other.Name, cmp.Or(better, v.Name)) > 0 {
+		isUsable := other.Served && !other.Deprecated
+		if isUsable && version.CompareKubeAwareVersionStrings(other.Name, cmp.Or(better, v.Name)) > 0 {
 			better = other.Name
 		}
 	}

@@ -80,7 +80,8 @@ type takenNames struct{ resources, kinds map[string]bool }
 func (s *Service) takenNames(group, except string) takenNames {
 	t := takenNames{map[string]bool{}, map[string]bool{}}
 	for record := range s.store.LatestSnapshot(crdStorage).All("", key.Key{}) {
-		if d, err := readDefinition(record.Value.Object()); err == nil && d.Spec.Group == group && d.Metadata.Name != except {
+		d, err := readDefinition(record.Value.Object())
+		if err == nil && d.Spec.Group == group && d.Metadata.Name != except {
 			t.add(d.Status.AcceptedNames)
 		}
 	}

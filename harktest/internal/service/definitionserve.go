@@ -121,7 +121,8 @@ func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(d.Spec.Versions, func(v definitionVersion) bool { return v.Storage }) {
+	isStorage := func(v definitionVersion) bool { return v.Storage }
+	if !slices.ContainsFunc(d.Spec.Versions, isStorage) {
 		return nil, BadRequest("a definition needs a storage version")
 	}
 	if v.Meta().GetDeletionTimestamp() != nil {
@@ -158,7 +159,8 @@ func (s *Service) updateServedKinds(name string, d *definition, v *object.Versio
 	// Replacing a kind ends its watches, so keep the kinds if nothing about them
 	// has changed.
 	established := d.Status.isConditionTrue(conditionEstablished)
-	if old.uid == next.uid && old.generation == next.generation && equality.Semantic.DeepEqual(old.names, next.names) && established == (len(old.kinds) > 0) {
+	isUnchanged := old.uid == next.uid && old.generation == next.generation && equality.Semantic.DeepEqual(old.names, next.names) && established == (len(old.kinds) > 0)
+	if isUnchanged {
 		return nil
 	}
 
@@ -197,7 +199,10 @@ func (s *Service) reconcileDefinitions(name string) {
 	_, group, _ := strings.Cut(name, ".")
 	for record := range s.store.LatestSnapshot(crdStorage).All("", key.Key{}) {
 		d, err := readDefinition(record.Value.Object())
-		if err != nil || d.Spec.Group != group || d.Metadata.Name == name || d.Status.isConditionTrue(conditionNamesAccepted) || d.Metadata.DeletionTimestamp != nil {
+		if err != nil || d.Spec.Group != group || d.Metadata.Name == name {
+			continue
+		}
+		if d.Status.isConditionTrue(conditionNamesAccepted) || d.Metadata.DeletionTimestamp != nil {
 			continue
 		}
 		s.editDefinition(d.Metadata.Name, func(u *unstructured.Unstructured) bool {
@@ -235,7 +240,8 @@ func (s *Service) editDefinition(name string, edit func(*unstructured.Unstructur
 		if isReadyForRemoval(version.Meta()) {
 			_, err = s.commitRemoval(t, record)
 		} else {
-			_, err = s.commitUpdate(t, record, version, false)
+			const dryRun = false
+			_, err = s.commitUpdate(t, record, version, dryRun)
 		}
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return
@@ -294,7 +300,8 @@ func (s *Service) finalizeDefinition(name string) {
 		}
 
 		d, err := readDefinition(u)
-		if err != nil || slices.ContainsFunc(d.Status.Conditions, func(c definitionCondition) bool { return c.Reason == "InstanceDeletionInProgress" }) {
+		isInProgress := func(c definitionCondition) bool { return c.Reason == "InstanceDeletionInProgress" }
+		if err != nil || slices.ContainsFunc(d.Status.Conditions, isInProgress) {
 			return false
 		}
 		return setTerminating(u, "InstanceDeletionInProgress", "CustomResource deletion is in progress") == nil

@@ -106,7 +106,8 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 	m := next.Meta()
 
 	// A CRD is only marked here. finalizeDefinition removes it after its objects.
-	if definition, ok := next.Object().(*unstructured.Unstructured); ok && t.Kind.StorageName() == crdStorage && m.GetDeletionTimestamp() == nil {
+	definition, ok := next.Object().(*unstructured.Unstructured)
+	if ok && t.Kind.StorageName() == crdStorage && m.GetDeletionTimestamp() == nil {
 		if err := markDefinitionDeleting(definition); err != nil {
 			return nil, false, err
 		}
@@ -116,7 +117,9 @@ func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.
 
 	// Only a shorter grace period changes a deletion that is under way.
 	graceful, grace := gracePeriod(next.Object(), m, o)
-	if current := m.GetDeletionGracePeriodSeconds(); graceful && current != nil && *current == grace && m.GetDeletionTimestamp() != nil {
+	current := m.GetDeletionGracePeriodSeconds()
+	isSamePeriod := graceful && current != nil && *current == grace
+	if isSamePeriod && m.GetDeletionTimestamp() != nil {
 		return old, false, nil
 	}
 

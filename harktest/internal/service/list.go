@@ -72,7 +72,9 @@ func (sel *objectSelector) empty() bool {
 
 // matches reports whether a record is selected.
 func (sel *objectSelector) matches(r *Record) bool {
-	if sel.namespace != "" && r.Key.Namespace != sel.namespace || sel.name != "" && r.Key.Name != sel.name {
+	isOtherNamespace := sel.namespace != "" && r.Key.Namespace != sel.namespace
+	isOtherName := sel.name != "" && r.Key.Name != sel.name
+	if isOtherNamespace || isOtherName {
 		return false
 	}
 	return (sel.labels.Empty() || sel.labels.Matches(r.Value.Labels())) &&
@@ -82,7 +84,8 @@ func (sel *objectSelector) matches(r *Record) bool {
 // List returns the objects of a kind. For the options see
 // https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-versions.
 func (s *Service) List(t Target, o ListOptions) (*List, error) {
-	if errs := internalvalidation.ValidateListOptions(&o, true); len(errs) > 0 {
+	const watchListEnabled = true
+	if errs := internalvalidation.ValidateListOptions(&o, watchListEnabled); len(errs) > 0 {
 		return nil, apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
 	}
 	sel, err := s.newObjectSelector(t, o)

@@ -36,7 +36,8 @@ func (s *Service) Load(t Target, obj runtime.Object) error {
 // LoadOrReplace is like Load, but replaces an existing object.
 func (s *Service) LoadOrReplace(t Target, obj runtime.Object) error {
 	for {
-		err := s.seedObject(t, obj.DeepCopyObject(), true)
+		const replace = true
+		err := s.seedObject(t, obj.DeepCopyObject(), replace)
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return err
 		}

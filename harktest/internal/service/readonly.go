@@ -145,7 +145,8 @@ func restoreAllFieldsExcept(next, old runtime.Object, part string) {
 
 	to, from := reflect.ValueOf(next).Elem(), reflect.ValueOf(old).Elem()
 	for i := range to.NumField() {
-		if name := to.Type().Field(i).Name; !isTypeOrObjectMeta(name) && !strings.EqualFold(name, part) {
+		name := to.Type().Field(i).Name
+		if !isTypeOrObjectMeta(name) && !strings.EqualFold(name, part) {
 			to.Field(i).Set(from.Field(i))
 		}
 	}

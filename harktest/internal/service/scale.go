@@ -144,7 +144,9 @@ func (s *Service) PatchScale(t Target, p Patch, o WriteOptions) (*autoscalingv1.
 	if err != nil {
 		return nil, err
 	}
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(wanted.Object, &autoscalingv1.Scale{}, true); err != nil {
+	const rejectUnknown = true
+	err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(wanted.Object, &autoscalingv1.Scale{}, rejectUnknown)
+	if err != nil {
 		// A real server also answers this with code 500.
 		return nil, fmt.Errorf("failed to create typed patch object (/; %v): %w", scaleKind.GVK, err)
 	}
@@ -199,7 +201,8 @@ func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform,
 	if scale.Spec.Replicas == noReplicas {
 		return nil, BadRequest("the spec replicas field %q cannot be empty", "."+t.Kind.Scale.Spec)
 	}
-	if err := invalidError(t.scaleTarget(), t.Name, validateReplicas(scale.Spec.Replicas)); err != nil {
+	errs := validateReplicas(scale.Spec.Replicas)
+	if err := invalidError(t.scaleTarget(), t.Name, errs); err != nil {
 		return nil, err
 	}
 	if err := setReplicas(obj, t.Kind.Scale.Spec, scale.Spec.Replicas); err != nil {
@@ -236,7 +239,8 @@ func setReplicas(obj runtime.Object, path string, replicas int32) error {
 	if err != nil {
 		return err
 	}
-	if err := unstructured.SetNestedField(fields, int64(replicas), strings.Split(path, ".")...); err != nil {
+	names := strings.Split(path, ".")
+	if err := unstructured.SetNestedField(fields, int64(replicas), names...); err != nil {
 		return err
 	}
 

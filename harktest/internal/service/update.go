@@ -202,7 +202,8 @@ func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
 // those of the server.
 func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Version) error {
 	m := metadataOf(next)
-	if err := t.checkResourceVersion(m.GetResourceVersion(), old.Meta().GetResourceVersion()); err != nil {
+	err := t.checkResourceVersion(m.GetResourceVersion(), old.Meta().GetResourceVersion())
+	if err != nil {
 		return err
 	}
 
@@ -315,6 +316,7 @@ func (s *Service) Touch(t Target, change func(metav1.Object)) error {
 
 	changed := record.Value.Copy()
 	change(changed.(metav1.Object))
-	_, err := s.commitUpdate(t, record, object.New(record.Value.Kind(), changed), false)
+	const dryRun = false
+	_, err := s.commitUpdate(t, record, object.New(record.Value.Kind(), changed), dryRun)
 	return err
 }

@@ -93,7 +93,8 @@ func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 
 	// The scope and the kind cannot change once the CRD is served, because stored
 	// objects have the scope in their key, and contain the kind.
-	if before, err := readDefinition(old); err == nil && before.Status.isConditionTrue(conditionEstablished) {
+	before, err := readDefinition(old)
+	if err == nil && before.Status.isConditionTrue(conditionEstablished) {
 		errs = append(errs, validation.ValidateImmutableField(d.Spec.Scope, before.Spec.Scope, field.NewPath("spec", "scope"))...)
 		errs = append(errs, validation.ValidateImmutableField(d.Spec.Names.Kind, before.Spec.Names.Kind, field.NewPath("spec", "names", "kind"))...)
 	}

@@ -37,7 +37,8 @@ type Watch struct {
 // as the history keeps. If the version is too old, the error has the code 410, and
 // a server sends it as an event.
 func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
-	if errs := internalvalidation.ValidateListOptions(&o, true); len(errs) > 0 {
+	const watchListEnabled = true
+	if errs := internalvalidation.ValidateListOptions(&o, watchListEnabled); len(errs) > 0 {
 		return nil, apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
 	}
 	sel, err := s.newObjectSelector(t, o)
