@@ -24,14 +24,17 @@ func (h *Handler) checkAccess(r *http.Request) error {
 		return nil
 	}
 
-	if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+h.options.Token)) == 0 {
+	got := []byte(r.Header.Get("Authorization"))
+	want := []byte("Bearer " + h.options.Token)
+	if subtle.ConstantTimeCompare(got, want) == 0 {
 		return apierrors.NewUnauthorized("Unauthorized")
 	}
 	return nil
 }
 
 func forbiddenError(message string) error {
-	return apierrors.NewGenericServerResponse(http.StatusForbidden, "", schema.GroupResource{}, "", message, 0, true)
+	const isUnexpectedResponse = true
+	return apierrors.NewGenericServerResponse(http.StatusForbidden, "", schema.GroupResource{}, "", message, 0, isUnexpectedResponse)
 }
 
 // isCrossOrigin reports whether a browser sent a request for a page of another

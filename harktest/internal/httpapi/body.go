@@ -83,7 +83,8 @@ func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk s
 // adviseJSON adds advice to the error for a CRD in an unsupported media type.
 // The clientset for CRDs sends protobuf, which a real server accepts.
 func adviseJSON(err error, gvk schema.GroupVersionKind) error {
-	if refusal, ok := errors.AsType[*apierrors.StatusError](err); ok && gvk.Group == "apiextensions.k8s.io" {
+	refusal, ok := errors.AsType[*apierrors.StatusError](err)
+	if ok && gvk.Group == "apiextensions.k8s.io" {
 		refusal.ErrStatus.Message += `; harktest cannot read CRDs in protobuf, so set ContentType in the client's rest.Config to "application/json"`
 	}
 	return err
@@ -105,7 +106,8 @@ func parseFieldValidation(w http.ResponseWriter, r *http.Request) object.FieldVa
 // newWarningFunc returns a function that adds a warning to the response, once.
 func newWarningFunc(w http.ResponseWriter) func(string) {
 	return func(warning string) {
-		if value := fmt.Sprintf("299 - %q", warning); !slices.Contains(w.Header().Values("Warning"), value) {
+		value := fmt.Sprintf("299 - %q", warning)
+		if !slices.Contains(w.Header().Values("Warning"), value) {
 			w.Header().Add("Warning", value)
 		}
 	}
@@ -125,7 +127,9 @@ func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOpt
 // validateWriteOptions checks the parameters that all writes share.
 func validateWriteOptions(r *http.Request) error {
 	query := r.URL.Query()
-	dryRun, fields, manager := query["dryRun"], query.Get("fieldValidation"), query.Get("fieldManager")
+	dryRun := query["dryRun"]
+	fields := query.Get("fieldValidation")
+	manager := query.Get("fieldManager")
 
 	switch r.Method {
 	case http.MethodPost:

@@ -22,9 +22,9 @@ func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		_, _ = w.Write([]byte("ok"))
 	case parts[0] == "api" && len(parts) == 1:
-		return h.serveGroups(w, r, true)
+		return h.serveGroups(w, r, true /* core */)
 	case parts[0] == "apis" && len(parts) == 1:
-		return h.serveGroups(w, r, false)
+		return h.serveGroups(w, r, false /* core */)
 	case parts[0] == "api" && len(parts) == 2:
 		return h.serveResources(w, r, "", parts[1])
 	case parts[0] == "apis" && len(parts) == 2:
@@ -62,7 +62,8 @@ func versionPath(group, version string) string {
 // serveGroups answers /api and /apis. The response is aggregated if the client
 // accepts that.
 func (h *Handler) serveGroups(w http.ResponseWriter, r *http.Request, core bool) error {
-	if aggregatedType := aggregatedContentType(r); aggregatedType != "" && !h.options.NoAggregatedDiscovery {
+	aggregatedType := aggregatedContentType(r)
+	if aggregatedType != "" && !h.options.NoAggregatedDiscovery {
 		list := &discoveryv2.APIGroupDiscoveryList{TypeMeta: metav1.TypeMeta{APIVersion: "apidiscovery.k8s.io/v2", Kind: "APIGroupDiscoveryList"}}
 		for _, g := range h.service.Kinds().Groups() {
 			if (g.Name == "") == core {
@@ -89,7 +90,8 @@ func (h *Handler) serveGroups(w http.ResponseWriter, r *http.Request, core bool)
 // aggregatedContentType returns the content type of an aggregated response, or "".
 func aggregatedContentType(r *http.Request) string {
 	for _, c := range parseAccept(r.Header.Get("Accept")) {
-		if c.params["as"] == "APIGroupDiscoveryList" && c.params["g"] == "apidiscovery.k8s.io" && c.params["v"] == "v2" && c.mediaType == "application/json" {
+		wantsAggregated := c.params["as"] == "APIGroupDiscoveryList" && c.params["g"] == "apidiscovery.k8s.io" && c.params["v"] == "v2"
+		if wantsAggregated && c.mediaType == "application/json" {
 			return "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 		}
 	}
@@ -97,7 +99,8 @@ func aggregatedContentType(r *http.Request) string {
 }
 
 func writeAggregated(w http.ResponseWriter, list runtime.Object, contentType string) error {
-	body, err := encodeObject(discoveryv2.SchemeGroupVersion.WithKind("APIGroupDiscoveryList"), list, false)
+	const protobuf = false
+	body, err := encodeObject(discoveryv2.SchemeGroupVersion.WithKind("APIGroupDiscoveryList"), list, protobuf)
 	if err != nil {
 		return err
 	}

@@ -220,7 +220,8 @@ func (w *throttledWriter) Write(data []byte) (int, error) {
 		piece := data
 		if rate := w.effect.BytesPerSecond; rate > 0 {
 			piece = data[:min(len(data), max(rate/ticksPerSecond, 1))]
-			if sleep.For(w.request.Context(), time.Duration(len(piece))*time.Second/time.Duration(rate)) != nil {
+			pause := time.Duration(len(piece)) * time.Second / time.Duration(rate)
+			if sleep.For(w.request.Context(), pause) != nil {
 				return written, w.request.Context().Err()
 			}
 		}

@@ -84,7 +84,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	// The call is deferred because faults abort a request by panicking.
-	defer func() { recorder.onStatus(recorder.code, true) }()
+	defer func() { recorder.onStatus(recorder.code, true /* ended */) }()
 
 	if err := h.checkAccess(r); err != nil {
 		h.writeError(recorder, r, err)
@@ -103,7 +103,7 @@ type statusRecorder struct {
 // WriteHeader implements http.ResponseWriter.
 func (w *statusRecorder) WriteHeader(code int) {
 	w.code = code
-	w.onStatus(code, false)
+	w.onStatus(code, false /* ended */)
 	w.ResponseWriter.WriteHeader(code)
 }
 

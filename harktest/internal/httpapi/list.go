@@ -98,7 +98,8 @@ func writeJSONList(out io.Writer, k *kind.Kind, list *service.List) error {
 		head = append([]byte(`{"continue":"",`), head[1:]...)
 	}
 	gvk := listKind(k)
-	if _, err := io.WriteString(out, `{"kind":"`+gvk.Kind+`","apiVersion":"`+gvk.GroupVersion().String()+`","metadata":`+string(head)+`,"items":[`); err != nil {
+	opening := `{"kind":"` + gvk.Kind + `","apiVersion":"` + gvk.GroupVersion().String() + `","metadata":` + string(head) + `,"items":[`
+	if _, err := io.WriteString(out, opening); err != nil {
 		return err
 	}
 
@@ -183,7 +184,8 @@ func (h *Handler) beginCompressibleResponse(w http.ResponseWriter, r *http.Reque
 }
 
 func acceptsGzip(r *http.Request) bool {
-	return slices.ContainsFunc(strings.Split(r.Header.Get("Accept-Encoding"), ","), func(encoding string) bool {
+	encodings := strings.Split(r.Header.Get("Accept-Encoding"), ",")
+	return slices.ContainsFunc(encodings, func(encoding string) bool {
 		name, _, _ := strings.Cut(strings.TrimSpace(encoding), ";")
 		return name == "gzip"
 	})

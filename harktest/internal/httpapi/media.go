@@ -103,9 +103,10 @@ func negotiate(r *http.Request, k *kind.Kind, objects bool) (responseFormat, err
 
 	// The router of a real server checks the media types before it looks at their
 	// parameters, and has an error message of its own.
-	if k != nil && !k.IsUnstructured() && !slices.ContainsFunc(clauses, func(c acceptClause) bool {
+	isSupported := func(c acceptClause) bool {
 		return c.mediaType == "*/*" || slices.Contains(types, c.mediaType)
-	}) {
+	}
+	if k != nil && !k.IsUnstructured() && !slices.ContainsFunc(clauses, isSupported) {
 		return m, service.GenericStatusError(http.StatusNotAcceptable, "406: Not Acceptable\n\nAvailable representations: "+strings.Join(types, ", "))
 	}
 
@@ -134,25 +135,25 @@ func negotiate(r *http.Request, k *kind.Kind, objects bool) (responseFormat, err
 
 // negotiateOne is negotiate for a response of one object.
 func negotiateOne(r *http.Request, k *kind.Kind) (responseFormat, error) {
-	m, err := negotiate(r, k, true)
+	m, err := negotiate(r, k, true /* objects */)
 	if err == nil && m.form == asPartials {
-		err = checkListFormMismatch("PartialObjectMetadataList", "not a list", k, "")
+		err = listFormMismatchError("PartialObjectMetadataList", "not a list", k, "")
 	}
 	return m, err
 }
 
 // negotiateList is negotiate for a list.
 func negotiateList(r *http.Request, k *kind.Kind) (responseFormat, error) {
-	m, err := negotiate(r, k, true)
+	m, err := negotiate(r, k, true /* objects */)
 	if err == nil && m.form == asPartial {
-		err = checkListFormMismatch("PartialObjectMetadata", "a list", k, "List")
+		err = listFormMismatchError("PartialObjectMetadata", "a list", k, "List")
 	}
 	return m, err
 }
 
-// checkListFormMismatch returns the API's error if the client wants the form of
+// listFormMismatchError returns the API's error if the client wants the form of
 // a list for one object, or the reverse.
-func checkListFormMismatch(wanted, is string, k *kind.Kind, suffix string) error {
+func listFormMismatchError(wanted, is string, k *kind.Kind, suffix string) error {
 	group, _, _ := strings.Cut(k.GVK.Group, ".")
 	err := notAcceptableError(nil).(*apierrors.StatusError)
 	err.ErrStatus.Message = fmt.Sprintf("you requested %s, but the requested object is %s (*%s.%s%s)", wanted, is, cmp.Or(group, "core"), k.GVK.Kind, suffix)
@@ -182,7 +183,7 @@ func (c acceptClause) representation() (objectRepresentation, bool) {
 
 // negotiateStream is negotiate for a watch, which does not support YAML.
 func negotiateStream(r *http.Request, k *kind.Kind) (responseFormat, error) {
-	m, err := negotiate(r, k, true)
+	m, err := negotiate(r, k, true /* objects */)
 	if m.form == asPartials {
 		m.form = asPartial
 	}

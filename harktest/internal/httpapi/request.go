@@ -57,7 +57,8 @@ func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 	}
 
 	info.parsePathSegments(parts)
-	info.Verb = verbOf(r.Method, info.Name, old || info.Name == "" && isTrue(query, "watch"))
+	isWatch := old || info.Name == "" && isTrue(query, "watch")
+	info.Verb = verbOf(r.Method, info.Name, isWatch)
 	return info
 }
 
@@ -67,7 +68,8 @@ func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 func (i *RequestInfo) parsePathSegments(parts []string) {
 	// In namespaces/a/status, the last segment is a subresource of the namespace,
 	// and not a resource within it. The same goes for finalize.
-	if parts[0] == "namespaces" && len(parts) > 2 && parts[2] != "status" && parts[2] != "finalize" {
+	isInNamespace := parts[0] == "namespaces" && len(parts) > 2 && parts[2] != "status" && parts[2] != "finalize"
+	if isInNamespace {
 		i.Namespace = parts[1]
 		parts = parts[2:]
 	}

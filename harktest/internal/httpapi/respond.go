@@ -59,7 +59,8 @@ func (h *Handler) writeStoredObject(w http.ResponseWriter, r *http.Request, code
 		return err
 	}
 
-	body, err := encodeNegotiated(r, m, k, v, true)
+	const columns = true
+	body, err := encodeNegotiated(r, m, k, v, columns)
 	if err != nil {
 		return apierrors.NewInternalError(err)
 	}
@@ -83,7 +84,8 @@ func encodeNegotiated(r *http.Request, m responseFormat, k *kind.Kind, v *object
 func (h *Handler) writeObject(w http.ResponseWriter, r *http.Request, code int, gvk schema.GroupVersionKind, obj runtime.Object) error {
 	// Fall back on JSON, because even the error about an Accept header has to be
 	// sent in some form.
-	m, err := negotiate(r, nil, false)
+	const objects = false
+	m, err := negotiate(r, nil, objects)
 	if err != nil {
 		m = responseFormat{encoding: object.MediaJSON}
 	}
@@ -141,7 +143,8 @@ func statusOf(err error) *metav1.Status {
 	}
 
 	if errors.Is(err, object.ErrNoProtobuf) {
-		status := notAcceptableError([]string{object.MediaJSON, object.MediaYAML}).(*apierrors.StatusError).ErrStatus
+		types := []string{object.MediaJSON, object.MediaYAML}
+		status := notAcceptableError(types).(*apierrors.StatusError).ErrStatus
 		return &status
 	}
 	return &metav1.Status{Status: metav1.StatusFailure, Code: http.StatusInternalServerError, Message: err.Error()}

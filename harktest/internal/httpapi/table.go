@@ -68,7 +68,8 @@ func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow,
 	case metav1.IncludeNone:
 		return row, nil
 	case metav1.IncludeObject:
-		raw, err = encodeStoredObject(k, v, false)
+		const protobuf = false
+		raw, err = encodeStoredObject(k, v, protobuf)
 	default:
 		raw, err = json.Marshal(object.PartialMetadata(v.Meta()))
 	}

@@ -76,7 +76,8 @@ func (h *Handler) refuseStreamingList(o metainternal.ListOptions) error {
 	if !h.options.NoStreamingLists || o.SendInitialEvents == nil {
 		return nil
 	}
-	return apierrors.NewInvalid(metav1.SchemeGroupVersion.WithKind("ListOptions").GroupKind(), "", field.ErrorList{
+	optionsKind := metav1.SchemeGroupVersion.WithKind("ListOptions").GroupKind()
+	return apierrors.NewInvalid(optionsKind, "", field.ErrorList{
 		field.Forbidden(field.NewPath("sendInitialEvents"), "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"),
 	})
 }
@@ -220,7 +221,8 @@ func (s *watchWriter) writeInitialEvents(changes *service.Watch) bool {
 	if !marksEnd || s.effects.noInitialEnd || s.effects.noBookmarks {
 		return true
 	}
-	frame, err := s.appendBookmark(s.buffer, version, true)
+	const endsInitialEvents = true
+	frame, err := s.appendBookmark(s.buffer, version, endsInitialEvents)
 	s.buffer = frame
 	return s.writeBufferIfLarge(err)
 }
@@ -257,7 +259,8 @@ func (s *watchWriter) writeBookmark(version uint64) bool {
 	if s.effects.noBookmarks {
 		return true
 	}
-	frame, err := s.appendBookmark(s.buffer, version, false)
+	const endsInitialEvents = false
+	frame, err := s.appendBookmark(s.buffer, version, endsInitialEvents)
 	s.buffer = frame
 	return s.writeBufferIfLarge(err)
 }

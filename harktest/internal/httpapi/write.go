@@ -210,7 +210,8 @@ func (h *Handler) serveDeleteCollection(w http.ResponseWriter, r *http.Request, 
 
 func parseListOptions(r *http.Request) (metainternal.ListOptions, error) {
 	var o metainternal.ListOptions
-	if err := internalscheme.ParameterCodec.DecodeParameters(r.URL.Query(), metav1.SchemeGroupVersion, &o); err != nil {
+	err := internalscheme.ParameterCodec.DecodeParameters(r.URL.Query(), metav1.SchemeGroupVersion, &o)
+	if err != nil {
 		return o, service.BadRequest("%v", err)
 	}
 	return o, nil
