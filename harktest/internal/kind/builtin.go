@@ -174,8 +174,8 @@ var builtinTable = []groupEntries{
 	}},
 }
 
-// reviewTypes holds the types that occur only as the bodies of subresources.
-var reviewTypes = map[schema.GroupVersionKind]reflect.Type{
+// subresourceTypes holds the types that occur only as the bodies of subresources.
+var subresourceTypes = map[schema.GroupVersionKind]reflect.Type{
 	{Group: "autoscaling", Version: "v1", Kind: "Scale"}: reflect.TypeFor[autoscalingv1.Scale](),
 	{Group: "policy", Version: "v1", Kind: "Eviction"}:   reflect.TypeFor[policyv1.Eviction](),
 }

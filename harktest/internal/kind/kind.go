@@ -93,7 +93,9 @@ func setSchemaDefaults(value, schema any) {
 			rule, _ := property.(map[string]any)
 
 			// An explicit null counts as missing, unless the field is nullable.
-			if given, set := value[name]; rule["default"] != nil && (!set || given == nil && rule["nullable"] != true) {
+			given, set := value[name]
+			isMissing := !set || given == nil && rule["nullable"] != true
+			if isMissing && rule["default"] != nil {
 				value[name] = runtime.DeepCopyJSONValue(rule["default"])
 			}
 			setSchemaDefaults(value[name], rule)

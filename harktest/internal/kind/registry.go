@@ -211,7 +211,7 @@ func (r *Registry) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
 	if k := r.ByKind(gvk); k != nil {
 		return k.New(), nil
 	}
-	if t := reviewTypes[gvk]; t != nil {
+	if t := subresourceTypes[gvk]; t != nil {
 		return reflect.New(t).Interface().(runtime.Object), nil
 	}
 	return nil, runtime.NewNotRegisteredErrForKind(SchemeName, gvk)
