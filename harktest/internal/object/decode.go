@@ -55,14 +55,14 @@ func AcceptedMediaTypes(k *kind.Kind) []string {
 
 // NewDecoder returns a decoder for the kinds of a registry.
 func NewDecoder(kinds *kind.Registry) *Decoder {
-	options := func(yaml, strict bool) runtime.Serializer {
-		return jsonserializer.NewSerializerWithOptions(jsonserializer.DefaultMetaFactory, kinds, kinds, jsonserializer.SerializerOptions{Yaml: yaml, Strict: strict})
+	newSerializer := func(o jsonserializer.SerializerOptions) runtime.Serializer {
+		return jsonserializer.NewSerializerWithOptions(jsonserializer.DefaultMetaFactory, kinds, kinds, o)
 	}
 	proto := protobuf.NewSerializer(kinds, kinds)
 	return &Decoder{
 		kinds:       kinds,
-		serializers: map[string]runtime.Serializer{MediaJSON: options(false, false), MediaYAML: options(true, false), MediaProtobuf: proto},
-		strict:      map[string]runtime.Serializer{MediaJSON: options(false, true), MediaYAML: options(true, true), MediaProtobuf: proto},
+		serializers: map[string]runtime.Serializer{MediaJSON: newSerializer(jsonserializer.SerializerOptions{}), MediaYAML: newSerializer(jsonserializer.SerializerOptions{Yaml: true}), MediaProtobuf: proto},
+		strict:      map[string]runtime.Serializer{MediaJSON: newSerializer(jsonserializer.SerializerOptions{Strict: true}), MediaYAML: newSerializer(jsonserializer.SerializerOptions{Yaml: true, Strict: true}), MediaProtobuf: proto},
 	}
 }
 
