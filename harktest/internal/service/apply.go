@@ -64,13 +64,16 @@ func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 	// Without a schema, the manager deduces the structure from the object.
 	// client-go has schemas for the built-in kinds, but not for Scale.
 	create, types := managedfields.NewDefaultCRDFieldManager, managedfields.NewDeducedTypeConverter()
-	hasSchema := scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() && t.Kind != scaleKind
+	hasSchema := scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() &&
+		t.Kind != scaleKind
 	if hasSchema {
 		create = managedfields.NewDefaultFieldManager
 		types = applyconfigurations.NewTypeConverter(scheme.Scheme)
 	}
 
-	return create(types, c, c, c, t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource, excludeFilters(create, rootPath, ignored))
+	return create(
+		types, c, c, c, t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource,
+		excludeFilters(create, rootPath, ignored))
 }
 
 // fieldManagerScheme is the part of a scheme that the field manager of a kind
@@ -81,7 +84,9 @@ type fieldManagerScheme struct {
 
 // ConvertToVersion implements runtime.ObjectConvertor. The field manager
 // converts objects to the versions that their managers have used.
-func (c fieldManagerScheme) ConvertToVersion(in runtime.Object, target runtime.GroupVersioner) (runtime.Object, error) {
+func (c fieldManagerScheme) ConvertToVersion(
+	in runtime.Object, target runtime.GroupVersioner,
+) (runtime.Object, error) {
 	from := in.GetObjectKind().GroupVersionKind()
 	to := target.(schema.GroupVersion).WithKind(from.Kind)
 	u, isUnstructured := in.(*unstructured.Unstructured)
@@ -115,7 +120,9 @@ func (c fieldManagerScheme) Convert(in, out, context any) error {
 }
 
 // ConvertFieldLabel implements runtime.ObjectConvertor.
-func (c fieldManagerScheme) ConvertFieldLabel(gvk schema.GroupVersionKind, label, value string) (string, string, error) {
+func (c fieldManagerScheme) ConvertFieldLabel(
+	gvk schema.GroupVersionKind, label, value string,
+) (string, string, error) {
 	return label, value, nil
 }
 
@@ -137,7 +144,9 @@ func emptyObject(k *kind.Kind) runtime.Object {
 // defaultAndTrack prunes and defaults the object of a request. Then it makes
 // the request's manager the owner of the fields that differ from old, which is
 // nil for a new object.
-func (s *Service) defaultAndTrack(t Target, old *object.Version, next runtime.Object, o WriteOptions) (runtime.Object, error) {
+func (s *Service) defaultAndTrack(
+	t Target, old *object.Version, next runtime.Object, o WriteOptions,
+) (runtime.Object, error) {
 	if o.tracked {
 		return next, nil
 	}
@@ -164,7 +173,9 @@ func (s *Service) defaultAndTrack(t Target, old *object.Version, next runtime.Ob
 
 // Apply is a server-side apply. It creates the object, or merges the manager's
 // fields into it. created reports which.
-func (s *Service) Apply(t Target, body []byte, o WriteOptions) (version *object.Version, created bool, err error) {
+func (s *Service) Apply(
+	t Target, body []byte, o WriteOptions,
+) (version *object.Version, created bool, err error) {
 	wanted, err := parseApplyBody(t, body, o)
 	if err != nil {
 		return nil, false, err
@@ -195,23 +206,29 @@ func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstru
 		err = utiljson.Unmarshal(body, &wanted.Object)
 	}
 	if err != nil {
-		return nil, BadRequest("error encoding patch: %v", strings.TrimPrefix(err.Error(), "error converting YAML to JSON: "))
+		return nil, BadRequest(
+			"error encoding patch: %v",
+			strings.TrimPrefix(err.Error(), "error converting YAML to JSON: "))
 	}
 
 	switch {
 	case o.Manager == "":
-		return nil, BadRequest("PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for apply patch")
+		return nil, BadRequest(
+			"PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for apply patch")
 	case wanted.GroupVersionKind() != t.Kind.GVK:
 		return nil, BadRequest("invalid object type: %v", wanted.GroupVersionKind())
 	case wanted.GetName() != "" && wanted.GetName() != t.Name:
-		return nil, BadRequest("the name of the object (%s) does not match the name on the URL (%s)", wanted.GetName(), t.Name)
+		return nil, BadRequest(
+			"the name of the object (%s) does not match the name on the URL (%s)",
+			wanted.GetName(), t.Name)
 	case len(wanted.GetManagedFields()) > 0:
 		return nil, BadRequest("metadata.managedFields must be nil")
 	}
 
 	// A real server answers this with an internal error, not a bad request.
 	if err := object.CheckMeta(wanted); err != nil {
-		return nil, fmt.Errorf("failed to create typed patch object (%s; %s): %w", t.Key(), t.Kind.GVK, err)
+		return nil, fmt.Errorf(
+			"failed to create typed patch object (%s; %s): %w", t.Key(), t.Kind.GVK, err)
 	}
 
 	// An object without a namespace gets one later, when it is created or
@@ -224,7 +241,9 @@ func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstru
 
 // apply makes one attempt at Apply. The boolean is true if it tried to create
 // the object.
-func (s *Service) apply(t Target, wanted *unstructured.Unstructured, o WriteOptions) (*object.Version, bool, error) {
+func (s *Service) apply(
+	t Target, wanted *unstructured.Unstructured, o WriteOptions,
+) (*object.Version, bool, error) {
 	m, err := s.fieldManager(t)
 	if err != nil {
 		return nil, false, apierrors.NewInternalError(err)
@@ -247,7 +266,9 @@ func (s *Service) apply(t Target, wanted *unstructured.Unstructured, o WriteOpti
 }
 
 // createByApply creates a missing object by applying wanted to an empty one.
-func (s *Service) createByApply(t Target, m *fieldManager, wanted *unstructured.Unstructured, o WriteOptions) (*object.Version, error) {
+func (s *Service) createByApply(
+	t Target, m *fieldManager, wanted *unstructured.Unstructured, o WriteOptions,
+) (*object.Version, error) {
 	obj, err := m.Apply(emptyObject(t.Kind), wanted.DeepCopy(), o.Manager, o.Force)
 	if err != nil {
 		return nil, err
@@ -258,7 +279,8 @@ func (s *Service) createByApply(t Target, m *fieldManager, wanted *unstructured.
 		return nil, CheckName(obj, t)
 	}
 	if accessor.GetUID() != "" {
-		return nil, t.conflictError(errors.New("uid mismatch: the provided object specified uid " + string(accessor.GetUID()) + ", and no existing object was found"))
+		return nil, t.conflictError(errors.New(
+			"uid mismatch: the provided object specified uid " + string(accessor.GetUID()) + ", and no existing object was found"))
 	}
 	return s.createMissing(t, obj, o)
 }

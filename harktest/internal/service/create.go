@@ -194,9 +194,13 @@ func (s *Service) admitNamespace(t Target, name string) error {
 		return nil
 	}
 
-	err := apierrors.NewForbidden(t.Kind.Resource(), name, errors.New("unable to create new content in namespace "+t.Namespace+" because it is being terminated"))
+	err := apierrors.NewForbidden(
+		t.Kind.Resource(), name,
+		errors.New("unable to create new content in namespace "+t.Namespace+" because it is being terminated"))
 	err.ErrStatus.Details.Causes = append(err.ErrStatus.Details.Causes, metav1.StatusCause{
-		Type: "NamespaceTerminating", Message: "namespace " + t.Namespace + " is being terminated", Field: "metadata.namespace",
+		Type:    "NamespaceTerminating",
+		Message: "namespace " + t.Namespace + " is being terminated",
+		Field:   "metadata.namespace",
 	})
 	return err
 }
@@ -205,7 +209,8 @@ func (s *Service) admitNamespace(t Target, name string) error {
 // with another one. Cluster-scoped objects lose their namespace.
 func setOrCheckNamespace(t Target, m metav1.Object) error {
 	if t.Kind.Namespaced && m.GetNamespace() != "" && m.GetNamespace() != t.Namespace {
-		return BadRequest("the namespace of the provided object does not match the namespace sent on the request")
+		return BadRequest(
+			"the namespace of the provided object does not match the namespace sent on the request")
 	}
 	m.SetNamespace(t.Namespace)
 	return nil
@@ -229,7 +234,9 @@ func deduplicateOwners(m metav1.Object, o WriteOptions) {
 	var unique []metav1.OwnerReference
 	var repeated []string
 	for _, ref := range m.GetOwnerReferences() {
-		isSame := func(other metav1.OwnerReference) bool { return equality.Semantic.DeepEqual(ref, other) }
+		isSame := func(other metav1.OwnerReference) bool {
+			return equality.Semantic.DeepEqual(ref, other)
+		}
 		if slices.ContainsFunc(unique, isSame) {
 			repeated = append(repeated, string(ref.UID))
 		} else {
@@ -249,7 +256,8 @@ func deduplicateOwners(m metav1.Object, o WriteOptions) {
 		when = " after mutating admission happens"
 	}
 	o.warn(".metadata.ownerReferences contains duplicate entries" + when + "; API server dedups owner references in 1.20+, and may reject such " +
-		"requests as early as 1.24; please fix your requests; duplicate UID(s) observed: " + strings.Join(repeated, ", "))
+		"requests as early as 1.24; please fix your requests; duplicate UID(s) observed: " +
+		strings.Join(repeated, ", "))
 }
 
 // setSystemMetadata sets the UID, creation time, generated name and generation

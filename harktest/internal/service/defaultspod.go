@@ -94,7 +94,8 @@ func defaultVolume(v *corev1.VolumeSource) {
 	case v.Image != nil:
 		setDefault(&v.Image.PullPolicy, defaultPullPolicy(v.Image.Reference))
 	case v.Ephemeral != nil && v.Ephemeral.VolumeClaimTemplate != nil:
-		setDefaultPointer(&v.Ephemeral.VolumeClaimTemplate.Spec.VolumeMode, corev1.PersistentVolumeFilesystem)
+		setDefaultPointer(
+			&v.Ephemeral.VolumeClaimTemplate.Spec.VolumeMode, corev1.PersistentVolumeFilesystem)
 	}
 }
 

@@ -83,7 +83,9 @@ func readDefinition(obj runtime.Object) (*definition, error) {
 
 	var d definition
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &d); err != nil {
-		return nil, BadRequest("CustomResourceDefinition in version \"v1\" cannot be handled as a CustomResourceDefinition: %v", err)
+		return nil, BadRequest(
+			"CustomResourceDefinition in version \"v1\" cannot be handled as a CustomResourceDefinition: %v",
+			err)
 	}
 	return &d, nil
 }
@@ -234,10 +236,21 @@ func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 
 	if scale := v.Subresources.Scale; scale != nil {
 		trim := func(path string) string { return strings.TrimPrefix(path, ".") }
-		k.Scale = &kind.Scale{Spec: trim(scale.SpecReplicasPath), Status: trim(scale.StatusReplicasPath), Selector: trim(scale.LabelSelectorPath)}
+		k.Scale = &kind.Scale{
+			Spec:     trim(scale.SpecReplicasPath),
+			Status:   trim(scale.StatusReplicasPath),
+			Selector: trim(scale.LabelSelectorPath),
+		}
 	}
 	for _, c := range v.AdditionalPrinterColumns {
-		k.Columns = append(k.Columns, kind.Column{Name: c.Name, Type: c.Type, Format: c.Format, Description: c.Description, JSONPath: c.JSONPath, Priority: c.Priority})
+		k.Columns = append(k.Columns, kind.Column{
+			Name:        c.Name,
+			Type:        c.Type,
+			Format:      c.Format,
+			Description: c.Description,
+			JSONPath:    c.JSONPath,
+			Priority:    c.Priority,
+		})
 	}
 	for _, f := range v.SelectableFields {
 		k.SelectableFields = append(k.SelectableFields, strings.TrimPrefix(f.JSONPath, "."))
@@ -259,7 +272,8 @@ func (d *definition) deprecationWarning(v definitionVersion) string {
 	better := ""
 	for _, other := range d.Spec.Versions {
 		isUsable := other.Served && !other.Deprecated
-		if isUsable && version.CompareKubeAwareVersionStrings(other.Name, cmp.Or(better, v.Name)) > 0 {
+		if isUsable &&
+			version.CompareKubeAwareVersionStrings(other.Name, cmp.Or(better, v.Name)) > 0 {
 			better = other.Name
 		}
 	}

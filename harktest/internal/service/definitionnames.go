@@ -36,14 +36,18 @@ const (
 
 // isConditionTrue reports whether a condition is true.
 func (s *definitionStatus) isConditionTrue(condition string) bool {
-	return slices.ContainsFunc(s.Conditions, func(c definitionCondition) bool { return c.Type == condition && c.Status == "True" })
+	return slices.ContainsFunc(s.Conditions, func(c definitionCondition) bool {
+		return c.Type == condition && c.Status == "True"
+	})
 }
 
 // setCondition sets a condition. It changes the time of the last transition
 // only if the status changes.
 func (s *definitionStatus) setCondition(c definitionCondition) {
 	c.LastTransitionTime = time.Now().UTC().Format(time.RFC3339)
-	i := slices.IndexFunc(s.Conditions, func(old definitionCondition) bool { return old.Type == c.Type })
+	i := slices.IndexFunc(s.Conditions, func(old definitionCondition) bool {
+		return old.Type == c.Type
+	})
 	if i < 0 {
 		s.Conditions = append(s.Conditions, c)
 		return
@@ -69,7 +73,8 @@ func setDefinitionStatus(u *unstructured.Unstructured, s definitionStatus) error
 	if err := unstructured.SetNestedSlice(u.Object, conditions, "status", "conditions"); err != nil {
 		return err
 	}
-	return unstructured.SetNestedMap(u.Object, s.AcceptedNames.toUnstructured(), "status", "acceptedNames")
+	return unstructured.SetNestedMap(
+		u.Object, s.AcceptedNames.toUnstructured(), "status", "acceptedNames")
 }
 
 // takenNames holds the names of a group that are taken.
@@ -88,7 +93,13 @@ func (s *Service) takenNames(group, except string) takenNames {
 
 	for _, k := range s.kinds.All() {
 		if k.Definition == "" && k.GVK.Group == group {
-			t.add(definitionNames{Plural: k.Plural, Singular: k.Singular, ShortNames: k.Short, Kind: k.GVK.Kind, ListKind: k.GVK.Kind + "List"})
+			t.add(definitionNames{
+				Plural:     k.Plural,
+				Singular:   k.Singular,
+				ShortNames: k.Short,
+				Kind:       k.GVK.Kind,
+				ListKind:   k.GVK.Kind + "List",
+			})
 		}
 	}
 	return t
@@ -107,7 +118,12 @@ func (t takenNames) add(n definitionNames) {
 // later, it is served under the accepted ones.
 func (d *definition) acceptNames(taken takenNames) {
 	want, names := d.Spec.Names, d.Status.AcceptedNames
-	accepted := definitionCondition{Type: conditionNamesAccepted, Status: "True", Reason: "NoConflicts", Message: "no conflicts found"}
+	accepted := definitionCondition{
+		Type:    conditionNamesAccepted,
+		Status:  "True",
+		Reason:  "NoConflicts",
+		Message: "no conflicts found",
+	}
 
 	// take accepts one name, unless it is in use. If several names conflict, the
 	// condition reports the last one.
@@ -157,8 +173,18 @@ func (d *definition) setEstablished(accepted bool) {
 	switch {
 	case d.Status.isConditionTrue(conditionEstablished):
 	case accepted:
-		d.Status.setCondition(definitionCondition{Type: conditionEstablished, Status: "True", Reason: "InitialNamesAccepted", Message: "the initial names have been accepted"})
+		d.Status.setCondition(definitionCondition{
+			Type:    conditionEstablished,
+			Status:  "True",
+			Reason:  "InitialNamesAccepted",
+			Message: "the initial names have been accepted",
+		})
 	default:
-		d.Status.setCondition(definitionCondition{Type: conditionEstablished, Status: "False", Reason: "NotAccepted", Message: "not all names are accepted"})
+		d.Status.setCondition(definitionCondition{
+			Type:    conditionEstablished,
+			Status:  "False",
+			Reason:  "NotAccepted",
+			Message: "not all names are accepted",
+		})
 	}
 }

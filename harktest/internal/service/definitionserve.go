@@ -87,7 +87,9 @@ func (s *Service) checkDefinitionActive(t Target) error {
 	case d == nil || d.uid != t.Kind.Definition:
 		return GenericStatusError(http.StatusNotFound, "404 page not found")
 	case d.terminating:
-		return apierrors.NewForbidden(t.Kind.Resource(), t.Name, errors.New("create not allowed while custom resource definition is terminating"))
+		return apierrors.NewForbidden(
+			t.Kind.Resource(), t.Name,
+			errors.New("create not allowed while custom resource definition is terminating"))
 	}
 	return nil
 }
@@ -132,7 +134,9 @@ func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 	d.acceptNames(s.takenNames(d.Spec.Group, d.Metadata.Name))
 	for _, k := range d.servedKinds() {
 		if other := s.kinds.ByResource(k.GVR()); other != nil && other.Definition == "" {
-			return nil, apierrors.NewForbidden(v.Kind().Resource(), d.Metadata.Name, errors.New(k.GVR().String()+" is served already"))
+			return nil, apierrors.NewForbidden(
+				v.Kind().Resource(), d.Metadata.Name,
+				errors.New(k.GVR().String()+" is served already"))
 		}
 	}
 	return d, setDefinitionStatus(v.Object().(*unstructured.Unstructured), d.Status)
@@ -151,15 +155,20 @@ func (s *Service) updateServedKinds(name string, d *definition, v *object.Versio
 	}
 
 	next := &servedDefinition{
-		uid: d.Metadata.UID, generation: d.Metadata.Generation, names: d.Status.AcceptedNames, kinds: old.kinds,
-		terminating: d.Metadata.DeletionTimestamp != nil, purging: old.purging,
+		uid:         d.Metadata.UID,
+		generation:  d.Metadata.Generation,
+		names:       d.Status.AcceptedNames,
+		kinds:       old.kinds,
+		terminating: d.Metadata.DeletionTimestamp != nil,
+		purging:     old.purging,
 	}
 	s.defined[name] = next
 
 	// Replacing a kind ends its watches, so keep the kinds if nothing about them
 	// has changed.
 	established := d.Status.isConditionTrue(conditionEstablished)
-	isUnchanged := old.uid == next.uid && old.generation == next.generation && equality.Semantic.DeepEqual(old.names, next.names) && established == (len(old.kinds) > 0)
+	isUnchanged := old.uid == next.uid && old.generation == next.generation &&
+		equality.Semantic.DeepEqual(old.names, next.names) && established == (len(old.kinds) > 0)
 	if isUnchanged {
 		return nil
 	}
@@ -173,7 +182,9 @@ func (s *Service) updateServedKinds(name string, d *definition, v *object.Versio
 func (s *Service) dropFieldManagers(old []*kind.Kind) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.managers, func(k managerKey, _ func() (*fieldManager, error)) bool { return slices.Contains(old, k.kind) })
+	maps.DeleteFunc(s.managers, func(k managerKey, _ func() (*fieldManager, error)) bool {
+		return slices.Contains(old, k.kind)
+	})
 }
 
 // ServedKind returns the served kind of a group, version and plural, or nil.
@@ -216,7 +227,8 @@ func (s *Service) reconcileDefinitions(name string) {
 			s.publishing.RLock()
 			next.acceptNames(s.takenNames(next.Spec.Group, next.Metadata.Name))
 			s.publishing.RUnlock()
-			return next.Status.isConditionTrue(conditionNamesAccepted) || !equality.Semantic.DeepEqual(before, next.Status.AcceptedNames)
+			return next.Status.isConditionTrue(conditionNamesAccepted) ||
+				!equality.Semantic.DeepEqual(before, next.Status.AcceptedNames)
 		})
 	}
 }
@@ -256,7 +268,9 @@ func markDefinitionDeleting(u *unstructured.Unstructured) error {
 	if finalizers := u.GetFinalizers(); !slices.Contains(finalizers, cleanupFinalizer) {
 		u.SetFinalizers(append(finalizers, cleanupFinalizer))
 	}
-	return setTerminating(u, "InstanceDeletionPending", "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon")
+	return setTerminating(
+		u, "InstanceDeletionPending",
+		"CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon")
 }
 
 // setTerminating sets the Terminating condition of a CRD.
@@ -265,7 +279,12 @@ func setTerminating(u *unstructured.Unstructured, reason, message string) error 
 	if err != nil {
 		return err
 	}
-	d.Status.setCondition(definitionCondition{Type: conditionTerminating, Status: "True", Reason: reason, Message: message})
+	d.Status.setCondition(definitionCondition{
+		Type:    conditionTerminating,
+		Status:  "True",
+		Reason:  reason,
+		Message: message,
+	})
 	return setDefinitionStatus(u, d.Status)
 }
 
@@ -295,16 +314,21 @@ func (s *Service) finalizeDefinition(name string) {
 			return false
 		}
 		if empty || len(kinds) == 0 {
-			u.SetFinalizers(slices.DeleteFunc(u.GetFinalizers(), func(f string) bool { return f == cleanupFinalizer }))
+			u.SetFinalizers(slices.DeleteFunc(u.GetFinalizers(), func(f string) bool {
+				return f == cleanupFinalizer
+			}))
 			return true
 		}
 
 		d, err := readDefinition(u)
-		isInProgress := func(c definitionCondition) bool { return c.Reason == "InstanceDeletionInProgress" }
+		isInProgress := func(c definitionCondition) bool {
+			return c.Reason == "InstanceDeletionInProgress"
+		}
 		if err != nil || slices.ContainsFunc(d.Status.Conditions, isInProgress) {
 			return false
 		}
-		return setTerminating(u, "InstanceDeletionInProgress", "CustomResource deletion is in progress") == nil
+		return setTerminating(
+			u, "InstanceDeletionInProgress", "CustomResource deletion is in progress") == nil
 	})
 }
 

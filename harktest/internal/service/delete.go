@@ -25,7 +25,9 @@ import (
 const markedFor = time.Millisecond
 
 // undeletableNamespaces are the namespaces that cannot be deleted.
-var undeletableNamespaces = []string{metav1.NamespaceDefault, metav1.NamespaceSystem, metav1.NamespacePublic}
+var undeletableNamespaces = []string{
+	metav1.NamespaceDefault, metav1.NamespaceSystem, metav1.NamespacePublic,
+}
 
 var schemaNamespaces = schema.GroupResource{Resource: "namespaces"}
 
@@ -36,7 +38,9 @@ var schemaNamespaces = schema.GroupResource{Resource: "namespaces"}
 // If beforeRemoval is not nil, Delete calls it when it has decided to remove an
 // object without marking it. It then removes the newest version, also if that
 // has finalizers.
-func (s *Service) Delete(t Target, o metav1.DeleteOptions, beforeRemoval func()) (version *object.Version, gone bool, err error) {
+func (s *Service) Delete(
+	t Target, o metav1.DeleteOptions, beforeRemoval func(),
+) (version *object.Version, gone bool, err error) {
 	return s.deleteTarget(t, deleteRequest{options: o, beforeRemoval: beforeRemoval})
 }
 
@@ -62,15 +66,19 @@ func (d deleteRequest) dryRun() bool { return len(d.options.DryRun) > 0 }
 
 // deleteTarget deletes an object. It tries again if another client writes the
 // object meanwhile.
-func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Version, gone bool, err error) {
+func (s *Service) deleteTarget(
+	t Target, d deleteRequest,
+) (version *object.Version, gone bool, err error) {
 	if s.options.BeforeDelete != nil {
 		s.options.BeforeDelete(t, &d.options)
 	}
 	if errs := metavalidation.ValidateDeleteOptions(&d.options); len(errs) > 0 {
-		return nil, false, apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "DeleteOptions"}, "", errs)
+		return nil, false, apierrors.NewInvalid(
+			schema.GroupKind{Group: metav1.GroupName, Kind: "DeleteOptions"}, "", errs)
 	}
 	if t.Kind.StorageName() == "namespaces" && slices.Contains(undeletableNamespaces, t.Name) {
-		return nil, false, apierrors.NewForbidden(schemaNamespaces, t.Name, errors.New("this namespace may not be deleted"))
+		return nil, false, apierrors.NewForbidden(
+			schemaNamespaces, t.Name, errors.New("this namespace may not be deleted"))
 	}
 
 	for {
@@ -92,7 +100,9 @@ func (s *Service) deleteTarget(t Target, d deleteRequest) (version *object.Versi
 //	ConfigMap with a finalizer   marked with a deletionTimestamp
 //	running pod                  marked, with its grace period
 //	pod without a node           marked, and then removed
-func (s *Service) tryDelete(t Target, record *Record, d deleteRequest) (*object.Version, bool, error) {
+func (s *Service) tryDelete(
+	t Target, record *Record, d deleteRequest,
+) (*object.Version, bool, error) {
 	old, err := record.Value.ConvertTo(t.Kind)
 	if err != nil {
 		return nil, false, apierrors.NewInternalError(err)
@@ -188,7 +198,9 @@ func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Versi
 
 // removeRecord deletes a record and returns answer. As on a real server the
 // event has the stored state, without the marks of the deleting request.
-func (s *Service) removeRecord(t Target, record *Record, answer *object.Version, dryRun bool) (*object.Version, error) {
+func (s *Service) removeRecord(
+	t Target, record *Record, answer *object.Version, dryRun bool,
+) (*object.Version, error) {
 	if dryRun {
 		return answer, nil
 	}
@@ -200,7 +212,13 @@ func (s *Service) removeRecord(t Target, record *Record, answer *object.Version,
 // deletion's resourceVersion.
 func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, error) {
 	last := object.New(record.Value.Kind(), record.Value.Copy())
-	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: last, Delete: true})
+	err := s.commit(t, storeChange{
+		Resource: t.Kind.StorageName(),
+		Key:      t.Key(),
+		Expect:   record.Version,
+		Value:    last,
+		Delete:   true,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -212,17 +230,23 @@ func checkDeletePreconditions(t Target, m metav1.Object, p *metav1.Preconditions
 		return nil
 	}
 	if p.UID != nil && *p.UID != m.GetUID() {
-		return t.kindConflictError(fmt.Errorf("the UID in the precondition (%s) does not match the UID in record (%s). The object might have been deleted and then recreated", *p.UID, m.GetUID()))
+		return t.kindConflictError(fmt.Errorf(
+			"the UID in the precondition (%s) does not match the UID in record (%s). The object might have been deleted and then recreated",
+			*p.UID, m.GetUID()))
 	}
 	if p.ResourceVersion != nil && *p.ResourceVersion != m.GetResourceVersion() {
-		return t.kindConflictError(fmt.Errorf("the ResourceVersion in the precondition (%s) does not match the ResourceVersion in record (%s). The object might have been modified", *p.ResourceVersion, m.GetResourceVersion()))
+		return t.kindConflictError(fmt.Errorf(
+			"the ResourceVersion in the precondition (%s) does not match the ResourceVersion in record (%s). The object might have been modified",
+			*p.ResourceVersion, m.GetResourceVersion()))
 	}
 	return nil
 }
 
 // gracePeriod returns the object's grace period in seconds, and whether its kind
 // has one, as pods do. It is 0 for a pod without a node.
-func gracePeriod(obj runtime.Object, m metav1.Object, o metav1.DeleteOptions) (graceful bool, seconds int64) {
+func gracePeriod(
+	obj runtime.Object, m metav1.Object, o metav1.DeleteOptions,
+) (graceful bool, seconds int64) {
 	pod, ok := obj.(*corev1.Pod)
 	if !ok {
 		return false, 0
@@ -232,7 +256,8 @@ func gracePeriod(obj runtime.Object, m metav1.Object, o metav1.DeleteOptions) (g
 	}
 
 	switch {
-	case pod.Spec.NodeName == "" || pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded:
+	case pod.Spec.NodeName == "" || pod.Status.Phase == corev1.PodFailed ||
+		pod.Status.Phase == corev1.PodSucceeded:
 		seconds = 0
 	case o.GracePeriodSeconds != nil:
 		seconds = *o.GracePeriodSeconds
@@ -280,7 +305,9 @@ func markGracefulDeletion(m metav1.Object, grace int64) {
 		m.SetGeneration(m.GetGeneration() + 1)
 	}
 
-	at := metav1.Time{Time: requested.Add(time.Duration(grace) * time.Second).UTC().Truncate(time.Second)}
+	at := metav1.Time{
+		Time: requested.Add(time.Duration(grace) * time.Second).UTC().Truncate(time.Second),
+	}
 	m.SetDeletionTimestamp(&at)
 	m.SetDeletionGracePeriodSeconds(&grace)
 }
@@ -342,14 +369,18 @@ func propagationFinalizers(m metav1.Object, o metav1.DeleteOptions) []string {
 
 // FinalizeNamespace replaces a namespace's spec.finalizers. A namespace that is
 // being deleted is removed with its last finalizer.
-func (s *Service) FinalizeNamespace(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
+func (s *Service) FinalizeNamespace(
+	t Target, obj runtime.Object, o WriteOptions,
+) (*object.Version, error) {
 	t.Subresource = "finalize"
 	return s.Replace(t, obj, o)
 }
 
 // DeleteCollection deletes all objects that a list returns, and returns them.
 // It passes beforeRemoval to each Delete.
-func (s *Service) DeleteCollection(t Target, l ListOptions, o metav1.DeleteOptions, beforeRemoval func()) (*List, error) {
+func (s *Service) DeleteCollection(
+	t Target, l ListOptions, o metav1.DeleteOptions, beforeRemoval func(),
+) (*List, error) {
 	list, err := s.List(t, l)
 	if err != nil {
 		return nil, err

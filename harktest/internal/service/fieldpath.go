@@ -38,10 +38,18 @@ func (f excludeFilter[Set, Path, SetPointer]) Filter(fields *Set) *Set {
 // manager, which it does not call. excluded has paths such as "metadata.labels"
 // for each API version. root is rootPath.
 func excludeFilters[
-	APIVersion ~string, Filter interface{ Filter(*Set) *Set }, Set any, SetPointer fieldSet[Set, Path], Path ~[]PathElement, PathElement any,
+	APIVersion ~string,
+	Filter interface{ Filter(*Set) *Set },
+	Set any,
+	SetPointer fieldSet[Set, Path],
+	Path ~[]PathElement,
+	PathElement any,
 ](
-	_ func(managedfields.TypeConverter, runtime.ObjectConvertor, runtime.ObjectDefaulter, runtime.ObjectCreater,
-		schema.GroupVersionKind, schema.GroupVersion, string, map[APIVersion]Filter) (*fieldManager, error),
+	_ func(
+		managedfields.TypeConverter, runtime.ObjectConvertor, runtime.ObjectDefaulter,
+		runtime.ObjectCreater, schema.GroupVersionKind, schema.GroupVersion, string,
+		map[APIVersion]Filter,
+	) (*fieldManager, error),
 	root Path, excluded map[string][]string,
 ) map[APIVersion]Filter {
 	filters := map[APIVersion]Filter{}

@@ -42,7 +42,11 @@ type objectSelector struct {
 }
 
 func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, error) {
-	sel := objectSelector{namespace: t.Namespace, labels: labels.Everything(), fields: fields.Everything()}
+	sel := objectSelector{
+		namespace: t.Namespace,
+		labels:    labels.Everything(),
+		fields:    fields.Everything(),
+	}
 	if o.LabelSelector != nil {
 		sel.labels = o.LabelSelector
 	}
@@ -86,7 +90,8 @@ func (sel *objectSelector) matches(r *Record) bool {
 func (s *Service) List(t Target, o ListOptions) (*List, error) {
 	const watchListEnabled = true
 	if errs := internalvalidation.ValidateListOptions(&o, watchListEnabled); len(errs) > 0 {
-		return nil, apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
+		return nil, apierrors.NewInvalid(
+			schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
 	}
 	sel, err := s.newObjectSelector(t, o)
 	if err != nil {
@@ -111,7 +116,9 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 }
 
 // snapshotForList returns the state to list and the key after which to begin.
-func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.Version], key.Key, error) {
+func (s *Service) snapshotForList(
+	k *kind.Kind, o ListOptions,
+) (mvcc.Snapshot[*object.Version], key.Key, error) {
 	var none mvcc.Snapshot[*object.Version]
 	if o.Continue != "" {
 		return s.snapshotForContinue(k, o)
@@ -123,11 +130,13 @@ func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*o
 
 	// Without resourceVersionMatch, a paginated list asks for exactly its
 	// version, and any other list for one that is at least as new.
-	exact := o.ResourceVersionMatch == metav1.ResourceVersionMatchExact || o.ResourceVersionMatch == "" && o.Limit > 0
+	exact := o.ResourceVersionMatch == metav1.ResourceVersionMatchExact ||
+		o.ResourceVersionMatch == "" && o.Limit > 0
 	if exact && version > 0 {
 		snapshot, err := s.store.SnapshotAt(k.StorageName(), version)
 		if _, compacted := errors.AsType[*mvcc.CompactedError](err); compacted {
-			return none, key.Key{}, apierrors.NewResourceExpired("The resourceVersion for the provided list is too old.")
+			return none, key.Key{}, apierrors.NewResourceExpired(
+				"The resourceVersion for the provided list is too old.")
 		}
 		if err != nil {
 			return none, key.Key{}, storeErrorToAPI(err)
@@ -144,7 +153,9 @@ func (s *Service) snapshotForList(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*o
 
 // fillPage adds up to limit matching records that follow start. A limit of 0
 // means all of them.
-func (l *List) fillPage(snapshot mvcc.Snapshot[*object.Version], sel objectSelector, start key.Key, limit int64) {
+func (l *List) fillPage(
+	snapshot mvcc.Snapshot[*object.Version], sel objectSelector, start key.Key, limit int64,
+) {
 	for record := range snapshot.All(sel.namespace, start) {
 		if !sel.matches(record) {
 			continue
@@ -176,7 +187,11 @@ type continueToken struct {
 const tokenVersion = "meta.k8s.io/v1"
 
 func encodeContinue(version int64, last key.Key) string {
-	data, err := json.Marshal(continueToken{APIVersion: tokenVersion, Version: version, Start: last.Namespace + "/" + last.Name})
+	data, err := json.Marshal(continueToken{
+		APIVersion: tokenVersion,
+		Version:    version,
+		Start:      last.Namespace + "/" + last.Name,
+	})
 	if err != nil {
 		panic("service: a continue token does not encode: " + err.Error())
 	}
@@ -197,7 +212,9 @@ func decodeContinue(text string) (continueToken, key.Key, error) {
 
 	namespace, name, ok := strings.Cut(t.Start, "/")
 	if t.APIVersion != tokenVersion || t.Version == 0 || !ok {
-		return t, key.Key{}, BadRequest("invalid continue token: continue key is not valid: incorrect encoded start resourceVersion (version %s)", t.APIVersion)
+		return t, key.Key{}, BadRequest(
+			"invalid continue token: continue key is not valid: incorrect encoded start resourceVersion (version %s)",
+			t.APIVersion)
 	}
 	return t, key.Key{Namespace: namespace, Name: name}, nil
 }
@@ -209,10 +226,13 @@ const expiredContinue = "The provided continue parameter is too old to display a
 	"was returned and now may show up in the list."
 
 // snapshotForContinue is snapshotForList for the pages after the first.
-func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (mvcc.Snapshot[*object.Version], key.Key, error) {
+func (s *Service) snapshotForContinue(
+	k *kind.Kind, o ListOptions,
+) (mvcc.Snapshot[*object.Version], key.Key, error) {
 	var none mvcc.Snapshot[*object.Version]
 	if o.ResourceVersion != "" && o.ResourceVersion != "0" {
-		return none, key.Key{}, BadRequest("specifying resource version is not allowed when using continue")
+		return none, key.Key{}, BadRequest(
+			"specifying resource version is not allowed when using continue")
 	}
 	t, start, err := decodeContinue(o.Continue)
 	if err != nil {

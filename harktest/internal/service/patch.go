@@ -54,7 +54,9 @@ func (s *Service) Patch(t Target, p Patch, o WriteOptions) (*object.Version, err
 }
 
 // patchObject returns a patched object of a kind.
-func (s *Service) patchObject(gvk schema.GroupVersionKind, current runtime.Object, p Patch) (runtime.Object, error) {
+func (s *Service) patchObject(
+	gvk schema.GroupVersionKind, current runtime.Object, p Patch,
+) (runtime.Object, error) {
 	current.GetObjectKind().SetGroupVersionKind(gvk)
 	before, err := json.Marshal(current)
 	if err != nil {
@@ -86,7 +88,9 @@ func (s *Service) patchObject(gvk schema.GroupVersionKind, current runtime.Objec
 }
 
 func invalidPatchError(value string, err error) error {
-	return apierrors.NewInvalid(schema.GroupKind{}, "", field.ErrorList{field.Invalid(field.NewPath("patch"), value, err.Error())})
+	return apierrors.NewInvalid(schema.GroupKind{}, "", field.ErrorList{
+		field.Invalid(field.NewPath("patch"), value, err.Error()),
+	})
 }
 
 // invalidStrategicResultError returns the API's error for an invalid result of
@@ -139,7 +143,9 @@ func applyJSONPatch(before, data []byte) ([]byte, error) {
 	}
 	if len(operations) > maxPatchOperations {
 		return nil, apierrors.NewRequestEntityTooLargeError(
-			fmt.Sprintf("The allowed maximum operations in a JSON patch is %d, got %d", maxPatchOperations, len(operations)))
+			fmt.Sprintf(
+				"The allowed maximum operations in a JSON patch is %d, got %d",
+				maxPatchOperations, len(operations)))
 	}
 
 	after, err := operations.Apply(before)
@@ -155,7 +161,8 @@ func strategicPatchError(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, mergepatch.ErrNoListOfLists), errors.Is(err, mergepatch.ErrPatchContentNotMatchRetainKeys):
+	case errors.Is(err, mergepatch.ErrNoListOfLists),
+		errors.Is(err, mergepatch.ErrPatchContentNotMatchRetainKeys):
 		return unprocessableError(err.Error())
 	}
 	return BadRequest("error decoding patch: %v", err)

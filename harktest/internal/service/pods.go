@@ -32,11 +32,14 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 		pod := current.(*corev1.Pod)
 		switch {
 		case b.UID != "" && b.UID != pod.UID:
-			return nil, t.conflictError(errors.New("the UID in the binding does not match the UID of the pod"))
+			return nil, t.conflictError(
+				errors.New("the UID in the binding does not match the UID of the pod"))
 		case pod.DeletionTimestamp != nil:
-			return nil, t.bindingConflict(errors.New("pod " + pod.Name + " is being deleted, cannot be assigned to a host"))
+			return nil, t.bindingConflict(
+				errors.New("pod " + pod.Name + " is being deleted, cannot be assigned to a host"))
 		case pod.Spec.NodeName != "":
-			return nil, t.bindingConflict(errors.New("pod " + pod.Name + " is already assigned to node \"" + pod.Spec.NodeName + "\""))
+			return nil, t.bindingConflict(errors.New(
+				"pod " + pod.Name + " is already assigned to node \"" + pod.Spec.NodeName + "\""))
 		}
 
 		pod.Spec.NodeName = b.Target.Name
@@ -69,5 +72,9 @@ func setCondition(status *corev1.PodStatus, kind corev1.PodConditionType) {
 		}
 	}
 
-	status.Conditions = append(status.Conditions, corev1.PodCondition{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: now})
+	status.Conditions = append(status.Conditions, corev1.PodCondition{
+		Type:               kind,
+		Status:             corev1.ConditionTrue,
+		LastTransitionTime: now,
+	})
 }

@@ -54,10 +54,16 @@ func generateJobSelector(j *batchv1.Job) {
 	}
 
 	uid := string(j.UID)
-	generated := labels.Set{batchv1.JobNameLabel: j.Name, "job-name": j.Name, batchv1.ControllerUidLabel: uid, "controller-uid": uid}
+	generated := labels.Set{
+		batchv1.JobNameLabel:       j.Name,
+		"job-name":                 j.Name,
+		batchv1.ControllerUidLabel: uid,
+		"controller-uid":           uid,
+	}
 	j.Spec.Template.Labels = labels.Merge(generated, j.Spec.Template.Labels)
 	setDefaultPointer(&j.Spec.Selector, metav1.LabelSelector{})
-	j.Spec.Selector.MatchLabels = labels.Merge(labels.Set{batchv1.ControllerUidLabel: uid}, j.Spec.Selector.MatchLabels)
+	j.Spec.Selector.MatchLabels = labels.Merge(
+		labels.Set{batchv1.ControllerUidLabel: uid}, j.Spec.Selector.MatchLabels)
 
 	if len(j.Labels) == 0 {
 		j.Labels = maps.Clone(j.Spec.Template.Labels)
@@ -113,12 +119,16 @@ const notReadySeconds = 300
 func addDefaultTolerations(p *corev1.Pod) {
 	for _, taint := range []string{corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable} {
 		tolerated := slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
-			return (t.Key == taint || t.Key == "") && (t.Effect == corev1.TaintEffectNoExecute || t.Effect == "")
+			return (t.Key == taint || t.Key == "") &&
+				(t.Effect == corev1.TaintEffectNoExecute || t.Effect == "")
 		})
 		if !tolerated {
 			seconds := int64(notReadySeconds)
 			p.Spec.Tolerations = append(p.Spec.Tolerations, corev1.Toleration{
-				Key: taint, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: &seconds,
+				Key:               taint,
+				Operator:          corev1.TolerationOpExists,
+				Effect:            corev1.TaintEffectNoExecute,
+				TolerationSeconds: &seconds,
 			})
 		}
 	}

@@ -193,7 +193,9 @@ func specChanged(k *kind.Kind, next, old runtime.Object) bool {
 // customSpecChanged is specChanged for unstructured objects. The status counts
 // too, unless it is a subresource.
 func customSpecChanged(k *kind.Kind, next, old map[string]any) bool {
-	counts := func(name string) bool { return !isTypeOrObjectMeta(name) && !(k.Status && name == "status") }
+	counts := func(name string) bool {
+		return !isTypeOrObjectMeta(name) && !(k.Status && name == "status")
+	}
 	for name, value := range next {
 		if counts(name) && !equality.Semantic.DeepEqual(value, old[name]) {
 			return true

@@ -28,7 +28,8 @@ func (s *Service) GetScale(t Target) (*autoscalingv1.Scale, error) {
 
 	scale, err := scaleOfVersion(t.Kind, version)
 	if err == nil && scale.Spec.Replicas == noReplicas {
-		return nil, apierrors.NewInternalError(fmt.Errorf("the spec replicas field %q does not exist", "."+t.Kind.Scale.Spec))
+		return nil, apierrors.NewInternalError(
+			fmt.Errorf("the spec replicas field %q does not exist", "."+t.Kind.Scale.Spec))
 	}
 	return scale, err
 }
@@ -128,16 +129,21 @@ func (t Target) scaleTarget() Target {
 }
 
 // ReplaceScale sets the number of replicas to that of the client's Scale.
-func (s *Service) ReplaceScale(t Target, wanted runtime.Object, o WriteOptions) (*autoscalingv1.Scale, error) {
+func (s *Service) ReplaceScale(
+	t Target, wanted runtime.Object, o WriteOptions,
+) (*autoscalingv1.Scale, error) {
 	return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
-		return wanted.DeepCopyObject(), t.checkUID(metadataOf(wanted).GetUID(), metadataOf(current).GetUID())
+		return wanted.DeepCopyObject(), t.checkUID(
+			metadataOf(wanted).GetUID(), metadataOf(current).GetUID())
 	}, o)
 }
 
 // PatchScale changes the number of replicas by a patch of any type.
 func (s *Service) PatchScale(t Target, p Patch, o WriteOptions) (*autoscalingv1.Scale, error) {
 	if p.Type != types.ApplyYAMLPatchType {
-		return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) { return s.patchObject(scaleKind.GVK, current, p) }, o)
+		return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
+			return s.patchObject(scaleKind.GVK, current, p)
+		}, o)
 	}
 
 	wanted, err := parseApplyBody(t.scaleTarget(), p.Data, o)
@@ -145,7 +151,8 @@ func (s *Service) PatchScale(t Target, p Patch, o WriteOptions) (*autoscalingv1.
 		return nil, err
 	}
 	const rejectUnknown = true
-	err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(wanted.Object, &autoscalingv1.Scale{}, rejectUnknown)
+	err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(
+		wanted.Object, &autoscalingv1.Scale{}, rejectUnknown)
 	if err != nil {
 		// A real server also answers this with code 500.
 		return nil, fmt.Errorf("failed to create typed patch object (/; %v): %w", scaleKind.GVK, err)
@@ -162,7 +169,9 @@ func (s *Service) PatchScale(t Target, p Patch, o WriteOptions) (*autoscalingv1.
 }
 
 // updateScale updates an object by a change of its Scale.
-func (s *Service) updateScale(t Target, change Transform, o WriteOptions) (*autoscalingv1.Scale, error) {
+func (s *Service) updateScale(
+	t Target, change Transform, o WriteOptions,
+) (*autoscalingv1.Scale, error) {
 	// changeReplicas records who owns the replicas, so the update of the whole
 	// object must not do that again.
 	whole := o
@@ -179,8 +188,11 @@ func (s *Service) updateScale(t Target, change Transform, o WriteOptions) (*auto
 // changeReplicas derives the Scale of an object, changes it, and writes the
 // result back. The Scale carries the managers of the object's replicas, so that
 // an apply detects conflicts with them.
-func (s *Service) changeReplicas(t Target, obj runtime.Object, change Transform, o WriteOptions) (runtime.Object, error) {
-	owners := managedfields.NewScaleHandler(metadataOf(obj).GetManagedFields(), t.Kind.GVK.GroupVersion(), s.replicasPaths(t.Kind))
+func (s *Service) changeReplicas(
+	t Target, obj runtime.Object, change Transform, o WriteOptions,
+) (runtime.Object, error) {
+	owners := managedfields.NewScaleHandler(
+		metadataOf(obj).GetManagedFields(), t.Kind.GVK.GroupVersion(), s.replicasPaths(t.Kind))
 	old, err := scaleOf(t.Kind, obj)
 	if err == nil {
 		old.ManagedFields, err = owners.ToSubresource()

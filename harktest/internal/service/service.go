@@ -83,7 +83,14 @@ type Service struct {
 
 // New returns a service over a store.
 func New(kinds *kind.Registry, store *mvcc.Store[*object.Version], o Options) *Service {
-	return &Service{kinds: kinds, store: store, options: o, decoder: object.NewDecoder(kinds), managers: map[managerKey]func() (*fieldManager, error){}, defined: map[string]*servedDefinition{}}
+	return &Service{
+		kinds:    kinds,
+		store:    store,
+		options:  o,
+		decoder:  object.NewDecoder(kinds),
+		managers: map[managerKey]func() (*fieldManager, error){},
+		defined:  map[string]*servedDefinition{},
+	}
 }
 
 // Kinds returns the kinds that the service serves.
@@ -121,7 +128,8 @@ func (t Target) kindConflictError(err error) error {
 }
 
 // ErrModified is the API's error for an update of an old version.
-var ErrModified = errors.New("the object has been modified; please apply your changes to the latest version and try again")
+var ErrModified = errors.New(
+	"the object has been modified; please apply your changes to the latest version and try again")
 
 // GetAt is Get with a minimum resourceVersion, which the server must have reached.
 func (s *Service) GetAt(t Target, resourceVersion string) (*object.Version, error) {
@@ -223,13 +231,19 @@ func CheckName(obj runtime.Object, t Target) error {
 	}
 
 	if m.GetName() == "" {
-		return BadRequest("the name of the object (%s based on URL) was undeterminable: name must be provided", t.Name)
+		return BadRequest(
+			"the name of the object (%s based on URL) was undeterminable: name must be provided",
+			t.Name)
 	}
 	if m.GetName() != t.Name {
-		return BadRequest("the name of the object (%s) does not match the name on the URL (%s)", m.GetName(), t.Name)
+		return BadRequest(
+			"the name of the object (%s) does not match the name on the URL (%s)",
+			m.GetName(), t.Name)
 	}
 	if m.GetNamespace() != "" && t.Namespace != "" && m.GetNamespace() != t.Namespace {
-		return BadRequest("the namespace of the object (%s) does not match the namespace on the request (%s)", m.GetNamespace(), t.Namespace)
+		return BadRequest(
+			"the namespace of the object (%s) does not match the namespace on the request (%s)",
+			m.GetNamespace(), t.Namespace)
 	}
 	return nil
 }

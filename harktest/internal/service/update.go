@@ -44,13 +44,16 @@ func (s *Service) Update(t Target, change Transform, o WriteOptions) (*object.Ve
 func (s *Service) Replace(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
 	deduplicateOwners(metadataOf(obj), o)
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		return obj.DeepCopyObject(), t.checkUID(metadataOf(obj).GetUID(), metadataOf(current).GetUID())
+		return obj.DeepCopyObject(), t.checkUID(
+			metadataOf(obj).GetUID(), metadataOf(current).GetUID())
 	}, o)
 }
 
 // Put is like Replace, but for some kinds it creates a missing object; created
 // reports that.
-func (s *Service) Put(t Target, obj runtime.Object, o WriteOptions) (version *object.Version, created bool, err error) {
+func (s *Service) Put(
+	t Target, obj runtime.Object, o WriteOptions,
+) (version *object.Version, created bool, err error) {
 	for {
 		version, err = s.Replace(t, obj, o)
 		if t.Subresource != "" || !t.Kind.CreatedByUpdate() || !apierrors.IsNotFound(err) {
@@ -69,7 +72,9 @@ func (s *Service) Put(t Target, obj runtime.Object, o WriteOptions) (version *ob
 
 // createMissing creates the object of an update or apply. Unlike Create, it
 // accepts any resourceVersion. A dry run returns that version.
-func (s *Service) createMissing(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
+func (s *Service) createMissing(
+	t Target, obj runtime.Object, o WriteOptions,
+) (*object.Version, error) {
 	if !o.DryRun {
 		metadataOf(obj).SetResourceVersion("")
 	}
@@ -81,7 +86,9 @@ func (s *Service) createMissing(t Target, obj runtime.Object, o WriteOptions) (*
 // The steps have the order of k8s.io/apiserver. Defaults and managedFields come
 // first, in the version of the request. Then the server restores and sets its
 // own fields, and validates.
-func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteOptions) (*object.Version, error) {
+func (s *Service) tryUpdate(
+	t Target, record *Record, change Transform, o WriteOptions,
+) (*object.Version, error) {
 	old, err := record.Value.ConvertTo(t.Kind)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
@@ -119,7 +126,9 @@ func (s *Service) tryUpdate(t Target, record *Record, change Transform, o WriteO
 // storeIfChanged replaces a record with an object of the target's kind, unless
 // the stored form stays the same. That form includes the version in which a
 // custom resource is stored.
-func (s *Service) storeIfChanged(t Target, record *Record, next runtime.Object, dryRun bool) (*object.Version, error) {
+func (s *Service) storeIfChanged(
+	t Target, record *Record, next runtime.Object, dryRun bool,
+) (*object.Version, error) {
 	version, err := toStoredVersion(t.Kind, next)
 	if err != nil {
 		return nil, err
@@ -141,7 +150,9 @@ func checkEncodable(v *object.Version) error {
 }
 
 // commitUpdate commits a new version of a record.
-func (s *Service) commitUpdate(t Target, record *Record, version *object.Version, dryRun bool) (*object.Version, error) {
+func (s *Service) commitUpdate(
+	t Target, record *Record, version *object.Version, dryRun bool,
+) (*object.Version, error) {
 	if err := checkEncodable(version); err != nil {
 		return nil, err
 	}
@@ -149,7 +160,12 @@ func (s *Service) commitUpdate(t Target, record *Record, version *object.Version
 		return version, nil
 	}
 
-	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Expect: record.Version, Value: version})
+	err := s.commit(t, storeChange{
+		Resource: t.Kind.StorageName(),
+		Key:      t.Key(),
+		Expect:   record.Version,
+		Value:    version,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +176,8 @@ func (s *Service) commitUpdate(t Target, record *Record, version *object.Version
 // removed.
 func isReadyForRemoval(m metav1.Object) bool {
 	grace := m.GetDeletionGracePeriodSeconds()
-	return m.GetDeletionTimestamp() != nil && len(m.GetFinalizers()) == 0 && (grace == nil || *grace == 0)
+	return m.GetDeletionTimestamp() != nil && len(m.GetFinalizers()) == 0 &&
+		(grace == nil || *grace == 0)
 }
 
 // isNoOpUpdate reports whether a new version changes nothing. Both versions
@@ -243,18 +260,24 @@ func (t Target) checkUID(sent, current types.UID) error {
 	if sent == "" || sent == current {
 		return nil
 	}
-	return t.conflictError(fmt.Errorf("StorageError: invalid object, Code: 4, Key: /registry/%s/%s, ResourceVersion: 0, AdditionalErrorMsg: "+
-		"Precondition failed: UID in precondition: %v, UID in object meta: %v", t.Kind.Plural, t.Key(), sent, current))
+	return t.conflictError(fmt.Errorf(
+		"StorageError: invalid object, Code: 4, Key: /registry/%s/%s, ResourceVersion: 0, AdditionalErrorMsg: "+
+			"Precondition failed: UID in precondition: %v, UID in object meta: %v",
+		t.Kind.Plural, t.Key(), sent, current))
 }
 
 // checkResourceVersion checks the resourceVersion of an update.
 func (t Target) checkResourceVersion(sent, current string) error {
 	switch unconditional := sent == "" || sent == "0"; {
 	case unconditional && t.Kind.UpdateNeedsVersion():
-		errs := field.ErrorList{field.Invalid(metadataPath.Child("resourceVersion"), 0, "must be specified for an update")}
+		errs := field.ErrorList{
+			field.Invalid(
+				metadataPath.Child("resourceVersion"), 0, "must be specified for an update"),
+		}
 
 		// A real server names the resource here, in place of the kind.
-		return apierrors.NewInvalid(schema.GroupKind{Group: t.Kind.GVK.Group, Kind: t.Kind.Plural}, t.Name, errs)
+		return apierrors.NewInvalid(
+			schema.GroupKind{Group: t.Kind.GVK.Group, Kind: t.Kind.Plural}, t.Name, errs)
 	case !unconditional && sent != current:
 		return t.conflictError(ErrModified)
 	}

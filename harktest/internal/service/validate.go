@@ -23,7 +23,8 @@ func validateCreate(t Target, obj runtime.Object) error {
 	m := metadataOf(obj)
 	errs := validateContent(t, obj, nil)
 	if len(errs) == 0 {
-		errs = validation.ValidateObjectMetaAccessor(m, t.Kind.Namespaced, nameValidator(t.Kind), metadataPath)
+		errs = validation.ValidateObjectMetaAccessor(
+			m, t.Kind.Namespaced, nameValidator(t.Kind), metadataPath)
 	}
 	return invalidError(t, m.GetName(), errs)
 }
@@ -32,7 +33,8 @@ func validateCreate(t Target, obj runtime.Object) error {
 func validateUpdate(t Target, next runtime.Object, old *object.Version) error {
 	m := metadataOf(next)
 	return invalidError(t, m.GetName(), slices.Concat(
-		validation.ValidateObjectMetaAccessor(m, t.Kind.Namespaced, validatePathSegment, metadataPath),
+		validation.ValidateObjectMetaAccessor(
+			m, t.Kind.Namespaced, validatePathSegment, metadataPath),
 		validation.ValidateObjectMetaAccessorUpdate(m, old.Meta(), metadataPath),
 		validateContent(t, next, old.Object()),
 	))
@@ -95,8 +97,12 @@ func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 	// objects have the scope in their key, and contain the kind.
 	before, err := readDefinition(old)
 	if err == nil && before.Status.isConditionTrue(conditionEstablished) {
-		errs = append(errs, validation.ValidateImmutableField(d.Spec.Scope, before.Spec.Scope, field.NewPath("spec", "scope"))...)
-		errs = append(errs, validation.ValidateImmutableField(d.Spec.Names.Kind, before.Spec.Names.Kind, field.NewPath("spec", "names", "kind"))...)
+		errs = append(
+			errs,
+			validation.ValidateImmutableField(d.Spec.Scope, before.Spec.Scope, field.NewPath("spec", "scope"))...)
+		errs = append(
+			errs,
+			validation.ValidateImmutableField(d.Spec.Names.Kind, before.Spec.Names.Kind, field.NewPath("spec", "names", "kind"))...)
 	}
 	return errs
 }
@@ -113,7 +119,9 @@ func (d *definition) validateServable() field.ErrorList {
 	}
 
 	if d.Metadata.Name != d.Spec.Names.Plural+"."+d.Spec.Group {
-		errs = append(errs, field.Invalid(metadataPath.Child("name"), d.Metadata.Name, `must be spec.names.plural+"."+spec.group`))
+		errs = append(
+			errs,
+			field.Invalid(metadataPath.Child("name"), d.Metadata.Name, `must be spec.names.plural+"."+spec.group`))
 	}
 	checkLabel(spec.Child("names", "plural"), d.Spec.Names.Plural)
 	checkLabel(spec.Child("names", "kind"), d.Spec.Names.Kind)
@@ -134,7 +142,9 @@ func (d *definition) validateServable() field.ErrorList {
 		}
 	}
 	if len(stored) != 1 {
-		errs = append(errs, field.Invalid(spec.Child("versions"), stored, "must have exactly one version marked as storage version"))
+		errs = append(
+			errs,
+			field.Invalid(spec.Child("versions"), stored, "must have exactly one version marked as storage version"))
 	}
 	return errs
 }

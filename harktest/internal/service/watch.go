@@ -39,7 +39,8 @@ type Watch struct {
 func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 	const watchListEnabled = true
 	if errs := internalvalidation.ValidateListOptions(&o, watchListEnabled); len(errs) > 0 {
-		return nil, apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
+		return nil, apierrors.NewInvalid(
+			schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
 	}
 	sel, err := s.newObjectSelector(t, o)
 	if err != nil {
