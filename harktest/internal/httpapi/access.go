@@ -19,7 +19,8 @@ func (h *Handler) checkAccess(r *http.Request) error {
 	case isCrossOrigin(r):
 		return forbiddenError("requests of web pages are refused")
 	case isDNSRebinding(r):
-		return forbiddenError(fmt.Sprintf("the host %q is not this server: use 127.0.0.1 or localhost", r.Host))
+		return forbiddenError(
+			fmt.Sprintf("the host %q is not this server: use 127.0.0.1 or localhost", r.Host))
 	case h.options.Token == "" || isPublic(r.URL.Path):
 		return nil
 	}
@@ -34,7 +35,8 @@ func (h *Handler) checkAccess(r *http.Request) error {
 
 func forbiddenError(message string) error {
 	const isUnexpectedResponse = true
-	return apierrors.NewGenericServerResponse(http.StatusForbidden, "", schema.GroupResource{}, "", message, 0, isUnexpectedResponse)
+	return apierrors.NewGenericServerResponse(
+		http.StatusForbidden, "", schema.GroupResource{}, "", message, 0, isUnexpectedResponse)
 }
 
 // isCrossOrigin reports whether a browser sent a request for a page of another

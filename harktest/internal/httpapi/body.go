@@ -57,13 +57,17 @@ func bufferBody(r *http.Request) error {
 }
 
 // readObject reads the body as an object of a kind.
-func (h *Handler) readObject(w http.ResponseWriter, r *http.Request, k *kind.Kind) (runtime.Object, error) {
+func (h *Handler) readObject(
+	w http.ResponseWriter, r *http.Request, k *kind.Kind,
+) (runtime.Object, error) {
 	return h.readObjectOfKind(w, r, k.GVK, object.AcceptedMediaTypes(k))
 }
 
 // readObjectOfKind reads the body, which must have one of the given media
 // types.
-func (h *Handler) readObjectOfKind(w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string) (runtime.Object, error) {
+func (h *Handler) readObjectOfKind(
+	w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string,
+) (runtime.Object, error) {
 	mediaType, err := requestMediaType(r, types)
 	if err != nil {
 		return nil, adviseJSON(err, gvk)
@@ -116,7 +120,11 @@ func newWarningFunc(w http.ResponseWriter) func(string) {
 // parseWriteOptions reads the parameters that all writes share.
 func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOptions, error) {
 	query := r.URL.Query()
-	o := service.WriteOptions{Manager: query.Get("fieldManager"), Force: isTrue(query, "force"), Warn: newWarningFunc(w)}
+	o := service.WriteOptions{
+		Manager: query.Get("fieldManager"),
+		Force:   isTrue(query, "force"),
+		Warn:    newWarningFunc(w),
+	}
 	if o.Manager == "" {
 		o.Manager, _, _ = strings.Cut(r.UserAgent(), "/")
 	}
@@ -141,7 +149,8 @@ func validateWriteOptions(r *http.Request) error {
 			o.Force = new(isTrue(query, "force"))
 		}
 		patchType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
-		return invalidOptionsError("PatchOptions", metavalidation.ValidatePatchOptions(&o, types.PatchType(patchType)))
+		return invalidOptionsError(
+			"PatchOptions", metavalidation.ValidatePatchOptions(&o, types.PatchType(patchType)))
 	}
 	o := metav1.UpdateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
 	return invalidOptionsError("UpdateOptions", metavalidation.ValidateUpdateOptions(&o))

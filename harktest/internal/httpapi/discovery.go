@@ -43,7 +43,9 @@ func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error
 
 // rootPaths returns the paths that a request for "/" lists.
 func (h *Handler) rootPaths() []string {
-	paths := []string{"/api", "/apis", "/healthz", "/livez", "/openapi/v2", "/openapi/v3", "/readyz", "/version"}
+	paths := []string{
+		"/api", "/apis", "/healthz", "/livez", "/openapi/v2", "/openapi/v3", "/readyz", "/version",
+	}
 	for _, g := range h.service.Kinds().Groups() {
 		for _, v := range g.Versions {
 			paths = append(paths, "/"+versionPath(g.Name, v.Name))
@@ -64,7 +66,12 @@ func versionPath(group, version string) string {
 func (h *Handler) serveGroups(w http.ResponseWriter, r *http.Request, core bool) error {
 	aggregatedType := aggregatedContentType(r)
 	if aggregatedType != "" && !h.options.NoAggregatedDiscovery {
-		list := &discoveryv2.APIGroupDiscoveryList{TypeMeta: metav1.TypeMeta{APIVersion: "apidiscovery.k8s.io/v2", Kind: "APIGroupDiscoveryList"}}
+		list := &discoveryv2.APIGroupDiscoveryList{
+			TypeMeta: metav1.TypeMeta{
+				APIVersion: "apidiscovery.k8s.io/v2",
+				Kind:       "APIGroupDiscoveryList",
+			},
+		}
 		for _, g := range h.service.Kinds().Groups() {
 			if (g.Name == "") == core {
 				list.Items = append(list.Items, aggregatedGroup(g))
@@ -74,8 +81,14 @@ func (h *Handler) serveGroups(w http.ResponseWriter, r *http.Request, core bool)
 	}
 
 	if core {
-		versions := &metav1.APIVersions{Versions: []string{"v1"}, ServerAddressByClientCIDRs: []metav1.ServerAddressByClientCIDR{{ClientCIDR: "0.0.0.0/0", ServerAddress: r.Host}}}
-		return h.writeObject(w, r, http.StatusOK, schema.GroupVersionKind{Kind: "APIVersions"}, versions)
+		versions := &metav1.APIVersions{
+			Versions: []string{"v1"},
+			ServerAddressByClientCIDRs: []metav1.ServerAddressByClientCIDR{
+				{ClientCIDR: "0.0.0.0/0", ServerAddress: r.Host},
+			},
+		}
+		return h.writeObject(
+			w, r, http.StatusOK, schema.GroupVersionKind{Kind: "APIVersions"}, versions)
 	}
 
 	list := &metav1.APIGroupList{Groups: []metav1.APIGroup{}}
@@ -84,13 +97,15 @@ func (h *Handler) serveGroups(w http.ResponseWriter, r *http.Request, core bool)
 			list.Groups = append(list.Groups, apiGroup(g))
 		}
 	}
-	return h.writeObject(w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroupList"}, list)
+	return h.writeObject(
+		w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroupList"}, list)
 }
 
 // aggregatedContentType returns the content type of an aggregated response, or "".
 func aggregatedContentType(r *http.Request) string {
 	for _, c := range parseAccept(r.Header.Get("Accept")) {
-		wantsAggregated := c.params["as"] == "APIGroupDiscoveryList" && c.params["g"] == "apidiscovery.k8s.io" && c.params["v"] == "v2"
+		wantsAggregated := c.params["as"] == "APIGroupDiscoveryList" &&
+			c.params["g"] == "apidiscovery.k8s.io" && c.params["v"] == "v2"
 		if wantsAggregated && c.mediaType == "application/json" {
 			return "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 		}
@@ -100,7 +115,8 @@ func aggregatedContentType(r *http.Request) string {
 
 func writeAggregated(w http.ResponseWriter, list runtime.Object, contentType string) error {
 	const protobuf = false
-	body, err := encodeObject(discoveryv2.SchemeGroupVersion.WithKind("APIGroupDiscoveryList"), list, protobuf)
+	body, err := encodeObject(
+		discoveryv2.SchemeGroupVersion.WithKind("APIGroupDiscoveryList"), list, protobuf)
 	if err != nil {
 		return err
 	}
@@ -115,7 +131,10 @@ func writeAggregated(w http.ResponseWriter, list runtime.Object, contentType str
 func aggregatedGroup(g kind.Group) discoveryv2.APIGroupDiscovery {
 	group := discoveryv2.APIGroupDiscovery{ObjectMeta: metav1.ObjectMeta{Name: g.Name}}
 	for _, v := range g.Versions {
-		version := discoveryv2.APIVersionDiscovery{Version: v.Name, Freshness: discoveryv2.DiscoveryFreshnessCurrent}
+		version := discoveryv2.APIVersionDiscovery{
+			Version:   v.Name,
+			Freshness: discoveryv2.DiscoveryFreshnessCurrent,
+		}
 		for _, k := range v.Kinds {
 			version.Resources = append(version.Resources, aggregatedResource(k))
 		}
@@ -126,8 +145,13 @@ func aggregatedGroup(g kind.Group) discoveryv2.APIGroupDiscovery {
 
 func aggregatedResource(k *kind.Kind) discoveryv2.APIResourceDiscovery {
 	resource := discoveryv2.APIResourceDiscovery{
-		Resource: k.Plural, SingularResource: k.Singular, ShortNames: k.Short, Categories: k.Categories, Verbs: k.AllVerbs(),
-		ResponseKind: responseKind(k, k.GVK), Scope: discoveryv2.ScopeCluster,
+		Resource:         k.Plural,
+		SingularResource: k.Singular,
+		ShortNames:       k.Short,
+		Categories:       k.Categories,
+		Verbs:            k.AllVerbs(),
+		ResponseKind:     responseKind(k, k.GVK),
+		Scope:            discoveryv2.ScopeCluster,
 	}
 	if k.Namespaced {
 		resource.Scope = discoveryv2.ScopeNamespace
@@ -154,7 +178,10 @@ func responseKind(k *kind.Kind, gvk schema.GroupVersionKind) *metav1.GroupVersio
 func apiGroup(g kind.Group) metav1.APIGroup {
 	group := metav1.APIGroup{Name: g.Name}
 	for _, v := range g.Versions {
-		group.Versions = append(group.Versions, metav1.GroupVersionForDiscovery{GroupVersion: g.Name + "/" + v.Name, Version: v.Name})
+		group.Versions = append(group.Versions, metav1.GroupVersionForDiscovery{
+			GroupVersion: g.Name + "/" + v.Name,
+			Version:      v.Name,
+		})
 	}
 	group.PreferredVersion = group.Versions[0]
 	return group
@@ -165,7 +192,9 @@ func (h *Handler) serveGroup(w http.ResponseWriter, r *http.Request, name string
 	for _, g := range h.service.Kinds().Groups() {
 		if g.Name == name && name != "" {
 			group := apiGroup(g)
-			return h.writeObject(w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroup"}, &group)
+			return h.writeObject(
+				w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroup"},
+				&group)
 		}
 	}
 	http.NotFound(w, r)
@@ -173,11 +202,15 @@ func (h *Handler) serveGroup(w http.ResponseWriter, r *http.Request, name string
 }
 
 // serveResources answers /api/v1 and /apis/GROUP/VERSION.
-func (h *Handler) serveResources(w http.ResponseWriter, r *http.Request, group, version string) error {
+func (h *Handler) serveResources(
+	w http.ResponseWriter, r *http.Request, group, version string,
+) error {
 	for _, g := range h.service.Kinds().Groups() {
 		for _, v := range g.Versions {
 			if g.Name == group && v.Name == version {
-				list := &metav1.APIResourceList{GroupVersion: schema.GroupVersion{Group: group, Version: version}.String()}
+				list := &metav1.APIResourceList{
+					GroupVersion: schema.GroupVersion{Group: group, Version: version}.String(),
+				}
 				for _, k := range v.Kinds {
 					list.APIResources = append(list.APIResources, apiResources(k)...)
 				}
@@ -202,7 +235,12 @@ func apiResources(k *kind.Kind) []metav1.APIResource {
 	}}
 
 	for _, s := range k.Subresources() {
-		resource := metav1.APIResource{Name: k.Plural + "/" + s.Name, Namespaced: k.Namespaced, Kind: s.GVK.Kind, Verbs: s.Verbs}
+		resource := metav1.APIResource{
+			Name:       k.Plural + "/" + s.Name,
+			Namespaced: k.Namespaced,
+			Kind:       s.GVK.Kind,
+			Verbs:      s.Verbs,
+		}
 		if s.GVK.GroupVersion() != k.GVK.GroupVersion() {
 			resource.Group = s.GVK.Group
 			resource.Version = s.GVK.Version

@@ -44,7 +44,12 @@ func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info R
 		}
 
 		if e.BytesPerSecond > 0 || e.CutAfterBytes > 0 {
-			w = &throttledWriter{ResponseWriter: w, request: r, effect: &e.Rule, left: e.CutAfterBytes}
+			w = &throttledWriter{
+				ResponseWriter: w,
+				request:        r,
+				effect:         &e.Rule,
+				left:           e.CutAfterBytes,
+			}
 		}
 	}
 
@@ -73,7 +78,14 @@ func (h *Handler) matchFaults(r *http.Request, info RequestInfo) []appliedFault 
 
 // faultRequest returns the properties of the request that a fault can select.
 func (i RequestInfo) faultRequest() fault.Request {
-	return fault.Request{Verb: i.Verb, Group: i.Group, Resource: i.Resource, Namespace: i.Namespace, Name: i.Name, Subresource: i.Subresource}
+	return fault.Request{
+		Verb:        i.Verb,
+		Group:       i.Group,
+		Resource:    i.Resource,
+		Namespace:   i.Namespace,
+		Name:        i.Name,
+		Subresource: i.Subresource,
+	}
 }
 
 // delaysResponse reports whether the fault delays the response.
@@ -138,7 +150,8 @@ func (e *appliedFault) statusFor(code, seconds int) *metav1.Status {
 	case code == http.StatusServiceUnavailable:
 		err = apierrors.NewServiceUnavailable("apiserver is shutting down")
 	case code == http.StatusGatewayTimeout:
-		err = apierrors.NewTimeoutError("request did not complete within the allotted timeout", seconds)
+		err = apierrors.NewTimeoutError(
+			"request did not complete within the allotted timeout", seconds)
 	default:
 		err = apierrors.NewGenericServerResponse(code, i.Verb, resource, i.Name, "", seconds, false)
 	}
@@ -160,7 +173,9 @@ func (i RequestInfo) forbiddenMessage() error {
 	}
 
 	// This is the wording of a real server.
-	return fmt.Errorf("User %q cannot %s resource %q in API group %q %s", userName, i.Verb, resource, i.Group, where)
+	return fmt.Errorf(
+		"User %q cannot %s resource %q in API group %q %s",
+		userName, i.Verb, resource, i.Group, where)
 }
 
 // abortConnection closes the connection without a response.

@@ -119,10 +119,14 @@ func (w *statusRecorder) Write(data []byte) (int, error) {
 func (w *statusRecorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // serve answers a request that no fault has answered.
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, info RequestInfo, effects []appliedFault) {
+func (h *Handler) serve(
+	w http.ResponseWriter, r *http.Request, info RequestInfo, effects []appliedFault,
+) {
 	do := h.serveNonResource
 	if info.IsResourceRequest() {
-		do = func(w http.ResponseWriter, r *http.Request) error { return h.serveResource(w, r, info, effects) }
+		do = func(w http.ResponseWriter, r *http.Request) error {
+			return h.serveResource(w, r, info, effects)
+		}
 	}
 	if err := do(w, r); err != nil {
 		h.writeError(w, r, err)
@@ -131,13 +135,21 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, info RequestInfo
 
 // serveResource answers a request for a resource. Like the functions that it
 // calls, it writes no response if it returns an error.
-func (h *Handler) serveResource(w http.ResponseWriter, r *http.Request, info RequestInfo, effects []appliedFault) error {
+func (h *Handler) serveResource(
+	w http.ResponseWriter, r *http.Request, info RequestInfo, effects []appliedFault,
+) error {
 	k := h.service.ServedKind(info.GVR())
 	if k == nil || k.Unserved {
 		return h.serveUnknownResource(w, r, info)
 	}
 
-	t := service.Target{Kind: k, Namespace: info.Namespace, Name: info.Name, Subresource: info.Subresource, Author: service.AuthorOf(r.Context())}
+	t := service.Target{
+		Kind:        k,
+		Namespace:   info.Namespace,
+		Name:        info.Name,
+		Subresource: info.Subresource,
+		Author:      service.AuthorOf(r.Context()),
+	}
 	if !pathMatchesScope(k, info) {
 		return notFoundError()
 	}
@@ -169,7 +181,8 @@ func supportsMethod(k *kind.Kind, info RequestInfo) bool {
 	switch info.Verb {
 	case "create":
 		// A POST goes either to a collection, or to a subresource of one object.
-		return (info.Name == "") == (info.Subresource == "") && (info.Namespace != "" || !k.Namespaced)
+		return (info.Name == "") == (info.Subresource == "") &&
+			(info.Namespace != "" || !k.Namespaced)
 	case "update", "patch":
 		return info.Name != ""
 	case "deletecollection":
@@ -192,7 +205,9 @@ func methodNotAllowedError() error {
 
 // serveUnknownResource answers a request for a resource that is not served. The
 // response is a Status if the group is built in, and plain text otherwise.
-func (h *Handler) serveUnknownResource(w http.ResponseWriter, r *http.Request, info RequestInfo) error {
+func (h *Handler) serveUnknownResource(
+	w http.ResponseWriter, r *http.Request, info RequestInfo,
+) error {
 	known := slices.ContainsFunc(h.service.Kinds().All(), func(k *kind.Kind) bool {
 		return !k.Custom && !k.Unserved && k.GVK.Group == info.Group
 	})
@@ -204,7 +219,13 @@ func (h *Handler) serveUnknownResource(w http.ResponseWriter, r *http.Request, i
 }
 
 // serveMainResource answers a request that names no subresource.
-func (h *Handler) serveMainResource(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target, effects []appliedFault) error {
+func (h *Handler) serveMainResource(
+	w http.ResponseWriter,
+	r *http.Request,
+	info RequestInfo,
+	t service.Target,
+	effects []appliedFault,
+) error {
 	if !t.Kind.SupportsVerb(info.Verb) {
 		return methodNotAllowedError()
 	}

@@ -28,7 +28,11 @@ type outgoingBatch struct {
 // add queues the result of a poll, unless there is nothing to send.
 func (o *outbox) add(events []service.Event, bookmark uint64) {
 	if len(events) > 0 || bookmark > 0 {
-		o.batches = append(o.batches, outgoingBatch{read: time.Now(), events: events, bookmark: bookmark})
+		o.batches = append(o.batches, outgoingBatch{
+			read:     time.Now(),
+			events:   events,
+			bookmark: bookmark,
+		})
 	}
 }
 

@@ -32,7 +32,9 @@ func (h *Handler) serveList(w http.ResponseWriter, r *http.Request, t service.Ta
 }
 
 // writeList writes a list from the encoded bytes of its items.
-func (h *Handler) writeList(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List) error {
+func (h *Handler) writeList(
+	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List,
+) error {
 	m, err := negotiateList(r, k)
 	if err != nil {
 		return err
@@ -57,7 +59,11 @@ func (h *Handler) writeList(w http.ResponseWriter, r *http.Request, k *kind.Kind
 }
 
 func listMeta(list *service.List) metav1.ListMeta {
-	return metav1.ListMeta{ResourceVersion: list.ResourceVersion, Continue: list.Continue, RemainingItemCount: list.Remaining}
+	return metav1.ListMeta{
+		ResourceVersion:    list.ResourceVersion,
+		Continue:           list.Continue,
+		RemainingItemCount: list.Remaining,
+	}
 }
 
 func listKind(k *kind.Kind) schema.GroupVersionKind {
@@ -65,7 +71,9 @@ func listKind(k *kind.Kind) schema.GroupVersionKind {
 }
 
 // streamJSON writes a list item by item, without assembling it in memory.
-func (h *Handler) streamJSON(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat) error {
+func (h *Handler) streamJSON(
+	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat,
+) error {
 	// Encode all items before the header is sent, while an error can still be
 	// reported. The size decides on compression, and the encodings are cached.
 	size := 0
@@ -98,7 +106,8 @@ func writeJSONList(out io.Writer, k *kind.Kind, list *service.List) error {
 		head = append([]byte(`{"continue":"",`), head[1:]...)
 	}
 	gvk := listKind(k)
-	opening := `{"kind":"` + gvk.Kind + `","apiVersion":"` + gvk.GroupVersion().String() + `","metadata":` + string(head) + `,"items":[`
+	opening := `{"kind":"` + gvk.Kind + `","apiVersion":"` + gvk.GroupVersion().String() +
+		`","metadata":` + string(head) + `,"items":[`
 	if _, err := io.WriteString(out, opening); err != nil {
 		return err
 	}
@@ -122,7 +131,9 @@ func writeJSONList(out io.Writer, k *kind.Kind, list *service.List) error {
 
 // streamProtobuf writes a list as the message that all lists share: metadata in
 // field 1, items in field 2.
-func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat) error {
+func (h *Handler) streamProtobuf(
+	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat,
+) error {
 	meta := listMeta(list)
 	head, err := meta.Marshal()
 	if err != nil {
@@ -146,7 +157,8 @@ func (h *Handler) streamProtobuf(w http.ResponseWriter, r *http.Request, k *kind
 
 	for _, record := range list.Records {
 		raw, _ := record.Value.Protobuf(k) // it was encoded above
-		prefix = protowire.AppendVarint(protowire.AppendTag(prefix[:0], 2, protowire.BytesType), uint64(len(raw)))
+		prefix = protowire.AppendVarint(
+			protowire.AppendTag(prefix[:0], 2, protowire.BytesType), uint64(len(raw)))
 		_, _ = out.Write(prefix)
 		if _, err := out.Write(raw); err != nil {
 			return nil // the client went away
@@ -163,7 +175,9 @@ const compressAbove = 128 << 10
 
 // beginCompressibleResponse begins a response of about size bytes, compressed
 // when it is large and the client accepts it.
-func (h *Handler) beginCompressibleResponse(w http.ResponseWriter, r *http.Request, m responseFormat, size int) (out io.Writer, finish func()) {
+func (h *Handler) beginCompressibleResponse(
+	w http.ResponseWriter, r *http.Request, m responseFormat, size int,
+) (out io.Writer, finish func()) {
 	w.Header().Set("Content-Type", m.encoding)
 	w.Header().Set("Cache-Control", "no-cache, private")
 
@@ -192,12 +206,16 @@ func acceptsGzip(r *http.Request) bool {
 }
 
 func writeMetadataList(w http.ResponseWriter, list *service.List, m responseFormat) error {
-	partials := &metav1.PartialObjectMetadataList{ListMeta: listMeta(list), Items: []metav1.PartialObjectMetadata{}}
+	partials := &metav1.PartialObjectMetadataList{
+		ListMeta: listMeta(list),
+		Items:    []metav1.PartialObjectMetadata{},
+	}
 	for _, record := range list.Records {
 		partials.Items = append(partials.Items, *object.PartialMetadata(record.Value.Meta()))
 	}
 
-	body, err := encodeObject(metav1.SchemeGroupVersion.WithKind("PartialObjectMetadataList"), partials, m.isProtobuf())
+	body, err := encodeObject(
+		metav1.SchemeGroupVersion.WithKind("PartialObjectMetadataList"), partials, m.isProtobuf())
 	if err != nil {
 		return err
 	}
@@ -205,7 +223,9 @@ func writeMetadataList(w http.ResponseWriter, list *service.List, m responseForm
 	return nil
 }
 
-func writeTable(w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat) error {
+func writeTable(
+	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat,
+) error {
 	t := &tableInput{columns: true, meta: listMeta(list)}
 	for _, record := range list.Records {
 		t.versions = append(t.versions, record.Value)

@@ -107,7 +107,9 @@ func negotiate(r *http.Request, k *kind.Kind, objects bool) (responseFormat, err
 		return c.mediaType == "*/*" || slices.Contains(types, c.mediaType)
 	}
 	if k != nil && !k.IsUnstructured() && !slices.ContainsFunc(clauses, isSupported) {
-		return m, service.GenericStatusError(http.StatusNotAcceptable, "406: Not Acceptable\n\nAvailable representations: "+strings.Join(types, ", "))
+		return m, service.GenericStatusError(
+			http.StatusNotAcceptable,
+			"406: Not Acceptable\n\nAvailable representations: "+strings.Join(types, ", "))
 	}
 
 	// The first clause that can be served wins.
@@ -156,7 +158,9 @@ func negotiateList(r *http.Request, k *kind.Kind) (responseFormat, error) {
 func listFormMismatchError(wanted, is string, k *kind.Kind, suffix string) error {
 	group, _, _ := strings.Cut(k.GVK.Group, ".")
 	err := notAcceptableError(nil).(*apierrors.StatusError)
-	err.ErrStatus.Message = fmt.Sprintf("you requested %s, but the requested object is %s (*%s.%s%s)", wanted, is, cmp.Or(group, "core"), k.GVK.Kind, suffix)
+	err.ErrStatus.Message = fmt.Sprintf(
+		"you requested %s, but the requested object is %s (*%s.%s%s)",
+		wanted, is, cmp.Or(group, "core"), k.GVK.Kind, suffix)
 	return err
 }
 
@@ -189,7 +193,9 @@ func negotiateStream(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	}
 
 	if err == nil && m.encoding == object.MediaYAML {
-		types := slices.DeleteFunc(supportedMediaTypes(k), func(t string) bool { return t == object.MediaYAML })
+		types := slices.DeleteFunc(supportedMediaTypes(k), func(t string) bool {
+			return t == object.MediaYAML
+		})
 		for i := range types {
 			types[i] += ";stream=watch"
 		}
@@ -200,15 +206,20 @@ func negotiateStream(r *http.Request, k *kind.Kind) (responseFormat, error) {
 
 func notAcceptableError(types []string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
-		Status: metav1.StatusFailure, Code: http.StatusNotAcceptable, Reason: metav1.StatusReasonNotAcceptable,
+		Status:  metav1.StatusFailure,
+		Code:    http.StatusNotAcceptable,
+		Reason:  metav1.StatusReasonNotAcceptable,
 		Message: "only the following media types are accepted: " + strings.Join(types, ", "),
 	}}
 }
 
 func unsupportedMediaError(types []string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
-		Status: metav1.StatusFailure, Code: http.StatusUnsupportedMediaType, Reason: metav1.StatusReasonUnsupportedMediaType,
-		Message: "the body of the request was in an unknown format - accepted media types include: " + strings.Join(types, ", "),
+		Status: metav1.StatusFailure,
+		Code:   http.StatusUnsupportedMediaType,
+		Reason: metav1.StatusReasonUnsupportedMediaType,
+		Message: "the body of the request was in an unknown format - accepted media types include: " + strings.Join(
+			types, ", "),
 	}}
 }
 
@@ -234,7 +245,8 @@ func wantsPretty(r *http.Request) bool {
 	}
 
 	agent := r.UserAgent()
-	return strings.HasPrefix(agent, "curl/") || strings.HasPrefix(agent, "Wget") || strings.HasPrefix(agent, "Mozilla/")
+	return strings.HasPrefix(agent, "curl/") || strings.HasPrefix(agent, "Wget") ||
+		strings.HasPrefix(agent, "Mozilla/")
 }
 
 var statusKind = schema.GroupVersionKind{Version: "v1", Kind: "Status"}

@@ -17,7 +17,9 @@ func (h *Handler) writePlainJSON(w http.ResponseWriter, r *http.Request, value a
 	if err != nil {
 		return err
 	}
-	writeBody(w, http.StatusOK, responseFormat{encoding: "application/json", pretty: wantsPretty(r)}, body)
+	writeBody(
+		w, http.StatusOK, responseFormat{encoding: "application/json", pretty: wantsPretty(r)},
+		body)
 	return nil
 }
 
@@ -34,7 +36,12 @@ func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []s
 		if !acceptsJSON(r) {
 			return notAcceptableError([]string{"application/json"})
 		}
-		return h.writePlainJSON(w, r, map[string]any{"swagger": "2.0", "info": h.openAPIInfo(), "paths": map[string]any{}, "definitions": map[string]any{}})
+		return h.writePlainJSON(w, r, map[string]any{
+			"swagger":     "2.0",
+			"info":        h.openAPIInfo(),
+			"paths":       map[string]any{},
+			"definitions": map[string]any{},
+		})
 
 	case slices.Equal(parts, []string{"v3"}):
 		paths := map[string]any{}
@@ -73,7 +80,8 @@ func (h *Handler) openAPIV2Protobuf() []byte {
 func acceptsJSON(r *http.Request) bool {
 	header := r.Header.Get("Accept")
 	return header == "" || slices.ContainsFunc(parseAccept(header), func(c acceptClause) bool {
-		return c.mediaType == "application/json" || c.mediaType == "*/*" || c.mediaType == "application/*"
+		return c.mediaType == "application/json" || c.mediaType == "*/*" ||
+			c.mediaType == "application/*"
 	})
 }
 
@@ -83,7 +91,9 @@ func (h *Handler) openAPIInfo() map[string]any {
 
 // serveOpenAPIGroupVersion serves the OpenAPI v3 document for a path such as
 // "apis/apps/v1".
-func (h *Handler) serveOpenAPIGroupVersion(w http.ResponseWriter, r *http.Request, path string) error {
+func (h *Handler) serveOpenAPIGroupVersion(
+	w http.ResponseWriter, r *http.Request, path string,
+) error {
 	for _, g := range h.service.Kinds().Groups() {
 		for _, v := range g.Versions {
 			if versionPath(g.Name, v.Name) == path {

@@ -68,7 +68,8 @@ func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 func (i *RequestInfo) parsePathSegments(parts []string) {
 	// In namespaces/a/status, the last segment is a subresource of the namespace,
 	// and not a resource within it. The same goes for finalize.
-	isInNamespace := parts[0] == "namespaces" && len(parts) > 2 && parts[2] != "status" && parts[2] != "finalize"
+	isInNamespace := parts[0] == "namespaces" && len(parts) > 2 && parts[2] != "status" &&
+		parts[2] != "finalize"
 	if isInNamespace {
 		i.Namespace = parts[1]
 		parts = parts[2:]

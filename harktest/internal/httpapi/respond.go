@@ -53,7 +53,9 @@ func encodeObject(gvk schema.GroupVersionKind, obj runtime.Object, protobuf bool
 }
 
 // writeStoredObject writes one object.
-func (h *Handler) writeStoredObject(w http.ResponseWriter, r *http.Request, code int, k *kind.Kind, v *object.Version) error {
+func (h *Handler) writeStoredObject(
+	w http.ResponseWriter, r *http.Request, code int, k *kind.Kind, v *object.Version,
+) error {
 	m, err := negotiateOne(r, k)
 	if err != nil {
 		return err
@@ -70,7 +72,9 @@ func (h *Handler) writeStoredObject(w http.ResponseWriter, r *http.Request, code
 
 // encodeNegotiated encodes one object in the negotiated form. If columns is
 // set, a table includes its column definitions.
-func encodeNegotiated(r *http.Request, m responseFormat, k *kind.Kind, v *object.Version, columns bool) ([]byte, error) {
+func encodeNegotiated(
+	r *http.Request, m responseFormat, k *kind.Kind, v *object.Version, columns bool,
+) ([]byte, error) {
 	switch m.form {
 	case asTable:
 		return encodeTable(r, k, &tableInput{versions: []*object.Version{v}, columns: columns})
@@ -81,7 +85,13 @@ func encodeNegotiated(r *http.Request, m responseFormat, k *kind.Kind, v *object
 }
 
 // writeObject writes an object that is not stored.
-func (h *Handler) writeObject(w http.ResponseWriter, r *http.Request, code int, gvk schema.GroupVersionKind, obj runtime.Object) error {
+func (h *Handler) writeObject(
+	w http.ResponseWriter,
+	r *http.Request,
+	code int,
+	gvk schema.GroupVersionKind,
+	obj runtime.Object,
+) error {
 	// Fall back on JSON, because even the error about an Accept header has to be
 	// sent in some form.
 	const objects = false
@@ -147,7 +157,11 @@ func statusOf(err error) *metav1.Status {
 		status := notAcceptableError(types).(*apierrors.StatusError).ErrStatus
 		return &status
 	}
-	return &metav1.Status{Status: metav1.StatusFailure, Code: http.StatusInternalServerError, Message: err.Error()}
+	return &metav1.Status{
+		Status:  metav1.StatusFailure,
+		Code:    http.StatusInternalServerError,
+		Message: err.Error(),
+	}
 }
 
 func retryAfter(status *metav1.Status) int32 {

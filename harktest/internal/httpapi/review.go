@@ -16,10 +16,15 @@ const userName = "harktest-admin"
 
 // serveReview answers the kinds that can only be created, such as
 // SelfSubjectAccessReview. Everything is allowed. Use a Fault to test a denial.
-func (h *Handler) serveReview(w http.ResponseWriter, r *http.Request, t service.Target, obj runtime.Object) error {
+func (h *Handler) serveReview(
+	w http.ResponseWriter, r *http.Request, t service.Target, obj runtime.Object,
+) error {
 	switch o := obj.(type) {
 	case *authenticationv1.SelfSubjectReview:
-		o.Status.UserInfo = authenticationv1.UserInfo{Username: userName, Groups: []string{"system:masters", "system:authenticated"}}
+		o.Status.UserInfo = authenticationv1.UserInfo{
+			Username: userName,
+			Groups:   []string{"system:masters", "system:authenticated"},
+		}
 	case *authenticationv1.TokenReview:
 		o.Status.Error = "invalid bearer token" // the server issues no tokens
 	case *authorizationv1.SelfSubjectAccessReview:
@@ -31,13 +36,17 @@ func (h *Handler) serveReview(w http.ResponseWriter, r *http.Request, t service.
 	case *authorizationv1.SelfSubjectRulesReview:
 		all := []string{"*"}
 		o.Status = authorizationv1.SubjectRulesReviewStatus{
-			ResourceRules:    []authorizationv1.ResourceRule{{Verbs: all, APIGroups: all, Resources: all}},
+			ResourceRules: []authorizationv1.ResourceRule{
+				{Verbs: all, APIGroups: all, Resources: all},
+			},
 			NonResourceRules: []authorizationv1.NonResourceRule{{Verbs: all, NonResourceURLs: all}},
 		}
 	case *corev1.Binding:
 		// This has the same effect as a request to the pod's binding subresource.
 		pods := h.service.Kinds().ByResource(corev1.SchemeGroupVersion.WithResource("pods"))
-		return h.bindPod(w, r, service.Target{Kind: pods, Namespace: t.Namespace, Name: o.Name, Author: t.Author}, o)
+		return h.bindPod(
+			w, r,
+			service.Target{Kind: pods, Namespace: t.Namespace, Name: o.Name, Author: t.Author}, o)
 	}
 
 	return h.writeObject(w, r, http.StatusCreated, t.Kind.GVK, obj)

@@ -16,7 +16,9 @@ import (
 
 // serveSubresource answers a request for a subresource. Those that return the
 // object itself, such as status, share the handlers of the main resource.
-func (h *Handler) serveSubresource(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target) error {
+func (h *Handler) serveSubresource(
+	w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target,
+) error {
 	sub := t.Kind.Subresource(info.Subresource)
 	switch {
 	case sub == nil:
@@ -39,7 +41,9 @@ func (h *Handler) serveSubresource(w http.ResponseWriter, r *http.Request, info 
 	return h.servePatch(w, r, t)
 }
 
-func (h *Handler) serveScale(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target) error {
+func (h *Handler) serveScale(
+	w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target,
+) error {
 	scale, err := h.getOrUpdateScale(w, r, info, t)
 	if err != nil {
 		return err
@@ -50,7 +54,9 @@ func (h *Handler) serveScale(w http.ResponseWriter, r *http.Request, info Reques
 var scaleGVK = autoscalingv1.SchemeGroupVersion.WithKind("Scale")
 
 // getOrUpdateScale carries out a get, patch or update of the scale subresource.
-func (h *Handler) getOrUpdateScale(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target) (*autoscalingv1.Scale, error) {
+func (h *Handler) getOrUpdateScale(
+	w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target,
+) (*autoscalingv1.Scale, error) {
 	switch info.Verb {
 	case "get":
 		return h.service.GetScale(t)
@@ -77,7 +83,9 @@ func (h *Handler) getOrUpdateScale(w http.ResponseWriter, r *http.Request, info 
 }
 
 // readAs reads the body as an object of a built-in kind, whose Go type is T.
-func readAs[T runtime.Object](h *Handler, w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind) (typed T, err error) {
+func readAs[T runtime.Object](
+	h *Handler, w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind,
+) (typed T, err error) {
 	obj, err := h.readObjectOfKind(w, r, gvk, supportedMediaTypes(nil))
 	if err != nil {
 		return typed, err
@@ -95,7 +103,10 @@ func castObject[T runtime.Object](obj runtime.Object, kind string) (T, error) {
 
 // writeSuccess answers with a Status that contains only the success.
 func (h *Handler) writeSuccess(w http.ResponseWriter, r *http.Request) error {
-	return h.writeObject(w, r, http.StatusCreated, statusKind, &metav1.Status{Status: metav1.StatusSuccess, Code: http.StatusCreated})
+	return h.writeObject(w, r, http.StatusCreated, statusKind, &metav1.Status{
+		Status: metav1.StatusSuccess,
+		Code:   http.StatusCreated,
+	})
 }
 
 func (h *Handler) createBinding(w http.ResponseWriter, r *http.Request, t service.Target) error {
@@ -107,7 +118,9 @@ func (h *Handler) createBinding(w http.ResponseWriter, r *http.Request, t servic
 }
 
 // bindPod assigns the pod t to a node.
-func (h *Handler) bindPod(w http.ResponseWriter, r *http.Request, t service.Target, b *corev1.Binding) error {
+func (h *Handler) bindPod(
+	w http.ResponseWriter, r *http.Request, t service.Target, b *corev1.Binding,
+) error {
 	o, err := parseWriteOptions(w, r)
 	if err == nil {
 		_, err = h.service.Bind(t, b, o)
@@ -121,7 +134,8 @@ func (h *Handler) bindPod(w http.ResponseWriter, r *http.Request, t service.Targ
 // createEviction deletes the pod t. Unlike a real server it does not ask the
 // disruption budgets.
 func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	eviction, err := readAs[*policyv1.Eviction](h, w, r, policyv1.SchemeGroupVersion.WithKind("Eviction"))
+	eviction, err := readAs[*policyv1.Eviction](
+		h, w, r, policyv1.SchemeGroupVersion.WithKind("Eviction"))
 	if err != nil {
 		return err
 	}

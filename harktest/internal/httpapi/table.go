@@ -59,7 +59,9 @@ func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow,
 	switch metav1.IncludeObjectPolicy(include) {
 	case "", metav1.IncludeNone, metav1.IncludeMetadata, metav1.IncludeObject:
 	default:
-		return metav1.TableRow{}, service.BadRequest("Unable to convert to Table as requested: includeObject: Invalid value: %q: must be 'Metadata', 'Object', 'None', or empty", include)
+		return metav1.TableRow{}, service.BadRequest(
+			"Unable to convert to Table as requested: includeObject: Invalid value: %q: must be 'Metadata', 'Object', 'None', or empty",
+			include)
 	}
 
 	row := metav1.TableRow{Cells: table.Cells(k, obj, v.Meta())}

@@ -18,7 +18,13 @@ import (
 )
 
 // serveWatch opens a watch, and streams its events until it ends.
-func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target, effects []appliedFault) error {
+func (h *Handler) serveWatch(
+	w http.ResponseWriter,
+	r *http.Request,
+	info RequestInfo,
+	t service.Target,
+	effects []appliedFault,
+) error {
 	o, err := parseListOptions(r)
 	if err == nil {
 		err = h.refuseStreamingList(o)
@@ -53,8 +59,15 @@ func (h *Handler) serveWatch(w http.ResponseWriter, r *http.Request, info Reques
 	}
 
 	s := &watchWriter{
-		frameEncoder: frameEncoder{request: r, kind: t.Kind, media: m}, w: w, control: http.NewResponseController(w), effects: faults,
-		outbox: outbox{faults: h.options.Faults, request: info.faultRequest(), minDelay: eventDelayOf(r.Context())},
+		frameEncoder: frameEncoder{request: r, kind: t.Kind, media: m},
+		w:            w,
+		control:      http.NewResponseController(w),
+		effects:      faults,
+		outbox: outbox{
+			faults:   h.options.Faults,
+			request:  info.faultRequest(),
+			minDelay: eventDelayOf(r.Context()),
+		},
 	}
 	s.writeHeader()
 	if err != nil {
@@ -78,12 +91,20 @@ func (h *Handler) refuseStreamingList(o metainternal.ListOptions) error {
 	}
 	optionsKind := metav1.SchemeGroupVersion.WithKind("ListOptions").GroupKind()
 	return apierrors.NewInvalid(optionsKind, "", field.ErrorList{
-		field.Forbidden(field.NewPath("sendInitialEvents"), "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"),
+		field.Forbidden(
+			field.NewPath("sendInitialEvents"),
+			"sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"),
 	})
 }
 
 // streamEvents sends the events of a watch until it ends.
-func (h *Handler) streamEvents(r *http.Request, k *kind.Kind, changes *service.Watch, o metainternal.ListOptions, s *watchWriter) {
+func (h *Handler) streamEvents(
+	r *http.Request,
+	k *kind.Kind,
+	changes *service.Watch,
+	o metainternal.ListOptions,
+	s *watchWriter,
+) {
 	ends := h.watchesClosed()
 	clock := newWatchTimers(&h.options, o)
 	defer clock.stop()

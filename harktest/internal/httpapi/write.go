@@ -61,7 +61,9 @@ func (h *Handler) serveUpdate(w http.ResponseWriter, r *http.Request, t service.
 }
 
 // readUpdate reads the options of an update, and the object, which must be t.
-func (h *Handler) readUpdate(w http.ResponseWriter, r *http.Request, t service.Target) (runtime.Object, service.WriteOptions, error) {
+func (h *Handler) readUpdate(
+	w http.ResponseWriter, r *http.Request, t service.Target,
+) (runtime.Object, service.WriteOptions, error) {
 	o, err := parseWriteOptions(w, r)
 	if err != nil {
 		return nil, o, err
@@ -102,7 +104,9 @@ func (h *Handler) servePatch(w http.ResponseWriter, r *http.Request, t service.T
 }
 
 // readPatch reads the type, the body and the options of a patch request.
-func readPatch(w http.ResponseWriter, r *http.Request, k *kind.Kind) (service.Patch, service.WriteOptions, error) {
+func readPatch(
+	w http.ResponseWriter, r *http.Request, k *kind.Kind,
+) (service.Patch, service.WriteOptions, error) {
 	var p service.Patch
 	o, err := parseWriteOptions(w, r)
 	if err != nil {
@@ -117,7 +121,8 @@ func readPatch(w http.ResponseWriter, r *http.Request, k *kind.Kind) (service.Pa
 		}
 
 		// This is the wording of a real server.
-		return p, o, service.GenericStatusError(http.StatusUnsupportedMediaType, "415: Unsupported Media Type")
+		return p, o, service.GenericStatusError(
+			http.StatusUnsupportedMediaType, "415: Unsupported Media Type")
 	}
 
 	p.FieldValidation = parseFieldValidation(w, r)
@@ -158,7 +163,9 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 	return o, nil
 }
 
-func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault) error {
+func (h *Handler) serveDelete(
+	w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault,
+) error {
 	o, err := h.readDeleteOptions(r)
 	if err != nil {
 		return err
@@ -183,15 +190,19 @@ func (h *Handler) serveDelete(w http.ResponseWriter, r *http.Request, t service.
 // and not a Status.
 func deleteReturnsObject(k *kind.Kind) bool {
 	switch k.StorageName() {
-	case "pods", "services", "namespaces", "persistentvolumes", "persistentvolumeclaims", "serviceaccounts", "podtemplates", "resourcequotas",
-		"storageclasses.storage.k8s.io", "volumeattachments.storage.k8s.io", "csidrivers.storage.k8s.io", "csinodes.storage.k8s.io",
+	case "pods", "services", "namespaces", "persistentvolumes", "persistentvolumeclaims",
+		"serviceaccounts", "podtemplates", "resourcequotas",
+		"storageclasses.storage.k8s.io", "volumeattachments.storage.k8s.io",
+		"csidrivers.storage.k8s.io", "csinodes.storage.k8s.io",
 		"volumeattributesclasses.storage.k8s.io":
 		return true
 	}
 	return k.GVK.Group == "resource.k8s.io"
 }
 
-func (h *Handler) serveDeleteCollection(w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault) error {
+func (h *Handler) serveDeleteCollection(
+	w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault,
+) error {
 	o, err := h.readDeleteOptions(r)
 	if err != nil {
 		return err
@@ -210,7 +221,8 @@ func (h *Handler) serveDeleteCollection(w http.ResponseWriter, r *http.Request, 
 
 func parseListOptions(r *http.Request) (metainternal.ListOptions, error) {
 	var o metainternal.ListOptions
-	err := internalscheme.ParameterCodec.DecodeParameters(r.URL.Query(), metav1.SchemeGroupVersion, &o)
+	err := internalscheme.ParameterCodec.DecodeParameters(
+		r.URL.Query(), metav1.SchemeGroupVersion, &o)
 	if err != nil {
 		return o, service.BadRequest("%v", err)
 	}
