@@ -107,7 +107,11 @@ var builtinTable = []groupEntries{
 		{&batchv1.Job{}, "jobs", "status all gen"},
 	}},
 	{"certificates.k8s.io", "v1", []builtinEntry{
-		{&certificatesv1.CertificateSigningRequest{}, "certificatesigningrequests csr", "cluster status"},
+		{
+			&certificatesv1.CertificateSigningRequest{},
+			"certificatesigningrequests csr",
+			"cluster status",
+		},
 		{nil, "clustertrustbundles/ClusterTrustBundle", "cluster"},
 		{nil, "podcertificaterequests/PodCertificateRequest", "status"},
 	}},
@@ -137,14 +141,38 @@ var builtinTable = []groupEntries{
 	}},
 	{"admissionregistration.k8s.io", "v1", []builtinEntry{
 		{&admissionv1.MutatingAdmissionPolicy{}, "mutatingadmissionpolicies", "cluster ext gen"},
-		{&admissionv1.MutatingAdmissionPolicyBinding{}, "mutatingadmissionpolicybindings", "cluster ext gen"},
-		{&admissionv1.MutatingWebhookConfiguration{}, "mutatingwebhookconfigurations", "cluster ext gen"},
-		{&admissionv1.ValidatingAdmissionPolicy{}, "validatingadmissionpolicies", "cluster status ext gen"},
-		{&admissionv1.ValidatingAdmissionPolicyBinding{}, "validatingadmissionpolicybindings", "cluster ext gen"},
-		{&admissionv1.ValidatingWebhookConfiguration{}, "validatingwebhookconfigurations", "cluster ext gen"},
+		{
+			&admissionv1.MutatingAdmissionPolicyBinding{},
+			"mutatingadmissionpolicybindings",
+			"cluster ext gen",
+		},
+		{
+			&admissionv1.MutatingWebhookConfiguration{},
+			"mutatingwebhookconfigurations",
+			"cluster ext gen",
+		},
+		{
+			&admissionv1.ValidatingAdmissionPolicy{},
+			"validatingadmissionpolicies",
+			"cluster status ext gen",
+		},
+		{
+			&admissionv1.ValidatingAdmissionPolicyBinding{},
+			"validatingadmissionpolicybindings",
+			"cluster ext gen",
+		},
+		{
+			&admissionv1.ValidatingWebhookConfiguration{},
+			"validatingwebhookconfigurations",
+			"cluster ext gen",
+		},
 	}},
 	{"apiextensions.k8s.io", "v1", []builtinEntry{
-		{nil, "customresourcedefinitions/CustomResourceDefinition crd crds", "cluster status ext gen"},
+		{
+			nil,
+			"customresourcedefinitions/CustomResourceDefinition crd crds",
+			"cluster status ext gen",
+		},
 	}},
 	{"scheduling.k8s.io", "v1", []builtinEntry{
 		{&schedulingv1.PriorityClass{}, "priorityclasses pc", "cluster gen"},
@@ -167,7 +195,11 @@ var builtinTable = []groupEntries{
 	}},
 	{"flowcontrol.apiserver.k8s.io", "v1", []builtinEntry{
 		{&flowcontrolv1.FlowSchema{}, "flowschemas", "cluster status gen"},
-		{&flowcontrolv1.PriorityLevelConfiguration{}, "prioritylevelconfigurations", "cluster status gen"},
+		{
+			&flowcontrolv1.PriorityLevelConfiguration{},
+			"prioritylevelconfigurations",
+			"cluster status gen",
+		},
 	}},
 	{"storagemigration.k8s.io", "v1", []builtinEntry{
 		{nil, "storageversionmigrations/StorageVersionMigration", "cluster status"},
@@ -199,7 +231,11 @@ func (e builtinEntry) toKind(group, version string) *Kind {
 
 	object := e.object
 	if object == nil {
-		object = newIfAvailable(schema.GroupVersionKind{Group: group, Version: version, Kind: kindName})
+		object = newIfAvailable(schema.GroupVersionKind{
+			Group:   group,
+			Version: version,
+			Kind:    kindName,
+		})
 	}
 	if object != nil {
 		k.SetType(object)
@@ -257,7 +293,11 @@ func addSubresourcesAndWarnings(kinds []*Kind) {
 		case "pods":
 			k.Extra = []Subresource{
 				{"binding", schema.GroupVersionKind{Version: "v1", Kind: "Binding"}, create},
-				{"eviction", schema.GroupVersionKind{Group: "policy", Version: "v1", Kind: "Eviction"}, create},
+				{
+					"eviction",
+					schema.GroupVersionKind{Group: "policy", Version: "v1", Kind: "Eviction"},
+					create,
+				},
 				{"log", k.GVK, []string{"get"}},
 			}
 		case "endpoints":

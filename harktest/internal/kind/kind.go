@@ -124,10 +124,14 @@ type Column struct {
 	Priority                                  int32
 }
 
-var allVerbs = []string{"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"}
+var allVerbs = []string{
+	"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch",
+}
 
 // customVerbs is how the API lists the verbs of custom resources.
-var customVerbs = []string{"delete", "deletecollection", "get", "list", "patch", "create", "update", "watch"}
+var customVerbs = []string{
+	"delete", "deletecollection", "get", "list", "patch", "create", "update", "watch",
+}
 
 // AllVerbs returns the verbs of the main resource in the order of discovery.
 func (k *Kind) AllVerbs() []string {
@@ -214,7 +218,11 @@ func (k *Kind) Subresources() []Subresource {
 		all = append(all, Subresource{"status", k.GVK, verbs})
 	}
 	if k.Scale != nil {
-		all = append(all, Subresource{"scale", schema.GroupVersionKind{Group: "autoscaling", Version: "v1", Kind: "Scale"}, verbs})
+		all = append(all, Subresource{
+			"scale",
+			schema.GroupVersionKind{Group: "autoscaling", Version: "v1", Kind: "Scale"},
+			verbs,
+		})
 	}
 
 	if k.Custom {

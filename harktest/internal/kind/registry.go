@@ -63,7 +63,9 @@ func (r *Registry) Replace(old, next []*Kind) error {
 	// registry as it was.
 	taken := func(other *Kind) bool { return other != nil && !slices.Contains(old, other) }
 	for i, k := range next {
-		twice := slices.ContainsFunc(next[:i], func(other *Kind) bool { return other.GVK == k.GVK || other.GVR() == k.GVR() })
+		twice := slices.ContainsFunc(next[:i], func(other *Kind) bool {
+			return other.GVK == k.GVK || other.GVR() == k.GVR()
+		})
 		if twice || taken(r.resources[k.GVR()]) || taken(r.kinds[k.GVK]) {
 			return fmt.Errorf("kind %v is registered already", k.GVK)
 		}
@@ -191,9 +193,13 @@ func (r *Registry) Groups() []Group {
 
 	// The preferred version comes first: v2, v1, v1beta1, v1alpha1.
 	for _, g := range groups {
-		slices.SortStableFunc(g.Versions, func(a, b Version) int { return version.CompareKubeAwareVersionStrings(b.Name, a.Name) })
+		slices.SortStableFunc(g.Versions, func(a, b Version) int {
+			return version.CompareKubeAwareVersionStrings(b.Name, a.Name)
+		})
 		for _, v := range g.Versions {
-			slices.SortStableFunc(v.Kinds, func(a, b *Kind) int { return cmp.Compare(a.Plural, b.Plural) })
+			slices.SortStableFunc(v.Kinds, func(a, b *Kind) int {
+				return cmp.Compare(a.Plural, b.Plural)
+			})
 		}
 	}
 	return groups
