@@ -32,7 +32,8 @@ const (
 var ErrMediaType = errors.New("object: unknown media type")
 
 // errGone is the API's response to a request for a kind that is no longer served.
-var errGone = apierrors.NewGenericServerResponse(http.StatusNotFound, "", schema.GroupResource{}, "", "404 page not found", 0, false)
+var errGone = apierrors.NewGenericServerResponse(
+	http.StatusNotFound, "", schema.GroupResource{}, "", "404 page not found", 0, false)
 
 // Decoder reads request bodies. It is safe for concurrent use.
 type Decoder struct {
@@ -56,13 +57,22 @@ func AcceptedMediaTypes(k *kind.Kind) []string {
 // NewDecoder returns a decoder for the kinds of a registry.
 func NewDecoder(kinds *kind.Registry) *Decoder {
 	newSerializer := func(o jsonserializer.SerializerOptions) runtime.Serializer {
-		return jsonserializer.NewSerializerWithOptions(jsonserializer.DefaultMetaFactory, kinds, kinds, o)
+		return jsonserializer.NewSerializerWithOptions(
+			jsonserializer.DefaultMetaFactory, kinds, kinds, o)
 	}
 	proto := protobuf.NewSerializer(kinds, kinds)
 	return &Decoder{
-		kinds:       kinds,
-		serializers: map[string]runtime.Serializer{MediaJSON: newSerializer(jsonserializer.SerializerOptions{}), MediaYAML: newSerializer(jsonserializer.SerializerOptions{Yaml: true}), MediaProtobuf: proto},
-		strict:      map[string]runtime.Serializer{MediaJSON: newSerializer(jsonserializer.SerializerOptions{Strict: true}), MediaYAML: newSerializer(jsonserializer.SerializerOptions{Yaml: true, Strict: true}), MediaProtobuf: proto},
+		kinds: kinds,
+		serializers: map[string]runtime.Serializer{
+			MediaJSON:     newSerializer(jsonserializer.SerializerOptions{}),
+			MediaYAML:     newSerializer(jsonserializer.SerializerOptions{Yaml: true}),
+			MediaProtobuf: proto,
+		},
+		strict: map[string]runtime.Serializer{
+			MediaJSON:     newSerializer(jsonserializer.SerializerOptions{Strict: true}),
+			MediaYAML:     newSerializer(jsonserializer.SerializerOptions{Yaml: true, Strict: true}),
+			MediaProtobuf: proto,
+		},
 	}
 }
 
@@ -88,7 +98,9 @@ func (v FieldValidation) WarnAbout(strict error) {
 
 // Decode reads a body as an object of kind gvk. A body without a kind is also read
 // as gvk.
-func (d *Decoder) Decode(body []byte, mediaType string, gvk schema.GroupVersionKind, v FieldValidation) (runtime.Object, error) {
+func (d *Decoder) Decode(
+	body []byte, mediaType string, gvk schema.GroupVersionKind, v FieldValidation,
+) (runtime.Object, error) {
 	// Warnings need a strict serializer too, because only that finds the fields.
 	set := d.serializers
 	if v.Strict || v.Warn != nil {
@@ -147,7 +159,9 @@ func CheckMeta(obj runtime.Object) error {
 
 // DecodePatched reads the JSON of a patched object. unknown is the error about
 // unknown or duplicate fields, or nil. Both errors have the decoder's text.
-func (d *Decoder) DecodePatched(body []byte, gvk schema.GroupVersionKind) (obj runtime.Object, unknown, err error) {
+func (d *Decoder) DecodePatched(
+	body []byte, gvk schema.GroupVersionKind,
+) (obj runtime.Object, unknown, err error) {
 	obj, actual, err := d.strict[MediaJSON].Decode(body, &gvk, nil)
 	if err != nil && (obj == nil || !runtime.IsStrictDecodingError(err)) {
 		return nil, nil, err
@@ -216,11 +230,14 @@ func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVers
 // checkKind refuses a body of another kind or version, in the API's words.
 func checkKind(actual, want schema.GroupVersionKind) error {
 	if actual.Kind != want.Kind || actual.Group != want.Group {
-		return apierrors.NewBadRequest(fmt.Sprintf("%s in version %q cannot be handled as a %s: converting (%s.%s) to (%s.%s): unknown conversion",
-			actual.Kind, actual.Version, want.Kind, actual.Version, actual.Kind, conversionErrorGroupName(want.Group), want.Kind))
+		return apierrors.NewBadRequest(fmt.Sprintf(
+			"%s in version %q cannot be handled as a %s: converting (%s.%s) to (%s.%s): unknown conversion",
+			actual.Kind, actual.Version, want.Kind, actual.Version, actual.Kind,
+			conversionErrorGroupName(want.Group), want.Kind))
 	}
 	if actual.Version != want.Version {
-		return apierrors.NewBadRequest(fmt.Sprintf("the API version in the data (%s) does not match the expected API version (%s)",
+		return apierrors.NewBadRequest(fmt.Sprintf(
+			"the API version in the data (%s) does not match the expected API version (%s)",
 			actual.GroupVersion(), want.GroupVersion()))
 	}
 	return nil
@@ -257,11 +274,17 @@ func bodyExcerpt(body []byte) string {
 
 // decodeError returns the API's error for a body that cannot be decoded. actual
 // is the kind that the body claims to have, and may be nil.
-func decodeError(err error, actual *schema.GroupVersionKind, want schema.GroupVersionKind, body []byte) error {
+func decodeError(
+	err error, actual *schema.GroupVersionKind, want schema.GroupVersionKind, body []byte,
+) error {
 	if actual != nil && actual.Kind != "" {
-		return apierrors.NewBadRequest(fmt.Sprintf("%s in version %q cannot be handled as a %s: %v", actual.Kind, actual.Version, want.Kind, err))
+		return apierrors.NewBadRequest(fmt.Sprintf(
+			"%s in version %q cannot be handled as a %s: %v",
+			actual.Kind, actual.Version, want.Kind, err))
 	}
-	return apierrors.NewBadRequest(fmt.Sprintf("the object provided is unrecognized (must be of type %s): %v (%s)", want.Kind, err, bodyExcerpt(body)))
+	return apierrors.NewBadRequest(fmt.Sprintf(
+		"the object provided is unrecognized (must be of type %s): %v (%s)",
+		want.Kind, err, bodyExcerpt(body)))
 }
 
 // checkUnstructured checks an object of a kind without a Go type.

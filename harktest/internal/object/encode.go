@@ -54,7 +54,8 @@ func AppendTypedJSON(dst []byte, gvk schema.GroupVersionKind, bare []byte) []byt
 // caller has appended the object.
 func AppendEnvelopeHeader(dst []byte, gvk schema.GroupVersionKind, size int) []byte {
 	apiVersion := gvk.GroupVersion().String()
-	typeSize := protowire.SizeTag(1) + protowire.SizeBytes(len(apiVersion)) + protowire.SizeTag(2) + protowire.SizeBytes(len(gvk.Kind))
+	typeSize := protowire.SizeTag(1) + protowire.SizeBytes(len(apiVersion)) +
+		protowire.SizeTag(2) + protowire.SizeBytes(len(gvk.Kind))
 
 	dst = append(dst, ProtobufMagic...)
 
@@ -77,12 +78,20 @@ func PartialMetadata(m metav1.Object) *metav1.PartialObjectMetadata {
 	return &metav1.PartialObjectMetadata{
 		TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: m.GetName(), GenerateName: m.GetGenerateName(), Namespace: m.GetNamespace(),
-			UID: m.GetUID(), ResourceVersion: m.GetResourceVersion(), Generation: m.GetGeneration(),
-			CreationTimestamp: m.GetCreationTimestamp(), DeletionTimestamp: m.GetDeletionTimestamp(),
+			Name:                       m.GetName(),
+			GenerateName:               m.GetGenerateName(),
+			Namespace:                  m.GetNamespace(),
+			UID:                        m.GetUID(),
+			ResourceVersion:            m.GetResourceVersion(),
+			Generation:                 m.GetGeneration(),
+			CreationTimestamp:          m.GetCreationTimestamp(),
+			DeletionTimestamp:          m.GetDeletionTimestamp(),
 			DeletionGracePeriodSeconds: m.GetDeletionGracePeriodSeconds(),
-			Labels:                     m.GetLabels(), Annotations: m.GetAnnotations(),
-			OwnerReferences: m.GetOwnerReferences(), Finalizers: m.GetFinalizers(), ManagedFields: m.GetManagedFields(),
+			Labels:                     m.GetLabels(),
+			Annotations:                m.GetAnnotations(),
+			OwnerReferences:            m.GetOwnerReferences(),
+			Finalizers:                 m.GetFinalizers(),
+			ManagedFields:              m.GetManagedFields(),
 		},
 	}
 }

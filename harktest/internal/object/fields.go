@@ -18,16 +18,36 @@ import (
 // fieldNames are the fields, beyond the name and the namespace, that a field
 // selector may name.
 var fieldNames = map[string][]string{
-	"pods": {"spec.nodeName", "spec.restartPolicy", "spec.schedulerName", "spec.serviceAccountName", "spec.hostNetwork",
-		"spec.host", "status.phase", "status.podIP", "status.podIPs", "status.nominatedNodeName"},
+	"pods": {
+		"spec.nodeName",
+		"spec.restartPolicy",
+		"spec.schedulerName",
+		"spec.serviceAccountName",
+		"spec.hostNetwork",
+		"spec.host",
+		"status.phase",
+		"status.podIP",
+		"status.podIPs",
+		"status.nominatedNodeName",
+	},
 	"nodes":                  {"spec.unschedulable"},
 	"replicationcontrollers": {"status.replicas"},
 	"namespaces":             {"status.phase"},
 	"secrets":                {"type"},
 	"services":               {"spec.clusterIP", "spec.type"},
-	"events": {"involvedObject.kind", "involvedObject.namespace", "involvedObject.name", "involvedObject.uid",
-		"involvedObject.apiVersion", "involvedObject.resourceVersion", "involvedObject.fieldPath",
-		"reason", "reportingComponent", "source", "type"},
+	"events": {
+		"involvedObject.kind",
+		"involvedObject.namespace",
+		"involvedObject.name",
+		"involvedObject.uid",
+		"involvedObject.apiVersion",
+		"involvedObject.resourceVersion",
+		"involvedObject.fieldPath",
+		"reason",
+		"reportingComponent",
+		"source",
+		"type",
+	},
 	"jobs.batch": {"status.successful"},
 	"certificatesigningrequests.certificates.k8s.io": {"spec.signerName"},
 }
@@ -41,7 +61,8 @@ func FieldName(k *kind.Kind, name string) (string, bool) {
 	case k.StorageName() == "pods" && name == "spec.host":
 		return "spec.nodeName", true
 	}
-	return name, slices.Contains(fieldNames[k.StorageName()], name) || slices.Contains(k.StorageKind().SelectableFields, name)
+	return name, slices.Contains(fieldNames[k.StorageName()], name) ||
+		slices.Contains(k.StorageKind().SelectableFields, name)
 }
 
 // UnknownFieldError is the API's error for a field that FieldName does not know.
@@ -52,7 +73,8 @@ func UnknownFieldError(k *kind.Kind, name string) string {
 	case k.Custom || fieldNames[k.StorageName()] != nil:
 		return "field label not supported: " + name
 	}
-	return strconv.Quote(name) + ` is not a known field selector: only "metadata.name", "metadata.namespace"`
+	return strconv.Quote(name) +
+		` is not a known field selector: only "metadata.name", "metadata.namespace"`
 }
 
 // selectableFields returns the values that field selectors are matched against.

@@ -62,7 +62,9 @@ func New(k *kind.Kind, obj runtime.Object) *Version {
 
 	v := &Version{kind: k, meta: accessor}
 	v.object.Store(&obj)
-	v.fields = sync.OnceValue(func() fields.Set { return selectableFields(v.kind, v.Object(), v.meta) })
+	v.fields = sync.OnceValue(func() fields.Set {
+		return selectableFields(v.kind, v.Object(), v.meta)
+	})
 	return v
 }
 
