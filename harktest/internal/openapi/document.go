@@ -16,7 +16,10 @@ func Document(info map[string]any, base string, kinds []*kind.Kind) map[string]a
 		addKind(schemas, k)
 	}
 	return map[string]any{
-		"openapi": "3.0.0", "info": info, "paths": Paths(base, kinds), "components": map[string]any{"schemas": schemas},
+		"openapi":    "3.0.0",
+		"info":       info,
+		"paths":      Paths(base, kinds),
+		"components": map[string]any{"schemas": schemas},
 	}
 }
 
@@ -67,7 +70,11 @@ func Paths(base string, kinds []*kind.Kind) map[string]any {
 			path += "namespaces/{namespace}/"
 		}
 		paths[path+k.Plural] = map[string]any{"post": operation(k, "post")}
-		paths[path+k.Plural+"/{name}"] = map[string]any{"get": operation(k, "get"), "patch": operation(k, "patch"), "put": operation(k, "put")}
+		paths[path+k.Plural+"/{name}"] = map[string]any{
+			"get":   operation(k, "get"),
+			"patch": operation(k, "patch"),
+			"put":   operation(k, "put"),
+		}
 	}
 	return paths
 }
@@ -75,10 +82,16 @@ func Paths(base string, kinds []*kind.Kind) map[string]any {
 // operation describes one action on a kind, with the parameters of a write.
 func operation(k *kind.Kind, action string) map[string]any {
 	parameter := func(name string) map[string]any {
-		return map[string]any{"name": name, "in": "query", "schema": Schema{"type": "string", "uniqueItems": true}}
+		return map[string]any{
+			"name":   name,
+			"in":     "query",
+			"schema": Schema{"type": "string", "uniqueItems": true},
+		}
 	}
 	return map[string]any{
-		"parameters":                      []any{parameter("dryRun"), parameter("fieldManager"), parameter("fieldValidation")},
+		"parameters": []any{
+			parameter("dryRun"), parameter("fieldManager"), parameter("fieldValidation"),
+		},
 		"responses":                       map[string]any{"200": map[string]any{"description": "OK"}},
 		"x-kubernetes-action":             action,
 		"x-kubernetes-group-version-kind": gvkOf(k),

@@ -27,8 +27,13 @@ var leaves = map[reflect.Type]Schema{
 	reflect.TypeFor[time.Duration]():        {"type": "integer", "format": "int64"},
 	reflect.TypeFor[metav1.FieldsV1]():      {"type": "object"},
 	reflect.TypeFor[runtime.RawExtension](): {"type": "object"},
-	reflect.TypeFor[resource.Quantity]():    {"oneOf": []any{Schema{"type": "string"}, Schema{"type": "number"}}},
-	reflect.TypeFor[intstr.IntOrString]():   {"format": "int-or-string", "oneOf": []any{Schema{"type": "integer"}, Schema{"type": "string"}}},
+	reflect.TypeFor[resource.Quantity](): {
+		"oneOf": []any{Schema{"type": "string"}, Schema{"type": "number"}},
+	},
+	reflect.TypeFor[intstr.IntOrString](): {
+		"format": "int-or-string",
+		"oneOf":  []any{Schema{"type": "integer"}, Schema{"type": "string"}},
+	},
 }
 
 // Add adds the schema of a struct type and of all types that it uses, and returns
@@ -72,7 +77,9 @@ func (all Schemas) Add(t reflect.Type) string {
 // addFields adds the JSON fields of a struct to properties, including those of
 // embedded structs. A field is required unless it is a pointer, or its tag lets
 // it be omitted.
-func (all Schemas) addFields(t reflect.Type, docs map[string]string, properties Schema, required *[]any) {
+func (all Schemas) addFields(
+	t reflect.Type, docs map[string]string, properties Schema, required *[]any,
+) {
 	for i := range t.NumField() {
 		field := t.Field(i)
 		tag, options, _ := strings.Cut(field.Tag.Get("json"), ",")
