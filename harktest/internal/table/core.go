@@ -17,10 +17,17 @@ import (
 // addCorePrinters adds the printers for the core group. See newPrinter for the
 // prefixes of the column names.
 func addCorePrinters(add func(reflect.Type, printer)) {
-	add(newPrinter(podCells, "Name", "Ready", "Status", "Restarts", "Age", "+IP", "+Node", "+Nominated Node", "+Readiness Gates"))
-	add(newPrinter(serviceCells, "Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "+Selector"))
-	add(newPrinter(nodeCells, "Name", "Status", "Roles", "Age", "Version", "+Internal-IP", "+External-IP", "+OS-Image", "+Kernel-Version", "+Container-Runtime"))
-	add(newPrinter(eventCells, "Last Seen", "Type", "Reason", "Object", "+Subobject", "+Source", "Message", "+First Seen", "+Count", "+Name"))
+	add(newPrinter(podCells,
+		"Name", "Ready", "Status", "Restarts", "Age", "+IP", "+Node", "+Nominated Node",
+		"+Readiness Gates"))
+	add(newPrinter(serviceCells,
+		"Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "+Selector"))
+	add(newPrinter(nodeCells,
+		"Name", "Status", "Roles", "Age", "Version", "+Internal-IP", "+External-IP",
+		"+OS-Image", "+Kernel-Version", "+Container-Runtime"))
+	add(newPrinter(eventCells,
+		"Last Seen", "Type", "Reason", "Object", "+Subobject", "+Source", "Message",
+		"+First Seen", "+Count", "+Name"))
 
 	add(newPrinter(func(n *corev1.Namespace, m metav1.Object) []any {
 		return []any{n.Name, string(n.Status.Phase), age(m)}
@@ -42,7 +49,9 @@ func addCorePrinters(add func(reflect.Type, printer)) {
 		return []any{e.Name, formatEndpoints(e), age(m)}
 	}, "Name", "Endpoints", "Age"))
 
-	add(newPrinter(claimCells, "Name", "Status", "Volume", "Capacity", "Access Modes", "StorageClass", "VolumeAttributesClass", "Age", "+VolumeMode"))
+	add(newPrinter(claimCells,
+		"Name", "Status", "Volume", "Capacity", "Access Modes", "StorageClass",
+		"VolumeAttributesClass", "Age", "+VolumeMode"))
 }
 
 func podCells(p *corev1.Pod, m metav1.Object) []any {
@@ -53,8 +62,15 @@ func podCells(p *corev1.Pod, m metav1.Object) []any {
 	}
 
 	return []any{
-		p.Name, fmt.Sprintf("%d/%d", s.Ready, s.Containers), s.Status, strconv.Itoa(s.Restarts), age(m),
-		orNone(p.Status.PodIP), orNone(p.Spec.NodeName), nominated, gates,
+		p.Name,
+		fmt.Sprintf("%d/%d", s.Ready, s.Containers),
+		s.Status,
+		strconv.Itoa(s.Restarts),
+		age(m),
+		orNone(p.Status.PodIP),
+		orNone(p.Spec.NodeName),
+		nominated,
+		gates,
 	}
 }
 
@@ -79,7 +95,13 @@ func serviceCells(s *corev1.Service, m metav1.Object) []any {
 	}
 
 	return []any{
-		s.Name, string(s.Spec.Type), orNone(s.Spec.ClusterIP), external, orNone(strings.Join(ports, ",")), age(m), formatLabels(s.Spec.Selector),
+		s.Name,
+		string(s.Spec.Type),
+		orNone(s.Spec.ClusterIP),
+		external,
+		orNone(strings.Join(ports, ",")),
+		age(m),
+		formatLabels(s.Spec.Selector),
 	}
 }
 
@@ -107,8 +129,16 @@ func nodeCells(n *corev1.Node, m metav1.Object) []any {
 
 	info := n.Status.NodeInfo
 	return []any{
-		n.Name, status, orNone(strings.Join(roles, ",")), age(m), info.KubeletVersion, nodeAddress(n, corev1.NodeInternalIP), nodeAddress(n, corev1.NodeExternalIP),
-		orUnknown(info.OSImage), orUnknown(info.KernelVersion), orUnknown(info.ContainerRuntimeVersion),
+		n.Name,
+		status,
+		orNone(strings.Join(roles, ",")),
+		age(m),
+		info.KubeletVersion,
+		nodeAddress(n, corev1.NodeInternalIP),
+		nodeAddress(n, corev1.NodeExternalIP),
+		orUnknown(info.OSImage),
+		orUnknown(info.KernelVersion),
+		orUnknown(info.ContainerRuntimeVersion),
 	}
 }
 
@@ -142,7 +172,16 @@ func eventCells(e *corev1.Event, _ metav1.Object) []any {
 	}
 
 	return []any{
-		formatTimeSince(last), e.Type, e.Reason, object, e.InvolvedObject.FieldPath, source, strings.TrimSpace(e.Message), formatTimeSince(first), int64(max(e.Count, 1)), e.Name,
+		formatTimeSince(last),
+		e.Type,
+		e.Reason,
+		object,
+		e.InvolvedObject.FieldPath,
+		source,
+		strings.TrimSpace(e.Message),
+		formatTimeSince(first),
+		int64(max(e.Count, 1)),
+		e.Name,
 	}
 }
 
@@ -166,7 +205,10 @@ func claimCells(c *corev1.PersistentVolumeClaim, m metav1.Object) []any {
 		storage := c.Status.Capacity[corev1.ResourceStorage]
 		capacity = storage.String()
 		short := map[corev1.PersistentVolumeAccessMode]string{
-			corev1.ReadWriteOnce: "RWO", corev1.ReadOnlyMany: "ROX", corev1.ReadWriteMany: "RWX", corev1.ReadWriteOncePod: "RWOP",
+			corev1.ReadWriteOnce:    "RWO",
+			corev1.ReadOnlyMany:     "ROX",
+			corev1.ReadWriteMany:    "RWX",
+			corev1.ReadWriteOncePod: "RWOP",
 		}
 		for _, mode := range c.Status.AccessModes {
 			modes = append(modes, short[mode])
@@ -179,8 +221,15 @@ func claimCells(c *corev1.PersistentVolumeClaim, m metav1.Object) []any {
 	}
 
 	return []any{
-		c.Name, status, c.Spec.VolumeName, capacity, strings.Join(modes, ","), deref(c.Spec.StorageClassName, ""),
-		deref(c.Spec.VolumeAttributesClassName, "<unset>"), age(m), string(deref(c.Spec.VolumeMode, "<unset>")),
+		c.Name,
+		status,
+		c.Spec.VolumeName,
+		capacity,
+		strings.Join(modes, ","),
+		deref(c.Spec.StorageClassName, ""),
+		deref(c.Spec.VolumeAttributesClassName, "<unset>"),
+		age(m),
+		string(deref(c.Spec.VolumeMode, "<unset>")),
 	}
 }
 

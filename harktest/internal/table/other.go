@@ -36,7 +36,14 @@ func addOtherPrinters(add func(reflect.Type, printer)) {
 		if len(hosts) > 0 {
 			shown = strings.Join(hosts, ",")
 		}
-		return []any{i.Name, deref(i.Spec.IngressClassName, "<none>"), shown, strings.Join(addresses, ","), ports, age(m)}
+		return []any{
+			i.Name,
+			deref(i.Spec.IngressClassName, "<none>"),
+			shown,
+			strings.Join(addresses, ","),
+			ports,
+			age(m),
+		}
 	}, "Name", "Class", "Hosts", "Address", "Ports", "Age"))
 
 	add(newPrinter(func(n *networkingv1.NetworkPolicy, m metav1.Object) []any {
@@ -57,8 +64,12 @@ func addOtherPrinters(add func(reflect.Type, printer)) {
 			name += " (default)"
 		}
 		return []any{
-			name, s.Provisioner, string(deref(s.ReclaimPolicy, "Delete")), string(deref(s.VolumeBindingMode, "<unset>")),
-			deref(s.AllowVolumeExpansion, false), age(m),
+			name,
+			s.Provisioner,
+			string(deref(s.ReclaimPolicy, "Delete")),
+			string(deref(s.VolumeBindingMode, "<unset>")),
+			deref(s.AllowVolumeExpansion, false),
+			age(m),
 		}
 	}, "Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age"))
 }

@@ -18,19 +18,33 @@ import (
 // roles and limit ranges.
 func addPolicyPrinters(add func(reflect.Type, printer)) {
 	add(newPrinter(func(b *policyv1.PodDisruptionBudget, m metav1.Object) []any {
-		return []any{b.Name, orNotApplicable(b.Spec.MinAvailable), orNotApplicable(b.Spec.MaxUnavailable), int64(b.Status.DisruptionsAllowed), age(m)}
+		return []any{
+			b.Name,
+			orNotApplicable(b.Spec.MinAvailable),
+			orNotApplicable(b.Spec.MaxUnavailable),
+			int64(b.Status.DisruptionsAllowed),
+			age(m),
+		}
 	}, "Name", "Min Available", "Max Unavailable", "#Allowed Disruptions", "Age"))
 
 	add(newPrinter(endpointSliceCells, "Name", "AddressType", "Ports", "Endpoints", "Age"))
 
-	add(newPrinter(func(r *rbacv1.Role, m metav1.Object) []any { return []any{r.Name, creationTime(m)} }, "Name", "@Created At"))
-	add(newPrinter(func(r *rbacv1.ClusterRole, m metav1.Object) []any { return []any{r.Name, creationTime(m)} }, "Name", "@Created At"))
-	add(newPrinter(func(l *corev1.LimitRange, m metav1.Object) []any { return []any{l.Name, creationTime(m)} }, "Name", "@Created At"))
+	add(newPrinter(func(r *rbacv1.Role, m metav1.Object) []any {
+		return []any{r.Name, creationTime(m)}
+	}, "Name", "@Created At"))
+	add(newPrinter(func(r *rbacv1.ClusterRole, m metav1.Object) []any {
+		return []any{r.Name, creationTime(m)}
+	}, "Name", "@Created At"))
+	add(newPrinter(func(l *corev1.LimitRange, m metav1.Object) []any {
+		return []any{l.Name, creationTime(m)}
+	}, "Name", "@Created At"))
 }
 
 // creationTime returns the creation time. The API shows it for kinds without
 // columns of their own.
-func creationTime(m metav1.Object) string { return m.GetCreationTimestamp().UTC().Format(time.RFC3339) }
+func creationTime(m metav1.Object) string {
+	return m.GetCreationTimestamp().UTC().Format(time.RFC3339)
+}
 
 func orNotApplicable(value *intstr.IntOrString) string {
 	if value == nil {
@@ -50,7 +64,13 @@ func endpointSliceCells(s *discoveryv1.EndpointSlice, m metav1.Object) []any {
 		addresses = append(addresses, e.Addresses...)
 	}
 
-	return []any{s.Name, string(s.AddressType), joinFirstThree(ports, "<unset>"), joinFirstThree(addresses, "<unset>"), age(m)}
+	return []any{
+		s.Name,
+		string(s.AddressType),
+		joinFirstThree(ports, "<unset>"),
+		joinFirstThree(addresses, "<unset>"),
+		age(m),
+	}
 }
 
 // joinFirstThree joins the first three texts, and adds the number of further

@@ -26,7 +26,9 @@ type printer struct {
 // newPrinter returns a printer for one Go type. A column's name may have
 // prefixes: "+" for a wide column, then "#" for numbers, "@" for dates or "?"
 // for booleans.
-func newPrinter[T runtime.Object](cells func(obj T, m metav1.Object) []any, names ...string) (reflect.Type, printer) {
+func newPrinter[T runtime.Object](
+	cells func(obj T, m metav1.Object) []any, names ...string,
+) (reflect.Type, printer) {
 	p := printer{cells: func(obj runtime.Object, m metav1.Object) []any { return cells(obj.(T), m) }}
 	for _, name := range names {
 		c := column{name: name, kind: "string"}

@@ -19,16 +19,28 @@ func addWorkloadPrinters(add func(reflect.Type, printer)) {
 	add(newPrinter(func(d *appsv1.Deployment, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&d.Spec.Template)
 		return []any{
-			d.Name, fmt.Sprintf("%d/%d", d.Status.ReadyReplicas, deref(d.Spec.Replicas, 0)), int64(d.Status.UpdatedReplicas),
-			int64(d.Status.AvailableReplicas), age(m), names, images, metav1.FormatLabelSelector(d.Spec.Selector),
+			d.Name,
+			fmt.Sprintf("%d/%d", d.Status.ReadyReplicas, deref(d.Spec.Replicas, 0)),
+			int64(d.Status.UpdatedReplicas),
+			int64(d.Status.AvailableReplicas),
+			age(m),
+			names,
+			images,
+			metav1.FormatLabelSelector(d.Spec.Selector),
 		}
 	}, "Name", "Ready", "Up-to-date", "Available", "Age", "+Containers", "+Images", "+Selector"))
 
 	add(newPrinter(func(r *appsv1.ReplicaSet, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&r.Spec.Template)
 		return []any{
-			r.Name, int64(deref(r.Spec.Replicas, 0)), int64(r.Status.Replicas), int64(r.Status.ReadyReplicas), age(m),
-			names, images, metav1.FormatLabelSelector(r.Spec.Selector),
+			r.Name,
+			int64(deref(r.Spec.Replicas, 0)),
+			int64(r.Status.Replicas),
+			int64(r.Status.ReadyReplicas),
+			age(m),
+			names,
+			images,
+			metav1.FormatLabelSelector(r.Spec.Selector),
 		}
 	}, "Name", "#Desired", "#Current", "#Ready", "Age", "+Containers", "+Images", "+Selector"))
 
@@ -38,26 +50,48 @@ func addWorkloadPrinters(add func(reflect.Type, printer)) {
 			names, images = containerNamesAndImages(r.Spec.Template)
 		}
 		return []any{
-			r.Name, int64(deref(r.Spec.Replicas, 0)), int64(r.Status.Replicas), int64(r.Status.ReadyReplicas), age(m),
-			names, images, formatLabels(r.Spec.Selector),
+			r.Name,
+			int64(deref(r.Spec.Replicas, 0)),
+			int64(r.Status.Replicas),
+			int64(r.Status.ReadyReplicas),
+			age(m),
+			names,
+			images,
+			formatLabels(r.Spec.Selector),
 		}
 	}, "Name", "#Desired", "#Current", "#Ready", "Age", "+Containers", "+Images", "+Selector"))
 
 	add(newPrinter(func(s *appsv1.StatefulSet, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&s.Spec.Template)
-		return []any{s.Name, fmt.Sprintf("%d/%d", s.Status.ReadyReplicas, deref(s.Spec.Replicas, 0)), age(m), names, images}
+		return []any{
+			s.Name,
+			fmt.Sprintf("%d/%d", s.Status.ReadyReplicas, deref(s.Spec.Replicas, 0)),
+			age(m),
+			names,
+			images,
+		}
 	}, "Name", "Ready", "Age", "+Containers", "+Images"))
 
 	add(newPrinter(func(d *appsv1.DaemonSet, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&d.Spec.Template)
 		return []any{
-			d.Name, int64(d.Status.DesiredNumberScheduled), int64(d.Status.CurrentNumberScheduled), int64(d.Status.NumberReady),
-			int64(d.Status.UpdatedNumberScheduled), int64(d.Status.NumberAvailable), formatLabels(d.Spec.Template.Spec.NodeSelector), age(m),
-			names, images, metav1.FormatLabelSelector(d.Spec.Selector),
+			d.Name,
+			int64(d.Status.DesiredNumberScheduled),
+			int64(d.Status.CurrentNumberScheduled),
+			int64(d.Status.NumberReady),
+			int64(d.Status.UpdatedNumberScheduled),
+			int64(d.Status.NumberAvailable),
+			formatLabels(d.Spec.Template.Spec.NodeSelector),
+			age(m),
+			names,
+			images,
+			metav1.FormatLabelSelector(d.Spec.Selector),
 		}
-	}, "Name", "#Desired", "#Current", "#Ready", "#Up-to-date", "#Available", "Node Selector", "Age", "+Containers", "+Images", "+Selector"))
+	}, "Name", "#Desired", "#Current", "#Ready", "#Up-to-date", "#Available", "Node Selector",
+		"Age", "+Containers", "+Images", "+Selector"))
 
-	add(newPrinter(jobCells, "Name", "Status", "Completions", "Duration", "Age", "+Containers", "+Images", "+Selector"))
+	add(newPrinter(jobCells,
+		"Name", "Status", "Completions", "Duration", "Age", "+Containers", "+Images", "+Selector"))
 
 	add(newPrinter(func(c *batchv1.CronJob, m metav1.Object) []any {
 		names, images := containerNamesAndImages(&c.Spec.JobTemplate.Spec.Template)
@@ -66,10 +100,19 @@ func addWorkloadPrinters(add func(reflect.Type, printer)) {
 			last = formatTimeSince(*c.Status.LastScheduleTime)
 		}
 		return []any{
-			c.Name, c.Spec.Schedule, deref(c.Spec.TimeZone, "<none>"), formatBool(c.Spec.Suspend), int64(len(c.Status.Active)), last, age(m),
-			names, images, metav1.FormatLabelSelector(c.Spec.JobTemplate.Spec.Selector),
+			c.Name,
+			c.Spec.Schedule,
+			deref(c.Spec.TimeZone, "<none>"),
+			formatBool(c.Spec.Suspend),
+			int64(len(c.Status.Active)),
+			last,
+			age(m),
+			names,
+			images,
+			metav1.FormatLabelSelector(c.Spec.JobTemplate.Spec.Selector),
 		}
-	}, "Name", "Schedule", "Timezone", "?Suspend", "#Active", "Last Schedule", "Age", "+Containers", "+Images", "+Selector"))
+	}, "Name", "Schedule", "Timezone", "?Suspend", "#Active", "Last Schedule", "Age",
+		"+Containers", "+Images", "+Selector"))
 }
 
 // formatBool formats a boolean as the API does.
@@ -110,7 +153,16 @@ func jobCells(j *batchv1.Job, m metav1.Object) []any {
 	}
 
 	names, images := containerNamesAndImages(&j.Spec.Template)
-	return []any{j.Name, jobStatus(j), completions, lasted, age(m), names, images, metav1.FormatLabelSelector(j.Spec.Selector)}
+	return []any{
+		j.Name,
+		jobStatus(j),
+		completions,
+		lasted,
+		age(m),
+		names,
+		images,
+		metav1.FormatLabelSelector(j.Spec.Selector),
+	}
 }
 
 // jobStatus sums up a job in one word.
