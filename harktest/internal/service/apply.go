@@ -214,7 +214,8 @@ func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstru
 	switch {
 	case o.Manager == "":
 		return nil, BadRequest(
-			"PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for apply patch")
+			"PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is " +
+				"required for apply patch")
 	case wanted.GroupVersionKind() != t.Kind.GVK:
 		return nil, BadRequest("invalid object type: %v", wanted.GroupVersionKind())
 	case wanted.GetName() != "" && wanted.GetName() != t.Name:
@@ -280,7 +281,8 @@ func (s *Service) createByApply(
 	}
 	if accessor.GetUID() != "" {
 		return nil, t.conflictError(errors.New(
-			"uid mismatch: the provided object specified uid " + string(accessor.GetUID()) + ", and no existing object was found"))
+			"uid mismatch: the provided object specified uid " + string(accessor.GetUID()) +
+				", and no existing object was found"))
 	}
 	return s.createMissing(t, obj, o)
 }

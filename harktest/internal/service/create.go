@@ -196,7 +196,8 @@ func (s *Service) admitNamespace(t Target, name string) error {
 
 	err := apierrors.NewForbidden(
 		t.Kind.Resource(), name,
-		errors.New("unable to create new content in namespace "+t.Namespace+" because it is being terminated"))
+		errors.New("unable to create new content in namespace "+t.Namespace+
+			" because it is being terminated"))
 	err.ErrStatus.Details.Causes = append(err.ErrStatus.Details.Causes, metav1.StatusCause{
 		Type:    "NamespaceTerminating",
 		Message: "namespace " + t.Namespace + " is being terminated",
@@ -255,7 +256,8 @@ func deduplicateOwners(m metav1.Object, o WriteOptions) {
 	if o.tracked {
 		when = " after mutating admission happens"
 	}
-	o.warn(".metadata.ownerReferences contains duplicate entries" + when + "; API server dedups owner references in 1.20+, and may reject such " +
+	o.warn(".metadata.ownerReferences contains duplicate entries" + when +
+		"; API server dedups owner references in 1.20+, and may reject such " +
 		"requests as early as 1.24; please fix your requests; duplicate UID(s) observed: " +
 		strings.Join(repeated, ", "))
 }

@@ -84,7 +84,8 @@ func readDefinition(obj runtime.Object) (*definition, error) {
 	var d definition
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &d); err != nil {
 		return nil, BadRequest(
-			"CustomResourceDefinition in version \"v1\" cannot be handled as a CustomResourceDefinition: %v",
+			"CustomResourceDefinition in version \"v1\" cannot be handled as a "+
+				"CustomResourceDefinition: %v",
 			err)
 	}
 	return &d, nil

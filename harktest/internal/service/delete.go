@@ -231,12 +231,14 @@ func checkDeletePreconditions(t Target, m metav1.Object, p *metav1.Preconditions
 	}
 	if p.UID != nil && *p.UID != m.GetUID() {
 		return t.kindConflictError(fmt.Errorf(
-			"the UID in the precondition (%s) does not match the UID in record (%s). The object might have been deleted and then recreated",
+			"the UID in the precondition (%s) does not match the UID in record (%s). "+
+				"The object might have been deleted and then recreated",
 			*p.UID, m.GetUID()))
 	}
 	if p.ResourceVersion != nil && *p.ResourceVersion != m.GetResourceVersion() {
 		return t.kindConflictError(fmt.Errorf(
-			"the ResourceVersion in the precondition (%s) does not match the ResourceVersion in record (%s). The object might have been modified",
+			"the ResourceVersion in the precondition (%s) does not match the "+
+				"ResourceVersion in record (%s). The object might have been modified",
 			*p.ResourceVersion, m.GetResourceVersion()))
 	}
 	return nil

@@ -213,17 +213,20 @@ func decodeContinue(text string) (continueToken, key.Key, error) {
 	namespace, name, ok := strings.Cut(t.Start, "/")
 	if t.APIVersion != tokenVersion || t.Version == 0 || !ok {
 		return t, key.Key{}, BadRequest(
-			"invalid continue token: continue key is not valid: incorrect encoded start resourceVersion (version %s)",
+			"invalid continue token: continue key is not valid: incorrect encoded start "+
+				"resourceVersion (version %s)",
 			t.APIVersion)
 	}
 	return t, key.Key{Namespace: namespace, Name: name}, nil
 }
 
 // expiredContinue is the API's error for a token whose version is no longer kept.
-const expiredContinue = "The provided continue parameter is too old to display a consistent list result. You can start a new list without " +
-	"the continue parameter, or use the continue token in this response to retrieve the remainder of the results. Continuing with the " +
-	"provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk " +
-	"was returned and now may show up in the list."
+const expiredContinue = "The provided continue parameter is too old to display a consistent list " +
+	"result. You can start a new list without the continue parameter, or use " +
+	"the continue token in this response to retrieve the remainder of the " +
+	"results. Continuing with the provided token results in an inconsistent " +
+	"list - objects that were created, modified, or deleted between the time " +
+	"the first chunk was returned and now may show up in the list."
 
 // snapshotForContinue is snapshotForList for the pages after the first.
 func (s *Service) snapshotForContinue(

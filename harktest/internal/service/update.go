@@ -261,7 +261,8 @@ func (t Target) checkUID(sent, current types.UID) error {
 		return nil
 	}
 	return t.conflictError(fmt.Errorf(
-		"StorageError: invalid object, Code: 4, Key: /registry/%s/%s, ResourceVersion: 0, AdditionalErrorMsg: "+
+		"StorageError: invalid object, Code: 4, Key: /registry/%s/%s, "+
+			"ResourceVersion: 0, AdditionalErrorMsg: "+
 			"Precondition failed: UID in precondition: %v, UID in object meta: %v",
 		t.Kind.Plural, t.Key(), sent, current))
 }
