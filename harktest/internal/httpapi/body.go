@@ -89,7 +89,8 @@ func (h *Handler) readObjectOfKind(
 func adviseJSON(err error, gvk schema.GroupVersionKind) error {
 	refusal, ok := errors.AsType[*apierrors.StatusError](err)
 	if ok && gvk.Group == "apiextensions.k8s.io" {
-		refusal.ErrStatus.Message += `; harktest cannot read CRDs in protobuf, so set ContentType in the client's rest.Config to "application/json"`
+		refusal.ErrStatus.Message += `; harktest cannot read CRDs in protobuf, ` +
+			`so set ContentType in the client's rest.Config to "application/json"`
 	}
 	return err
 }

@@ -60,7 +60,8 @@ func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow,
 	case "", metav1.IncludeNone, metav1.IncludeMetadata, metav1.IncludeObject:
 	default:
 		return metav1.TableRow{}, service.BadRequest(
-			"Unable to convert to Table as requested: includeObject: Invalid value: %q: must be 'Metadata', 'Object', 'None', or empty",
+			"Unable to convert to Table as requested: includeObject: Invalid value: %q: "+
+				"must be 'Metadata', 'Object', 'None', or empty",
 			include)
 	}
 

@@ -153,7 +153,9 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 			return o, service.BadRequest("%v", err)
 		}
 		o = *options
-	} else if err := internalscheme.ParameterCodec.DecodeParameters(r.URL.Query(), metav1.SchemeGroupVersion, &o); err != nil {
+	} else if err := internalscheme.ParameterCodec.DecodeParameters(
+		r.URL.Query(), metav1.SchemeGroupVersion, &o,
+	); err != nil {
 		return o, service.BadRequest("%v", err)
 	}
 
