@@ -231,7 +231,8 @@ func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVers
 func checkKind(actual, want schema.GroupVersionKind) error {
 	if actual.Kind != want.Kind || actual.Group != want.Group {
 		return apierrors.NewBadRequest(fmt.Sprintf(
-			"%s in version %q cannot be handled as a %s: converting (%s.%s) to (%s.%s): unknown conversion",
+			"%s in version %q cannot be handled as a %s: converting (%s.%s) to (%s.%s): "+
+				"unknown conversion",
 			actual.Kind, actual.Version, want.Kind, actual.Version, actual.Kind,
 			conversionErrorGroupName(want.Group), want.Kind))
 	}
