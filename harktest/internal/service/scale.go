@@ -133,8 +133,8 @@ func (s *Service) ReplaceScale(
 	t Target, wanted runtime.Object, o WriteOptions,
 ) (*autoscalingv1.Scale, error) {
 	return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
-		return wanted.DeepCopyObject(), t.checkUID(
-			metadataOf(wanted).GetUID(), metadataOf(current).GetUID())
+		return wanted.DeepCopyObject(),
+			t.checkUID(metadataOf(wanted).GetUID(), metadataOf(current).GetUID())
 	}, o)
 }
 

@@ -44,8 +44,8 @@ func (s *Service) Update(t Target, change Transform, o WriteOptions) (*object.Ve
 func (s *Service) Replace(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
 	deduplicateOwners(metadataOf(obj), o)
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		return obj.DeepCopyObject(), t.checkUID(
-			metadataOf(obj).GetUID(), metadataOf(current).GetUID())
+		return obj.DeepCopyObject(),
+			t.checkUID(metadataOf(obj).GetUID(), metadataOf(current).GetUID())
 	}, o)
 }
 

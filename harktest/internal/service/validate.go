@@ -97,12 +97,10 @@ func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 	// objects have the scope in their key, and contain the kind.
 	before, err := readDefinition(old)
 	if err == nil && before.Status.isConditionTrue(conditionEstablished) {
-		errs = append(
-			errs,
-			validation.ValidateImmutableField(d.Spec.Scope, before.Spec.Scope, field.NewPath("spec", "scope"))...)
-		errs = append(
-			errs,
-			validation.ValidateImmutableField(d.Spec.Names.Kind, before.Spec.Names.Kind, field.NewPath("spec", "names", "kind"))...)
+		errs = append(errs, validation.ValidateImmutableField(
+			d.Spec.Scope, before.Spec.Scope, field.NewPath("spec", "scope"))...)
+		errs = append(errs, validation.ValidateImmutableField(
+			d.Spec.Names.Kind, before.Spec.Names.Kind, field.NewPath("spec", "names", "kind"))...)
 	}
 	return errs
 }
@@ -119,9 +117,8 @@ func (d *definition) validateServable() field.ErrorList {
 	}
 
 	if d.Metadata.Name != d.Spec.Names.Plural+"."+d.Spec.Group {
-		errs = append(
-			errs,
-			field.Invalid(metadataPath.Child("name"), d.Metadata.Name, `must be spec.names.plural+"."+spec.group`))
+		errs = append(errs, field.Invalid(
+			metadataPath.Child("name"), d.Metadata.Name, `must be spec.names.plural+"."+spec.group`))
 	}
 	checkLabel(spec.Child("names", "plural"), d.Spec.Names.Plural)
 	checkLabel(spec.Child("names", "kind"), d.Spec.Names.Kind)
@@ -142,9 +139,8 @@ func (d *definition) validateServable() field.ErrorList {
 		}
 	}
 	if len(stored) != 1 {
-		errs = append(
-			errs,
-			field.Invalid(spec.Child("versions"), stored, "must have exactly one version marked as storage version"))
+		errs = append(errs, field.Invalid(
+			spec.Child("versions"), stored, "must have exactly one version marked as storage version"))
 	}
 	return errs
 }
