@@ -218,8 +218,8 @@ func unsupportedMediaError(types []string) error {
 		Status: metav1.StatusFailure,
 		Code:   http.StatusUnsupportedMediaType,
 		Reason: metav1.StatusReasonUnsupportedMediaType,
-		Message: "the body of the request was in an unknown format - accepted media types include: " + strings.Join(
-			types, ", "),
+		Message: "the body of the request was in an unknown format - " +
+			"accepted media types include: " + strings.Join(types, ", "),
 	}}
 }
 
