@@ -22,7 +22,8 @@ var colorModes = []string{"auto", "always", "never"}
 
 // AddColorFlag adds --color to a command.
 func AddColorFlag(env *Env, cmd *cobra.Command) *string {
-	mode := cmd.Flags().String("color", "auto", env.Pick("`When` to use colour: auto (on a terminal), always or never",
+	mode := cmd.Flags().String("color", "auto", env.Pick(
+		"`When` to use colour: auto (on a terminal), always or never",
 		"颜色`模式`：auto（仅终端）、always 或 never"))
 	CompleteWords(cmd, "color", colorModes...)
 	return mode
@@ -32,12 +33,14 @@ func AddColorFlag(env *Env, cmd *cobra.Command) *string {
 // a terminal, unless NO_COLOR (https://no-color.org) or TERM=dumb is set.
 func (env *Env) UseColor(cmd *cobra.Command, mode string) (bool, error) {
 	if !slices.Contains(colorModes, mode) {
-		return false, UsageError(env.Say(text.BadColor, "value", fmt.Sprintf("%q", mode)), env.TryHelp(cmd))
+		return false, UsageError(
+			env.Say(text.BadColor, "value", fmt.Sprintf("%q", mode)), env.TryHelp(cmd))
 	}
 	return WantsColor(mode, IsTerminal(env.Out), env.Getenv), nil
 }
 
-// WantsColor applies a valid value of --color.
+// WantsColor reports whether to colour a stream. The mode must be a valid value
+// of --color.
 func WantsColor(mode string, terminal bool, getenv func(string) string) bool {
 	if mode != "auto" {
 		return mode == "always"

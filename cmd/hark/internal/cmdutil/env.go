@@ -1,4 +1,5 @@
-// Package cmdutil has what all commands share: streams and language, failures and exit codes, and common flags.
+// Package cmdutil has what all commands share: streams and language, failures
+// and exit codes, and common flags.
 package cmdutil
 
 import (
@@ -42,7 +43,7 @@ type Hooks struct {
 	// Poll is the first pause between checks for something that does not exist yet;
 	// 0 means a second.
 	Poll time.Duration
-	// Slow is how long a wait lasts before it is named; 0 means 3 seconds.
+	// Slow is the result of Env.SlowAfter; 0 means 3 seconds.
 	Slow time.Duration
 	// DemoPause is the pause between parts of the demo; 0 means its default.
 	DemoPause time.Duration
@@ -66,21 +67,23 @@ type Env struct {
 	Arguments []string
 	// ProgramName is the name to show to users: "hark" or "kubectl hark".
 	ProgramName string
-	// CommandPath is the full command, such as "hark watch". It is set when the flags are
-	// parsed.
+	// CommandPath is the full command, such as "hark watch". It is set when the
+	// flags are parsed.
 	CommandPath string
 	// CanWait is set with CommandPath if the command has the flag --wait.
 	CanWait bool
 	// Lang is needed for the help of flags, before they are parsed.
 	Lang text.Lang
-	// TempDir has files with credentials, and is removed at the end. It is "" until one is written.
+	// TempDir has files with credentials, and is removed at the end. It is ""
+	// until one is written.
 	TempDir string
 	// Timestamps makes Log begin each line with the time.
 	Timestamps bool
 
 	namedWaits sync.Map // the lines that SayIfSlow has printed
 
-	stderrMu sync.Mutex // keeps the writes to Err apart
+	// stderrMu keeps concurrent writes to Err from interleaving.
+	stderrMu sync.Mutex
 }
 
 // NewEnv returns the environment of one invocation.
@@ -91,6 +94,7 @@ func NewEnv(p Process) *Env {
 		name = programName(p.Args[0])
 		env.Arguments = p.Args[1:]
 	}
+
 	switch {
 	case strings.HasPrefix(name, "kubectl_complete-"):
 		// kubectl asks a plugin for completions through a program of this name.
@@ -99,6 +103,7 @@ func NewEnv(p Process) *Env {
 	case strings.HasPrefix(name, "kubectl-"):
 		env.ProgramName = "kubectl hark"
 	}
+
 	env.Lang = text.Detect(flagValue(env.Arguments, "lang"), p.Getenv)
 	return env
 }
@@ -115,6 +120,7 @@ func flagValue(args []string, name string) string {
 	for i, arg := range args {
 		switch given, inline, hasInline := strings.Cut(arg, "="); {
 		case arg == "--":
+			// The remaining arguments are not hark's flags.
 			return value
 		case given != "--"+name:
 		case hasInline:
@@ -129,10 +135,12 @@ func flagValue(args []string, name string) string {
 // Say returns a text in the user's language.
 func (env *Env) Say(m text.Message, pairs ...string) string { return env.Lang.Say(m, pairs...) }
 
-// PollInterval is the first pause between checks for something that does not exist yet.
+// PollInterval is the first pause between checks for something that does not
+// exist yet.
 func (env *Env) PollInterval() time.Duration { return cmp.Or(env.Hooks.Poll, time.Second) }
 
-// WritePrivate writes a temporary file that only the user can read, and returns its absolute path.
+// WritePrivate writes a temporary file that only the user can read, and returns
+// its absolute path.
 func (env *Env) WritePrivate(content []byte) (path string, err error) {
 	if env.TempDir == "" {
 		env.TempDir, err = process.TempDir()
@@ -142,7 +150,10 @@ func (env *Env) WritePrivate(content []byte) (path string, err error) {
 		err = os.WriteFile(path, content, 0o600)
 	}
 	if err != nil {
-		return "", NewFailure(err.Error(), env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
+		return "", NewFailure(
+			err.Error(),
+			env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath),
+			err)
 	}
 	return path, nil
 }
@@ -156,8 +167,8 @@ func (env *Env) CommandLine(args []string) string {
 	return line
 }
 
-// Pick returns the text in the user's language. It is for the help of flags, in which a word
-// in back quotes names the value; see pflag.UnquoteUsage.
+// Pick returns the text in the user's language. It is for the help of flags, in
+// which a word in back quotes names the value; see pflag.UnquoteUsage.
 func (env *Env) Pick(english, chinese string) string {
 	if env.Lang == text.Chinese {
 		return chinese
@@ -165,11 +176,19 @@ func (env *Env) Pick(english, chinese string) string {
 	return english
 }
 
-// Serve serves HTTP until stop is called. It drops clients that do not finish their request.
+// Serve serves HTTP in the background until stop is called. It drops clients
+// that do not finish their request in time.
 func (env *Env) Serve(listener net.Listener, handler http.Handler) (stop func()) {
-	server := &http.Server{Handler: handler, ReadTimeout: cmp.Or(env.Hooks.ReadTimeout, 10*time.Second), IdleTimeout: time.Minute}
+	server := &http.Server{
+		Handler:     handler,
+		ReadTimeout: cmp.Or(env.Hooks.ReadTimeout, 10*time.Second),
+		IdleTimeout: time.Minute,
+	}
+
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.Serve(listener) }) // ends with Close
+	// Serve always returns an error, even after Close.
+	serving.Go(func() { _ = server.Serve(listener) })
+
 	return func() {
 		_ = server.Close()
 		serving.Wait()

@@ -18,14 +18,22 @@ const (
 	ExitInterrupted = 130
 )
 
-// Failure is an error for the user: message, advice and exit code.
+// Failure is an error that is ready to be shown to the user.
 type Failure struct {
-	Code    int
-	Message string // complete, with kubectl's "error: " where kubectl has it
-	Excerpt string // lines that show the place of the error, or ""
-	Try     string // "" when there is nothing to try
-	Err     error  // the cause, or nil
-	Undone  bool   // report it even if standard output has no reader
+	// Code is the exit code.
+	Code int
+	// Message is printed without a further prefix, so it begins with "error: "
+	// wherever kubectl's message does.
+	Message string
+	// Excerpt holds lines that show the place of the error. It may be empty.
+	Excerpt string
+	// Try advises the user what to do next. It may be empty.
+	Try string
+	// Err is the cause, or nil.
+	Err error
+	// Undone makes the command fail even if standard output has lost its reader,
+	// which otherwise counts as a normal end.
+	Undone bool
 }
 
 func (f *Failure) Error() string { return f.Message }
@@ -42,17 +50,19 @@ func UsageError(message, try string) *Failure {
 	return &Failure{Code: ExitUsage, Message: "error: " + message, Try: try}
 }
 
-// TryHelp is the advice after wrong usage of cmd.
+// TryHelp returns the advice to read the help of cmd.
 func (env *Env) TryHelp(cmd *cobra.Command) string {
 	return env.Say(text.TryHelp, "command", cmd.CommandPath())
 }
 
 // OneLine joins the lines of a message.
 func OneLine(message string) string {
-	return strings.Join(strings.FieldsFunc(message, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+	return strings.Join(
+		strings.FieldsFunc(message, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }
 
-// AsUsageError makes err a usage error, with advice to read the help unless it has other advice.
+// AsUsageError makes err a usage error, with advice to read the help unless it
+// has other advice.
 func AsUsageError(env *Env, cmd *cobra.Command, err error) error {
 	if f, ok := errors.AsType[*Failure](err); ok {
 		f.Try = cmp.Or(f.Try, env.TryHelp(cmd))

@@ -15,7 +15,8 @@ func CompleteWords(cmd *cobra.Command, flag string, words ...string) {
 	CompleteFlag(cmd, flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// CompleteFlag registers the completion of a flag. It panics if the flag is not defined.
+// CompleteFlag registers the completion of a flag. It panics if the flag is not
+// defined.
 func CompleteFlag(cmd *cobra.Command, flag string, complete cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, complete); err != nil {
 		panic(err) // the flag is defined a line above
@@ -40,7 +41,9 @@ func (env *Env) NoArguments(cmd *cobra.Command, args []string) error {
 
 // AddFormatFlag adds --output to a command that prints text or one JSON document.
 func AddFormatFlag(env *Env, cmd *cobra.Command) *string {
-	format := cmd.Flags().StringP("output", "o", "text", env.Pick("Output `format`: text or json", "输出`格式`：text 或 json"))
+	format := cmd.Flags().StringP("output", "o", "text", env.Pick(
+		"Output `format`: text or json",
+		"输出`格式`：text 或 json"))
 	CompleteWords(cmd, "output", "text", "json")
 	return format
 }
@@ -50,7 +53,9 @@ func (env *Env) CheckFormat(cmd *cobra.Command, format string) error {
 	if format == "text" || format == "json" {
 		return nil
 	}
-	message := fmt.Sprintf("unable to match a printer suitable for the output format %q, allowed formats are: text,json", format)
+	message := fmt.Sprintf(
+		"unable to match a printer suitable for the output format %q, allowed formats are: text,json",
+		format)
 	return UsageError(message, env.TryHelp(cmd))
 }
 
@@ -61,13 +66,19 @@ type PrintFlags struct {
 	diff, explain bool
 }
 
-// AddPrintFlags adds these flags to a command.
+// AddPrintFlags adds --output, --color, --diff and --explain to a command.
 func AddPrintFlags(env *Env, cmd *cobra.Command) *PrintFlags {
 	f, flags := &PrintFlags{color: AddColorFlag(env, cmd)}, cmd.Flags()
-	flags.StringVarP(&f.output, "output", "o", string(printer.Text), env.Pick("Output `format`: text, json, yaml or name", "输出`格式`：text、json、yaml 或 name"))
-	flags.BoolVar(&f.diff, "diff", false, env.Pick("Show the changed fields of a modification", "显示修改了哪些字段"))
-	flags.BoolVar(&f.explain, "explain", false, env.Pick("Say what happened, such as: scheduled on node-1; container web was OOMKilled",
+	flags.StringVarP(&f.output, "output", "o", string(printer.Text), env.Pick(
+		"Output `format`: text, json, yaml or name",
+		"输出`格式`：text、json、yaml 或 name"))
+	flags.BoolVar(&f.diff, "diff", false, env.Pick(
+		"Show the changed fields of a modification",
+		"显示修改了哪些字段"))
+	flags.BoolVar(&f.explain, "explain", false, env.Pick(
+		"Say what happened, such as: scheduled on node-1; container web was OOMKilled",
 		"说明发生了什么，如：已调度到 node-1；容器 web 因内存超限被终止"))
+
 	CompleteWords(cmd, "output", "text", "json", "yaml", "name")
 	return f
 }
@@ -78,6 +89,13 @@ func (f *PrintFlags) Options(env *Env, cmd *cobra.Command) (printer.Options, err
 	if err != nil {
 		return printer.Options{}, UsageError(err.Error(), env.TryHelp(cmd))
 	}
+
 	color, err := env.UseColor(cmd, *f.color)
-	return printer.Options{Format: format, Lang: env.Lang, Diff: f.diff, Explain: f.explain, Color: color}, err
+	return printer.Options{
+		Format:  format,
+		Lang:    env.Lang,
+		Diff:    f.diff,
+		Explain: f.explain,
+		Color:   color,
+	}, err
 }

@@ -14,24 +14,29 @@ import (
 
 // AddForFlag adds --for to a command.
 func AddForFlag(env *Env, cmd *cobra.Command) *time.Duration {
-	return cmd.Flags().Duration("for", 0, env.Pick("End after this time, such as 25s or 10m; 0 means never",
+	return cmd.Flags().Duration("for", 0, env.Pick(
+		"End after this time, such as 25s or 10m; 0 means never",
 		"运行多久后结束，如 25s、10m；0 表示直到 Ctrl+C"))
 }
 
 // ErrTimeUp is the cause of a context that --for ended.
 var ErrTimeUp = fmt.Errorf("the time given by --for is up: %w", context.DeadlineExceeded)
 
-// CommandContext returns a context that ends with the command's, after the time of --for,
-// or when standard output loses its reader.
-func (env *Env) CommandContext(cmd *cobra.Command, limit time.Duration) (context.Context, context.CancelFunc, error) {
+// CommandContext returns a context that ends with the command's, after the time
+// of --for, or when standard output loses its reader.
+func (env *Env) CommandContext(
+	cmd *cobra.Command, limit time.Duration,
+) (context.Context, context.CancelFunc, error) {
 	if limit < 0 {
 		message := env.Say(text.BadFor, "value", fmt.Sprint(limit))
 		return nil, nil, UsageError(message, env.TryHelp(cmd))
 	}
+
 	ctx, unread := console.WhileRead(cmd.Context(), env.Out)
 	if limit == 0 {
 		return ctx, unread, nil
 	}
+
 	ctx, cancel := EndsAfter(ctx, limit, ErrTimeUp)
 	return ctx, func() { cancel(); unread() }, nil
 }
@@ -40,7 +45,9 @@ func (env *Env) CommandContext(cmd *cobra.Command, limit time.Duration) (context
 // context.WithTimeout it sets no deadline. With a deadline client-go's rate
 // limiter would fail at once, with an error of its own, if the wait would exceed
 // it.
-func EndsAfter(parent context.Context, limit time.Duration, cause error) (context.Context, context.CancelFunc) {
+func EndsAfter(
+	parent context.Context, limit time.Duration, cause error,
+) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	timer := time.AfterFunc(limit, func() { cancel(cause) })
 	return ctx, func() {
@@ -49,10 +56,11 @@ func EndsAfter(parent context.Context, limit time.Duration, cause error) (contex
 	}
 }
 
-// IgnoreEnd returns nil if err is only the end of ctx, which is the normal end of a
-// command that runs forever.
+// IgnoreEnd returns nil if err only says that ctx has ended, which is the normal
+// end of a command that runs forever. Otherwise it returns err.
 func IgnoreEnd(ctx context.Context, err error) error {
-	if ctx.Err() != nil && (err == nil || errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err())) {
+	if ctx.Err() != nil &&
+		(err == nil || errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err())) {
 		return nil
 	}
 	return err

@@ -21,6 +21,7 @@ type Output struct {
 func (o *Output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if o.firstErr != nil {
 		return 0, o.firstErr
 	}
@@ -50,7 +51,8 @@ func (env *Env) Log(lines string) {
 	env.WriteStderr([]byte(text.PrintableLines(lines) + "\n"))
 }
 
-// WriteStderr writes to standard error and ignores errors. It is safe for concurrent use.
+// WriteStderr writes to standard error and ignores errors. It is safe for
+// concurrent use.
 func (env *Env) WriteStderr(block []byte) {
 	env.stderrMu.Lock()
 	defer env.stderrMu.Unlock()

@@ -30,6 +30,7 @@ func Interruptible(parent context.Context) (ctx context.Context, stop func()) {
 	if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(received, syscall.SIGHUP)
 	}
+
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -40,7 +41,9 @@ func Interruptible(parent context.Context) (ctx context.Context, stop func()) {
 			cancel(ErrInterrupted)
 		}
 	}()
+
 	return ctx, func() {
+		// After Stop, no signal is sent to the channel, so it can be closed.
 		signal.Stop(received)
 		close(received)
 		<-ended
