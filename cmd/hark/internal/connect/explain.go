@@ -27,12 +27,15 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 	if f, ok := errors.AsType[*cmdutil.Failure](err); ok {
 		return f
 	}
+
 	f := &cmdutil.Failure{Code: cmdutil.ExitError, Message: "error: " + err.Error(), Err: err}
 	if missing, ok := errors.AsType[*kube.NoConfigError](err); ok {
-		f.Message = "error: " + env.Say(text.NoConfig, "looked", translateSearchedLocations(env, missing.Looked))
+		f.Message = "error: " + env.Say(text.NoConfig,
+			"looked", translateSearchedLocations(env, missing.Looked))
 		f.Try = env.Say(text.TryDemo, "command", env.CommandPath, "demo", env.ProgramName)
 		return f
 	}
+
 	if unknown, ok := errors.AsType[*kube.NoKindError](err); ok {
 		f.Message = "error: " + unknown.Error()
 		f.Try = "kubectl api-resources"
@@ -44,10 +47,12 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 		}
 		return f
 	}
+
 	if wrong, ok := errors.AsType[*ConfigError](err); ok {
 		explainConfigError(env, f, wrong)
 		return f
 	}
+
 	if server, ok := errors.AsType[*ServerError](err); ok {
 		explainServerError(env, f, server)
 	}
@@ -60,7 +65,8 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 	return f
 }
 
-// kindWithoutVersion returns the name of a type that the server has in another version.
+// kindWithoutVersion returns the name of a type that the server has in another
+// version.
 func kindWithoutVersion(e *kube.NoKindError) string {
 	if e.Group == "" || IsVersion(e.Group) {
 		return e.Resource
@@ -72,11 +78,15 @@ func kindWithoutVersion(e *kube.NoKindError) string {
 func explainServerError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
 	if answer, ok := statusOf(e.Err); ok {
 		explainStatus(env, f, answer)
-		if answer.Code == http.StatusBadRequest && f.Try == "" && e.Host != "" && !strings.HasPrefix(e.Host, "https://") {
+		if answer.Code == http.StatusBadRequest && f.Try == "" && e.Host != "" &&
+			!strings.HasPrefix(e.Host, "https://") {
 			f.Try = env.Say(text.TryServerURL)
 		}
 		return
 	}
+
+	// The server has sent no status. Strip the wrappers that describe the
+	// request, to get at what went wrong with the connection.
 	cause := e.Err
 	if inner, ok := errors.AsType[*watch.Error](cause); ok && inner.Err != nil {
 		cause = inner.Err
@@ -84,13 +94,16 @@ func explainServerError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
 	if inner, ok := errors.AsType[*url.Error](cause); ok {
 		cause = inner.Err
 	}
+
 	proxy, _ := errors.AsType[*net.OpError](cause)
 	switch {
 	case proxy != nil && proxy.Op == "proxyconnect":
 		f.Message = "Unable to connect to the proxy: " + proxy.Err.Error()
 		f.Try = env.Say(text.TryProxy)
 	case errors.Is(cause, syscall.ECONNREFUSED):
-		f.Message = fmt.Sprintf("The connection to the server %s was refused - did you specify the right host or port?", hostOf(e.Host))
+		f.Message = fmt.Sprintf(
+			"The connection to the server %s was refused - did you specify the right host or port?",
+			hostOf(e.Host))
 		f.Try = env.Say(text.TryServer, "demo", env.ProgramName)
 	case isCertificateError(cause):
 		f.Message = "Unable to connect to the server: " + cause.Error()
@@ -105,22 +118,30 @@ func explainServerError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
 	}
 }
 
-// statusOf returns the server's error response, or nil.
+// statusOf returns the server's error response, and whether err contains one.
 func statusOf(err error) (metav1.Status, bool) {
-	var api apierrors.APIStatus // no error by its type, so AsType cannot find it
+	// APIStatus does not implement error, so errors.AsType cannot look for it.
+	var api apierrors.APIStatus
 	if errors.As(err, &api) {
 		return api.Status(), true
 	}
 	if refused, ok := errors.AsType[*watch.Error](err); ok && refused.Code != 0 {
-		return metav1.Status{Code: int32(refused.Code), Message: refused.Message, Reason: reasons[refused.Type]}, true
+		return metav1.Status{
+			Code:    int32(refused.Code),
+			Message: refused.Message,
+			Reason:  reasons[refused.Type],
+		}, true
 	}
 	return metav1.Status{}, false
 }
 
-// reasons are the API's words for errors. Others have no reason.
+// reasons maps the types of errors to the reasons of the Kubernetes API. Types
+// that are not listed have no reason.
 var reasons = map[watch.ErrorType]metav1.StatusReason{
-	watch.ErrorForbidden: metav1.StatusReasonForbidden, watch.ErrorUnauthorized: metav1.StatusReasonUnauthorized,
-	watch.ErrorNotFound: metav1.StatusReasonNotFound, watch.ErrorInvalid: metav1.StatusReasonBadRequest,
+	watch.ErrorForbidden:       metav1.StatusReasonForbidden,
+	watch.ErrorUnauthorized:    metav1.StatusReasonUnauthorized,
+	watch.ErrorNotFound:        metav1.StatusReasonNotFound,
+	watch.ErrorInvalid:         metav1.StatusReasonBadRequest,
 	watch.ErrorTooManyRequests: metav1.StatusReasonTooManyRequests,
 }
 
@@ -131,10 +152,12 @@ func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 		f.Try = env.Say(text.TryLogin)
 		return
 	}
+
 	f.Message = "Error from server: " + answer.Message
 	if answer.Reason != metav1.StatusReasonUnknown {
 		f.Message = fmt.Sprintf("Error from server (%s): %s", answer.Reason, answer.Message)
 	}
+
 	switch answer.Reason {
 	case metav1.StatusReasonForbidden:
 		f.Try = env.Say(text.TryLogin)
@@ -161,8 +184,10 @@ func IsUnreachable(err error) bool {
 	if e, ok := errors.AsType[*watch.Error](server.Err); ok && e.Type == watch.ErrorMalformed {
 		return false // the response is not from an API server
 	}
+
 	answer, answered := statusOf(server.Err)
-	return !answered || answer.Code >= http.StatusInternalServerError || answer.Code == http.StatusTooManyRequests
+	return !answered || answer.Code >= http.StatusInternalServerError ||
+		answer.Code == http.StatusTooManyRequests
 }
 
 func isCertificateError(err error) bool {

@@ -25,6 +25,7 @@ var flagMistakes = []struct {
 func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, wrong *ConfigError) {
 	f.Message = "error: " + wrong.Error()
 	f.Try = env.Say(text.TryContexts)
+
 	for _, mistake := range flagMistakes {
 		if strings.Contains(wrong.Error(), mistake.part) {
 			f.Code = cmdutil.ExitUsage
@@ -32,17 +33,21 @@ func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, wrong *ConfigError
 			return
 		}
 	}
+
 	switch {
 	case !errors.Is(wrong, os.ErrNotExist):
 	case strings.Contains(wrong.Error(), "invalid configuration"): // a file that it names
+		// The kubeconfig exists, but refers to a file that does not.
 		f.Try = env.Say(text.TryFiles)
 	default: // the kubeconfig itself
+		// The kubeconfig itself is missing.
 		f.Try = env.Say(text.TryDemo, "command", env.CommandPath, "demo", env.ProgramName)
 	}
 }
 
-// translateSearchedLocations lists where a configuration was searched, in the user's language. kube
-// returns English phrases, and the catalogue has their translations.
+// translateSearchedLocations lists where a configuration was searched, in the
+// user's language. kube returns English phrases, and the catalogue has their
+// translations.
 func translateSearchedLocations(env *cmdutil.Env, looked []string) string {
 	translated := make([]string, len(looked))
 	for i, place := range looked {

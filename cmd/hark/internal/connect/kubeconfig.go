@@ -22,7 +22,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// maxKubeconfig limits the size of a kubeconfig. It is enough for thousands of clusters.
+// maxKubeconfig limits the size of a kubeconfig. It is enough for thousands of
+// clusters.
 const maxKubeconfig = 16 << 20
 
 // CopyPipedFiles makes sure that kubeconfigs can be read more than once, by hark
@@ -35,11 +36,13 @@ func CopyPipedFiles(env *cmdutil.Env, cmd *cobra.Command) error {
 	if err := copyPipedCertificates(env, cmd); err != nil {
 		return err
 	}
+
 	given := flag.Value.String()
 	paths := []string{given}
 	if given == "" {
 		paths = filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar))
 	}
+
 	settled := slices.Clone(paths)
 	for i, path := range paths {
 		var err error
@@ -48,18 +51,23 @@ func CopyPipedFiles(env *cmdutil.Env, cmd *cobra.Command) error {
 			return err
 		}
 	}
+
+	// Put the paths of the copies where the original paths came from.
 	switch {
 	case slices.Equal(settled, paths):
 		return nil
 	case given != "":
 		return flag.Value.Set(settled[0])
 	}
-	return os.Setenv(clientcmd.RecommendedConfigPathEnvVar, strings.Join(settled, string(filepath.ListSeparator)))
+	return os.Setenv(
+		clientcmd.RecommendedConfigPathEnvVar,
+		strings.Join(settled, string(filepath.ListSeparator)))
 }
 
-// copyIfPipe returns the path of a regular file. It copies what can be read
-// only once, such as <(cmd), to a temporary file. It returns the path of a file that
-// is missing or empty, for the errors of client-go.
+// copyIfPipe copies a file that can be read only once, such as <(cmd), to a
+// temporary file, and returns the path of the copy. For a regular file it
+// returns path. It does the same for one that is missing or empty, and leaves it
+// to client-go to report that.
 func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -70,13 +78,17 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 	case info.Mode().IsRegular():
 		return path, nil
 	}
+
 	defer env.SayIfSlow(text.WaitingForPipe, "file", path)()
 	file, err := os.Open(path)
 	if err != nil {
 		return path, nil
 	}
+	// Closing the file interrupts a read that is waiting for the writer.
 	defer context.AfterFunc(ctx, func() { _ = file.Close() })()
 	defer file.Close()
+
+	// One byte more than the limit is enough to tell that it is exceeded.
 	content, err := io.ReadAll(io.LimitReader(file, maxKubeconfig+1))
 	switch {
 	case ctx.Err() != nil:
@@ -93,9 +105,14 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 
 // copyPipedCertificates replaces pipes in the TLS flags by temporary files.
 func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
-	for _, name := range [...]string{clientcmd.FlagCAFile, clientcmd.FlagCertFile, clientcmd.FlagKeyFile} {
+	for _, name := range [...]string{
+		clientcmd.FlagCAFile,
+		clientcmd.FlagCertFile,
+		clientcmd.FlagKeyFile,
+	} {
 		path, err := cmd.Flags().GetString(name)
-		if err != nil || path == "" || isTooLargeOrDevice(path) { // connection.config reports the last case
+		// Flags.Config reports a file that is too large or is a device.
+		if err != nil || path == "" || isTooLargeOrDevice(path) {
 			continue
 		}
 		path, err = copyIfPipe(cmd.Context(), env, path)
@@ -109,20 +126,27 @@ func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
 	return nil
 }
 
-// isTooLargeOrDevice reports whether a file is too large to be read at once, or a device such
-// as /dev/zero. It returns false for a pipe.
+// isTooLargeOrDevice reports whether a file is too large to be read at once, or
+// a device such as /dev/zero. It returns false for a pipe.
 func isTooLargeOrDevice(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && (info.Size() > maxKubeconfig || info.Mode()&os.ModeDevice != 0)
 }
 
 func largeKubeconfigError(env *cmdutil.Env, path string) error {
-	return cmdutil.NewFailure(env.Say(text.LargeKubeconfig, "file", path), env.Say(text.TryKubeconfig, "command", env.CommandPath), nil)
+	return cmdutil.NewFailure(
+		env.Say(text.LargeKubeconfig, "file", path),
+		env.Say(text.TryKubeconfig, "command", env.CommandPath),
+		nil)
 }
 
-// IsDefaultConnection reports whether a client without flags has the connection of a kubeconfig.
+// IsDefaultConnection reports whether a client without any flags would connect
+// as content says. The content is a result of KubeconfigFor.
 func IsDefaultConnection(env *cmdutil.Env, content []byte) bool {
-	c := &Flags{Env: env, Overrides: clientcmd.ConfigOverrides{ClusterDefaults: clientcmd.ClusterDefaults}}
+	c := &Flags{
+		Env:       env,
+		Overrides: clientcmd.ConfigOverrides{ClusterDefaults: clientcmd.ClusterDefaults},
+	}
 	config, namespace, err := c.Config()
 	if err != nil {
 		return false
@@ -131,51 +155,83 @@ func IsDefaultConnection(env *cmdutil.Env, content []byte) bool {
 	return err == nil && bytes.Equal(usual, content)
 }
 
-// KubeconfigFor returns a kubeconfig with one context. It refers to files of tokens and
-// certificates by their paths, because their content may be rotated.
+// KubeconfigFor returns a kubeconfig with one context. It refers to files of
+// tokens and certificates by their paths, because their content may be rotated.
 func KubeconfigFor(c *rest.Config, name, namespace string) ([]byte, error) {
 	cluster := &api.Cluster{
-		Server: c.Host, TLSServerName: c.ServerName, InsecureSkipTLSVerify: c.Insecure,
-		CertificateAuthority: c.CAFile, CertificateAuthorityData: c.CAData, DisableCompression: c.DisableCompression,
+		Server:                   c.Host,
+		TLSServerName:            c.ServerName,
+		InsecureSkipTLSVerify:    c.Insecure,
+		CertificateAuthority:     c.CAFile,
+		CertificateAuthorityData: c.CAData,
+		DisableCompression:       c.DisableCompression,
 	}
 	user := &api.AuthInfo{
-		ClientCertificate: c.CertFile, ClientCertificateData: c.CertData, ClientKey: c.KeyFile, ClientKeyData: c.KeyData,
-		Token: c.BearerToken, TokenFile: c.BearerTokenFile, Username: c.Username, Password: c.Password,
-		Impersonate: c.Impersonate.UserName, ImpersonateUID: c.Impersonate.UID,
-		ImpersonateGroups: c.Impersonate.Groups, ImpersonateUserExtra: c.Impersonate.Extra,
-		AuthProvider: c.AuthProvider, Exec: c.ExecProvider, // the loader has made the plugin's path absolute
+		ClientCertificate:     c.CertFile,
+		ClientCertificateData: c.CertData,
+		ClientKey:             c.KeyFile,
+		ClientKeyData:         c.KeyData,
+		Token:                 c.BearerToken,
+		TokenFile:             c.BearerTokenFile,
+		Username:              c.Username,
+		Password:              c.Password,
+		Impersonate:           c.Impersonate.UserName,
+		ImpersonateUID:        c.Impersonate.UID,
+		ImpersonateGroups:     c.Impersonate.Groups,
+		ImpersonateUserExtra:  c.Impersonate.Extra,
+		// The loader has already made the plugin's path absolute.
+		AuthProvider: c.AuthProvider,
+		Exec:         c.ExecProvider,
 	}
+
 	if _, err := os.Stat(user.TokenFile); err == nil {
-		user.Token = "" // client-go prefers the file, but other clients do not
+		// client-go prefers the file to the token, but other clients do not.
+		user.Token = ""
 	}
 	if user.Exec != nil && user.Exec.Config != nil {
-		cluster.Extensions = map[string]runtime.Object{"client.authentication.k8s.io/exec": user.Exec.Config}
+		cluster.Extensions = map[string]runtime.Object{
+			"client.authentication.k8s.io/exec": user.Exec.Config,
+		}
 	}
 	if c.Proxy != nil {
-		proxy, err := c.Proxy(&http.Request{}) // a kubeconfig has one proxy for all requests
+		// A kubeconfig has one proxy for all requests, so any request will do.
+		proxy, err := c.Proxy(&http.Request{})
 		if err != nil {
 			return nil, err
 		}
 		cluster.ProxyURL = proxy.String()
 	}
-	for _, path := range []*string{&cluster.CertificateAuthority, &user.ClientCertificate, &user.ClientKey, &user.TokenFile} {
+
+	// A relative path would be resolved against the directory of the new
+	// kubeconfig, so all paths must be absolute.
+	for _, path := range []*string{
+		&cluster.CertificateAuthority,
+		&user.ClientCertificate,
+		&user.ClientKey,
+		&user.TokenFile,
+	} {
 		if *path == "" || filepath.IsAbs(*path) {
 			continue
 		}
 		dir, err := os.Getwd()
 		if err == nil {
-			dir, err = filepath.EvalSymlinks(dir) // the path may begin with ..
+			// The path may begin with "..", which Join removes without regard to
+			// symbolic links.
+			dir, err = filepath.EvalSymlinks(dir)
 		}
 		if err != nil {
 			return nil, err
 		}
 		*path = filepath.Join(dir, *path)
 	}
+
 	name = cmp.Or(name, "hark")
 	return clientcmd.Write(api.Config{
 		CurrentContext: name,
-		Contexts:       map[string]*api.Context{name: {Cluster: name, AuthInfo: name, Namespace: namespace}},
-		Clusters:       map[string]*api.Cluster{name: cluster},
-		AuthInfos:      map[string]*api.AuthInfo{name: user},
+		Contexts: map[string]*api.Context{
+			name: {Cluster: name, AuthInfo: name, Namespace: namespace},
+		},
+		Clusters:  map[string]*api.Cluster{name: cluster},
+		AuthInfos: map[string]*api.AuthInfo{name: user},
 	})
 }
