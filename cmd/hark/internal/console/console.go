@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// plainWord matches characters that a shell does not interpret. On Windows a
-// backslash is one.
-const plainWord = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%" + string(filepath.Separator)
+// plainWord lists the characters that a shell does not interpret. On Windows,
+// they include the backslash.
+const plainWord = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%" + string(
+	filepath.Separator)
 
 // Quote quotes a path for a shell.
 func Quote(path string) string {
@@ -16,5 +17,8 @@ func Quote(path string) string {
 	if path != "" && !strings.ContainsFunc(path, special) {
 		return path
 	}
+
+	// Nothing can be escaped within single quotes, so a quote in the path goes
+	// between two quoted parts: it's becomes 'it'\''s'.
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

@@ -17,15 +17,18 @@ func ReaderGone(err error) bool {
 	return errors.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrClosedPipe)
 }
 
-// waitForBrokenPipe blocks until a pipe loses its reader, and returns true, or until ctx
-// ends. On a quiet cluster no write would show it. Other files than pipes and
-// sockets have no reader to lose.
+// waitForBrokenPipe blocks until out loses its reader or ctx ends, and reports
+// whether the reader is gone. A failed write would show that too, but on a quiet
+// cluster there may be nothing to write for a long time.
 func waitForBrokenPipe(ctx context.Context, out *os.File) bool {
+	// Only pipes and sockets have a reader to lose.
 	info, err := out.Stat()
 	if err != nil || info.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0 {
 		return false
 	}
-	ended, end, err := os.Pipe() // the end of ctx must wake the poll
+
+	// Poll cannot wait for a context, so the end of ctx closes a second pipe.
+	ended, end, err := os.Pipe()
 	if err != nil {
 		return false
 	}
@@ -36,6 +39,7 @@ func waitForBrokenPipe(ctx context.Context, out *os.File) bool {
 			_ = end.Close()
 		}
 	}()
+
 	// Errors and hang-ups are reported even if no events are requested.
 	polled := []unix.PollFd{{Fd: int32(out.Fd())}, {Fd: int32(ended.Fd())}}
 	for {

@@ -11,7 +11,8 @@ import (
 
 // ReaderGone reports whether an error means that the output has lost its reader.
 func ReaderGone(err error) bool {
-	return errors.Is(err, windows.ERROR_BROKEN_PIPE) || errors.Is(err, windows.ERROR_NO_DATA) || errors.Is(err, io.ErrClosedPipe)
+	return errors.Is(err, windows.ERROR_BROKEN_PIPE) ||
+		errors.Is(err, windows.ERROR_NO_DATA) || errors.Is(err, io.ErrClosedPipe)
 }
 
 // waitForBrokenPipe does nothing here. A failed write shows that the reader is gone.
