@@ -43,7 +43,8 @@ type Options struct {
 	// Say is called with each line about a connection. It must be safe for
 	// concurrent use and return quickly. It may be nil.
 	Say func(string)
-	// SlowAfter is how long a first list may take before Say names it; 0 means never.
+	// SlowAfter is how long a first list may take before the wait is reported to
+	// Say; 0 means that it is never reported.
 	SlowAfter time.Duration
 	// Handle receives the events instead of Printer and Out, one at a time for each
 	// target.
@@ -59,26 +60,34 @@ type Options struct {
 	Ready func()
 	// Lang is the language of the lines for Say. Default English.
 	Lang text.Lang
+
 	// NoWait ends the Follower instead of waiting for a missing object, permission
 	// or resource, or for new credentials. Lost connections are still
 	// re-established.
 	NoWait bool
-	// ListsSuffice accepts silently that the watch after a complete list is forbidden.
+	// ListsSuffice suppresses the error of a forbidden watch after a complete
+	// list.
 	ListsSuffice bool
-	// SkipForbiddenNamespaces goes on without a forbidden namespace despite NoWait and Tries, if there are others.
+	// SkipForbiddenNamespaces continues without a forbidden namespace as long as
+	// there are others, regardless of NoWait and Tries.
 	SkipForbiddenNamespaces bool
-	// Scopes is required for targets with a ScopeRule or OtherNamespaces. The caller runs it.
+	// Scopes is required for targets with a ScopeRule or OtherNamespaces. The
+	// caller runs it.
 	Scopes *Scopes
-	// AllowStale is that of kube.SourceOptions.
+	// AllowStale is passed on to kube.SourceOptions.
 	AllowStale bool
-	// OnStale is called with the name of a kind when its cache becomes stale. It must return quickly. It may be nil.
+	// OnStale is called with the name of a kind when its cache becomes stale. It
+	// must return quickly. It may be nil.
 	OnStale func(kind string)
-	// OptionalNames accepts silently that a named object does not exist, also with NoWait.
+	// OptionalNames suppresses the notice that a named object does not exist,
+	// and with NoWait the error.
 	OptionalNames bool
 	// Tries is how often a target's first list may fail before Run returns a
 	// *RefusedError; 0 means no limit.
 	Tries int
-	// HideManagedFields leaves metadata.managedFields out of the output. Without Dash they are not stored.
+
+	// HideManagedFields leaves metadata.managedFields out of the output. Without
+	// Dash they are not stored.
 	HideManagedFields bool
 	// Waiting is the number of events of a target that may wait for Out before
 	// changes of one object are merged; 0 means DefaultWaiting.
@@ -99,7 +108,9 @@ type Follower struct {
 	synced      atomic.Int32
 	mergeNotice sync.Once
 
-	mu    sync.Mutex // one event at a time: it is held while Out writes
+	// mu guards taken and the Printer. It is held while Out writes, so that the
+	// events of different targets do not interleave.
+	mu    sync.Mutex
 	taken Selections
 }
 
@@ -118,6 +129,7 @@ func New(o Options) *Follower {
 func (f *Follower) Run(ctx context.Context, targets []Target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	var running sync.WaitGroup
 	for _, target := range targets {
 		running.Go(func() {
@@ -130,7 +142,8 @@ func (f *Follower) Run(ctx context.Context, targets []Target) error {
 	return context.Cause(ctx)
 }
 
-// Synced returns, after Run, the number of targets whose first list was complete, in all namespaces of their scope.
+// Synced returns, after Run, the number of targets whose first list was
+// complete, in all namespaces of their scope.
 func (f *Follower) Synced() int { return int(f.synced.Load()) }
 
 // RefusedError is returned when the server refuses a request and a retry would not
@@ -148,19 +161,25 @@ func (e *RefusedError) Error() string { return e.Err.Error() }
 func (e *RefusedError) Unwrap() error { return e.Err }
 
 // runInformer runs one target's informer.
-func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFunc, target Target) error {
+func (f *Follower) runInformer(
+	ctx context.Context, cancel context.CancelCauseFunc, target Target,
+) error {
 	kind, err := target.Resolve(ctx)
 	if err != nil {
 		return err
 	}
+
 	names, err := f.claim(kind, target)
 	if err != nil {
 		return err
 	}
 	if len(names) == 0 {
+		// Another target has turned out to select the same objects.
 		f.synced.Add(1)
 		return nil // two targets that turned out to be one
 	}
+
+	// A single namespace is watched directly. Only several need a scope.
 	choice := target.SourceOptions()
 	choice.Namespace = ""
 	if len(names) == 1 { // no scope is needed
@@ -172,6 +191,7 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	choice.AllowStale = f.options.AllowStale
 	choice.AnyVersion = target.AnyVersion
 	source := listwatch.New(f.options.Client, kind, choice).Within(names)
+
 	var scope informer.Scope
 	if kind.Namespaced {
 		scope = f.options.Scopes.scopeOf(target.Scope, names)
@@ -181,7 +201,8 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	stream.cancel = cancel
 	i := stream.informer
 	registration, err := i.Handle(stream.handleEvent, informer.HandlerOptions{
-		Name: kind.String(), MaxPending: f.options.Waiting,
+		Name:       kind.String(),
+		MaxPending: f.options.Waiting,
 	})
 	if err == nil && f.options.Attach != nil {
 		err = f.options.Attach(source, i)
@@ -189,20 +210,24 @@ func (f *Follower) runInformer(ctx context.Context, cancel context.CancelCauseFu
 	if err != nil {
 		return err
 	}
+
 	var waiting sync.WaitGroup
 	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })
 	err = stream.run(ctx)
 	waiting.Wait()
+
 	if i.Status().Reflector.Synced && len(i.Unlisted()) == 0 {
 		f.synced.Add(1)
 	}
 	return err
 }
 
-// claim returns the namespaces of a target that no earlier one has. "" stands for all.
+// claim reserves the namespaces of a target that no earlier target watches with
+// the same selection, and returns them. "" stands for all namespaces.
 func (f *Follower) claim(kind kube.Kind, target Target) (names []string, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	s := target.Selection
 	for _, namespace := range append([]string{s.Namespace}, target.OtherNamespaces...) {
 		s.Namespace = namespace

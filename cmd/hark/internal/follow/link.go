@@ -9,18 +9,22 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// connectionReporter decides which states of a connection are printed: the first failure, each
-// failure for another kind of reason, and the recovery. Retries are not printed.
+// connectionReporter decides which states of a connection are printed: the first
+// failure, each failure for another kind of reason, and the recovery. Retries
+// are not printed.
 type connectionReporter struct {
 	kind      kube.Kind
 	namespace string
 	isPart    bool // the namespace is one of a scope
 	lang      text.Lang
 
-	troubles map[string]bool // the kinds of reason that were printed since the first failure; nil while connected
+	// troubles holds each failureReason.kind that has been printed since the
+	// first failure. It is nil while the connection works.
+	troubles map[string]bool
 }
 
-// nextNotice takes the next state and returns the lines to print.
+// nextNotice records a new state of the watch, and returns the lines to print
+// for it, if any.
 func (l *connectionReporter) nextNotice(status watch.Status) []string {
 	switch {
 	case status.Reason == nil:
@@ -30,10 +34,14 @@ func (l *connectionReporter) nextNotice(status watch.Status) []string {
 		l.troubles = nil
 		return []string{l.lang.Say(text.Connected, "kind", l.name())}
 	case !interruptsEvents(status), status.Reason.Type == watch.ErrorBadObject: // see stream.reportBadObject
+		// Bad objects have their own notice; see stream.reportBadObject.
 		return nil
 	case status.Reason.Type == watch.ErrorExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
+		// Watches of Events get no bookmarks, so it is normal that a quiet one
+		// expires.
 		return nil
 	}
+
 	why := reasonOf(status.Reason, l.lang)
 	if l.troubles[why.kind] {
 		return nil
@@ -42,6 +50,7 @@ func (l *connectionReporter) nextNotice(status watch.Status) []string {
 		l.troubles = map[string]bool{}
 	}
 	l.troubles[why.kind] = true
+
 	line := l.lang.Say(troubles[status.Reason.Type], "kind", l.name(), "reason", why.message)
 	return []string{line, l.lang.Say(text.Try, "command", l.hint(status.Reason, why))}
 }
@@ -63,21 +72,23 @@ func (l *connectionReporter) hint(err *watch.Error, why failureReason) string {
 
 // name returns the name of the watch in a line.
 func (l *connectionReporter) name() string {
-	name := cmp.Or(l.kind.GVK.Kind, l.kind.String()) // an optional kind may have only its resource
+	// Of an optional kind, only the resource may be known.
+	name := cmp.Or(l.kind.GVK.Kind, l.kind.String())
 	if l.isPart {
 		return l.lang.Say(text.KindInNamespace, "kind", name, "namespace", l.namespace)
 	}
 	return name
 }
 
-// interruptsEvents reports whether a failure interrupts events or makes everything be
-// listed again. Other failures are handled at once, such as a server without
-// streaming lists.
+// interruptsEvents reports whether a failure interrupts events or makes
+// everything be listed again. Other failures are handled at once, such as a
+// server without streaming lists.
 func interruptsEvents(status watch.Status) bool {
-	return status.Phase == watch.PhaseWatching || status.Phase == watch.PhaseWaiting || status.Reason.Type == watch.ErrorExpired
+	return status.Phase == watch.PhaseWatching || status.Phase == watch.PhaseWaiting ||
+		status.Reason.Type == watch.ErrorExpired
 }
 
-// troubles says each kind of error.
+// troubles holds the message for each type of error.
 var troubles = map[watch.ErrorType]text.Message{
 	watch.ErrorUnavailable:     text.ConnectionLost,
 	watch.ErrorExpired:         text.Expired,
@@ -90,19 +101,22 @@ var troubles = map[watch.ErrorType]text.Message{
 	watch.ErrorMalformed:       text.Malformed,
 }
 
-// permissionCheckCommand returns the command that checks the missing permission. Listing and
-// watching are separate permissions, and the server's message names the missing
-// one.
+// permissionCheckCommand returns the command that checks the missing permission.
+// Listing and watching are separate permissions, and the server's message names
+// the missing one.
 func (l *connectionReporter) permissionCheckCommand(reason *watch.Error) string {
 	verb := "list"
 	if isAboutWatch(reason) {
 		verb = "watch"
 	}
-	return l.lang.Say(text.CanI, "verb", verb, "resource", l.kind.String(), "scope", l.namespaceFlags())
+	return l.lang.Say(text.CanI,
+		"verb", verb, "resource", l.kind.String(), "scope", l.namespaceFlags())
 }
 
 // isAboutWatch reports whether the server's refusal names the verb watch.
-func isAboutWatch(reason *watch.Error) bool { return strings.Contains(reason.Message, "cannot watch ") }
+func isAboutWatch(reason *watch.Error) bool {
+	return strings.Contains(reason.Message, "cannot watch ")
+}
 
 // namespaceFlags returns kubectl's flags for the namespace.
 func (l *connectionReporter) namespaceFlags() string {

@@ -11,28 +11,38 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// toPrinterEvent converts an informer's event for a printer. Only the states that the
-// printer needs are decoded.
-func toPrinterEvent(p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time) printer.Event {
+// toPrinterEvent converts an informer's event for a printer. Only the states
+// that the printer needs are decoded.
+func toPrinterEvent(
+	p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time,
+) printer.Event {
 	object := e.Object()
 	event := printer.Event{
-		Time: at, Type: e.Type, Cause: e.Cause, Kind: kind.GVK, Key: e.Key, Merged: e.Merged,
+		Time:   at,
+		Type:   e.Type,
+		Cause:  e.Cause,
+		Kind:   kind.GVK,
+		Key:    e.Key,
+		Merged: e.Merged,
 	}
 	if object != nil {
 		event.ResourceVersion = object.ResourceVersion()
 		event.Deleting = object.Deleting()
 	}
+
 	needsObject, needsOld := p.NeededStates(event)
 	if needsObject {
 		event.Object, event.Err = Decode(kind, object)
 	}
 	if needsOld {
-		event.Old, _ = Decode(kind, e.Old) // an error was already reported when this state was new
+		// Any error has already been reported, when this state was the new one.
+		event.Old, _ = Decode(kind, e.Old)
 	}
 	return event
 }
 
-// Decode decodes an object. Nil, an unknown state, is no error.
+// Decode decodes an object into a map. For a nil object, which stands for an
+// unknown state, it returns nil and no error.
 func Decode(kind kube.Kind, object *watch.Object) (map[string]any, error) {
 	if object == nil {
 		return nil, nil

@@ -29,19 +29,37 @@ func reasonOf(e *watch.Error, lang text.Lang) failureReason {
 	if e.Type != watch.ErrorUnavailable || e.Code != 0 {
 		return failureReason{message: e.Error(), kind: kind}
 	}
+
+	// The server has sent no status, so look for the cause in the network.
 	lookup, unknownHost := errors.AsType[*net.DNSError](e.Err)
 	timeout, _ := errors.AsType[net.Error](e.Err)
 	proxy, _ := errors.AsType[*net.OpError](e.Err)
 	switch {
 	case proxy != nil && proxy.Op == "proxyconnect":
-		return failureReason{message: lang.Say(text.ReasonProxy, "reason", proxy.Err.Error()), kind: kind + ", proxy"}
+		return failureReason{
+			message: lang.Say(text.ReasonProxy, "reason", proxy.Err.Error()),
+			kind:    kind + ", proxy",
+		}
 	case errors.Is(e.Err, syscall.ECONNREFUSED):
-		return failureReason{message: lang.Say(text.ReasonRefused, "server", serverOf(e.Err)), kind: kind + ", refused", unreachable: true}
+		return failureReason{
+			message:     lang.Say(text.ReasonRefused, "server", serverOf(e.Err)),
+			kind:        kind + ", refused",
+			unreachable: true,
+		}
 	case unknownHost:
-		return failureReason{message: lang.Say(text.ReasonNoHost, "host", lookup.Name), kind: kind + ", no host", unreachable: true}
+		return failureReason{
+			message:     lang.Say(text.ReasonNoHost, "host", lookup.Name),
+			kind:        kind + ", no host",
+			unreachable: true,
+		}
 	case timeout != nil && timeout.Timeout() || strings.Contains(e.Message, ": no answer within "):
-		return failureReason{message: lang.Say(text.ReasonSilent), kind: kind + ", silent", unreachable: true}
-	case errors.Is(e.Err, io.EOF), errors.Is(e.Err, io.ErrUnexpectedEOF), errors.Is(e.Err, syscall.ECONNRESET),
+		return failureReason{
+			message:     lang.Say(text.ReasonSilent),
+			kind:        kind + ", silent",
+			unreachable: true,
+		}
+	case errors.Is(e.Err, io.EOF), errors.Is(e.Err, io.ErrUnexpectedEOF),
+		errors.Is(e.Err, syscall.ECONNRESET),
 		strings.Contains(e.Message, ": the connection was lost: "):
 		return failureReason{message: lang.Say(text.ReasonCut), kind: kind + ", cut"}
 	}

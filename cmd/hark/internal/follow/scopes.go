@@ -12,17 +12,20 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// ScopeRule says which namespaces a selection has at each moment. The zero value leaves out none.
+// ScopeRule limits a selection to a set of namespaces that may change over time.
+// The zero value allows all namespaces.
 type ScopeRule struct {
 	BySelector bool // only those of ScopeOptions.Selector
 	ByShards   bool // only those of ScopeOptions.Shards
 }
 
-// ScopeOptions of Scopes. A ScopeRule needs the fields that it names.
+// ScopeOptions configures Scopes. Each field to which a ScopeRule refers must be
+// set.
 type ScopeOptions struct {
 	// Selector is a label selector for Namespaces.
 	Selector string
-	// Once keeps the namespaces that Selector selects at the start. It excludes Shards.
+	// Once keeps the namespaces that Selector selects at the start. It excludes
+	// Shards.
 	Once   bool
 	Shards informer.Shards
 }
@@ -30,7 +33,8 @@ type ScopeOptions struct {
 // Scopes has the sets of namespaces that the Followers of a command share.
 type Scopes struct {
 	options ScopeOptions
-	// selected has the objects of namespaces. Both are nil without a selector.
+	// selected holds the namespaces that match the selector, and namespaces is
+	// the stream that watches them. Both are nil without a selector.
 	selected   *informer.NamespaceSet
 	namespaces *stream
 
@@ -38,20 +42,25 @@ type Scopes struct {
 	named map[string]*informer.NamespaceSet // by their sorted names
 }
 
-// NewScopes returns scopes whose selector is unknown until Run. Of o it uses the options for connections and Dash.
+// NewScopes returns the scopes of a command. It is not known which namespaces
+// match the selector until Run has listed them. Only Dash and the options for
+// connections are used from o.
 func NewScopes(o Options, rules ScopeOptions) *Scopes {
 	s := &Scopes{options: rules, named: map[string]*informer.NamespaceSet{}}
 	if rules.Selector == "" {
 		return s
 	}
+
 	choice := listwatch.NamespaceOptions(rules.Selector)
 	choice.AllowStale = o.AllowStale
-	s.namespaces = New(o).newStream(listwatch.New(o.Client, listwatch.NamespaceKind, choice), informer.Scope{})
+	s.namespaces = New(o).newStream(
+		listwatch.New(o.Client, listwatch.NamespaceKind, choice), informer.Scope{})
 	s.selected = informer.NewNamespaceSet("with " + rules.Selector)
 	return s
 }
 
-// Namespaces returns the informer of the selected Namespaces. ok is false without a selector.
+// Namespaces returns the informer of the selected Namespaces. ok is false
+// without a selector.
 func (s *Scopes) Namespaces() (source *listwatch.Source, i *informer.Informer, ok bool) {
 	if s.namespaces == nil {
 		return nil, nil, false
@@ -59,7 +68,8 @@ func (s *Scopes) Namespaces() (source *listwatch.Source, i *informer.Informer, o
 	return s.namespaces.source, s.namespaces.informer, true
 }
 
-// scopeOf returns the scope of a rule and some named namespaces. s may be nil if there is neither.
+// scopeOf returns the scope of a rule and some named namespaces. s may be nil if
+// there is neither.
 func (s *Scopes) scopeOf(rule ScopeRule, names []string) (scope informer.Scope) {
 	if rule.ByShards {
 		scope.Shards = s.options.Shards
@@ -73,10 +83,12 @@ func (s *Scopes) scopeOf(rule ScopeRule, names []string) (scope informer.Scope) 
 	return scope
 }
 
-// setOf returns the same set for the same names, so that the engine knows their informers for one scope.
+// setOf returns the same set whenever it gets the same names, so that the engine
+// can tell which informers share a scope.
 func (s *Scopes) setOf(names []string) *informer.NamespaceSet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	id := strings.Join(slices.Sorted(slices.Values(names)), ",")
 	if s.named[id] == nil {
 		s.named[id] = informer.NamedNamespaces(names)
@@ -88,6 +100,7 @@ func (s *Scopes) setOf(names []string) *informer.NamespaceSet {
 func (s *Scopes) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	var running sync.WaitGroup
 	if s.namespaces != nil {
 		if !s.options.Once {
@@ -99,27 +112,34 @@ func (s *Scopes) Run(ctx context.Context) error {
 			cancel(err)
 		}
 	}
+
 	<-ctx.Done()
 	running.Wait()
 	return context.Cause(ctx)
 }
 
+// runNamespaces runs the informer of the selected Namespaces until ctx ends.
 func (s *Scopes) runNamespaces(ctx context.Context) error {
-	if _, err := s.namespaces.informer.Handle(s.printChange, informer.HandlerOptions{Name: "notices"}); err != nil {
+	if _, err := s.namespaces.informer.Handle(s.printChange, informer.HandlerOptions{
+		Name: "notices",
+	}); err != nil {
 		return err
 	}
 	return s.namespaces.run(ctx)
 }
 
-// handleFirstList says if the selector matches nothing, and sets the scope for ScopeOptions.Once.
+// handleFirstList waits for the first list of Namespaces, and prints a notice if
+// it is empty. With ScopeOptions.Once, that list becomes the scope.
 func (s *Scopes) handleFirstList(ctx context.Context) {
 	if s.namespaces.informer.WaitSync(ctx) != nil {
 		return // ctx has ended
 	}
+
 	var names []string
 	for namespace := range s.namespaces.informer.Store().All() {
 		names = append(names, namespace.Key().Clone().Name)
 	}
+
 	if len(names) == 0 {
 		s.namespaces.follower.printNotice(text.NoNamespaceSelected, "selector", s.options.Selector)
 	}
@@ -128,15 +148,17 @@ func (s *Scopes) handleFirstList(ctx context.Context) {
 	}
 }
 
-// printChange names a namespace that enters or leaves.
+// printChange prints a notice when a namespace enters or leaves the scope.
 func (s *Scopes) printChange(e informer.Event) {
 	if s.options.Once || e.Cause == watch.CauseInitial {
 		return
 	}
 	switch e.Type {
 	case watch.EventAdded:
-		s.namespaces.follower.printNotice(text.NamespaceEntered, "namespace", e.Key.Name, "selector", s.options.Selector)
+		s.namespaces.follower.printNotice(text.NamespaceEntered,
+			"namespace", e.Key.Name, "selector", s.options.Selector)
 	case watch.EventDeleted:
-		s.namespaces.follower.printNotice(text.NamespaceLeft, "namespace", e.Key.Name, "selector", s.options.Selector)
+		s.namespaces.follower.printNotice(text.NamespaceLeft,
+			"namespace", e.Key.Name, "selector", s.options.Selector)
 	}
 }

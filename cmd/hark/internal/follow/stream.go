@@ -28,13 +28,18 @@ type stream struct {
 	kind     kube.Kind // in the version that was found first
 	source   *listwatch.Source
 	informer *informer.Informer
-	name     string
-	cancel   context.CancelCauseFunc // ends the whole Follower; set before run
+	// name is that of the only selected object, or "".
+	name string
+	// cancel ends the whole Follower. It is set before run is called.
+	cancel context.CancelCauseFunc
 
-	mu sync.Mutex // several watches report their states
+	// mu guards the fields below, because several watches report their states
+	// concurrently.
+	mu sync.Mutex
 	// links has a reporter for each watch, by its watch.PartStatus.Namespace.
 	links map[string]*connectionReporter
-	// isMissing is set from the line that an optional kind is missing until the one that it has appeared.
+	// isMissing is true between the notice that an optional kind is missing and
+	// the notice that it has appeared.
 	isMissing bool
 	// isStale is set from the call of Options.OnStale until no watch is stale.
 	isStale bool
@@ -65,14 +70,21 @@ func (s *stream) run(ctx context.Context) error {
 	defer showing.Wait()
 	showing.Go(func() {
 		s.follower.options.Dash.ShowInformer(ctx, func() observe.Informer {
-			return observe.Informer{Kind: s.kind, Options: s.source.Options(), InformerStatus: i.Status(), All: i.Store().All()}
+			return observe.Informer{
+				Kind:           s.kind,
+				Options:        s.source.Options(),
+				InformerStatus: i.Status(),
+				All:            i.Store().All(),
+			}
 		})
 	})
 	showing.Go(func() { s.reportSlowList(ctx) })
 	return i.Run(ctx)
 }
 
-// reportSlowList says that the first list takes long. A failure has a line of its own.
+// reportSlowList prints a notice if the first list is still under way after
+// Options.SlowAfter. It ignores watches that wait after a failure, because
+// reportWatch has explained those.
 func (s *stream) reportSlowList(ctx context.Context) {
 	limit := s.follower.options.SlowAfter
 	if limit == 0 || sleep.For(ctx, limit) != nil {
@@ -91,20 +103,26 @@ func (s *stream) handleEvent(e informer.Event) {
 		f.options.Handle(s.source.Kind(), e)
 		return
 	}
+
 	if e.Type == watch.EventDeleted && e.Cause == watch.CauseScope {
-		return // the object exists; a notice has said why its namespace is not watched
+		// The object still exists. A notice has said why its namespace is no
+		// longer watched.
+		return
 	}
 	isUnchanged := e.Cause == watch.CauseInitial && e.Merged == 0
 	if isUnchanged && f.options.SkipExisting {
 		return
 	}
+
 	event := toPrinterEvent(f.options.Printer, s.kind, e, time.Now())
 	if f.options.HideManagedFields {
 		unstructured.RemoveNestedField(event.Object, "metadata", "managedFields")
 	}
 	if event.Err != nil {
-		f.printNotice(text.Undecodable, "kind", s.kind.GVK.Kind, "key", e.Key.String(), "reason", event.Err.Error())
+		f.printNotice(text.Undecodable,
+			"kind", s.kind.GVK.Kind, "key", e.Key.String(), "reason", event.Err.Error())
 	}
+
 	if err := f.print(event); err != nil {
 		s.cancel(err)
 		return
@@ -119,6 +137,7 @@ func (f *Follower) print(event printer.Event) error {
 	if event.Merged > 0 {
 		f.mergeNotice.Do(func() { f.printNotice(text.Merged) })
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out, err := f.options.Printer.Append(nil, event)
@@ -133,16 +152,22 @@ func (f *Follower) print(event printer.Event) error {
 func (s *stream) handleStatus(watch.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	watches := s.informer.Watches()
 	if s.source.Options().Optional {
 		watches = s.reportPresence(watches)
 	}
+
+	// Building a new map drops the reporters of watches that have ended.
 	links := make(map[string]*connectionReporter, len(watches))
 	for _, w := range watches {
 		link := s.links[w.Namespace]
 		if link == nil {
 			link = &connectionReporter{
-				kind: s.source.Kind(), namespace: cmp.Or(w.Namespace, s.source.Options().Namespace), isPart: w.Namespace != "", lang: s.follower.options.Lang,
+				kind:      s.source.Kind(),
+				namespace: cmp.Or(w.Namespace, s.source.Options().Namespace),
+				isPart:    w.Namespace != "",
+				lang:      s.follower.options.Lang,
 			}
 		}
 		links[w.Namespace] = link
@@ -151,22 +176,31 @@ func (s *stream) handleStatus(watch.Status) {
 	s.links = links
 }
 
-// handleStale calls Options.OnStale once for all watches.
+// handleStale calls Options.OnStale when the first of the watches becomes stale.
 func (s *stream) handleStale() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	wasStale := s.isStale
-	s.isStale = slices.ContainsFunc(s.informer.Watches(), func(w watch.PartStatus) bool { return w.Stale })
+	s.isStale = slices.ContainsFunc(s.informer.Watches(), func(w watch.PartStatus) bool {
+		return w.Stale
+	})
 	if onStale := s.follower.options.OnStale; s.isStale && !wasStale && onStale != nil {
 		onStale(cmp.Or(s.kind.GVK.Kind, s.kind.String()))
 	}
 }
 
-// reportPresence says once for all watches that an optional kind is missing or has appeared, which is no failure. It
-// returns the watches that do not miss the kind.
+// reportPresence prints one notice for all watches when an optional kind is
+// missing or has appeared. A missing optional kind is not a failure, so the
+// watches that report it are left out of the result.
 func (s *stream) reportPresence(watches []watch.PartStatus) []watch.PartStatus {
-	missesKind := func(w watch.PartStatus) bool { return w.Reason != nil && w.Reason.Type == watch.ErrorNotFound }
-	isWatching := func(w watch.PartStatus) bool { return w.Phase == watch.PhaseWatching && w.Reason == nil }
+	missesKind := func(w watch.PartStatus) bool {
+		return w.Reason != nil && w.Reason.Type == watch.ErrorNotFound
+	}
+	isWatching := func(w watch.PartStatus) bool {
+		return w.Phase == watch.PhaseWatching && w.Reason == nil
+	}
+
 	isMissing := slices.ContainsFunc(watches, missesKind)
 	switch {
 	case isMissing && !s.isMissing:
@@ -185,12 +219,15 @@ func (s *stream) reportWatch(link *connectionReporter, status watch.Status) {
 	if status.Synced && !s.kind.Watchable {
 		return // the list is all that this kind offers
 	}
+
 	isForbidden := status.Reason != nil && status.Reason.Type == watch.ErrorForbidden
 	mayOnlyList := isForbidden && status.Synced && isAboutWatch(status.Reason)
 	if mayOnlyList && s.follower.options.ListsSuffice {
 		return
 	}
-	isSkipped := isForbidden && link.isPart && s.follower.options.SkipForbiddenNamespaces && s.mayListAnything()
+
+	isSkipped := isForbidden && link.isPart && s.follower.options.SkipForbiddenNamespaces &&
+		s.mayListAnything()
 	isFinal := isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status)
 	if isFinal && !isSkipped {
 		refused := &RefusedError{Err: status.Reason}
@@ -200,12 +237,14 @@ func (s *stream) reportWatch(link *connectionReporter, status watch.Status) {
 		s.cancel(refused)
 		return
 	}
+
 	for _, line := range link.nextNotice(status) {
 		s.follower.options.Say(text.Printable(line))
 	}
 }
 
-// mayListAnything is false if the informer will not be synced before the server changes its answers.
+// mayListAnything reports whether the informer is synced, or may still become so
+// without the server changing its answers.
 func (s *stream) mayListAnything() bool {
 	return chans.IsClosed(s.informer.Synced()) || !s.informer.CannotListAnyPart()
 }
@@ -216,10 +255,10 @@ func (s *stream) shouldGiveUp(status watch.Status) bool {
 	return limit > 0 && !status.Synced && status.Reason != nil && status.Failures >= limit
 }
 
-// isPermanent reports whether a retry cannot help after this error of a first request:
-// the request itself is invalid, or the credentials are. Credentials of a watch
-// that has worked may be renewed. With NoWait a missing permission or resource is
-// final too.
+// isPermanent reports whether a retry cannot help after this error of a first
+// request: the request itself is invalid, or the credentials are. Credentials of
+// a watch that has worked may be renewed. With NoWait a missing permission or
+// resource is final too.
 func isPermanent(status watch.Status, noWait bool) bool {
 	if status.Phase != watch.PhaseWaiting || status.Reason == nil {
 		return false
@@ -239,21 +278,28 @@ func (s *stream) reportBadObject(bad *watch.Error) {
 	s.follower.printNotice(text.BadObject, "kind", s.kind.GVK.Kind, "reason", bad.Error())
 }
 
-// waitInitialPrinted waits until the existing objects have been printed. If a single named object does not
-// exist, it prints a message, or ends the Follower with NoWait.
-func (s *stream) waitInitialPrinted(ctx context.Context, i *informer.Informer, handler *informer.Handler) {
+// waitInitialPrinted waits until the existing objects have been printed. If a
+// single named object does not exist, it prints a message, or ends the Follower
+// with NoWait.
+func (s *stream) waitInitialPrinted(
+	ctx context.Context, i *informer.Informer, handler *informer.Handler,
+) {
 	if handler.WaitSync(ctx) != nil {
 		return // ctx has ended
 	}
+
 	if s.name != "" && i.Store().Len() == 0 && !s.follower.options.OptionalNames {
 		if s.follower.options.NoWait {
 			s.cancel(&RefusedError{Err: &watch.Error{
-				Type: watch.ErrorNotFound, Code: http.StatusNotFound, Message: fmt.Sprintf("%s %q not found", s.kind, s.name),
+				Type:    watch.ErrorNotFound,
+				Code:    http.StatusNotFound,
+				Message: fmt.Sprintf("%s %q not found", s.kind, s.name),
 			}})
 			return
 		}
 		s.follower.printNotice(text.WaitingForName, "name", s.kind.String()+"/"+s.name)
 	}
+
 	if s.follower.options.Ready != nil {
 		s.follower.options.Ready()
 	}
