@@ -32,6 +32,7 @@ func writeManualAndCompletions(dir string) error {
 			return err
 		}
 	}
+
 	command := root.CommandForManual()
 	return errors.Join(
 		doc.GenManTree(command, &doc.GenManHeader{Source: "hark", Manual: "Hark"}, pages),
