@@ -46,13 +46,16 @@ func (p *Printer) toEventJSON(event Event, changes []diff.Change) eventJSON {
 	if event.Err != nil {
 		d.Error = event.Err.Error()
 	}
+
+	// Changes points to a slice that is never nil, so that a modification
+	// without changed fields has "changes":[] rather than null.
 	if p.options.Diff && event.Old != nil && event.Object != nil {
 		d.Changes = new(append([]diff.Change{}, changes...))
 	}
 	return d
 }
 
-// appendJSON writes one line.
+// appendJSON appends the event as one line of JSON.
 func (p *Printer) appendJSON(dst []byte, event Event, changes []diff.Change) ([]byte, error) {
 	buffer := &bytes.Buffer{}
 	encoder := json.NewEncoder(buffer)

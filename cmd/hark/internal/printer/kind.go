@@ -23,6 +23,7 @@ func newKindColumn(o Options) kindColumn {
 	for _, kind := range o.Kinds {
 		sameName[kind.Kind]++
 	}
+
 	for _, kind := range o.Kinds {
 		label := kind.Kind
 		if sameName[label] > 1 && kind.Group != "" {

@@ -25,7 +25,10 @@ var verbs = map[watch.EventType]struct{ word, color string }{
 
 const plainColor = "\x1b[0m"
 
-// appendText writes [15:04:05] Modified default/tmp 1/1 Running.
+// appendText appends the line of an event, followed by its changed fields if
+// Options.Diff is set. The line looks like this:
+//
+//	[15:04:05] Modified default/tmp 1/1 Running
 func (p *Printer) appendText(dst []byte, event Event, changes []diff.Change) []byte {
 	dst = append(dst, '[')
 	dst = event.Time.AppendFormat(dst, clock)
@@ -34,12 +37,14 @@ func (p *Printer) appendText(dst []byte, event Event, changes []diff.Change) []b
 	dst = append(dst, ' ')
 	dst = p.kinds.append(dst, event.Kind)
 	dst = append(dst, text.Printable(event.Key.String())...)
+
 	dst = p.appendStatus(dst, event)
 	if summary := p.explainChanges(event, changes); summary != "" {
 		dst = append(dst, p.options.Lang.Colon()...)
 		dst = append(dst, text.Printable(summary)...)
 	}
 	dst = append(dst, '\n')
+
 	if p.options.Diff {
 		for _, change := range changes {
 			dst = AppendChange(dst, change)
@@ -59,6 +64,7 @@ func (p *Printer) appendStatus(dst []byte, event Event) []byte {
 		dst = append(dst, ' ')
 		dst = append(dst, text.Truncate(text.Printable(summary), statusCells)...)
 	}
+
 	if isDeleting(event) && !strings.Contains(summary, "Terminating") {
 		dst = append(dst, " deleting"...)
 	}
@@ -78,8 +84,8 @@ func statusOf(event Event) string {
 // isDeleting reports whether an object is marked for deletion and still exists.
 func isDeleting(event Event) bool { return event.Deleting && event.Type != watch.EventDeleted }
 
-// explainChanges adds sentences about the change, if Options.Explain is set and there is
-// more to say than the event type.
+// explainChanges returns sentences about the change. It returns "" unless
+// Options.Explain is set and there is more to say than the event type.
 func (p *Printer) explainChanges(event Event, changes []diff.Change) string {
 	var sentences []string
 	switch kind := event.Kind; {
@@ -87,7 +93,8 @@ func (p *Printer) explainChanges(event Event, changes []diff.Change) string {
 	case event.Type == watch.EventAdded:
 		sentences = explain.Added(p.options.Lang, kind.Group, kind.Kind, event.Object)
 	case event.Type == watch.EventModified && event.Old != nil:
-		sentences = explain.Modified(p.options.Lang, kind.Group, kind.Kind, event.Old, event.Object, changes)
+		sentences = explain.Modified(
+			p.options.Lang, kind.Group, kind.Kind, event.Old, event.Object, changes)
 	}
 	return p.options.Lang.Sentences(sentences)
 }
@@ -117,7 +124,8 @@ func AppendChange(dst []byte, change diff.Change) []byte {
 	case diff.Removed:
 		return fmt.Appendf(dst, "    - %s: %s\n", path, formatValue(change.Old))
 	}
-	return fmt.Appendf(dst, "    ~ %s: %s → %s\n", path, formatValue(change.Old), formatValue(change.New))
+	return fmt.Appendf(
+		dst, "    ~ %s: %s → %s\n", path, formatValue(change.Old), formatValue(change.New))
 }
 
 // formatValue formats a value as compact JSON of at most valueCells.

@@ -42,7 +42,9 @@ func ParseFormat(value string) (Format, error) {
 	if slices.Contains(Formats(), Format(value)) {
 		return Format(value), nil
 	}
-	return "", fmt.Errorf("unable to match a printer suitable for the output format %q, allowed formats are: text,json,yaml,name", value)
+	return "", fmt.Errorf(
+		"unable to match a printer suitable for the output format %q, allowed formats are: text,json,yaml,name",
+		value)
 }
 
 // Kind is the kind of an event's object. The object may lack it, because items of
@@ -51,7 +53,7 @@ type Kind = schema.GroupVersionKind
 
 // Event is a change of one object.
 type Event struct {
-	// Time when the change was seen.
+	// Time is when the change was seen.
 	Time time.Time
 	Type watch.EventType
 	// Cause says whether the object existed before, or a watch or a list reported
@@ -59,10 +61,10 @@ type Event struct {
 	Cause watch.Cause
 	Kind  Kind
 	Key   watch.Key
-	// ResourceVersion of the newest known state.
+	// ResourceVersion is that of the newest known state.
 	ResourceVersion string
-	// Object and Old are the decoded states. They are required only if NeededStates says
-	// so. The Printer may change them.
+	// Object and Old are the decoded states. They are required only if
+	// NeededStates says so. The Printer may change them.
 	Object, Old map[string]any
 	// Deleting is true if the object has a deletionTimestamp and still exists.
 	Deleting bool
@@ -73,11 +75,11 @@ type Event struct {
 	Merged int
 }
 
-// Options of a Printer. The zero value writes plain English text.
+// Options configures a Printer. The zero value writes plain English text.
 type Options struct {
-	// Format; Text when empty.
+	// Format is the output format. The default is Text.
 	Format Format
-	// Lang of descriptions; English when empty.
+	// Lang is the language of descriptions. The default is English.
 	Lang text.Lang
 	// Diff adds the changed fields to a modification.
 	Diff bool
@@ -98,7 +100,9 @@ type Options struct {
 type Printer struct {
 	options Options
 	kinds   kindColumn
-	written int // events so far: YAML puts a separator between documents
+	// written counts the events so far, because YAML needs a separator before
+	// every document but the first.
+	written int
 }
 
 // New returns a Printer.
@@ -111,8 +115,8 @@ func New(options Options) *Printer {
 	return &Printer{options: options, kinds: newKindColumn(options)}
 }
 
-// NeededStates reports which decoded states Append needs for an event. It looks at the
-// event's type, cause and kind.
+// NeededStates reports which decoded states Append needs for an event. It looks
+// at the event's type, cause and kind.
 func (p *Printer) NeededStates(event Event) (object, old bool) {
 	old = event.Type == watch.EventModified && (p.options.Diff || p.options.Explain)
 	switch p.options.Format {
@@ -131,6 +135,7 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	if p.options.Format == Name {
 		return appendName(dst, event), nil
 	}
+
 	changes := p.redactAndDiff(event)
 	switch p.options.Format {
 	case JSON:
@@ -144,16 +149,19 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	return p.appendText(dst, event, changes), nil
 }
 
-// redactAndDiff redacts and compares the states of an event.
+// redactAndDiff hides the values of a Secret in the states of the event, in
+// place. For a modification, it returns the changed fields.
 func (p *Printer) redactAndDiff(event Event) []diff.Change {
 	secret := redact.Applies(event.Kind.Group, event.Kind.Kind)
 	var changes []diff.Change
 	if event.Type == watch.EventModified && event.Object != nil && event.Old != nil {
+		// Redact first, or the changes would contain the secret values.
 		if secret {
 			redact.Pair(event.Old, event.Object)
 		}
 		changes = diff.Compare(event.Old, event.Object)
 	}
+
 	if secret && event.Object != nil {
 		redact.Secret(event.Object)
 	}

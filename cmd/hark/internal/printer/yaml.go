@@ -22,29 +22,42 @@ func (p *Printer) appendYAML(dst []byte, event Event, changes []diff.Change) ([]
 	if err != nil {
 		return dst, err
 	}
-	if !json.Valid(line) { // with the levels around the object, it is too deep for the decoder
+
+	// The levels around the object can make the document too deep for the
+	// decoder. It is then printed as JSON, which is valid YAML.
+	if !json.Valid(line) {
 		return append(dst, line...), nil
 	}
 	fields, err := orderedFields(line)
 	if err != nil {
 		return dst, fmt.Errorf("printer: %s: %w", event.Key, err)
 	}
+
 	q := quoter{mark: rand.Text()}
 	marked := q.markStrings(fields, 0)
 	if q.tooDeep {
 		return append(dst, line...), nil // JSON is YAML too
 	}
+
 	out, err := yaml.Marshal(marked)
 	return q.appendEscaped(dst, string(out)), err
 }
 
-// maxDepth limits the levels of a document in block style. Its indentation takes the depth times
-// the lines.
+// maxDepth limits the nesting of a document in block style, because the size of
+// the indentation grows with the depth times the number of lines.
 const maxDepth = 64
 
-// quoter escapes the characters that are not printable, and that the YAML encoder leaves as they
-// are. Escapes need double quotes. The encoder has no option for them, but uses them for a string
-// with a zero byte. So such strings get a zero byte and a mark, which are removed from the output.
+// quoter escapes the unprintable characters that the YAML encoder leaves as they
+// are. Escapes work only within double quotes. The encoder has no option to
+// force those, but it uses them for any string with a zero byte. So such a
+// string gets a zero byte and a mark, which are removed from the output again.
+//
+// For example, with <ZWSP> standing for a zero-width space:
+//
+//	a<ZWSP>             the value
+//	a<ZWSP><NUL>MARK    after markStrings
+//	"a<ZWSP>\0MARK"     as the encoder writes it
+//	"a\u200B"           after appendEscaped
 type quoter struct {
 	mark    string // random, so that no object contains it
 	tooDeep bool   // markStrings has met a value below maxDepth
@@ -52,12 +65,14 @@ type quoter struct {
 
 func needsEscape(r rune) bool { return r > '~' && !text.IsPrintable(r) }
 
-// markStrings returns a value with marks at the strings that need escapes. It may change value.
+// markStrings returns a value with marks at the strings that need escapes. It
+// may change value.
 func (q *quoter) markStrings(value any, depth int) any {
 	if depth > maxDepth {
 		q.tooDeep = true
 		return nil
 	}
+
 	switch value := value.(type) {
 	case string:
 		if strings.ContainsFunc(value, needsEscape) {
@@ -96,18 +111,24 @@ func (q *quoter) appendEscaped(dst []byte, document string) []byte {
 	return dst
 }
 
-// orderedFields decodes a valid JSON object, and keeps the order of its fields and of those of each change.
-// A YAML parser would refuse some JSON, such as U+0080 and long keys.
+// orderedFields decodes a valid JSON object, and keeps the order of its fields
+// and of those of each change. A YAML parser would refuse some JSON, such as
+// U+0080 and long keys.
 func orderedFields(object []byte) (fields yaml.MapSlice, err error) {
 	var values map[string]any
 	if err := utiljson.Unmarshal(object, &values); err != nil {
 		return nil, err
 	}
+
+	// The map has lost the order, so a second pass reads the names. Unmarshal
+	// has checked the syntax, so Token cannot fail.
 	decoder := json.NewDecoder(bytes.NewReader(object))
 	_, _ = decoder.Token() // the opening brace; Unmarshal has checked the syntax
 	for decoder.More() {
 		name, _ := decoder.Token()
 		value := values[name.(string)]
+
+		// Decode consumes the value even if it is not an array.
 		var elements []json.RawMessage
 		if decoder.Decode(&elements) == nil && name == "changes" {
 			for i, change := range elements {

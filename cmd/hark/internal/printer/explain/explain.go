@@ -18,10 +18,15 @@ import (
 
 // Modified returns sentences about the changes from old to new, most important
 // first. For an Event it returns none, because an Event has its own message.
-func Modified(lang text.Lang, group, kind string, old, new map[string]any, changes []diff.Change) []string {
+func Modified(
+	lang text.Lang, group, kind string, old, new map[string]any, changes []diff.Change,
+) []string {
 	if kind == "Event" {
 		return nil
 	}
+
+	// The steps go from the specific to the general. Each consumes the changes
+	// that it describes, and the last one names what is left.
 	s := &explanation{lang: lang, old: old, new: new, changes: changes}
 	if say := byKind[group+"/"+kind]; say != nil {
 		say(s)
@@ -39,9 +44,11 @@ func Added(lang text.Lang, group, kind string, object map[string]any) []string {
 	references, _, _ := unstructured.NestedSlice(object, "metadata", "ownerReferences")
 	for _, r := range references {
 		if owner, _ := r.(map[string]any); owner["controller"] == true {
-			s.addSentence(text.BelongsTo, "owner", fmt.Sprintf("%v/%v", owner["kind"], owner["name"]))
+			s.addSentence(text.BelongsTo,
+				"owner", fmt.Sprintf("%v/%v", owner["kind"], owner["name"]))
 		}
 	}
+
 	if group == "" && kind == "Pod" {
 		s.describePod()
 	}
@@ -63,11 +70,21 @@ var byKind = map[string]func(*explanation){
 }
 
 // explanation collects the sentences about one event.
+//
+// Suppose that spec.replicas, metadata.generation and spec.paused of a
+// Deployment have changed. describeScaling consumes the first change and says
+// that it was scaled. describeMetadata consumes the second without a word. That
+// leaves spec.paused, which describeOtherFields names by its path.
 type explanation struct {
-	lang      text.Lang
-	old, new  map[string]any
-	changes   []diff.Change // that no sentence was about
-	minor     []string      // condition types to mention only if there is nothing else to say
+	lang     text.Lang
+	old, new map[string]any
+
+	// changes holds the changes that have not been consumed yet.
+	changes []diff.Change
+	// minor lists the condition types that are mentioned only if there is
+	// nothing else to say.
+	minor []string
+
 	sentences []string
 }
 
@@ -75,9 +92,11 @@ func (s *explanation) addSentence(m text.Message, pairs ...string) {
 	s.sentences = append(s.sentences, s.lang.Say(m, pairs...))
 }
 
-// consumeChanges returns the changes at and below the path, and marks them as described.
+// consumeChanges returns the changes at and below the path, and marks them as
+// described.
 func (s *explanation) consumeChanges(path string) []diff.Change {
 	var taken []diff.Change
+	// The slice is cloned because the caller of Modified still uses it.
 	s.changes = slices.DeleteFunc(slices.Clone(s.changes), func(c diff.Change) bool {
 		rest, below := strings.CutPrefix(c.Path, path)
 		below = below && (rest == "" || rest[0] == '.' || rest[0] == '[')
@@ -89,13 +108,15 @@ func (s *explanation) consumeChanges(path string) []diff.Change {
 	return taken
 }
 
-// consumeMapChanges takes the changes of the map at the path. Their Path is the name of the
-// entry.
+// consumeMapChanges consumes the changes of the map at the path, and returns one
+// for each changed entry. Their Path is the name of the entry, by which they are
+// sorted.
 func (s *explanation) consumeMapChanges(path string) []diff.Change {
 	var out []diff.Change
 	for _, c := range s.consumeChanges(path) {
 		rest := strings.TrimPrefix(c.Path, path)
 		if rest != "" {
+			// One entry has changed, and rest is .name or ["name"].
 			c.Path = strings.TrimPrefix(rest, ".")
 			if quoted, err := strconv.Unquote(strings.Trim(rest, "[]")); err == nil {
 				c.Path = quoted
@@ -103,6 +124,8 @@ func (s *explanation) consumeMapChanges(path string) []diff.Change {
 			out = append(out, c)
 			continue
 		}
+
+		// The map was added or removed as a whole.
 		removed, _ := c.Old.(map[string]any)
 		for name, value := range removed {
 			out = append(out, diff.Change{Path: name, Op: diff.Removed, Old: value})
@@ -112,16 +135,20 @@ func (s *explanation) consumeMapChanges(path string) []diff.Change {
 			out = append(out, diff.Change{Path: name, Op: diff.Added, New: value})
 		}
 	}
+
 	slices.SortStableFunc(out, func(a, b diff.Change) int { return cmp.Compare(a.Path, b.Path) })
 	return out
 }
 
-// describeMetadata describes changes of deletion, finalizers, labels and annotations.
+// describeMetadata describes changes of deletion, finalizers, labels and
+// annotations.
 func (s *explanation) describeMetadata() {
 	s.consumeChanges("metadata.generation")
 	had, _, _ := unstructured.NestedStringSlice(s.old, "metadata", "finalizers")
 	has, _, _ := unstructured.NestedStringSlice(s.new, "metadata", "finalizers")
-	marked, grace := s.consumeChanges("metadata.deletionTimestamp"), s.consumeChanges("metadata.deletionGracePeriodSeconds")
+
+	marked, grace := s.consumeChanges("metadata.deletionTimestamp"), s.consumeChanges(
+		"metadata.deletionGracePeriodSeconds")
 	switch {
 	case len(marked) > 0 && marked[0].Op == diff.Added && len(has) > 0:
 		s.addSentence(text.MarkedAndWaits, "finalizers", s.lang.List(has))
@@ -130,6 +157,7 @@ func (s *explanation) describeMetadata() {
 	case len(grace) > 0 && fmt.Sprint(grace[0].New) == "0":
 		s.addSentence(text.GraceOver)
 	}
+
 	if len(s.consumeChanges("metadata.finalizers")) > 0 {
 		before, after := sets.New(had...), sets.New(has...)
 		for _, name := range had {
@@ -143,6 +171,7 @@ func (s *explanation) describeMetadata() {
 			}
 		}
 	}
+
 	for _, c := range s.consumeMapChanges("metadata.labels") {
 		if value, _ := shortValueText(c.New); c.Op != diff.Removed {
 			s.addSentence(text.LabelSet, "name", c.Path, "value", value)
@@ -150,6 +179,7 @@ func (s *explanation) describeMetadata() {
 			s.addSentence(text.LabelRemoved, "name", c.Path)
 		}
 	}
+
 	for _, c := range s.consumeMapChanges("metadata.annotations") {
 		value, isShort := shortValueText(c.New)
 		switch {
@@ -172,8 +202,8 @@ var quiet = map[string]bool{
 	"deployment.kubernetes.io/max-replicas":            true,
 }
 
-// describeConditions describes conditions with a new status or reason. Minor conditions
-// are mentioned only if there is nothing else to say.
+// describeConditions describes conditions with a new status or reason. Minor
+// conditions are mentioned only if there is nothing else to say.
 func (s *explanation) describeConditions() {
 	s.consumeChanges("status.conditions")
 	var minor []condition
@@ -184,6 +214,7 @@ func (s *explanation) describeConditions() {
 			s.describeCondition(c)
 		}
 	}
+
 	if len(s.sentences) == 0 {
 		for _, c := range minor {
 			s.describeCondition(c)
@@ -194,7 +225,8 @@ func (s *explanation) describeConditions() {
 func (s *explanation) describeCondition(c condition) {
 	switch reason := cmp.Or(c.message, c.reason); {
 	case reason != "":
-		s.addSentence(text.ConditionBecause, "type", c.kind, "status", c.status, "reason", shortenMessage(reason))
+		s.addSentence(text.ConditionBecause,
+			"type", c.kind, "status", c.status, "reason", shortenMessage(reason))
 	case c.status == "True" || c.before != "":
 		s.addSentence(text.ConditionIs, "type", c.kind, "status", c.status)
 	}
@@ -203,12 +235,14 @@ func (s *explanation) describeCondition(c condition) {
 // condition is an entry of status.conditions with its previous status.
 type condition struct{ kind, status, reason, message, before string }
 
-// changedConditions returns the conditions that are new or have a new status or reason.
+// changedConditions returns the conditions that are new or have a new status or
+// reason.
 func (s *explanation) changedConditions() []condition {
 	before := map[string]condition{}
 	for _, c := range conditionsOf(s.old) {
 		before[c.kind] = c
 	}
+
 	var out []condition
 	for _, c := range conditionsOf(s.new) {
 		if was := before[c.kind]; was.status != c.status || was.reason != c.reason {
@@ -226,7 +260,12 @@ func conditionsOf(object map[string]any) []condition {
 	for _, element := range elements {
 		c, _ := element.(map[string]any)
 		field := func(name string) string { value, _ := c[name].(string); return value }
-		out = append(out, condition{kind: field("type"), status: field("status"), reason: field("reason"), message: field("message")})
+		out = append(out, condition{
+			kind:    field("type"),
+			status:  field("status"),
+			reason:  field("reason"),
+			message: field("message"),
+		})
 	}
 	return out
 }
@@ -234,10 +273,12 @@ func conditionsOf(object map[string]any) []condition {
 // shownFields is the maximum number of fields to name.
 const shownFields = 3
 
-// describeOtherFields names the changed fields that no sentence describes. Fields of the status
-// are named only if there is nothing else to say.
+// describeOtherFields names the changed fields that no sentence describes.
+// Fields of the status are named only if there is nothing else to say.
 func (s *explanation) describeOtherFields() {
-	inStatus := func(c diff.Change) bool { return c.Path == "status" || strings.HasPrefix(c.Path, "status.") }
+	inStatus := func(c diff.Change) bool {
+		return c.Path == "status" || strings.HasPrefix(c.Path, "status.")
+	}
 	var fields []diff.Change
 	observed := false
 	for _, c := range s.changes {
@@ -249,7 +290,9 @@ func (s *explanation) describeOtherFields() {
 			fields = append(fields, c)
 		}
 	}
-	slices.SortStableFunc(fields, func(a, b diff.Change) int { // the spec first
+
+	// Only a few fields are named, so those of the status go last.
+	slices.SortStableFunc(fields, func(a, b diff.Change) int {
 		switch {
 		case inStatus(a) == inStatus(b):
 			return 0
@@ -261,6 +304,7 @@ func (s *explanation) describeOtherFields() {
 	for _, c := range fields[:min(len(fields), shownFields)] {
 		s.describeField(c)
 	}
+
 	switch left := len(fields) - shownFields; {
 	case left > 0:
 		s.addSentence(text.FieldsMore, "count", strconv.Itoa(left))
@@ -289,7 +333,8 @@ func (s *explanation) describeField(c diff.Change) {
 	}
 }
 
-// shortValueText returns the text of a value, and false for objects, lists and long texts.
+// shortValueText returns the text of a value, and false for objects, lists and
+// long texts.
 func shortValueText(value any) (string, bool) {
 	switch value := value.(type) {
 	case map[string]any, []any:
@@ -298,7 +343,8 @@ func shortValueText(value any) (string, bool) {
 		if value == "" {
 			return `""`, true
 		}
-		return value, text.Width(value) <= 63 && !strings.Contains(value, "\n") // as long as a label
+		// 63 is the maximum length of a label's value.
+		return value, text.Width(value) <= 63 && !strings.Contains(value, "\n")
 	}
 	return fmt.Sprint(value), true
 }

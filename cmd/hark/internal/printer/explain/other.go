@@ -10,6 +10,7 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
+// describeNode describes changes of a node's readiness, cordon and taints.
 func (s *explanation) describeNode() {
 	for _, c := range s.changedConditions() {
 		switch {
@@ -17,10 +18,12 @@ func (s *explanation) describeNode() {
 		case c.status == "True":
 			s.addSentence(text.NodeReady)
 		default:
-			s.addSentence(text.NodeNotReady, "reason", shortenMessage(cmp.Or(c.message, c.reason, c.status)))
+			s.addSentence(text.NodeNotReady,
+				"reason", shortenMessage(cmp.Or(c.message, c.reason, c.status)))
 		}
 	}
 	s.minor = []string{"Ready"}
+
 	var old, now corev1.Node
 	if !decode(s.old, &old) || !decode(s.new, &now) {
 		return
@@ -31,6 +34,9 @@ func (s *explanation) describeNode() {
 	case changed:
 		s.addSentence(text.Uncordoned)
 	}
+
+	// A taint is identified by its key and effect. If only its value changes, it
+	// is reported as added, and not also as removed.
 	s.consumeChanges("spec.taints")
 	before, kept := sets.New[string](), sets.New[corev1.Taint]()
 	for _, t := range old.Spec.Taints {
@@ -49,11 +55,13 @@ func (s *explanation) describeNode() {
 	}
 }
 
+// describeService describes a change of the load balancer's addresses.
 func (s *explanation) describeService() {
 	var now corev1.Service
 	if len(s.consumeChanges("status.loadBalancer")) == 0 || !decode(s.new, &now) {
 		return
 	}
+
 	var addresses []string
 	for _, i := range now.Status.LoadBalancer.Ingress {
 		addresses = append(addresses, cmp.Or(i.IP, i.Hostname))

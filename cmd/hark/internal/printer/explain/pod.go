@@ -16,10 +16,12 @@ func (s *explanation) describePod() {
 	if !decode(s.old, &old) || !decode(s.new, &now) {
 		return
 	}
+
 	if now.Spec.NodeName != old.Spec.NodeName {
 		s.consumeChanges("spec.nodeName")
 		s.addSentence(text.Scheduled, "node", now.Spec.NodeName)
 	}
+
 	for _, containers := range [][2][]corev1.ContainerStatus{
 		{old.Status.InitContainerStatuses, now.Status.InitContainerStatuses},
 		{old.Status.ContainerStatuses, now.Status.ContainerStatuses},
@@ -32,6 +34,7 @@ func (s *explanation) describePod() {
 			s.describeContainer(before[c.Name], c)
 		}
 	}
+
 	for _, c := range s.changedConditions() {
 		switch kind := corev1.PodConditionType(c.kind); {
 		case kind == corev1.PodScheduled && c.status == "False":
@@ -42,6 +45,7 @@ func (s *explanation) describePod() {
 			s.addSentence(text.PodNotReady)
 		}
 	}
+
 	if now.Status.Phase != old.Status.Phase {
 		switch reason := cmp.Or(now.Status.Message, now.Status.Reason); {
 		case now.Status.Phase == corev1.PodSucceeded:
@@ -50,12 +54,21 @@ func (s *explanation) describePod() {
 			s.addSentence(text.PodFailed, "reason", shortenMessage(reason))
 		}
 	}
-	s.minor = []string{string(corev1.PodScheduled), string(corev1.PodReady), string(corev1.ContainersReady), string(corev1.PodInitialized), string(corev1.PodReadyToStartContainers)}
+
+	// These conditions mostly repeat what the sentences above have said.
+	s.minor = []string{
+		string(corev1.PodScheduled),
+		string(corev1.PodReady),
+		string(corev1.ContainersReady),
+		string(corev1.PodInitialized),
+		string(corev1.PodReadyToStartContainers),
+	}
 }
 
-// describeContainer describes a container: how it ended, that it was started, or why it
-// waits.
+// describeContainer describes a container: how it ended, that it was started, or
+// why it waits.
 func (s *explanation) describeContainer(old, now corev1.ContainerStatus) {
+	// A termination and the restart after it share one sentence.
 	sentence := ""
 	if end := lastTermination(now); end != nil && !showsTermination(old, end) {
 		sentence = s.describeTermination(now.Name, end)
@@ -71,6 +84,8 @@ func (s *explanation) describeContainer(old, now corev1.ContainerStatus) {
 	if sentence != "" {
 		s.sentences = append(s.sentences, sentence)
 	}
+
+	// A wait is described only when it begins or its reason changes.
 	waiting := now.State.Waiting
 	if waiting == nil || old.State.Waiting != nil && old.State.Waiting.Reason == waiting.Reason {
 		return
@@ -80,7 +95,8 @@ func (s *explanation) describeContainer(old, now corev1.ContainerStatus) {
 	case "ContainerCreating":
 		s.addSentence(text.Creating, "name", now.Name)
 	default:
-		s.addSentence(text.Waits, "name", now.Name, "reason", shortenMessage(cmp.Or(waiting.Message, waiting.Reason)))
+		s.addSentence(text.Waits,
+			"name", now.Name, "reason", shortenMessage(cmp.Or(waiting.Message, waiting.Reason)))
 	}
 }
 
@@ -95,6 +111,7 @@ func showsTermination(c corev1.ContainerStatus, end *corev1.ContainerStateTermin
 	return was != nil && was.ContainerID == end.ContainerID && was.FinishedAt.Equal(&end.FinishedAt)
 }
 
+// describeTermination returns the sentence about how a container has ended.
 func (s *explanation) describeTermination(name string, end *corev1.ContainerStateTerminated) string {
 	code := strconv.Itoa(int(end.ExitCode))
 	switch end.Reason {
@@ -123,7 +140,9 @@ func (s *explanation) ordinal(n int) string {
 	return number + "th"
 }
 
-// decode converts to a typed object and reports whether that succeeded.
+// decode converts to a typed object and reports whether that succeeded. A nil
+// object, such as the old state of a new pod, leaves into as it is.
 func decode(object map[string]any, into any) bool {
-	return object == nil || runtime.DefaultUnstructuredConverter.FromUnstructured(object, into) == nil
+	return object == nil ||
+		runtime.DefaultUnstructuredConverter.FromUnstructured(object, into) == nil
 }

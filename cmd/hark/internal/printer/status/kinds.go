@@ -6,7 +6,8 @@ import (
 	"strconv"
 )
 
-// nodeStatus returns the STATUS that kubectl shows: Ready, NotReady,SchedulingDisabled.
+// nodeStatus returns the STATUS that kubectl shows, such as "Ready" or
+// "NotReady,SchedulingDisabled".
 func nodeStatus(o map[string]any) string {
 	state := "Unknown"
 	if ready := findCondition(o, "Ready"); ready != nil {
@@ -50,16 +51,18 @@ func rolloutStatus(o map[string]any) string {
 func daemonSetStatus(o map[string]any) string {
 	have, _ := intAt(o, "status", "numberReady")
 	want, _ := intAt(o, "status", "desiredNumberScheduled")
-	return formatRatio("ready", have, want) + rolloutProgressSuffix(o, "updatedNumberScheduled", want)
+	return formatRatio("ready", have, want) + rolloutProgressSuffix(
+		o, "updatedNumberScheduled", want)
 }
 
-// rolloutProgressSuffix returns the unfinished parts of a rollout, each after a blank. It returns
-// "" until a controller has seen the object.
+// rolloutProgressSuffix returns the unfinished parts of a rollout, each after a
+// blank. It returns "" until a controller has seen the object.
 func rolloutProgressSuffix(o map[string]any, updated string, want int64) string {
 	observed, seen := intAt(o, "status", "observedGeneration")
 	if !seen {
 		return ""
 	}
+
 	line := ""
 	if n, _ := intAt(o, "status", updated); n != want { // an absent number means 0
 		line = fmt.Sprintf(" updated=%d", n)
@@ -76,6 +79,7 @@ func jobStatus(o map[string]any) string {
 	if failed := findCondition(o, "Failed"); failed["status"] == "True" {
 		return formatKeyValue("failed", cmp.Or(textAt(failed, "reason"), "True"))
 	}
+
 	want, ok := intAt(o, "spec", "completions")
 	if !ok {
 		want = 1
@@ -92,7 +96,8 @@ func cronJobStatus(o map[string]any) string {
 	return fmt.Sprintf("active=%d", len(active))
 }
 
-// serviceStatus returns the address of a load balancer, or the type of another service.
+// serviceStatus returns the address of a load balancer, or the type of another
+// service.
 func serviceStatus(o map[string]any) string {
 	if kind := textAt(o, "spec", "type"); kind != "LoadBalancer" {
 		return formatKeyValue("type", kind)
@@ -100,6 +105,8 @@ func serviceStatus(o map[string]any) string {
 	return addressStatus(o)
 }
 
+// addressStatus returns the first address of the load balancer of a Service or
+// an Ingress.
 func addressStatus(o map[string]any) string {
 	ingress, _ := valueAt(o, "status", "loadBalancer", "ingress").([]any)
 	for _, element := range ingress {
@@ -111,8 +118,8 @@ func addressStatus(o map[string]any) string {
 	return "address=<pending>"
 }
 
-// endpointsStatus counts the ready endpoints. An unknown condition counts as ready, as
-// the API defines it for EndpointConditions.
+// endpointsStatus counts the ready endpoints. An unknown condition counts as
+// ready, as the API defines it for EndpointConditions.
 func endpointsStatus(o map[string]any) string {
 	list, _ := o["endpoints"].([]any)
 	var have int64
@@ -144,8 +151,8 @@ func attachmentStatus(o map[string]any) string {
 	return ""
 }
 
-// genericStatus returns the status of all other kinds: a common condition, a phase or
-// state, or the number of ready replicas.
+// genericStatus returns the status of all other kinds: a common condition, a
+// phase or state, or the number of ready replicas.
 func genericStatus(o map[string]any) string {
 	for _, c := range [...][2]string{
 		{"Ready", "ready"}, {"Available", "available"}, {"Succeeded", "succeeded"},
@@ -156,11 +163,13 @@ func genericStatus(o map[string]any) string {
 			return formatKeyValue(c[1], status)
 		}
 	}
+
 	for _, name := range [...]string{"phase", "state"} {
 		if value := textAt(o, "status", name); value != "" {
 			return formatKeyValue(name, value)
 		}
 	}
+
 	have, hasReady := intAt(o, "status", "readyReplicas")
 	want, hasReplicas := intAt(o, "spec", "replicas")
 	if hasReady && hasReplicas {
@@ -178,6 +187,9 @@ func eventStatus(o map[string]any) string {
 		summary += ": "
 	}
 	summary += message
+
+	// Where the count is depends on the API group, and on whether the Event is
+	// part of a series.
 	for _, path := range [...][]string{{"series", "count"}, {"count"}, {"deprecatedCount"}} {
 		if n, _ := intAt(o, path...); n > 1 {
 			return fmt.Sprintf("%s (x%d)", summary, n)

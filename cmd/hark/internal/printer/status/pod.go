@@ -10,18 +10,20 @@ import (
 	"github.com/gocampus/hark/internal/display/podstatus"
 )
 
-// podStatus returns the status that "kubectl get pods" shows, and why a container last
-// ended: 0/1 CrashLoopBackOff restarts=5 (OOMKilled).
+// podStatus returns the status that "kubectl get pods" shows, and why a
+// container last ended: 0/1 CrashLoopBackOff restarts=5 (OOMKilled).
 func podStatus(o map[string]any) string {
 	var p corev1.Pod
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o, &p); err != nil {
 		return textAt(o, "status", "phase")
 	}
+
 	s := podstatus.Of(&p)
 	line := strings.TrimSpace(fmt.Sprintf("%d/%d %s", s.Ready, s.Containers, s.Status))
 	if s.Restarts == 0 {
 		return line
 	}
+
 	line += fmt.Sprintf(" restarts=%d", s.Restarts)
 	if why := lastTerminationReason(&p); why != "" {
 		line += " (" + why + ")"
@@ -29,11 +31,15 @@ func podStatus(o map[string]any) string {
 	return line
 }
 
-// lastTerminationReason returns the reason of the latest termination, such as OOMKilled or
-// ExitCode:1. It prefers the exit code to the reason Error, which says less.
+// lastTerminationReason returns the reason of the latest termination, such as
+// OOMKilled or ExitCode:1. It prefers the exit code to the reason Error, which
+// says less.
 func lastTerminationReason(p *corev1.Pod) string {
 	var last *corev1.ContainerStateTerminated
-	for _, containers := range [][]corev1.ContainerStatus{p.Status.ContainerStatuses, p.Status.InitContainerStatuses} {
+	for _, containers := range [][]corev1.ContainerStatus{
+		p.Status.ContainerStatuses,
+		p.Status.InitContainerStatuses,
+	} {
 		for _, c := range containers {
 			end := c.LastTerminationState.Terminated
 			if end != nil && (last == nil || last.FinishedAt.Before(&end.FinishedAt)) {
@@ -41,6 +47,7 @@ func lastTerminationReason(p *corev1.Pod) string {
 			}
 		}
 	}
+
 	switch {
 	case last == nil:
 		return ""

@@ -21,7 +21,7 @@ func Of(group, kind string, object map[string]any) string {
 	return genericStatus(object)
 }
 
-// byKind holds the functions for the built-in kinds.
+// byKind holds the functions for the built-in kinds, by "group/Kind".
 var byKind = map[string]func(map[string]any) string{
 	"/Pod":                   podStatus,
 	"/Namespace":             phaseStatus,
@@ -43,9 +43,11 @@ var byKind = map[string]func(map[string]any) string{
 	"batch/Job":     jobStatus,
 	"batch/CronJob": cronJobStatus,
 
-	"networking.k8s.io/Ingress":           addressStatus,
-	"discovery.k8s.io/EndpointSlice":      endpointsStatus,
-	"coordination.k8s.io/Lease":           func(o map[string]any) string { return formatKeyValue("holder", textAt(o, "spec", "holderIdentity")) },
+	"networking.k8s.io/Ingress":      addressStatus,
+	"discovery.k8s.io/EndpointSlice": endpointsStatus,
+	"coordination.k8s.io/Lease": func(o map[string]any) string {
+		return formatKeyValue("holder", textAt(o, "spec", "holderIdentity"))
+	},
 	"policy/PodDisruptionBudget":          disruptionBudgetStatus,
 	"autoscaling/HorizontalPodAutoscaler": autoscalerStatus,
 	"events.k8s.io/Event":                 eventStatus,
