@@ -6,6 +6,6 @@
 // program at once. An error is one line in kubectl's words. A second line,
 // beginning with "try:", gives advice.
 //
-// Each command has a package below ../cmd. The packages below this one are shared by
-// commands. The tests of all commands are here, and call Main.
+// The larger commands have their own packages below ../subcommand, and share the
+// packages beside this one. The tests of all commands are here, and call Main.
 package root

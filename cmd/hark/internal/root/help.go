@@ -13,7 +13,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// newHelpCommand is "hark help COMMAND".
+// newHelpCommand returns the command "hark help COMMAND".
 func newHelpCommand(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND]",
@@ -28,17 +28,21 @@ func newHelpCommand(env *cmdutil.Env) *cobra.Command {
 			}
 			return target.Help()
 		},
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+		ValidArgsFunction: func(
+			cmd *cobra.Command, args []string, _ string,
+		) ([]string, cobra.ShellCompDirective) {
 			return commandNames(cmd.Root(), args), cobra.ShellCompDirectiveNoFileComp
 		},
 	}
 }
 
-// commandNames lists the commands for the root's help.
+// commandNames returns the completions for the argument of "hark help", each
+// with its description after a tab. There are none once a command is chosen.
 func commandNames(root *cobra.Command, chosen []string) []string {
 	if len(chosen) > 0 {
 		return nil
 	}
+
 	var names []string
 	for _, command := range root.Commands() {
 		if command.IsAvailableCommand() {
@@ -61,7 +65,9 @@ func printHelp(env *cmdutil.Env, cmd *cobra.Command) {
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(&page, "\n%s\n", env.Say(text.HelpMore, "command", cmd.CommandPath()))
 	}
-	_, _ = fmt.Fprint(cmd.OutOrStdout(), page.String()) // output remembers the error
+
+	// cmdutil.Output remembers an error, and reportResult reports it.
+	_, _ = fmt.Fprint(cmd.OutOrStdout(), page.String())
 }
 
 func useLine(cmd *cobra.Command) string {
@@ -79,6 +85,7 @@ func writeCommands(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) 
 	if !cmd.HasAvailableSubCommands() {
 		return
 	}
+
 	fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpCommands))
 	var rows [][]string
 	for _, sub := range cmd.Commands() {
@@ -101,6 +108,7 @@ func writeFlags(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
 			own = append(own, flagRow(env, flag))
 		}
 	})
+
 	fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpFlags))
 	writeTable(page, own)
 	if len(connection) > 0 {
@@ -109,15 +117,20 @@ func writeFlags(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
 	}
 }
 
+// flagRow returns the two columns of a flag's help: its names with its value,
+// and its description.
 func flagRow(env *cmdutil.Env, flag *pflag.Flag) []string {
 	left := "    --" + flag.Name
 	if flag.Shorthand != "" {
 		left = "-" + flag.Shorthand + ", --" + flag.Name
 	}
+
 	value, about := pflag.UnquoteUsage(flag)
 	if value != "" {
 		left += " " + strings.ToUpper(value)
 	}
+
+	// A default that is a zero value goes without saying.
 	switch flag.DefValue {
 	case "", "false", "0", "0s", "[]":
 	default:

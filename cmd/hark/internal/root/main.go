@@ -23,12 +23,14 @@ import (
 // that it started has ended.
 func Main(ctx context.Context, p cmdutil.Process) int {
 	discardLogs()
+
 	env := cmdutil.NewEnv(p)
 	root := newRoot(env)
 	root.SetArgs(env.Arguments)
 	root.SetIn(p.In)
 	root.SetOut(env.Stdout)
 	root.SetErr(p.Err)
+
 	err := root.ExecuteContext(ctx)
 	if env.TempDir != "" {
 		err = errors.Join(err, process.RemoveTempDir(env.TempDir))
@@ -46,8 +48,10 @@ func reportResult(env *cmdutil.Env, err error) int {
 	switch {
 	case isFailure && failed.Undone:
 	case console.ReaderGone(env.Stdout.Err()) || console.ReaderGone(err):
-		return cmdutil.ExitDone // the reader of the output has closed it
+		// The reader has seen enough, as in "hark watch pods | head -1".
+		return cmdutil.ExitDone
 	case err == nil:
+		// Not every write is checked, but Stdout remembers the first error.
 		err = env.Stdout.Err()
 	case errors.Is(err, context.Canceled) || errors.Is(err, cmdutil.ErrInterrupted):
 		return cmdutil.ExitDone
@@ -55,6 +59,7 @@ func reportResult(env *cmdutil.Env, err error) int {
 	if err == nil {
 		return cmdutil.ExitDone
 	}
+
 	f := connect.Explain(env, err)
 	printFailure(env.Err, f)
 	return f.Code

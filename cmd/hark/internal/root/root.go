@@ -29,7 +29,9 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 		Long:          env.Say(text.RootLong),
 		SilenceErrors: true, // reportResult reports them
 		SilenceUsage:  true,
-		Args:          func(cmd *cobra.Command, args []string) error { return rejectUnknownCommand(env, cmd, args) },
+		Args: func(cmd *cobra.Command, args []string) error {
+			return rejectUnknownCommand(env, cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version, _ := cmd.Flags().GetBool("version"); version {
 				return printVersion(env, cmd, "text")
@@ -39,13 +41,16 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 
 		SuggestionsMinimumDistance: 2,
 	}
+
 	root.CompletionOptions.DisableDefaultCmd = true // completion.go has our own
 	root.Flags().Bool("version", false, env.Pick("Show the version", "显示版本"))
 	root.PersistentFlags().BoolP("help", "h", false, env.Pick("Show this help", "显示帮助"))
-	root.PersistentFlags().String("lang", "", env.Pick("`Language`: en or zh; by default from LC_ALL, LC_MESSAGES or LANG",
+	root.PersistentFlags().String("lang", "", env.Pick(
+		"`Language`: en or zh; by default from LC_ALL, LC_MESSAGES or LANG",
 		"`语言`：en 或 zh；默认由 LC_ALL、LC_MESSAGES 或 LANG 决定"))
 	cmdutil.CompleteWords(root, "lang", string(text.English), string(text.Chinese))
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		env.CommandPath = cmd.CommandPath()
 		env.CanWait = cmd.Flags().Lookup("wait") != nil
@@ -54,7 +59,9 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 		}
 		return connect.CopyPipedFiles(env, cmd)
 	}
+
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		// If the user has forgotten "--", the flag may be meant for the program.
 		if strings.Contains(cmd.Use, "-- CMD") && !slices.Contains(env.Arguments, "--") {
 			if try, found := runner.SuggestDashes(env, cmd); found { // the flag is the program's
 				return cmdutil.UsageError(err.Error(), try)
@@ -67,21 +74,31 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 		}
 		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	})
+
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printHelp(env, cmd) })
-	root.AddCommand(watch.NewCommand(env), runcmd.NewCommand(env), manifest.NewCommand(env), demo.NewCommand(env), inspect.NewCommand(env), newVersionCommand(env), newCompletionCommand(env))
+	root.AddCommand(
+		watch.NewCommand(env),
+		runcmd.NewCommand(env),
+		manifest.NewCommand(env),
+		demo.NewCommand(env),
+		inspect.NewCommand(env),
+		newVersionCommand(env),
+		newCompletionCommand(env))
 	root.SetHelpCommand(newHelpCommand(env))
 	return root
 }
 
-// rejectUnknownCommand rejects arguments of a command with subcommands: such an argument
-// is an unknown subcommand.
+// rejectUnknownCommand rejects arguments of a command with subcommands: such an
+// argument is an unknown subcommand.
 func rejectUnknownCommand(env *cmdutil.Env, parent *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
+
 	path := parent.CommandPath()
 	message := fmt.Sprintf("unknown command %q for %q", args[0], path)
 	if alike := parent.SuggestionsFor(args[0]); len(alike) > 0 {
+		// Suggest the whole command line, with the mistyped word corrected.
 		typed := slices.Clone(env.Arguments)
 		typed[slices.Index(typed, args[0])] = alike[0]
 		return cmdutil.UsageError(message, env.CommandLine(typed))
@@ -95,14 +112,24 @@ func similarFlag(flags *pflag.FlagSet, typed string) string {
 	if len(typed) == 1 {
 		return "" // any flag with this letter would do
 	}
+
 	names := &cobra.Command{}
 	flags.VisitAll(func(flag *pflag.Flag) {
-		names.AddCommand(&cobra.Command{Use: flag.Name, Hidden: flag.Hidden, Run: func(*cobra.Command, []string) {}})
+		names.AddCommand(&cobra.Command{
+			Use:    flag.Name,
+			Hidden: flag.Hidden,
+			Run:    func(*cobra.Command, []string) {},
+		})
 	})
+
+	// Look for the closest names first. A word of up to three letters may be one
+	// edit away, and a longer one two.
 	for distance := range min(2, (len(typed)+2)/3) {
 		names.SuggestionsMinimumDistance = distance + 1
 		if alike := names.SuggestionsFor(typed); len(alike) > 0 {
-			return slices.MaxFunc(alike, func(a, b string) int { return len(a) - len(b) }) // for --onec, --once and not --on
+			// Prefer the longest name: for --onec, suggest --once rather than
+			// --on.
+			return slices.MaxFunc(alike, func(a, b string) int { return len(a) - len(b) })
 		}
 	}
 	return ""
@@ -115,9 +142,11 @@ func checkLang(env *cmdutil.Env, cmd *cobra.Command) error {
 	if flag == nil || !flag.Changed {
 		return nil
 	}
+
 	value := flag.Value.String()
 	if _, err := text.ParseLang(value); err != nil {
-		return cmdutil.UsageError(env.Say(text.BadLang, "value", fmt.Sprintf("%q", value)), env.TryHelp(cmd))
+		return cmdutil.UsageError(
+			env.Say(text.BadLang, "value", fmt.Sprintf("%q", value)), env.TryHelp(cmd))
 	}
 	return nil
 }

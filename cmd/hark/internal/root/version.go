@@ -41,10 +41,12 @@ func newVersionCommand(env *cmdutil.Env) *cobra.Command {
 	return cmd
 }
 
+// printVersion prints the description of this build as text or JSON.
 func printVersion(env *cmdutil.Env, cmd *cobra.Command, format string) error {
 	if err := env.CheckFormat(cmd, format); err != nil {
 		return err
 	}
+
 	info, _ := debug.ReadBuildInfo()
 	b := buildOf(info)
 	if format == "json" {
@@ -54,7 +56,7 @@ func printVersion(env *cmdutil.Env, cmd *cobra.Command, format string) error {
 	return err
 }
 
-// String writes the build on one line.
+// String describes the build on one line.
 func (b buildDescription) String() string {
 	line := fmt.Sprintf("hark %s (%s, %s", b.Version, b.Go, b.Platform)
 	if len(b.Commit) >= 12 {
@@ -69,12 +71,15 @@ func (b buildDescription) String() string {
 // buildOf reads the build information that the go command stores in programs.
 func buildOf(info *debug.BuildInfo) buildDescription {
 	b := buildDescription{
-		Schema: versionSchema, Version: "devel", Go: runtime.Version(),
+		Schema:   versionSchema,
+		Version:  "devel",
+		Go:       runtime.Version(),
 		Platform: runtime.GOOS + "/" + runtime.GOARCH,
 	}
 	if info == nil {
 		return b
 	}
+
 	if v := cmp.Or(released, info.Main.Version); v != "" && v != "(devel)" {
 		b.Version = v
 	}
@@ -83,6 +88,7 @@ func buildOf(info *debug.BuildInfo) buildDescription {
 			b.ClientGo = dep.Version
 		}
 	}
+
 	for _, setting := range info.Settings {
 		switch setting.Key {
 		case "vcs.revision":
