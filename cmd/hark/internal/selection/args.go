@@ -17,20 +17,28 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 )
 
-// Target is one type of the command, with the name and the options of its argument.
+// Target is a resource type from the command line, with the name and the options
+// that its argument gives.
 type Target struct {
 	Kind, Name string
-	// These replace the flags unless they are "". namespaces is sorted and joined by commas.
+	// These options override the flags unless they are empty. The namespaces are
+	// sorted and joined by commas.
 	namespaces, selector, fieldSelector string
 }
 
-// everyNamespace is the value of :n= for all namespaces. No namespace can have this name.
+// everyNamespace is the value of :n= for all namespaces. No namespace can have
+// this name.
 const everyNamespace = "ALL"
 
 // String returns the target as an argument.
 func (t Target) String() string {
 	arg := t.Kind
-	for _, part := range [][2]string{{"/", t.Name}, {":n=", t.namespaces}, {":l=", t.selector}, {":f=", t.fieldSelector}} {
+	for _, part := range [][2]string{
+		{"/", t.Name},
+		{":n=", t.namespaces},
+		{":l=", t.selector},
+		{":f=", t.fieldSelector},
+	} {
 		if part[1] != "" {
 			arg += part[0] + part[1]
 		}
@@ -38,21 +46,30 @@ func (t Target) String() string {
 	return arg
 }
 
-// ParseTargets reads TYPE[,TYPE…] [NAME…] or, if an argument has a slash or an option, one
-// TYPE[/NAME][:n=NS,…][:l=SELECTOR][:f=SELECTOR] in each argument.
+// ParseTargets parses arguments of the form TYPE[,TYPE…] [NAME…]. If any
+// argument has a slash or an option, each one stands alone instead, and has the
+// form TYPE[/NAME][:n=NS,…][:l=SELECTOR][:f=SELECTOR]. For example:
+//
+//	pods,svc web          the pod "web" and the Service "web"
+//	pods/web svc:n=a,b    the pod "web", and all Services in a and b
 func ParseTargets(args []string) ([]Target, error) {
 	if len(args) == 0 {
 		return nil, errors.New("Required resource not specified.") // the words of kubectl
 	}
-	if !slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(arg, "/") || optionStart.MatchString(arg) }) {
+
+	if !slices.ContainsFunc(args, func(arg string) bool {
+		return strings.Contains(arg, "/") || optionStart.MatchString(arg)
+	}) {
 		return parseTypesAndNames(args[0], args[1:])
 	}
+
 	var out []Target
 	for _, arg := range args {
 		head, options, err := cutOptions(arg)
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", arg, err)
 		}
+
 		some, err := parseTypesAndNames(head, nil)
 		if strings.Contains(head, "/") {
 			some = make([]Target, 1)
@@ -61,6 +78,7 @@ func ParseTargets(args []string) ([]Target, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, t := range some {
 			options.Kind = t.Kind
 			options.Name = t.Name
@@ -70,23 +88,28 @@ func ParseTargets(args []string) ([]Target, error) {
 	return uniqueTargets(out), nil
 }
 
-// optionStart needs the equals sign, because names such as system:node have colons.
+// optionStart matches the beginning of an option. It includes the equals sign,
+// because names such as system:node contain colons too.
 var optionStart = regexp.MustCompile(`:[a-zA-Z-]+=`)
 
-// cutOptions returns an argument without its options, and a target that has only these.
+// cutOptions returns an argument without its options, and a target that has only
+// these.
 func cutOptions(arg string) (head string, t Target, err error) {
 	parts := optionStart.Split(arg, -1)
 	options := map[string]*string{":n=": &t.namespaces, ":l=": &t.selector, ":f=": &t.fieldSelector}
 	for i, name := range optionStart.FindAllString(arg, -1) {
 		switch value := options[name]; {
 		case value == nil:
-			return "", t, fmt.Errorf("unknown option %s; use :n=NAMESPACES, :l=SELECTOR or :f=FIELD-SELECTOR", name)
+			return "", t, fmt.Errorf(
+				"unknown option %s; use :n=NAMESPACES, :l=SELECTOR or :f=FIELD-SELECTOR", name)
 		case *value != "" || parts[i+1] == "":
 			return "", t, fmt.Errorf("give %s once, with a value", name)
 		default:
 			*value = parts[i+1]
 		}
 	}
+
+	// The namespaces are sorted, so that targets with the same set are equal.
 	if t.namespaces != "" && t.namespaces != everyNamespace {
 		names := strings.Split(t.namespaces, ",")
 		for _, name := range names {
@@ -96,6 +119,7 @@ func cutOptions(arg string) (head string, t Target, err error) {
 		}
 		t.namespaces = strings.Join(sets.List(sets.New(names...)), ",")
 	}
+
 	_, err = labels.Parse(t.selector)
 	if err == nil {
 		_, err = fields.ParseSelector(t.fieldSelector)
@@ -103,11 +127,15 @@ func cutOptions(arg string) (head string, t Target, err error) {
 	return parts[0], t, err
 }
 
+// parseTypesAndNames returns a target for each combination of a type in the
+// comma-separated list and a name. Without names, there is one for each type.
 func parseTypesAndNames(list string, names []string) ([]Target, error) {
 	var out []Target
 	for kind := range strings.SplitSeq(list, ",") {
 		if kind == "" {
-			return nil, fmt.Errorf("arguments must consist of a resource type or several joined by a comma, got %q", list)
+			return nil, fmt.Errorf(
+				"arguments must consist of a resource type or several joined by a comma, got %q",
+				list)
 		}
 		if len(names) == 0 {
 			out = append(out, Target{Kind: kind})
@@ -117,7 +145,8 @@ func parseTypesAndNames(list string, names []string) ([]Target, error) {
 			case name == "":
 				return nil, errors.New("name may not be empty")
 			case strings.Contains(name, ","):
-				return nil, fmt.Errorf("a name has no comma, names are separated by spaces: %q", name)
+				return nil, fmt.Errorf(
+					"a name has no comma, names are separated by spaces: %q", name)
 			}
 			out = append(out, Target{Kind: kind, Name: name})
 		}
@@ -130,9 +159,11 @@ func parseTypeAndName(arg string) (Target, error) {
 	kind, name, _ := strings.Cut(arg, "/")
 	switch {
 	case kind == "" || name == "" || strings.ContainsAny(name, "/,"):
-		return Target{}, fmt.Errorf("arguments in resource/name form must have a single resource and name, got %q", arg)
+		return Target{}, fmt.Errorf(
+			"arguments in resource/name form must have a single resource and name, got %q", arg)
 	case strings.Contains(kind, ","):
-		return Target{}, fmt.Errorf("arguments in resource/name form may not have more than one resource, got %q", arg)
+		return Target{}, fmt.Errorf(
+			"arguments in resource/name form may not have more than one resource, got %q", arg)
 	}
 	return Target{Kind: kind, Name: name}, nil
 }
@@ -158,7 +189,8 @@ func groupOf(kind string) string {
 	return group
 }
 
-// Resource returns the parts of a type that is written as PLURAL[.VERSION].GROUP. ok is false for other forms.
+// Resource returns the parts of a type that is written as
+// PLURAL[.VERSION].GROUP. ok is false for other forms.
 func (t Target) Resource() (gvr schema.GroupVersionResource, ok bool) {
 	parts := strings.Split(t.Kind, ".")
 	gvr = schema.GroupVersionResource{Resource: parts[0], Group: groupOf(t.Kind)}
@@ -175,9 +207,9 @@ func hasVersion(kind string) bool {
 	return len(parts) == 3 && connect.IsVersion(parts[1])
 }
 
-// hasCustomGroup reports whether a type's name contains the group of a custom resource,
-// such as widgets.example.com. Its definition may not exist yet. Built-in types exist
-// from the start.
+// hasCustomGroup reports whether a type's name contains the group of a custom
+// resource, such as widgets.example.com. Its definition may not exist yet.
+// Built-in types exist from the start.
 func hasCustomGroup(kind string) bool {
 	group := groupOf(kind)
 	return strings.Contains(group, ".") && !scheme.Scheme.IsGroupRegistered(group)

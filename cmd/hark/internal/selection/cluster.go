@@ -1,4 +1,5 @@
-// Package selection turns arguments and flags into the objects that a command watches.
+// Package selection turns arguments and flags into the objects that a command
+// watches.
 package selection
 
 import (
@@ -25,24 +26,32 @@ import (
 
 // Cluster is a connection to a cluster, and the targets of a command in it.
 type Cluster struct {
-	env              *cmdutil.Env
-	flags            *Flags
-	Targets          []Target
-	Client           *kube.Client
-	Namespaces       string // those of the flags, joined by commas; "" for all
-	DefaultNamespace string // the first namespace, without --all-namespaces
-	// Scope limits Namespaces further. Neither applies to a target with namespaces of its own.
+	env     *cmdutil.Env
+	flags   *Flags
+	Targets []Target
+	Client  *kube.Client
+	// Namespaces holds the namespaces of the flags or the context, joined by
+	// commas. It is "" for all namespaces.
+	Namespaces string
+	// DefaultNamespace is the first namespace of --namespace, or that of the
+	// context. It is not affected by --all-namespaces.
+	DefaultNamespace string
+	// Scope limits Namespaces further. Neither applies to a target with
+	// namespaces of its own.
 	Scope follow.ScopeRule
-	// Optional says that the server may lack the targets. Each must have a Target.Resource.
+	// Optional says that the server may lack the targets. Each must have a
+	// Target.Resource.
 	Optional bool
 }
 
-// Connect reads the kubeconfig and sends no request. The caller calls Client.CloseIdle.
+// Connect reads the kubeconfig and sends no request. The caller calls
+// Client.CloseIdle.
 func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error) {
 	client, home, err := flags.Connection.Client()
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Cluster{env: env, flags: flags, Targets: targets, Client: client, DefaultNamespace: home}
 	c.Scope.BySelector = flags.NamespaceSelector() != ""
 	if !flags.allNamespaces && !c.Scope.BySelector {
@@ -51,24 +60,31 @@ func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error)
 	return c, nil
 }
 
-// Follow watches until ctx ends. It fails if the time of --for ends before all targets are listed.
+// Follow watches until ctx ends. It fails if the time of --for ends before all
+// targets are listed.
 func (c *Cluster) Follow(ctx context.Context, o follow.Options, targets []follow.Target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
+	// The scopes and the follower run side by side, and the first to end stops
+	// the other.
 	o.Scopes = follow.NewScopes(o, follow.ScopeOptions{Selector: c.flags.NamespaceSelector()})
 	var scoping sync.WaitGroup
 	scoping.Go(func() { cancel(o.Scopes.Run(ctx)) })
+
 	follower := follow.New(o)
 	err := follower.Run(ctx, targets)
 	cancel(err)
 	scoping.Wait()
+
 	if follower.Synced() < len(targets) {
 		return c.FailIfTimeUp(err)
 	}
 	return err
 }
 
-// FailIfTimeUp makes the end of --for a failure. It is for errors before all targets are listed.
+// FailIfTimeUp turns the expiry of --for into a failure, and returns other
+// errors unchanged. Use it as long as not all targets have been listed.
 func (c *Cluster) FailIfTimeUp(err error) error {
 	if errors.Is(err, cmdutil.ErrTimeUp) {
 		return cmdutil.NewFailure(c.env.Say(text.NeverSynced), c.env.Say(text.TryLonger), nil)
@@ -76,27 +92,30 @@ func (c *Cluster) FailIfTimeUp(err error) error {
 	return err
 }
 
-// CheckSelectorIsUsed returns a usage error if --namespace-selector applies to no target. The command would
-// work on more objects than the user expects.
+// CheckSelectorIsUsed returns a usage error if --namespace-selector applies to
+// no target. The command would work on more objects than the user expects.
 func (c *Cluster) CheckSelectorIsUsed(found []ResolvedTarget) error {
 	isUsed := slices.ContainsFunc(found, func(f ResolvedTarget) bool { return f.Scope.BySelector })
 	if c.Scope.BySelector && !isUsed {
-		return cmdutil.UsageError(c.env.Say(text.UnusedNamespaceSelector), c.env.Say(text.TryLabelSelector))
+		return cmdutil.UsageError(
+			c.env.Say(text.UnusedNamespaceSelector), c.env.Say(text.TryLabelSelector))
 	}
 	return nil
 }
 
-// MissingFunc is called in a goroutine of its own for a type that the server does not have. ctx
-// ends when the type appears.
+// MissingFunc is called in a goroutine of its own for a type that the server
+// does not have. ctx ends when the type appears.
 type MissingFunc func(ctx context.Context, resource, namespace string, reason error)
 
-// AwaitTargets looks up the targets and checks that they can be watched. A command that
-// runs forever, or has --wait, waits for a server that does not answer.
+// AwaitTargets looks up the targets and checks that they can be watched. A
+// command that runs forever, or has --wait, waits for a server that does not
+// answer.
 func (c *Cluster) AwaitTargets(ctx context.Context, forever bool) ([]ResolvedTarget, error) {
 	found, err := c.resolveAndCheck(ctx)
 	if !connect.IsUnreachable(err) || c.flags.NoWait || !c.flags.Wait && !forever {
 		return found, err
 	}
+
 	c.env.Log(text.Printable(cmdutil.OneLine(connect.Explain(c.env, err).Message)))
 	c.env.LogMessage(text.WaitingForServer)
 	ended := c.poll(ctx, func() bool {
@@ -110,7 +129,9 @@ func (c *Cluster) AwaitTargets(ctx context.Context, forever bool) ([]ResolvedTar
 }
 
 // AwaitKinds is AwaitTargets, but also waits until no kind is missing.
-func (c *Cluster) AwaitKinds(ctx context.Context, forever bool, onMissing MissingFunc) ([]ResolvedTarget, error) {
+func (c *Cluster) AwaitKinds(
+	ctx context.Context, forever bool, onMissing MissingFunc,
+) ([]ResolvedTarget, error) {
 	for {
 		found, err := c.AwaitTargets(ctx, forever)
 		i := slices.IndexFunc(found, func(f ResolvedTarget) bool { return f.Missing != nil })
@@ -123,7 +144,8 @@ func (c *Cluster) AwaitKinds(ctx context.Context, forever bool, onMissing Missin
 	}
 }
 
-// WithTargets returns the same connection with other targets. The selectors of the flags do not apply to them.
+// WithTargets returns the same connection with other targets. The selectors of
+// the flags do not apply to them.
 func (c *Cluster) WithTargets(targets []Target) *Cluster {
 	other := *c
 	flags := *c.flags
@@ -134,11 +156,14 @@ func (c *Cluster) WithTargets(targets []Target) *Cluster {
 	return &other
 }
 
+// resolveAndCheck resolves the targets, and checks that their namespaces exist.
 func (c *Cluster) resolveAndCheck(ctx context.Context) ([]ResolvedTarget, error) {
 	found, err := c.ResolveTargets(ctx)
 	if err != nil {
 		return nil, err
 	}
+
+	// "" is not a namespace, and the default namespace cannot be deleted.
 	checked := map[string]bool{"": true, metav1.NamespaceDefault: true}
 	for _, f := range found {
 		if !checked[f.Namespace] && err == nil {
@@ -149,8 +174,8 @@ func (c *Cluster) resolveAndCheck(ctx context.Context) ([]ResolvedTarget, error)
 	return found, err
 }
 
-// ResolvedTarget is a target in one namespace, and its kind, or the error if the server does not have the
-// kind yet.
+// ResolvedTarget is a target in one namespace, and its kind, or the error if the
+// server does not have the kind yet.
 type ResolvedTarget struct {
 	follow.Selection
 	Target  Target
@@ -158,8 +183,8 @@ type ResolvedTarget struct {
 	Missing *kube.NoKindError
 }
 
-// ResolveTargets looks up the kind of each target. If two arguments name the same kind
-// ("po", "pods"), it is watched once.
+// ResolveTargets looks up the kind of each target. If two arguments name the
+// same kind ("po", "pods"), it is watched once.
 func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) {
 	var out []ResolvedTarget
 	taken := follow.Selections{}
@@ -171,8 +196,11 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 			resource, _ := t.Resource()
 			kind = listwatch.GuessResource(resource)
 		case isMissing && t.Kind == "all": // kubectl get has this word for several types
-			return nil, cmdutil.NewFailure(missing.Error(), c.env.Say(text.TryTypes, "command", c.env.ProgramName), err)
+			return nil, cmdutil.NewFailure(
+				missing.Error(), c.env.Say(text.TryTypes, "command", c.env.ProgramName), err)
 		case isMissing && c.shouldWaitForKind(t.Kind, missing):
+			// The scope of the kind is not known yet. If it turns out to be
+			// cluster-scoped, package follow ignores the namespaces.
 			for _, s := range c.selections(t, true) {
 				out = append(out, ResolvedTarget{Selection: s, Target: t, Missing: missing})
 			}
@@ -183,6 +211,7 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 			return nil, &cmdutil.Failure{Code: cmdutil.ExitError, Try: c.env.Say(text.TryWatchable), Message: fmt.Sprintf(
 				"Error from server (MethodNotAllowed): the server does not allow this method on the requested resource: watch %s", kind)}
 		}
+
 		for _, s := range c.selections(t, kind.Namespaced) {
 			added, err := taken.Add(kind, s, c.flags.ByKey)
 			if err != nil {
@@ -196,15 +225,22 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 	return out, nil
 }
 
-// selections applies the flags to a target, and returns one selection for each namespace.
+// selections applies the flags to a target, and returns one selection for each
+// namespace.
 func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection) {
-	s := follow.Selection{Name: t.Name, LabelSelector: t.selector, FieldSelector: cmp.Or(t.fieldSelector, c.flags.FieldSelector), Optional: c.Optional}
+	s := follow.Selection{
+		Name:          t.Name,
+		LabelSelector: t.selector,
+		FieldSelector: cmp.Or(t.fieldSelector, c.flags.FieldSelector),
+		Optional:      c.Optional,
+	}
 	if t.Name == "" {
 		s.LabelSelector = cmp.Or(t.selector, c.flags.Selector)
 	}
 	if !namespaced || t.namespaces == everyNamespace {
 		return []follow.Selection{s}
 	}
+
 	if t.namespaces == "" {
 		s.Scope = c.Scope
 	}
@@ -215,8 +251,10 @@ func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection)
 	return all
 }
 
-// shouldWaitForKind reports whether to wait for an unknown type: with --wait, or if its
-// name contains its group. Only a custom resource can get another version.
+// shouldWaitForKind reports whether to wait for a type that the server lacks.
+// That is the default if its name contains the group of a custom resource. Other
+// types need --wait, and must not be served in another version, because only a
+// custom resource can gain a version.
 func (c *Cluster) shouldWaitForKind(kind string, missing *kube.NoKindError) bool {
 	return c.flags.Wait && missing.Served == "" || hasCustomGroup(kind) && !c.flags.NoWait
 }
@@ -233,10 +271,12 @@ func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
 	if c.flags.Connection.InPod() {
 		return nil
 	}
+
 	err := c.getNamespace(ctx, namespace)
 	if !apierrors.IsNotFound(err) || !c.flags.Wait {
 		return err
 	}
+
 	c.env.LogMessage(text.WaitingForNamespace, "namespace", namespace)
 	err = c.poll(ctx, func() bool { return c.getNamespace(ctx, namespace) == nil })
 	if err == nil {
@@ -245,6 +285,8 @@ func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
 	return err
 }
 
+// getNamespace reads a namespace to see whether it exists. It ignores a missing
+// permission, which a user does not need to watch the objects in it.
 func (c *Cluster) getNamespace(ctx context.Context, namespace string) error {
 	_, err := connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (any, error) {
 		core, err := coreclient.NewForConfigAndClient(c.Client.Config(), c.Client.HTTP())
@@ -275,12 +317,19 @@ func (c *Cluster) poll(ctx context.Context, done func() bool) error {
 // FollowOptions returns the options that all commands share.
 func (c *Cluster) FollowOptions() follow.Options {
 	return follow.Options{
-		Client: c.Client, NoWait: c.flags.NoWait, Lang: c.env.Lang, Say: c.env.Log, SlowAfter: c.env.SlowAfter(),
-		Reflector: c.env.Hooks.Reflector, Ready: c.env.Hooks.Ready, ByKey: c.flags.ByKey,
+		Client:    c.Client,
+		NoWait:    c.flags.NoWait,
+		Lang:      c.env.Lang,
+		Say:       c.env.Log,
+		SlowAfter: c.env.SlowAfter(),
+		Reflector: c.env.Hooks.Reflector,
+		Ready:     c.env.Hooks.Ready,
+		ByKey:     c.flags.ByKey,
 	}
 }
 
-// FollowTargets converts the targets for package follow. The namespaces of one argument become one target. onMissing may be nil.
+// FollowTargets converts the targets for package follow. The namespaces of one
+// argument become one target. onMissing may be nil.
 func (c *Cluster) FollowTargets(found []ResolvedTarget, onMissing MissingFunc) []follow.Target {
 	var targets []follow.Target
 	for at, f := range found {
@@ -289,23 +338,32 @@ func (c *Cluster) FollowTargets(found []ResolvedTarget, onMissing MissingFunc) [
 			last.OtherNamespaces = append(last.OtherNamespaces, f.Namespace)
 			continue
 		}
-		targets = append(targets, follow.Target{Selection: f.Selection, Resolve: c.kindResolver(f, onMissing), AnyVersion: !hasVersion(f.Target.Kind)})
+		targets = append(targets, follow.Target{
+			Selection:  f.Selection,
+			Resolve:    c.kindResolver(f, onMissing),
+			AnyVersion: !hasVersion(f.Target.Kind),
+		})
 	}
 	return targets
 }
 
-// kindResolver returns a function that resolves the kind of a target.
-func (c *Cluster) kindResolver(f ResolvedTarget, onMissing MissingFunc) func(context.Context) (kube.Kind, error) {
+// kindResolver returns a function that returns the kind of a target. If the kind
+// is missing, that function waits until it appears.
+func (c *Cluster) kindResolver(
+	f ResolvedTarget, onMissing MissingFunc,
+) func(context.Context) (kube.Kind, error) {
 	return func(ctx context.Context) (kube.Kind, error) {
 		if f.Missing == nil {
 			return f.Kind, nil
 		}
+
 		c.env.LogMessage(text.WaitingForKind, "kind", f.Target.Kind, "reason", f.Missing.Error())
 		missing, found := context.WithCancel(ctx)
 		defer found()
 		if onMissing != nil {
 			go onMissing(missing, f.Target.Kind, f.Namespace, f.Missing)
 		}
+
 		var kind kube.Kind
 		err := c.poll(ctx, func() bool {
 			var err error
@@ -319,7 +377,8 @@ func (c *Cluster) kindResolver(f ResolvedTarget, onMissing MissingFunc) func(con
 	}
 }
 
-// Describe lists the targets, and reports whether any of them uses the namespaces of the flags.
+// Describe lists the targets, and reports whether any of them uses the
+// namespaces of the flags.
 func (c *Cluster) Describe(found []ResolvedTarget) (list string, namespaced bool) {
 	var kinds []string
 	for _, f := range found {

@@ -27,13 +27,20 @@ const (
 
 // addCompletions completes kinds, names, namespaces and contexts.
 func (f *Flags) addCompletions(cmd *cobra.Command) {
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+	cmd.ValidArgsFunction = func(
+		cmd *cobra.Command, args []string, typed string,
+	) ([]string, cobra.ShellCompDirective) {
 		return f.completeArgument(cmd.Context(), args, typed)
 	}
+
 	cmdutil.CompleteFlag(cmd, "namespace", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		return f.completeNamespaceList(cmd.Context(), typed), cobra.ShellCompDirectiveNoFileComp
 	})
-	cmdutil.CompletePaths(cmd, "kubeconfig", "client-certificate", "client-key", "certificate-authority")
+
+	cmdutil.CompletePaths(
+		cmd, "kubeconfig", "client-certificate", "client-key", "certificate-authority")
+
+	// The values of these flags come from the kubeconfig.
 	for flag, choices := range map[string]func(*api.Config) []string{
 		"context": func(c *api.Config) []string { return slices.Collect(maps.Keys(c.Contexts)) },
 		"cluster": func(c *api.Config) []string { return slices.Collect(maps.Keys(c.Clusters)) },
@@ -57,18 +64,22 @@ func (f *Flags) completeNamespaceList(ctx context.Context, typed string) []strin
 	return addPrefix(typed[:last], f.objectNames(ctx, namespacesResource, "", typed[last:]))
 }
 
-// completeArgument completes TYPE, TYPE,TYPE, TYPE NAME, TYPE/NAME and :n=NS. After an
-// error, such as an unreachable server, it offers nothing.
-func (f *Flags) completeArgument(ctx context.Context, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+// completeArgument completes TYPE, TYPE,TYPE, TYPE NAME, TYPE/NAME and :n=NS.
+// After an error, such as an unreachable server, it offers nothing.
+func (f *Flags) completeArgument(
+	ctx context.Context, args []string, typed string,
+) ([]string, cobra.ShellCompDirective) {
 	kind, name, slashed := strings.Cut(typed, "/")
 	switch options := optionStart.FindAllString(typed, -1); {
 	case len(options) > 0 && options[len(options)-1] == ":n=":
 		return f.completeNamespaceList(ctx, typed), cobra.ShellCompDirectiveNoFileComp
 	case slashed:
-		return addPrefix(kind+"/", f.completeObjectNames(ctx, kind, name)), cobra.ShellCompDirectiveNoFileComp
+		return addPrefix(
+			kind+"/", f.completeObjectNames(ctx, kind, name)), cobra.ShellCompDirectiveNoFileComp
 	case len(args) == 0 || strings.ContainsAny(args[0], "/="):
 		comma := strings.LastIndexByte(typed, ',') + 1
-		return addPrefix(typed[:comma], f.matchingKinds(typed[comma:])), cobra.ShellCompDirectiveNoFileComp
+		return addPrefix(
+			typed[:comma], f.matchingKinds(typed[comma:])), cobra.ShellCompDirectiveNoFileComp
 	case strings.Contains(args[0], ","):
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -86,7 +97,10 @@ func (f *Flags) matchingKinds(typed string) []string {
 	if err != nil {
 		return nil
 	}
-	lists, _ := client.ServerPreferredResources() // kinds of unavailable API groups are not offered
+
+	// If some API groups are unavailable, the kinds of the others are still
+	// offered.
+	lists, _ := client.ServerPreferredResources()
 	var out []string
 	for _, list := range lists {
 		group, err := schema.ParseGroupVersion(list.GroupVersion)
@@ -95,25 +109,29 @@ func (f *Flags) matchingKinds(typed string) []string {
 		}
 		for _, resource := range list.APIResources {
 			if slices.Contains(resource.Verbs, "watch") && slices.Contains(resource.Verbs, "list") {
-				out = append(out, schema.GroupResource{Group: group.Group, Resource: resource.Name}.String())
+				out = append(
+					out, schema.GroupResource{Group: group.Group, Resource: resource.Name}.String())
 			}
 		}
 	}
 	return filterByPrefix(typed, out)
 }
 
-// completeObjectNames returns the names of objects of a type that begin with the typed text.
+// completeObjectNames returns the names of objects of a type that begin with the
+// typed text.
 func (f *Flags) completeObjectNames(ctx context.Context, kind, typed string) []string {
 	client, namespace, err := f.Connection.Client()
 	if err != nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
 	found, err := client.Resolve(ctx, kind)
 	if err != nil {
 		return nil
 	}
+
 	namespaces := append([]string{namespace}, f.Connection.Namespaces...)
 	if !found.Namespaced {
 		namespaces = []string{""}
@@ -125,8 +143,12 @@ func (f *Flags) completeObjectNames(ctx context.Context, kind, typed string) []s
 	return filterByPrefix(typed, names)
 }
 
-// objectNames lists only metadata, and limits the number of objects.
-func (f *Flags) objectNames(ctx context.Context, resource schema.GroupVersionResource, namespace, typed string) []string {
+// objectNames returns the names in a namespace that begin with the typed text.
+// To be quick, it requests only the metadata of the first completionNames
+// objects.
+func (f *Flags) objectNames(
+	ctx context.Context, resource schema.GroupVersionResource, namespace, typed string,
+) []string {
 	config, _, err := f.Connection.Config()
 	if err != nil {
 		return nil
@@ -136,7 +158,10 @@ func (f *Flags) objectNames(ctx context.Context, resource schema.GroupVersionRes
 	if err != nil {
 		return nil
 	}
-	list, err := client.Resource(resource).Namespace(namespace).List(ctx, metav1.ListOptions{Limit: completionNames})
+
+	list, err := client.Resource(resource).Namespace(namespace).List(ctx, metav1.ListOptions{
+		Limit: completionNames,
+	})
 	if err != nil {
 		return nil
 	}
@@ -147,7 +172,8 @@ func (f *Flags) objectNames(ctx context.Context, resource schema.GroupVersionRes
 	return filterByPrefix(typed, names)
 }
 
-// filterByPrefix returns the sorted choices that begin with the typed text and are safe to print.
+// filterByPrefix returns the sorted choices that begin with the typed text and
+// are safe to print.
 func filterByPrefix(typed string, choices []string) []string {
 	out := slices.DeleteFunc(slices.Clone(choices), func(choice string) bool {
 		return !strings.HasPrefix(choice, typed) || text.Printable(choice) != choice

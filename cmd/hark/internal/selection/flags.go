@@ -29,31 +29,50 @@ type Flags struct {
 
 	namespaceSelector *pflag.Flag
 
-	// The command sets these.
-	// NamespaceIsHome allows one --namespace beside --namespace-selector. It then selects nothing.
+	// The remaining fields are set by the command, and not by flags.
+
+	// NamespaceIsHome allows one --namespace beside --namespace-selector. That
+	// namespace then selects no objects.
 	NamespaceIsHome bool
-	ByKey           bool // see follow.Selections.Add
-	ListOnly        bool // accept kinds that cannot be watched
+	// ByKey is passed to follow.Selections.Add.
+	ByKey bool
+	// ListOnly accepts kinds that can be listed but not watched.
+	ListOnly bool
 }
 
 // AddFlags adds the flags of all commands that watch a cluster.
 func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
-	f := &Flags{env: env, Connection: connect.AddFlags(env, cmd), Limit: cmdutil.AddForFlag(env, cmd)}
+	f := &Flags{
+		env:        env,
+		Connection: connect.AddFlags(env, cmd),
+		Limit:      cmdutil.AddForFlag(env, cmd),
+	}
+
 	flags := cmd.Flags()
-	flags.BoolVarP(&f.allNamespaces, "all-namespaces", "A", false, env.Pick("Objects of all namespaces; overrides --namespace",
+	flags.BoolVarP(&f.allNamespaces, "all-namespaces", "A", false, env.Pick(
+		"Objects of all namespaces; overrides --namespace",
 		"所有命名空间的对象；优先于 --namespace"))
-	flags.String("namespace-selector", "", env.Pick("Objects of the namespaces that match this label `selector` at each moment, such as team=web",
+	flags.String("namespace-selector", "", env.Pick(
+		"Objects of the namespaces that match this label `selector` at each moment, such as team=web",
 		"匹配此标签`选择器`的命名空间中的对象，如 team=web；随标签的变化增减"))
 	f.namespaceSelector = flags.Lookup("namespace-selector")
-	flags.StringVarP(&f.Selector, "selector", "l", "", env.Pick("Label `selector`, such as app=web,tier!=cache",
+	flags.StringVarP(&f.Selector, "selector", "l", "", env.Pick(
+		"Label `selector`, such as app=web,tier!=cache",
 		"标签`选择器`，如 app=web,tier!=cache"))
-	flags.StringVar(&f.FieldSelector, "field-selector", "", env.Pick("Field `selector`, such as status.phase=Running",
+	flags.StringVar(&f.FieldSelector, "field-selector", "", env.Pick(
+		"Field `selector`, such as status.phase=Running",
 		"字段`选择器`，如 status.phase=Running"))
-	flags.BoolVar(&f.Wait, "wait", false, env.Pick("Wait for a server that does not answer, and for missing types and namespaces",
+
+	flags.BoolVar(&f.Wait, "wait", false, env.Pick(
+		"Wait for a server that does not answer, and for missing types and namespaces",
 		"等待没有响应的 API server，以及尚不存在的资源类型和命名空间"))
-	flags.BoolVar(&f.NoWait, "no-wait", false, env.Pick("Fail if the server, a permission, a type or a name is missing",
+	flags.BoolVar(&f.NoWait, "no-wait", false, env.Pick(
+		"Fail if the server, a permission, a type or a name is missing",
 		"连不上 API server、没有权限，或者资源类型、名字不存在时，立即失败"))
-	flags.BoolVar(&f.ManagedFields, "show-managed-fields", false, env.Pick("Keep metadata.managedFields in objects", "保留对象的 metadata.managedFields"))
+	flags.BoolVar(&f.ManagedFields, "show-managed-fields", false, env.Pick(
+		"Keep metadata.managedFields in objects",
+		"保留对象的 metadata.managedFields"))
+
 	f.addCompletions(cmd)
 	return f
 }
@@ -64,6 +83,7 @@ func (f *Flags) ParseArgs(args []string) ([]Target, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err := labels.Parse(f.Selector); err != nil {
 		return nil, fmt.Errorf("--selector %q: %w", f.Selector, err)
 	}
@@ -73,12 +93,17 @@ func (f *Flags) ParseArgs(args []string) ([]Target, error) {
 	if err := f.checkNamespaceSelector(); err != nil {
 		return nil, err
 	}
+
 	switch {
-	case f.allNamespaces && slices.ContainsFunc(targets, func(t Target) bool { return t.Name != "" && t.namespaces == "" }):
+	case f.allNamespaces &&
+		slices.ContainsFunc(targets, func(t Target) bool {
+			return t.Name != "" && t.namespaces == ""
+		}):
 		return nil, errors.New("a resource cannot be retrieved by name across all namespaces")
 	case f.Wait && f.NoWait:
 		return nil, errors.New("--wait and --no-wait exclude each other")
-	case f.Selector != "" && !slices.ContainsFunc(targets, func(t Target) bool { return t.Name == "" }):
+	case f.Selector != "" &&
+		!slices.ContainsFunc(targets, func(t Target) bool { return t.Name == "" }):
 		return nil, errors.New("name cannot be provided when a selector is specified")
 	}
 	return targets, nil
@@ -87,14 +112,18 @@ func (f *Flags) ParseArgs(args []string) ([]Target, error) {
 // NamespaceSelector returns the value of --namespace-selector, or "".
 func (f *Flags) NamespaceSelector() string { return f.namespaceSelector.Value.String() }
 
+// checkNamespaceSelector rejects a --namespace-selector that is invalid or
+// empty, or that conflicts with another way to select namespaces.
 func (f *Flags) checkNamespaceSelector() error {
 	if !f.namespaceSelector.Changed {
 		return nil
 	}
+
 	allowedNames := 0
 	if f.NamespaceIsHome {
 		allowedNames = 1
 	}
+
 	selector, err := labels.Parse(f.NamespaceSelector())
 	switch {
 	case err != nil:
