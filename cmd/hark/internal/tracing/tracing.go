@@ -1,4 +1,5 @@
-// Package tracing sends the spans of "hark run" to the OpenTelemetry endpoint in the environment.
+// Package tracing sends the spans of "hark run" to the OpenTelemetry endpoint in
+// the environment.
 package tracing
 
 import (
@@ -21,9 +22,13 @@ import (
 // flushTimeout limits how long the last spans may delay the end of the command.
 const flushTimeout = 5 * time.Second
 
-// Observer returns an observer that sends spans by OTLP over HTTP. It returns nil unless getenv has
-// OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. The other OTEL_ variables are those
-// of the process. stop sends the last spans. failed is called with the first error.
+// Observer returns an observer that sends spans by OTLP over HTTP. It returns
+// nil unless getenv has OTEL_EXPORTER_OTLP_ENDPOINT or
+// OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. The SDK reads the other OTEL_ variables
+// from the environment of the process.
+//
+// The function stop sends the remaining spans. Only the first error is passed to
+// failed.
 func Observer(getenv func(string) string, failed func(error)) (o observe.Observer, stop func()) {
 	to := getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
 	if base := getenv("OTEL_EXPORTER_OTLP_ENDPOINT"); to == "" && base != "" {
@@ -36,6 +41,7 @@ func Observer(getenv func(string) string, failed func(error)) (o observe.Observe
 		failed(fmt.Errorf("the endpoint must be a URL such as http://localhost:4318, not %q", to))
 		return nil, func() {}
 	}
+
 	ctx := context.Background()
 	sender, err := otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(to))
 	if err != nil {
@@ -43,9 +49,16 @@ func Observer(getenv func(string) string, failed func(error)) (o observe.Observe
 		return nil, func() {}
 	}
 	e := &errorReportingExporter{SpanExporter: sender, failed: failed}
-	from, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", "hark")), resource.WithFromEnv())
-	e.report(err) // the rest of the resource is usable
+
+	// The environment comes last, so that it can override the service's name.
+	from, err := resource.New(
+		ctx,
+		resource.WithAttributes(attribute.String("service.name", "hark")),
+		resource.WithFromEnv())
+	// After an error, the rest of the resource is still usable.
+	e.report(err)
 	provider := sdk.NewTracerProvider(sdk.WithResource(from), sdk.WithBatcher(e))
+
 	return telemetry.New(provider), func() {
 		ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 		defer cancel()
