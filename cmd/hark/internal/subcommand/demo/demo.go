@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// NewCommand is "hark demo".
+// NewCommand returns the command "hark demo".
 func NewCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "demo [flags]",
@@ -24,7 +24,12 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		Example: env.Say(text.DemoExamples, "command", env.ProgramName),
 		Args:    env.NoArguments,
 	}
-	f := &demoOptions{limit: cmdutil.AddForFlag(env, cmd), color: cmdutil.AddColorFlag(env, cmd), dash: dashserver.AddFlags(env, cmd, "127.0.0.1:0", true)}
+
+	f := &demoOptions{
+		limit: cmdutil.AddForFlag(env, cmd),
+		color: cmdutil.AddColorFlag(env, cmd),
+		dash:  dashserver.AddFlags(env, cmd, "127.0.0.1:0", true),
+	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(env, cmd, f) }
 	return cmd
 }
@@ -36,18 +41,31 @@ type demoOptions struct {
 	dash  *dashserver.Flags
 }
 
-// runDemo runs the demo until ctx ends.
+// runDemo runs the demo until the command's context ends.
 func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 	colored, err := env.UseColor(cmd, *f.color)
 	if err != nil {
 		return err
 	}
-	options := tour.Options{Out: env.Stdout, Lang: env.Lang, Color: colored, Pause: env.Hooks.DemoPause, For: *f.limit}
+	options := tour.Options{
+		Out:   env.Stdout,
+		Lang:  env.Lang,
+		Color: colored,
+		Pause: env.Hooks.DemoPause,
+		For:   *f.limit,
+	}
+
+	// The kubeconfig holds a token, so it goes into the directory that is
+	// removed when the command ends.
 	env.TempDir, err = process.TempDir()
 	if err != nil {
-		return cmdutil.NewFailure("kubeconfig: "+err.Error(), env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
+		return cmdutil.NewFailure(
+			"kubeconfig: "+err.Error(),
+			env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath),
+			err)
 	}
 	options.Kubeconfig = filepath.Join(env.TempDir, "demo.kubeconfig")
+
 	board, err := dashserver.Start(env, cmd, f.dash, "hark demo")
 	if err != nil {
 		return err
@@ -55,6 +73,7 @@ func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 	defer board.Close()
 	options.Dash = board.Dashboard
 	options.DashURL = board.Url
+
 	ctx, cancel, err := env.CommandContext(cmd, *f.limit)
 	if err != nil {
 		return err

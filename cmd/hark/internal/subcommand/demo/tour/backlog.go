@@ -14,33 +14,42 @@ import (
 )
 
 const (
-	// backlogNamespace keeps the objects away from the other controllers of the demo.
+	// backlogNamespace keeps the objects away from the other controllers of the
+	// demo.
 	backlogNamespace = "backlog"
 	backlogObjects   = 200
 	// backlogWork is the duration of one reconcile.
 	backlogWork = 50 * time.Millisecond
-	// backlogHeadStart is the number of old objects that are reconciled before the new one is created.
+	// backlogHeadStart is the number of old objects that are reconciled before
+	// the new one is created.
 	backlogHeadStart = 10
 	newObject        = "new"
 )
 
-// playBacklog starts a controller that finds many old objects, and then creates a new one.
-// It counts the old objects that the new one overtakes.
+// playBacklog starts a controller that finds many old objects, and then creates
+// a new one. It counts the old objects that the new one overtakes.
 func (p *player) playBacklog(ctx context.Context, tasks *taskGroup) error {
-	p.screen.printTitle(text.DemoBacklogTitle, "objects", strconv.Itoa(backlogObjects), "work", backlogWork.String())
+	p.screen.printTitle(text.DemoBacklogTitle,
+		"objects", strconv.Itoa(backlogObjects), "work", backlogWork.String())
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errFinished)
 
 	if err := p.createBacklog(ctx); err != nil {
 		return err
 	}
+
 	w := &backlogWorker{busy: make(chan struct{}), reached: make(chan struct{})}
 	manager := p.newManager(backlogNamespace)
-	hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "backlog", Workers: 1, Reconcile: w.reconcile})
+	hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Name:      "backlog",
+		Workers:   1,
+		Reconcile: w.reconcile,
+	})
 	tasks.start(ctx, manager.Run)
 	if err := p.await(ctx, w.busy); err != nil {
 		return err
 	}
+
 	p.screen.printCommand("kubectl -n " + backlogNamespace + " create configmap " + newObject)
 	created := time.Now()
 	if err := p.createInBacklog(ctx, newObject); err != nil {
@@ -49,10 +58,13 @@ func (p *player) playBacklog(ctx context.Context, tasks *taskGroup) error {
 	if err := p.await(ctx, w.reached); err != nil {
 		return err
 	}
+
 	key := hark.Key{Namespace: backlogNamespace, Name: newObject}
 	p.screen.printExplanationWithTime(text.DemoBacklogDone, "key", key.String(),
-		"wait", time.Since(created).Round(time.Millisecond).String(), "overtaken", strconv.Itoa(w.overtaken))
-	p.screen.printExplanation(text.DemoBacklogWhy, "wait", (time.Duration(w.overtaken) * backlogWork).String())
+		"wait", time.Since(created).Round(
+			time.Millisecond).String(), "overtaken", strconv.Itoa(w.overtaken))
+	p.screen.printExplanation(text.DemoBacklogWhy,
+		"wait", (time.Duration(w.overtaken) * backlogWork).String())
 	return nil
 }
 
@@ -62,6 +74,7 @@ func (p *player) createBacklog(ctx context.Context) error {
 	if _, err := p.core.Namespaces().Create(ctx, object, metav1.CreateOptions{}); err != nil {
 		return err
 	}
+
 	for i := range backlogObjects {
 		if err := p.createInBacklog(ctx, "old-"+strconv.Itoa(i)); err != nil {
 			return err
@@ -72,7 +85,9 @@ func (p *player) createBacklog(ctx context.Context) error {
 
 func (p *player) createInBacklog(ctx context.Context, name string) error {
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
-	_, err := p.core.ConfigMaps(backlogNamespace).Create(ctx, object, metav1.CreateOptions{FieldManager: "kubectl-create"})
+	_, err := p.core.ConfigMaps(backlogNamespace).Create(ctx, object, metav1.CreateOptions{
+		FieldManager: "kubectl-create",
+	})
 	return err
 }
 
@@ -82,19 +97,25 @@ type backlogWorker struct {
 	busy      chan struct{} // closed after the head start
 	reached   chan struct{} // closed at the first reconcile of the new object
 	isReached bool
-	overtaken int // old objects that still wait; set once, before reached is closed
+	// overtaken is the number of old objects that were still waiting when the
+	// new one was reconciled. It is set once, before reached is closed.
+	overtaken int
 }
 
-func (w *backlogWorker) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+func (w *backlogWorker) reconcile(
+	ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+) (hark.Result, error) {
 	if w.isReached {
 		return hark.Result{}, nil
 	}
+
 	if k.Name == newObject {
 		w.isReached = true
 		w.overtaken = backlogObjects - w.oldRuns
 		close(w.reached)
 		return hark.Result{}, nil
 	}
+
 	w.oldRuns++
 	if w.oldRuns == backlogHeadStart {
 		close(w.busy)

@@ -22,6 +22,7 @@ const (
 	// burstWork is the duration of one run of the worker, like that of a typical API
 	// call.
 	burstWork = 20 * time.Millisecond
+	// burstData is the key of the ConfigMap that holds the number of the change.
 	burstData = "change"
 )
 
@@ -29,7 +30,8 @@ const (
 // the runs.
 func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
 	object := watch.Key{Namespace: namespace, Name: "burst"}
-	p.screen.printTitle(text.DemoBurstTitle, "changes", strconv.Itoa(burstChanges), "key", object.String())
+	p.screen.printTitle(text.DemoBurstTitle,
+		"changes", strconv.Itoa(burstChanges), "key", object.String())
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errFinished)
 
@@ -37,6 +39,9 @@ func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
 	if err := p.startBurst(ctx, tasks, object, b); err != nil {
 		return err
 	}
+
+	// Creating the object has been counted too, so these counts are subtracted
+	// from the result.
 	events, adds, runs := b.counts()
 	started := time.Now()
 	for i := range burstChanges {
@@ -45,6 +50,7 @@ func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
 		}
 	}
 	took := time.Since(started)
+
 	if err := p.await(ctx, b.last); err != nil {
 		return err
 	}
@@ -59,8 +65,16 @@ func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
 
 // startBurst creates the object and a pipeline for it, and returns when the
 // worker has seen it.
-func (p *player) startBurst(ctx context.Context, tasks *taskGroup, object watch.Key, b *burstWorker) error {
-	if err := p.startPipeline(ctx, tasks, &b.pipeline, object.Name, b.work, workqueue.PoolOptions[watch.Key]{}); err != nil {
+func (p *player) startBurst(
+	ctx context.Context, tasks *taskGroup, object watch.Key, b *burstWorker,
+) error {
+	if err := p.startPipeline(
+		ctx,
+		tasks,
+		&b.pipeline,
+		object.Name,
+		b.work,
+		workqueue.PoolOptions[watch.Key]{}); err != nil {
 		return err
 	}
 	if err := p.createConfigMap(ctx, object.Name, map[string]string{burstData: "0"}); err != nil {
@@ -69,16 +83,20 @@ func (p *player) startBurst(ctx context.Context, tasks *taskGroup, object watch.
 	return p.await(ctx, b.first)
 }
 
-// writeChangeNumber writes the number of a change into the object, as kubectl patch would.
+// writeChangeNumber writes the number of a change into the object, as kubectl
+// patch would.
 func (p *player) writeChangeNumber(ctx context.Context, name string, number int) error {
 	patch := fmt.Appendf(nil, `{"data":{%q:"%d"}}`, burstData, number)
-	_, err := p.core.ConfigMaps(namespace).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-patch"})
+	_, err := p.core.ConfigMaps(namespace).Patch(
+		ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-patch"})
 	return err
 }
 
 func (p *player) createConfigMap(ctx context.Context, name string, data map[string]string) error {
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
-	_, err := p.core.ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{FieldManager: "kubectl-create"})
+	_, err := p.core.ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{
+		FieldManager: "kubectl-create",
+	})
 	return err
 }
 
@@ -97,8 +115,12 @@ func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
 	if err != nil {
 		return err
 	}
-	_ = sleep.For(ctx, burstWork) // the value counts even if the demo ends here
-	before := b.read              // a key never runs twice at once
+
+	// The value counts even if the demo ends during the sleep.
+	_ = sleep.For(ctx, burstWork)
+
+	// No lock is needed, because the queue gives a key to one worker at a time.
+	before := b.read
 	b.read = configMap.Data[burstData]
 	switch {
 	case b.read == before: // it was read again

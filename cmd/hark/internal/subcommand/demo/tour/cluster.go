@@ -19,7 +19,9 @@ func (p *player) simulate(ctx context.Context) error {
 		StopDelay:     p.options.Pause,
 		// A pod is shown before it gets a node, and a Deployment before its pods are
 		// created.
-		BeforeReaction: func(ctx context.Context, resource schema.GroupVersionResource, object metav1.Object) {
+		BeforeReaction: func(
+			ctx context.Context, resource schema.GroupVersionResource, object metav1.Object,
+		) {
 			version, err := strconv.ParseUint(object.GetResourceVersion(), 10, 64)
 			if err == nil && object.GetNamespace() == namespace {
 				p.printed.wait(ctx, resource, version)

@@ -23,26 +23,39 @@ const (
 	firstReplicas  = 1
 )
 
-// playController creates a Deployment with one replica. When that is ready, it starts
-// a controller that scales every Deployment to three. The controller keeps
-// running.
+// playController creates a Deployment with one replica. When that is ready, it
+// starts a controller that scales every Deployment to three. The controller
+// keeps running.
 func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	web := hark.Key{Namespace: namespace, Name: "web"}
 	p.screen.printTitle(text.DemoControllerTitle, "wanted", strconv.Itoa(wantedReplicas), "namespace", namespace,
 		"key", web.String(), "replicas", strconv.Itoa(firstReplicas))
+
 	kind, err := kube.KindOf[appsv1.Deployment](ctx, p.client)
 	if err != nil {
 		return err
 	}
-	if err := p.printChanges(ctx, tasks, kind, printer.Options{ShowKind: true, Kinds: []printer.Kind{kind.GVK}}); err != nil {
+	if err := p.printChanges(ctx, tasks, kind, printer.Options{
+		ShowKind: true,
+		Kinds:    []printer.Kind{kind.GVK},
+	}); err != nil {
 		return err
 	}
+
 	haveReady := func(replicas int32) <-chan struct{} {
-		return p.events.expect(func(e informer.Event) bool { return e.Key == web && readyReplicas(e) == replicas })
+		return p.events.expect(func(e informer.Event) bool {
+			return e.Key == web && readyReplicas(e) == replicas
+		})
 	}
+
+	// The expectation comes before the write, so that its event cannot be
+	// missed.
 	ready := haveReady(firstReplicas)
 	p.screen.printCommand("kubectl create deployment web --image=nginx:1.27")
-	if _, err := p.apps.Deployments(namespace).Create(ctx, newDeployment(web.Name), metav1.CreateOptions{FieldManager: "kubectl-create"}); err != nil {
+	if _, err := p.apps.Deployments(namespace).Create(
+		ctx,
+		newDeployment(web.Name),
+		metav1.CreateOptions{FieldManager: "kubectl-create"}); err != nil {
 		return err
 	}
 	if err := p.await(ctx, ready); err != nil {
@@ -54,7 +67,10 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	p.screen.printExplanationWithTime(text.DemoControllerStarts)
 	s := &scaler{player: p, kind: kind}
 	manager := p.newManager(namespace, p.options.Dash)
-	hark.New(manager, hark.Options[appsv1.Deployment]{Name: "three-replicas", Reconcile: s.reconcile})
+	hark.New(manager, hark.Options[appsv1.Deployment]{
+		Name:      "three-replicas",
+		Reconcile: s.reconcile,
+	})
 	tasks.start(ctx, manager.Run)
 	return p.await(ctx, ready)
 }
@@ -68,7 +84,9 @@ func newDeployment(name string) *appsv1.Deployment {
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: labels},
-				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}}},
+				Spec: corev1.PodSpec{
+					Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}},
+				},
 			},
 		},
 	}
@@ -89,31 +107,44 @@ type scaler struct {
 	player *player
 	kind   kube.Kind
 
-	scaled sync.Map // keys that were scaled and not yet seen to be in order
+	// scaled holds a key from its update until a reconcile sees the result, so
+	// that the success is printed only once.
+	scaled sync.Map
 }
 
-func (s *scaler) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
+func (s *scaler) reconcile(
+	ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment,
+) (hark.Result, error) {
 	if d == nil {
+		// The Deployment was deleted, so there is nothing to scale.
 		s.scaled.Delete(k)
 		return hark.Result{}, nil // deleted: nothing to bring in order
 	}
+
 	// The controller and the printer have separate informers. Wait until this
 	// version is on the screen, so that the lines below come after it.
 	if version, err := strconv.ParseUint(d.ResourceVersion, 10, 64); err == nil {
 		s.player.printed.wait(ctx, s.kind.GVR, version)
 	}
+
 	replicas := ptr.Deref(d.Spec.Replicas, 1) // an absent number means 1
 	if replicas >= wantedReplicas {
 		if _, scaled := s.scaled.LoadAndDelete(k); scaled {
-			s.player.screen.printExplanationWithTime(text.DemoInOrder, "key", k.String(), "replicas", fmt.Sprint(replicas))
+			s.player.screen.printExplanationWithTime(text.DemoInOrder,
+				"key", k.String(), "replicas", fmt.Sprint(replicas))
 		}
 		return hark.Result{}, nil
 	}
-	s.player.screen.printExplanationWithTime(text.DemoScaling, "key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
-	d.Spec.Replicas = new(int32(wantedReplicas)) // decoded for this run alone
-	if _, err := s.player.apps.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{}); err != nil {
+
+	s.player.screen.printExplanationWithTime(text.DemoScaling,
+		"key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
+	// Each reconcile gets its own copy of the object, and may change it.
+	d.Spec.Replicas = new(int32(wantedReplicas))
+	if _, err := s.player.apps.Deployments(k.Namespace).Update(
+		ctx, d, metav1.UpdateOptions{}); err != nil {
 		// Probably a conflict with a status update. The queue retries the key.
-		s.player.screen.printExplanationWithTime(text.DemoRejected, "key", k.String(), "error", err.Error())
+		s.player.screen.printExplanationWithTime(text.DemoRejected,
+			"key", k.String(), "error", err.Error())
 		return hark.Result{}, err
 	}
 	s.scaled.Store(k, nil)

@@ -28,7 +28,8 @@ import (
 type Options struct {
 	// Out receives all output.
 	Out *cmdutil.Output
-	// Kubeconfig is the path to which the demo writes its kubeconfig. The caller removes the file.
+	// Kubeconfig is the path to which the demo writes its kubeconfig. The caller
+	// removes the file.
 	Kubeconfig string
 	// Lang is the language of the narration. Default English.
 	Lang text.Lang
@@ -62,6 +63,7 @@ var errFinished = errors.New("demo: finished")
 func Run(ctx context.Context, o Options) error {
 	o.Pause = cmp.Or(o.Pause, time.Second)
 	started := time.Now()
+
 	server, err := harktest.New(harktest.Options{Token: rand.Text(), TrackManagedFields: true})
 	if err != nil {
 		return err
@@ -70,7 +72,13 @@ func Run(ctx context.Context, o Options) error {
 	if err := server.WriteKubeconfig(o.Kubeconfig); err != nil {
 		return err
 	}
-	p := &player{options: o, started: started, server: server, screen: &screen{Output: o.Out, lang: o.Lang}}
+
+	p := &player{
+		options: o,
+		started: started,
+		server:  server,
+		screen:  &screen{Output: o.Out, lang: o.Lang},
+	}
 	p.client, err = kube.New(server.Config(), kube.Options{})
 	if err != nil {
 		return err
@@ -84,6 +92,7 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+
 	return p.run(ctx)
 }
 
@@ -94,12 +103,17 @@ type player struct {
 	server  *harktest.Server
 	printed printedVersions
 	client  *kube.Client
-	core    coreclient.CoreV1Interface // a whole clientset would make the first build much longer
-	apps    appsclient.AppsV1Interface
-	screen  *screen
-	events  eventWaiter
 
-	part int // that is played, from 1
+	// These are the clients of single groups, because a whole clientset would
+	// make the first build much longer.
+	core coreclient.CoreV1Interface
+	apps appsclient.AppsV1Interface
+
+	screen *screen
+	events eventWaiter
+
+	// part is the number of the part that is being played, counted from 1.
+	part int
 }
 
 // run plays the parts while the tasks run.
@@ -116,14 +130,17 @@ func (p *player) run(ctx context.Context) error {
 		tasks.start(ctx, p.runFailingController)
 	}
 	p.screen.printExplanation(text.DemoIntro, "path", p.options.Kubeconfig)
+
 	err := p.playParts(ctx, tasks)
 	switch {
 	case p.screen.Err() != nil:
 		return p.screen.Err()
 	case ctx.Err() == nil && err == nil:
+		// All parts have been played.
 		p.suggestCommands(ctx)
 		p.printIfTimeIsUp(ctx, text.DemoTimeUp)
 	case ctx.Err() != nil && tasks.firstError() == nil:
+		// The demo was ended from outside, which is not an error.
 		p.printIfTimeIsUp(ctx, text.DemoCutShort, "seconds", playSeconds)
 		return nil
 	}
@@ -143,7 +160,14 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 	if err := p.showPods(ctx, tasks); err != nil {
 		return err
 	}
-	for i, part := range []func(context.Context, *taskGroup) error{p.playPodLifecycle, p.playBurst, p.playRetry, p.playController, p.playBacklog} {
+
+	for i, part := range []func(context.Context, *taskGroup) error{
+		p.playPodLifecycle,
+		p.playBurst,
+		p.playRetry,
+		p.playController,
+		p.playBacklog,
+	} {
 		p.part = i + 1
 		if err := part(ctx, tasks); err != nil {
 			return err
@@ -162,16 +186,19 @@ func (p *player) suggestCommands(ctx context.Context) {
 	} {
 		p.screen.printCommand("kubectl --kubeconfig " + p.options.Kubeconfig + " " + command)
 	}
+
 	p.screen.printExplanation(text.DemoShown, "namespace", namespace)
 	if p.options.Dash != nil {
 		p.screen.printExplanation(text.DemoFailingKeys, "url", p.options.DashURL)
 	}
 	p.screen.printExplanation(text.DemoLessons)
+
 	if p.options.For == 0 {
 		p.screen.printExplanation(text.DemoGoesOn)
 	} else {
 		left := max(0, p.options.For-time.Since(p.started)).Round(time.Second)
-		p.screen.printExplanation(text.DemoGoesOnFor, "time", left.String(), "limit", p.options.For.String())
+		p.screen.printExplanation(text.DemoGoesOnFor,
+			"time", left.String(), "limit", p.options.For.String())
 	}
 	<-ctx.Done()
 }
@@ -190,7 +217,8 @@ func (p *player) await(ctx context.Context, happened <-chan struct{}) error {
 		return context.Cause(ctx)
 	case <-time.After(stepTimeout):
 		err := context.DeadlineExceeded
-		message := p.options.Lang.Say(text.DemoStuck, "part", strconv.Itoa(p.part), "time", stepTimeout.String(), "reason", err.Error())
+		message := p.options.Lang.Say(text.DemoStuck,
+			"part", strconv.Itoa(p.part), "time", stepTimeout.String(), "reason", err.Error())
 		return cmdutil.NewFailure(message, "", err)
 	}
 }
@@ -211,6 +239,7 @@ func (tasks *taskGroup) start(ctx context.Context, run func(context.Context) err
 		if cmdutil.IgnoreEnd(ctx, err) == nil {
 			return
 		}
+
 		tasks.mu.Lock()
 		tasks.err = cmp.Or(tasks.err, err)
 		tasks.mu.Unlock()
@@ -226,14 +255,21 @@ func (tasks *taskGroup) firstError() error {
 
 // printChanges prints the changes of all objects of a kind, as "hark watch" does. It
 // returns when the existing objects are on the screen.
-func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.Kind, printing printer.Options) error {
+func (p *player) printChanges(
+	ctx context.Context, tasks *taskGroup, kind kube.Kind, printing printer.Options,
+) error {
 	ready := make(chan struct{})
 	printing.Color = p.options.Color
 	printing.Lang = p.options.Lang
 	f := follow.New(follow.Options{
-		Client: p.client, Printer: printer.New(printing),
-		Out: p.screen, Say: p.screen.printLine, Lang: p.options.Lang, Ready: func() { close(ready) },
-		Dash: p.options.Dash, AllowStale: true,
+		Client:     p.client,
+		Printer:    printer.New(printing),
+		Out:        p.screen,
+		Say:        p.screen.printLine,
+		Lang:       p.options.Lang,
+		Ready:      func() { close(ready) },
+		Dash:       p.options.Dash,
+		AllowStale: true,
 		Printed: func(e informer.Event) {
 			if object := e.Object(); object != nil {
 				p.printed.advance(kind.GVR, (*wire.Object)(object).Version().Number())
@@ -241,11 +277,18 @@ func (p *player) printChanges(ctx context.Context, tasks *taskGroup, kind kube.K
 			p.events.markPrinted(e)
 		},
 	})
-	target := follow.Target{Selection: follow.Selection{Namespace: namespace}, Resolve: func(context.Context) (kube.Kind, error) { return kind, nil }}
+
+	target := follow.Target{
+		Selection: follow.Selection{Namespace: namespace},
+		Resolve:   func(context.Context) (kube.Kind, error) { return kind, nil },
+	}
 	tasks.start(ctx, func(ctx context.Context) error { return f.Run(ctx, []follow.Target{target}) })
 	if err := p.await(ctx, ready); err != nil {
 		return err
 	}
+
+	// From now on, reactions to changes of this kind wait until they are
+	// printed.
 	p.printed.advance(kind.GVR, 0)
 	return nil
 }

@@ -20,9 +20,9 @@ const (
 	workersField = "workers" // a number
 )
 
-// runFailingController runs a controller with failing keys for the dashboard. One key needs
-// an object that does not exist, and one has an invalid value, which no retry can
-// fix.
+// runFailingController runs a controller with failing keys for the dashboard.
+// One key needs an object that does not exist, and one has an invalid value,
+// which no retry can fix.
 func (p *player) runFailingController(ctx context.Context) error {
 	for name, data := range map[string]map[string]string{
 		"catalog":  {workersField: "2"},
@@ -33,28 +33,42 @@ func (p *player) runFailingController(ctx context.Context) error {
 			return err
 		}
 	}
+
 	manager := p.newManager(namespace, p.options.Dash)
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
-		Name: "check-settings", Reconcile: p.reconcileSettings,
-		Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: time.Second, Max: time.Minute}},
+		Name:      "check-settings",
+		Reconcile: p.reconcileSettings,
+		Queue:     hark.QueueOptions{Backoff: workqueue.Backoff{Base: time.Second, Max: time.Minute}},
 	})
 	return manager.Run(ctx)
 }
 
-func (p *player) reconcileSettings(ctx context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap) (hark.Result, error) {
+// reconcileSettings checks a ConfigMap. A missing dependency is retried, whereas
+// an invalid number is a permanent error.
+func (p *player) reconcileSettings(
+	ctx context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap,
+) (hark.Result, error) {
 	if settings == nil {
 		return hark.Result{}, nil
 	}
+
 	if needed := settings.Data[needsField]; needed != "" {
-		if _, err := hark.Get[corev1.ConfigMap](ctx, c, hark.Key{Namespace: k.Namespace, Name: needed}); apierrors.IsNotFound(err) {
-			return hark.Result{}, errors.New(p.options.Lang.Say(text.DemoMissingConfigMap, "key", k.String(), "name", strconv.Quote(needed)))
+		if _, err := hark.Get[corev1.ConfigMap](ctx, c, hark.Key{
+			Namespace: k.Namespace,
+			Name:      needed,
+		}); apierrors.IsNotFound(err) {
+			return hark.Result{}, errors.New(p.options.Lang.Say(text.DemoMissingConfigMap,
+				"key", k.String(), "name", strconv.Quote(needed)))
 		} else if err != nil {
 			return hark.Result{}, err
 		}
 	}
+
 	if workers := settings.Data[workersField]; workers != "" {
 		if _, err := strconv.Atoi(workers); err != nil {
-			return hark.Result{}, hark.Permanent(errors.New(p.options.Lang.Say(text.DemoNotANumber, "field", workersField, "value", strconv.Quote(workers))))
+			return hark.Result{}, hark.Permanent(
+				errors.New(p.options.Lang.Say(text.DemoNotANumber,
+					"field", workersField, "value", strconv.Quote(workers))))
 		}
 	}
 	return hark.Result{}, nil

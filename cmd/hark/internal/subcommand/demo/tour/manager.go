@@ -8,7 +8,8 @@ import (
 	"github.com/gocampus/hark/observe"
 )
 
-// newManager returns a manager without a log, because the screen and the dashboard show the reconciles and their errors.
+// newManager returns a manager without a log, because the screen and the
+// dashboard show the reconciles and their errors.
 func (p *player) newManager(namespace string, observers ...observe.Observer) *hark.Manager {
 	return hark.NewManager(p.client, hark.ManagerOptions{
 		Namespaces: informer.NamedNamespaces(namespace),

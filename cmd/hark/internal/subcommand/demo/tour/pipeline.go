@@ -17,26 +17,32 @@ import (
 // pipeline is the chapter's pattern. An informer's handler only adds the key to a
 // queue. Workers then read the newest object of the key.
 type pipeline struct {
+	// adds counts the keys that the handler has added to the queue.
 	informer *informer.Informer[corev1.ConfigMap]
 	adds     atomic.Uint64 // by the handler
 }
 
-// startPipeline runs line for the ConfigMap of that name, until ctx ends.
+// startPipeline starts an informer for the named ConfigMap, which it stores in
+// line, and workers that call work with its key. They run until ctx ends.
 func (p *player) startPipeline(ctx context.Context, tasks *taskGroup, line *pipeline, name string,
 	work func(context.Context, watch.Key) error, o workqueue.PoolOptions[watch.Key],
 ) (err error) {
 	f := informer.NewFactory(p.client, informer.Options{})
 	selection := kube.SourceOptions{Namespace: namespace, FieldSelector: "metadata.name=" + name}
-	line.informer, err = informer.Select[corev1.ConfigMap](ctx, f, schema.GroupVersionKind{}, selection)
+	line.informer, err = informer.Select[corev1.ConfigMap](
+		ctx, f, schema.GroupVersionKind{}, selection)
 	if err != nil {
 		return err
 	}
-	o.Logger = slog.New(slog.DiscardHandler) // the scenes print the failures
+
+	// The demo prints the failures itself.
+	o.Logger = slog.New(slog.DiscardHandler)
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
 	tasks.start(ctx, f.Run)
 	tasks.start(ctx, workqueue.NewPool(queue, func(ctx context.Context, k watch.Key) (workqueue.Result, error) {
 		return workqueue.Result{}, work(ctx, k)
 	}, o).Run)
+
 	_, err = line.informer.AddHandler(informer.Handler[corev1.ConfigMap]{OnKey: func(k watch.Key) {
 		line.adds.Add(1)
 		queue.Add(k)

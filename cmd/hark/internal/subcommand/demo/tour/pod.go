@@ -42,6 +42,8 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	p.screen.printExplanation(text.WatchingNamespace, "kinds", "Pod", "namespace", namespace)
 	p.pause(ctx)
 
+	// Each expectation comes before its write, so that the event cannot be
+	// missed.
 	running := p.events.expect(func(e informer.Event) bool {
 		return e.Key == tmp && e.Type == watch.EventModified && podPhase(e) == corev1.PodRunning
 	})
@@ -58,7 +60,9 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	}
 	p.pause(ctx)
 
-	gone := p.events.expect(func(e informer.Event) bool { return e.Key == tmp && e.Type == watch.EventDeleted })
+	gone := p.events.expect(func(e informer.Event) bool {
+		return e.Key == tmp && e.Type == watch.EventDeleted
+	})
 	p.screen.printCommand("kubectl delete pod tmp")
 	if err := p.core.Pods(namespace).Delete(ctx, tmp.Name, metav1.DeleteOptions{}); err != nil {
 		return err

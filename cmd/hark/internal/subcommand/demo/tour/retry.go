@@ -12,12 +12,13 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// playRetry shows a key whose work needs a ConfigMap that does not exist yet. It fails
-// twice, then the ConfigMap is created, and the third try succeeds.
+// playRetry shows a key whose work needs a ConfigMap that does not exist yet. It
+// fails twice, then the ConfigMap is created, and the third try succeeds.
 func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 	const missing = "flaky-input"
 	object := watch.Key{Namespace: namespace, Name: "flaky"}
-	p.screen.printTitle(text.DemoRetryTitle, "key", object.String(), "missing", "configmaps/"+missing)
+	p.screen.printTitle(text.DemoRetryTitle,
+		"key", object.String(), "missing", "configmaps/"+missing)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errFinished)
 
@@ -27,21 +28,30 @@ func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 			cancel(err)
 		}
 	}
+
 	work := func(ctx context.Context, _ watch.Key) error {
 		_, err := p.core.ConfigMaps(namespace).Get(ctx, missing, metav1.GetOptions{})
 		return err
 	}
-	err := p.startPipeline(ctx, tasks, &pipeline{}, object.Name, work, workqueue.PoolOptions[watch.Key]{Workers: 1, OnEnd: tries.print})
+	err := p.startPipeline(
+		ctx,
+		tasks,
+		&pipeline{},
+		object.Name,
+		work,
+		workqueue.PoolOptions[watch.Key]{Workers: 1, OnEnd: tries.print})
 	if err != nil {
 		return err
 	}
+
 	if err := p.printAndCreateConfigMap(ctx, object.Name); err != nil {
 		return err
 	}
 	return p.await(ctx, tries.succeeded)
 }
 
-// printAndCreateConfigMap prints the kubectl command that creates a ConfigMap, and creates it.
+// printAndCreateConfigMap prints the kubectl command that creates a ConfigMap,
+// and creates it.
 func (p *player) printAndCreateConfigMap(ctx context.Context, name string) error {
 	p.screen.printCommand("kubectl create configmap " + name)
 	return p.createConfigMap(ctx, name, nil)
@@ -49,17 +59,23 @@ func (p *player) printAndCreateConfigMap(ctx context.Context, name string) error
 
 // attemptPrinter prints the runs of one key. Only one worker calls its methods.
 type attemptPrinter struct {
-	screen      *screen
+	// screen receives a line for each attempt.
+	screen *screen
+	// afterSecond is called when the second attempt has failed.
 	afterSecond func()
-	last        time.Time // end of the last try
-	done        bool
-	succeeded   chan struct{} // closed at the first success
+	// last is when the previous attempt ended.
+	last time.Time
+	// done is set, and succeeded is closed, at the first success.
+	done      bool
+	succeeded chan struct{} // closed at the first success
 }
 
+// print prints the result of an attempt, and the backoff that preceded it.
 func (t *attemptPrinter) print(run workqueue.Attempt[watch.Key]) {
 	if t.done {
 		return
 	}
+
 	number := strconv.Itoa(run.Tries)
 	gap := run.Started.Sub(t.last).Round(100 * time.Microsecond).String()
 	switch {
@@ -68,10 +84,13 @@ func (t *attemptPrinter) print(run workqueue.Attempt[watch.Key]) {
 		t.done = true
 		close(t.succeeded)
 	case run.Tries == 1:
-		t.screen.printExplanationWithTime(text.DemoTryFailed, "try", number, "error", run.Err.Error())
+		t.screen.printExplanationWithTime(text.DemoTryFailed,
+			"try", number, "error", run.Err.Error())
 	default:
-		t.screen.printExplanationWithTime(text.DemoTryAgain, "try", number, "gap", gap, "error", run.Err.Error())
+		t.screen.printExplanationWithTime(text.DemoTryAgain,
+			"try", number, "gap", gap, "error", run.Err.Error())
 	}
+
 	t.last = run.Started.Add(run.Duration)
 	if run.Tries == 2 && run.Err != nil {
 		t.afterSecond()

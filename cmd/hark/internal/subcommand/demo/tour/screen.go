@@ -15,7 +15,8 @@ type screen struct {
 
 // printLine writes one line unchanged.
 func (s *screen) printLine(line string) {
-	_, _ = s.Write([]byte(line + "\n")) // Err returns the error
+	// Output remembers the error, and player.run returns it.
+	_, _ = s.Write([]byte(line + "\n"))
 }
 
 // printExplanation writes an explanation.
@@ -28,7 +29,8 @@ func (s *screen) printTitle(m text.Message, pairs ...string) {
 	s.printLine("\n" + s.lang.Say(m, pairs...))
 }
 
-// printExplanationWithTime writes an explanation with the time, in the format of an event's line.
+// printExplanationWithTime writes an explanation with the time, in the format of
+// an event's line.
 func (s *screen) printExplanationWithTime(m text.Message, pairs ...string) {
 	s.printLine(time.Now().Format("[15:04:05] ") + s.lang.Say(m, pairs...))
 }

@@ -6,11 +6,13 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 )
 
-// eventWaiter lets a step wait until an event is printed. The zero value is ready to use.
+// eventWaiter lets a step wait until an event is printed. The zero value is
+// ready to use.
 type eventWaiter struct {
 	expected atomic.Pointer[expectation]
 }
 
+// expectation is an event for which a step waits.
 type expectation struct {
 	match func(informer.Event) bool
 	met   chan struct{}
