@@ -19,27 +19,34 @@ import (
 // tempDir is the writable directory of the pod.
 const tempDir = "/tmp"
 
-// containerFlags give the program variables, files and resources. Their names are those of "kubectl set env" and
-// "kubectl set resources". kubectl has no flag for a volume.
+// containerFlags give the program variables, files and resources. Their names
+// are those of "kubectl set env" and "kubectl set resources". kubectl has no
+// flag for a volume.
 type containerFlags struct {
 	variables, sources, mounts, requests, limits []string
 }
 
 func (f *containerFlags) add(env *cmdutil.Env, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&f.variables, "env", "e", nil, env.Pick("Set an environment variable, `NAME=VALUE`; for a credential use --from; can be repeated",
+	flags.StringArrayVarP(&f.variables, "env", "e", nil, env.Pick(
+		"Set an environment variable, `NAME=VALUE`; for a credential use --from; can be repeated",
 		"设置环境变量：`NAME=VALUE`；凭据请用 --from；可重复指定"))
-	flags.StringArrayVar(&f.sources, "from", nil, env.Pick("Set a variable for each key of this `object`, secret/NAME or configmap/NAME; can be repeated",
+	flags.StringArrayVar(&f.sources, "from", nil, env.Pick(
+		"Set a variable for each key of this `object`, secret/NAME or configmap/NAME; can be repeated",
 		"把此`对象`（secret/NAME 或 configmap/NAME）的每个键设为环境变量；可重复指定"))
-	flags.StringArrayVar(&f.mounts, "mount", nil, env.Pick("Mount a Secret or ConfigMap as files: `OBJECT=DIRECTORY`, such as secret/tls=/etc/tls; can be repeated",
+	flags.StringArrayVar(&f.mounts, "mount", nil, env.Pick(
+		"Mount a Secret or ConfigMap as files: `OBJECT=DIRECTORY`, such as secret/tls=/etc/tls; can be repeated",
 		"把 Secret 或 ConfigMap 挂载为文件：`OBJECT=DIRECTORY`，如 secret/tls=/etc/tls；可重复指定"))
-	flags.StringSliceVar(&f.requests, "requests", nil, env.Pick("`Resources` that each pod requests; by default cpu=100m,memory=128Mi",
+	flags.StringSliceVar(&f.requests, "requests", nil, env.Pick(
+		"`Resources` that each pod requests; by default cpu=100m,memory=128Mi",
 		"每个 Pod 请求的`资源`；默认为 cpu=100m,memory=128Mi"))
-	flags.StringSliceVar(&f.limits, "limits", nil, env.Pick("`Resources` that each pod may use at most, such as memory=512Mi; by default no limits",
+	flags.StringSliceVar(&f.limits, "limits", nil, env.Pick(
+		"`Resources` that each pod may use at most, such as memory=512Mi; by default no limits",
 		"每个 Pod 最多可用的`资源`，如 memory=512Mi；默认不限"))
 }
 
-// containerSettings are the parts of a pod that containerFlags decide. They only name Secrets: none is read.
+// containerSettings are the parts of a pod that containerFlags decide. They
+// refer to Secrets by name, so the command never reads one.
 type containerSettings struct {
 	variables []corev1.EnvVar
 	sources   []corev1.EnvFromSource
@@ -48,6 +55,7 @@ type containerSettings struct {
 	resources corev1.ResourceRequirements
 }
 
+// parse checks the flags and converts them to the settings of the pod.
 func (f *containerFlags) parse(env *cmdutil.Env) (s containerSettings, err error) {
 	s.variables, err = parseVariables(env, f.variables)
 	if err != nil {
@@ -61,24 +69,41 @@ func (f *containerFlags) parse(env *cmdutil.Env) (s containerSettings, err error
 	if err != nil {
 		return s, err
 	}
-	s.volumes = append(s.volumes, corev1.Volume{Name: "tmp", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+
+	// The root file system is read-only, so temporary files need a volume.
+	s.volumes = append(s.volumes, corev1.Volume{
+		Name:         "tmp",
+		VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}},
+	})
 	s.mounts = append(s.mounts, corev1.VolumeMount{Name: "tmp", MountPath: tempDir})
+
 	s.resources, err = parseResources(env, f.requests, f.limits)
 	return s, err
 }
 
-// parseVariables returns the default variables and those of --env. The last value of a name counts.
+// parseVariables returns the default variables and those of --env. The last
+// value of a name counts.
 func parseVariables(env *cmdutil.Env, pairs []string) ([]corev1.EnvVar, error) {
 	variables := []corev1.EnvVar{
-		{Name: "POD_NAME", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"}}},
-		{Name: "HOME", Value: tempDir}, // for the cache of kubectl
+		{
+			Name: "POD_NAME",
+			ValueFrom: &corev1.EnvVarSource{
+				FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.name"},
+			},
+		},
+		// kubectl keeps its cache in the home directory, which must be writable.
+		{Name: "HOME", Value: tempDir},
 	}
+
 	for _, pair := range pairs {
 		name, value, hasValue := strings.Cut(pair, "=")
 		if !hasValue || len(validation.IsEnvVarName(name)) > 0 {
-			return nil, errors.New(env.Say(text.BadEnv)) // without the pair, which may be a credential
+			// The message leaves out the pair, which may contain a credential.
+			return nil, errors.New(env.Say(text.BadEnv))
 		}
-		variables = slices.DeleteFunc(variables, func(v corev1.EnvVar) bool { return v.Name == name })
+		variables = slices.DeleteFunc(variables, func(v corev1.EnvVar) bool {
+			return v.Name == name
+		})
 		variables = append(variables, corev1.EnvVar{Name: name, Value: escapeReferences(value)})
 	}
 	return variables, nil
@@ -111,16 +136,25 @@ func parseSources(env *cmdutil.Env, values []string) (sources []corev1.EnvFromSo
 		case !ok:
 			return nil, errors.New(env.Say(text.BadFrom, "value", value))
 		case o.isSecret:
-			sources = append(sources, corev1.EnvFromSource{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: o.LocalObjectReference}})
+			sources = append(sources, corev1.EnvFromSource{
+				SecretRef: &corev1.SecretEnvSource{LocalObjectReference: o.LocalObjectReference},
+			})
 		default:
-			sources = append(sources, corev1.EnvFromSource{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: o.LocalObjectReference}})
+			sources = append(sources, corev1.EnvFromSource{
+				ConfigMapRef: &corev1.ConfigMapEnvSource{
+					LocalObjectReference: o.LocalObjectReference,
+				},
+			})
 		}
 	}
 	return sources, nil
 }
 
-// parseMounts reads the values of --mount.
-func parseMounts(env *cmdutil.Env, values []string) (volumes []corev1.Volume, mounts []corev1.VolumeMount, err error) {
+// parseMounts parses the values of --mount. A directory must not overlap that of
+// another mount, including those that the pod has by itself.
+func parseMounts(
+	env *cmdutil.Env, values []string,
+) (volumes []corev1.Volume, mounts []corev1.VolumeMount, err error) {
 	taken := []string{tempDir, scriptsDir, "/var/run/secrets/kubernetes.io/serviceaccount"}
 	for i, value := range values {
 		object, dir, _ := strings.Cut(value, "=")
@@ -128,19 +162,30 @@ func parseMounts(env *cmdutil.Env, values []string) (volumes []corev1.Volume, mo
 		if !ok || !path.IsAbs(dir) {
 			return nil, nil, errors.New(env.Say(text.BadMount, "value", value))
 		}
+
 		dir = path.Clean(dir)
-		if at := slices.IndexFunc(taken, func(other string) bool { return isWithin(dir, other) || isWithin(other, dir) }); at >= 0 {
-			return nil, nil, errors.New(env.Say(text.MountOverlaps, "value", value, "directory", taken[at]))
+		if at := slices.IndexFunc(taken, func(other string) bool {
+			return isWithin(dir, other) || isWithin(other, dir)
+		}); at >= 0 {
+			return nil, nil, errors.New(env.Say(text.MountOverlaps,
+				"value", value, "directory", taken[at]))
 		}
 		taken = append(taken, dir)
+
 		volume := corev1.Volume{Name: fmt.Sprint("mount-", i)}
 		if o.isSecret {
 			volume.Secret = &corev1.SecretVolumeSource{SecretName: o.Name}
 		} else {
-			volume.ConfigMap = &corev1.ConfigMapVolumeSource{LocalObjectReference: o.LocalObjectReference}
+			volume.ConfigMap = &corev1.ConfigMapVolumeSource{
+				LocalObjectReference: o.LocalObjectReference,
+			}
 		}
 		volumes = append(volumes, volume)
-		mounts = append(mounts, corev1.VolumeMount{Name: volume.Name, MountPath: dir, ReadOnly: true})
+		mounts = append(mounts, corev1.VolumeMount{
+			Name:      volume.Name,
+			MountPath: dir,
+			ReadOnly:  true,
+		})
 	}
 	return volumes, mounts, nil
 }
@@ -148,8 +193,12 @@ func parseMounts(env *cmdutil.Env, values []string) (volumes []corev1.Volume, mo
 // isWithin reports whether a clean, absolute path is dir or lies below it.
 func isWithin(name, dir string) bool { return dir == "/" || strings.HasPrefix(name+"/", dir+"/") }
 
-// parseResources reads --requests and --limits. A default request is lowered to its limit.
-func parseResources(env *cmdutil.Env, requests, limits []string) (r corev1.ResourceRequirements, err error) {
+// parseResources parses --requests and --limits. Kubernetes rejects a request
+// above its limit, so that is an error if the user gave the request. A default
+// request is lowered to the limit instead.
+func parseResources(
+	env *cmdutil.Env, requests, limits []string,
+) (r corev1.ResourceRequirements, err error) {
 	r.Requests, err = parseResourceList(env, "requests", requests)
 	if err != nil {
 		return r, err
@@ -158,6 +207,7 @@ func parseResources(env *cmdutil.Env, requests, limits []string) (r corev1.Resou
 	if err != nil {
 		return r, err
 	}
+
 	exceedsLimit := func(name corev1.ResourceName, amount resource.Quantity) bool {
 		limit, isLimited := r.Limits[name]
 		return isLimited && amount.Cmp(limit) > 0
@@ -167,7 +217,11 @@ func parseResources(env *cmdutil.Env, requests, limits []string) (r corev1.Resou
 			return r, errors.New(env.Say(text.RequestAboveLimit, "resource", string(name)))
 		}
 	}
-	defaults := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")}
+
+	defaults := corev1.ResourceList{
+		corev1.ResourceCPU:    resource.MustParse("100m"),
+		corev1.ResourceMemory: resource.MustParse("128Mi"),
+	}
 	for name, amount := range defaults {
 		if exceedsLimit(name, amount) {
 			amount = r.Limits[name]
@@ -179,7 +233,11 @@ func parseResources(env *cmdutil.Env, requests, limits []string) (r corev1.Resou
 	return r, nil
 }
 
-var knownResources = []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory, corev1.ResourceEphemeralStorage}
+var knownResources = []corev1.ResourceName{
+	corev1.ResourceCPU,
+	corev1.ResourceMemory,
+	corev1.ResourceEphemeralStorage,
+}
 
 // parseResourceList reads the pairs NAME=AMOUNT of a flag.
 func parseResourceList(env *cmdutil.Env, flag string, pairs []string) (corev1.ResourceList, error) {
