@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
+// options holds the flags of "hark watch".
 type options struct {
 	selection *selection.Flags
 	printing  *cmdutil.PrintFlags
@@ -18,7 +19,7 @@ type options struct {
 	watchOnly bool
 }
 
-// NewCommand is "hark watch".
+// NewCommand returns the command "hark watch".
 func NewCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "watch TYPE[,TYPE...] [NAME...] [flags]",
@@ -28,9 +29,16 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 
 		SuggestFor: []string{"get", "events"}, // of kubectl
 	}
-	o := &options{selection: selection.AddFlags(env, cmd), printing: cmdutil.AddPrintFlags(env, cmd), dash: dashserver.AddFlags(env, cmd, "", false)}
-	cmd.Flags().BoolVar(&o.watchOnly, "watch-only", false, env.Pick("Print only changes, without the objects that exist at the start",
+
+	o := &options{
+		selection: selection.AddFlags(env, cmd),
+		printing:  cmdutil.AddPrintFlags(env, cmd),
+		dash:      dashserver.AddFlags(env, cmd, "", false),
+	}
+	cmd.Flags().BoolVar(&o.watchOnly, "watch-only", false, env.Pick(
+		"Print only changes, without the objects that exist at the start",
 		"只显示变化，不列出启动时已有的对象"))
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.run(env, cmd, args) }
 	return cmd
 }
@@ -45,21 +53,26 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel, err := env.CommandContext(cmd, *o.selection.Limit)
 	if err != nil {
 		return err
 	}
 	defer cancel()
+
 	board, err := dashserver.Start(env, cmd, o.dash, "hark watch")
 	if err != nil {
 		return err
 	}
 	defer board.Close()
+
 	cluster, err := selection.Connect(env, o.selection, targets)
 	if err != nil {
 		return err
 	}
 	defer cluster.Client.CloseIdle()
+
+	// An unreachable server is an error, unless the user has given --wait.
 	found, err := cluster.AwaitTargets(ctx, false)
 	if err != nil {
 		return cmdutil.IgnoreEnd(ctx, cluster.FailIfTimeUp(err))
@@ -67,8 +80,10 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	if err := cluster.CheckSelectorIsUsed(found); err != nil {
 		return err
 	}
+
 	printBanner(env, cluster, found, o.selection.NamespaceSelector())
 	board.Announce(ctx, env, cluster.Client)
+
 	following := cluster.FollowOptions()
 	following.Printer = newPrinter(printing, found)
 	following.AllowStale = true
@@ -77,10 +92,15 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	following.SkipExisting = o.watchOnly
 	following.Dash = board.Dashboard
 	// Protobuf would lose the fields that this program's client-go does not know.
-	following.JSON = printing.Diff || printing.Format == printer.JSON || printing.Format == printer.YAML
-	return cmdutil.IgnoreEnd(ctx, cluster.Follow(ctx, following, cluster.FollowTargets(found, board.ShowMissing)))
+	following.JSON = printing.Diff || printing.Format == printer.JSON ||
+		printing.Format == printer.YAML
+
+	return cmdutil.IgnoreEnd(
+		ctx, cluster.Follow(ctx, following, cluster.FollowTargets(found, board.ShowMissing)))
 }
 
+// newPrinter returns a printer for the targets. Its lines include the kind if
+// there is more than one target.
 func newPrinter(o printer.Options, found []selection.ResolvedTarget) *printer.Printer {
 	for _, f := range found {
 		if f.Missing == nil {
@@ -92,7 +112,10 @@ func newPrinter(o printer.Options, found []selection.ResolvedTarget) *printer.Pr
 }
 
 // printBanner prints what is watched, in the chapter's wording.
-func printBanner(env *cmdutil.Env, cluster *selection.Cluster, found []selection.ResolvedTarget, namespaceSelector string) {
+func printBanner(
+	env *cmdutil.Env, cluster *selection.Cluster, found []selection.ResolvedTarget,
+	namespaceSelector string,
+) {
 	list, namespaced := cluster.Describe(found)
 	switch {
 	case !namespaced:
