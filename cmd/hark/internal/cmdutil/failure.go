@@ -57,8 +57,8 @@ func (env *Env) TryHelp(cmd *cobra.Command) string {
 
 // OneLine joins the lines of a message.
 func OneLine(message string) string {
-	return strings.Join(
-		strings.FieldsFunc(message, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
+	isLineEnd := func(r rune) bool { return r == '\n' || r == '\r' }
+	return strings.Join(strings.FieldsFunc(message, isLineEnd), "; ")
 }
 
 // AsUsageError makes err a usage error, with advice to read the help unless it

@@ -68,7 +68,9 @@ type PrintFlags struct {
 
 // AddPrintFlags adds --output, --color, --diff and --explain to a command.
 func AddPrintFlags(env *Env, cmd *cobra.Command) *PrintFlags {
-	f, flags := &PrintFlags{color: AddColorFlag(env, cmd)}, cmd.Flags()
+	f := &PrintFlags{color: AddColorFlag(env, cmd)}
+
+	flags := cmd.Flags()
 	flags.StringVarP(&f.output, "output", "o", string(printer.Text), env.Pick(
 		"Output `format`: text, json, yaml or name",
 		"输出`格式`：text、json、yaml 或 name"))

@@ -32,13 +32,16 @@ func (env *Env) CommandContext(
 		return nil, nil, UsageError(message, env.TryHelp(cmd))
 	}
 
-	ctx, unread := console.WhileRead(cmd.Context(), env.Out)
+	ctx, stopWatchingReader := console.WhileRead(cmd.Context(), env.Out)
 	if limit == 0 {
-		return ctx, unread, nil
+		return ctx, stopWatchingReader, nil
 	}
 
 	ctx, cancel := EndsAfter(ctx, limit, ErrTimeUp)
-	return ctx, func() { cancel(); unread() }, nil
+	return ctx, func() {
+		cancel()
+		stopWatchingReader()
+	}, nil
 }
 
 // EndsAfter returns a context that ends after a time with the cause. Unlike
