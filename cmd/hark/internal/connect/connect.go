@@ -159,7 +159,7 @@ func (c *Flags) Config() (*rest.Config, string, error) {
 	// Pin the context. The kubeconfig is read again to renew credentials, and by
 	// then the user may have switched to another context.
 	if raw, err := loader.RawConfig(); err == nil && c.Overrides.CurrentContext == "" {
-		c.Overrides.CurrentContext = raw.CurrentContext // even if the kubeconfig changes later
+		c.Overrides.CurrentContext = raw.CurrentContext
 	}
 
 	c.Resolved = rest.CopyConfig(config)

@@ -78,8 +78,8 @@ func kindWithoutVersion(e *kube.NoKindError) string {
 func explainServerError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
 	if answer, ok := statusOf(e.Err); ok {
 		explainStatus(env, f, answer)
-		if answer.Code == http.StatusBadRequest && f.Try == "" && e.Host != "" &&
-			!strings.HasPrefix(e.Host, "https://") {
+		mayLackTLS := e.Host != "" && !strings.HasPrefix(e.Host, "https://")
+		if answer.Code == http.StatusBadRequest && f.Try == "" && mayLackTLS {
 			f.Try = env.Say(text.TryServerURL)
 		}
 		return

@@ -36,10 +36,10 @@ func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, wrong *ConfigError
 
 	switch {
 	case !errors.Is(wrong, os.ErrNotExist):
-	case strings.Contains(wrong.Error(), "invalid configuration"): // a file that it names
+	case strings.Contains(wrong.Error(), "invalid configuration"):
 		// The kubeconfig exists, but refers to a file that does not.
 		f.Try = env.Say(text.TryFiles)
-	default: // the kubeconfig itself
+	default:
 		// The kubeconfig itself is missing.
 		f.Try = env.Say(text.TryDemo, "command", env.CommandPath, "demo", env.ProgramName)
 	}

@@ -105,11 +105,8 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 
 // copyPipedCertificates replaces pipes in the TLS flags by temporary files.
 func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
-	for _, name := range [...]string{
-		clientcmd.FlagCAFile,
-		clientcmd.FlagCertFile,
-		clientcmd.FlagKeyFile,
-	} {
+	names := [...]string{clientcmd.FlagCAFile, clientcmd.FlagCertFile, clientcmd.FlagKeyFile}
+	for _, name := range names {
 		path, err := cmd.Flags().GetString(name)
 		// Flags.Config reports a file that is too large or is a device.
 		if err != nil || path == "" || isTooLargeOrDevice(path) {
