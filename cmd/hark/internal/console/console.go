@@ -8,8 +8,8 @@ import (
 
 // plainWord lists the characters that a shell does not interpret. On Windows,
 // they include the backslash.
-const plainWord = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%" + string(
-	filepath.Separator)
+const plainWord = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%" +
+	string(filepath.Separator)
 
 // Quote quotes a path for a shell.
 func Quote(path string) string {
