@@ -176,13 +176,13 @@ func (f *Follower) runInformer(
 	if len(names) == 0 {
 		// Another target has turned out to select the same objects.
 		f.synced.Add(1)
-		return nil // two targets that turned out to be one
+		return nil
 	}
 
 	// A single namespace is watched directly. Only several need a scope.
 	choice := target.SourceOptions()
 	choice.Namespace = ""
-	if len(names) == 1 { // no scope is needed
+	if len(names) == 1 {
 		choice.Namespace = names[0]
 		names = nil
 	}

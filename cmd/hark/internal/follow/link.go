@@ -33,10 +33,10 @@ func (l *connectionReporter) nextNotice(status watch.Status) []string {
 		}
 		l.troubles = nil
 		return []string{l.lang.Say(text.Connected, "kind", l.name())}
-	case !interruptsEvents(status), status.Reason.Type == watch.ErrorBadObject: // see stream.reportBadObject
+	case !interruptsEvents(status), status.Reason.Type == watch.ErrorBadObject:
 		// Bad objects have their own notice; see stream.reportBadObject.
 		return nil
-	case status.Reason.Type == watch.ErrorExpired && l.kind.GVK.Kind == "Event": // without bookmarks each quiet watch expires
+	case status.Reason.Type == watch.ErrorExpired && l.kind.GVK.Kind == "Event":
 		// Watches of Events get no bookmarks, so it is normal that a quiet one
 		// expires.
 		return nil

@@ -53,8 +53,8 @@ func NewScopes(o Options, rules ScopeOptions) *Scopes {
 
 	choice := listwatch.NamespaceOptions(rules.Selector)
 	choice.AllowStale = o.AllowStale
-	s.namespaces = New(o).newStream(
-		listwatch.New(o.Client, listwatch.NamespaceKind, choice), informer.Scope{})
+	source := listwatch.New(o.Client, listwatch.NamespaceKind, choice)
+	s.namespaces = New(o).newStream(source, informer.Scope{})
 	s.selected = informer.NewNamespaceSet("with " + rules.Selector)
 	return s
 }
@@ -120,9 +120,8 @@ func (s *Scopes) Run(ctx context.Context) error {
 
 // runNamespaces runs the informer of the selected Namespaces until ctx ends.
 func (s *Scopes) runNamespaces(ctx context.Context) error {
-	if _, err := s.namespaces.informer.Handle(s.printChange, informer.HandlerOptions{
-		Name: "notices",
-	}); err != nil {
+	_, err := s.namespaces.informer.Handle(s.printChange, informer.HandlerOptions{Name: "notices"})
+	if err != nil {
 		return err
 	}
 	return s.namespaces.run(ctx)

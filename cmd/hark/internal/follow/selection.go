@@ -63,8 +63,9 @@ func (all Selections) Add(kind kube.Kind, s Selection, byKey bool) (added bool, 
 
 		what := path.Join(kind.String(), cmp.Or(s.Name, other.Name))
 		const advice = "give them different namespaces or names, or use one selector such as -l 'v in (1,2)'"
-		if !listwatch.LabelsExclude(s.LabelSelector, other.LabelSelector) &&
-			!fieldsExclude(s.SourceOptions().FieldSelector, other.SourceOptions().FieldSelector) {
+		areDisjoint := listwatch.LabelsExclude(s.LabelSelector, other.LabelSelector) ||
+			fieldsExclude(s.SourceOptions().FieldSelector, other.SourceOptions().FieldSelector)
+		if !areDisjoint {
 			return false, fmt.Errorf("two arguments can select the same %s: %s", what, advice)
 		}
 		if byKey {
