@@ -33,12 +33,13 @@ func writeManualAndCompletions(dir string) error {
 		}
 	}
 
+	const withDescriptions = true
 	command := root.CommandForManual()
 	return errors.Join(
 		doc.GenManTree(command, &doc.GenManHeader{Source: "hark", Manual: "Hark"}, pages),
-		command.GenBashCompletionFileV2(filepath.Join(scripts, "hark.bash"), true),
+		command.GenBashCompletionFileV2(filepath.Join(scripts, "hark.bash"), withDescriptions),
 		command.GenZshCompletionFile(filepath.Join(scripts, "_hark")),
-		command.GenFishCompletionFile(filepath.Join(scripts, "hark.fish"), true),
+		command.GenFishCompletionFile(filepath.Join(scripts, "hark.fish"), withDescriptions),
 		command.GenPowerShellCompletionFileWithDesc(filepath.Join(scripts, "hark.ps1")),
 	)
 }
