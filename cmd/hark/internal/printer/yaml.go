@@ -123,7 +123,7 @@ func orderedFields(object []byte) (fields yaml.MapSlice, err error) {
 	// The map has lost the order, so a second pass reads the names. Unmarshal
 	// has checked the syntax, so Token cannot fail.
 	decoder := json.NewDecoder(bytes.NewReader(object))
-	_, _ = decoder.Token() // the opening brace; Unmarshal has checked the syntax
+	_, _ = decoder.Token() // the opening brace
 	for decoder.More() {
 		name, _ := decoder.Token()
 		value := values[name.(string)]

@@ -147,8 +147,8 @@ func (s *explanation) describeMetadata() {
 	had, _, _ := unstructured.NestedStringSlice(s.old, "metadata", "finalizers")
 	has, _, _ := unstructured.NestedStringSlice(s.new, "metadata", "finalizers")
 
-	marked, grace := s.consumeChanges("metadata.deletionTimestamp"), s.consumeChanges(
-		"metadata.deletionGracePeriodSeconds")
+	marked := s.consumeChanges("metadata.deletionTimestamp")
+	grace := s.consumeChanges("metadata.deletionGracePeriodSeconds")
 	switch {
 	case len(marked) > 0 && marked[0].Op == diff.Added && len(has) > 0:
 		s.addSentence(text.MarkedAndWaits, "finalizers", s.lang.List(has))

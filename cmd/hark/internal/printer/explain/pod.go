@@ -22,15 +22,15 @@ func (s *explanation) describePod() {
 		s.addSentence(text.Scheduled, "node", now.Spec.NodeName)
 	}
 
-	for _, containers := range [][2][]corev1.ContainerStatus{
+	for _, containers := range []struct{ old, now []corev1.ContainerStatus }{
 		{old.Status.InitContainerStatuses, now.Status.InitContainerStatuses},
 		{old.Status.ContainerStatuses, now.Status.ContainerStatuses},
 	} {
 		before := map[string]corev1.ContainerStatus{}
-		for _, c := range containers[0] {
+		for _, c := range containers.old {
 			before[c.Name] = c
 		}
-		for _, c := range containers[1] {
+		for _, c := range containers.now {
 			s.describeContainer(before[c.Name], c)
 		}
 	}

@@ -133,12 +133,11 @@ func (s *explanation) describeRollout() {
 		return found
 	})
 
+	inTemplate := func(c diff.Change) bool { return strings.HasPrefix(c.Path, "spec.template.") }
 	switch {
 	case len(images) > 0:
 		s.addSentence(text.Rollout, "images", s.lang.List(images))
-	case slices.ContainsFunc(s.changes, func(c diff.Change) bool {
-		return strings.HasPrefix(c.Path, "spec.template.")
-	}):
+	case slices.ContainsFunc(s.changes, inTemplate):
 		s.addSentence(text.RolloutTemplate)
 	}
 }

@@ -51,8 +51,8 @@ func rolloutStatus(o map[string]any) string {
 func daemonSetStatus(o map[string]any) string {
 	have, _ := intAt(o, "status", "numberReady")
 	want, _ := intAt(o, "status", "desiredNumberScheduled")
-	return formatRatio("ready", have, want) + rolloutProgressSuffix(
-		o, "updatedNumberScheduled", want)
+	return formatRatio("ready", have, want) +
+		rolloutProgressSuffix(o, "updatedNumberScheduled", want)
 }
 
 // rolloutProgressSuffix returns the unfinished parts of a rollout, each after a
@@ -154,13 +154,13 @@ func attachmentStatus(o map[string]any) string {
 // genericStatus returns the status of all other kinds: a common condition, a
 // phase or state, or the number of ready replicas.
 func genericStatus(o map[string]any) string {
-	for _, c := range [...][2]string{
+	for _, c := range [...]struct{ conditionType, label string }{
 		{"Ready", "ready"}, {"Available", "available"}, {"Succeeded", "succeeded"},
 		{"Established", "established"}, {"Healthy", "healthy"}, {"Synced", "synced"},
 		{"Accepted", "accepted"}, {"Programmed", "programmed"},
 	} {
-		if status := textAt(findCondition(o, c[0]), "status"); status != "" {
-			return formatKeyValue(c[1], status)
+		if status := textAt(findCondition(o, c.conditionType), "status"); status != "" {
+			return formatKeyValue(c.label, status)
 		}
 	}
 

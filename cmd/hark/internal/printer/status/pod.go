@@ -36,10 +36,8 @@ func podStatus(o map[string]any) string {
 // says less.
 func lastTerminationReason(p *corev1.Pod) string {
 	var last *corev1.ContainerStateTerminated
-	for _, containers := range [][]corev1.ContainerStatus{
-		p.Status.ContainerStatuses,
-		p.Status.InitContainerStatuses,
-	} {
+	all := [][]corev1.ContainerStatus{p.Status.ContainerStatuses, p.Status.InitContainerStatuses}
+	for _, containers := range all {
 		for _, c := range containers {
 			end := c.LastTerminationState.Terminated
 			if end != nil && (last == nil || last.FinishedAt.Before(&end.FinishedAt)) {
