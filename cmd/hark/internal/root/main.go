@@ -47,6 +47,7 @@ func reportResult(env *cmdutil.Env, err error) int {
 	failed, isFailure := errors.AsType[*cmdutil.Failure](err)
 	switch {
 	case isFailure && failed.Undone:
+	// This is a failure even if nobody reads the output.
 	case console.ReaderGone(env.Stdout.Err()) || console.ReaderGone(err):
 		// The reader has seen enough, as in "hark watch pods | head -1".
 		return cmdutil.ExitDone

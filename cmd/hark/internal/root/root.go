@@ -63,7 +63,7 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		// If the user has forgotten "--", the flag may be meant for the program.
 		if strings.Contains(cmd.Use, "-- CMD") && !slices.Contains(env.Arguments, "--") {
-			if try, found := runner.SuggestDashes(env, cmd); found { // the flag is the program's
+			if try, found := runner.SuggestDashes(env, cmd); found {
 				return cmdutil.UsageError(err.Error(), try)
 			}
 		}
