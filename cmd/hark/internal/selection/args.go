@@ -33,14 +33,15 @@ const everyNamespace = "ALL"
 // String returns the target as an argument.
 func (t Target) String() string {
 	arg := t.Kind
-	for _, part := range [][2]string{
+	parts := []struct{ prefix, value string }{
 		{"/", t.Name},
 		{":n=", t.namespaces},
 		{":l=", t.selector},
 		{":f=", t.fieldSelector},
-	} {
-		if part[1] != "" {
-			arg += part[0] + part[1]
+	}
+	for _, part := range parts {
+		if part.value != "" {
+			arg += part.prefix + part.value
 		}
 	}
 	return arg
@@ -57,9 +58,10 @@ func ParseTargets(args []string) ([]Target, error) {
 		return nil, errors.New("Required resource not specified.") // the words of kubectl
 	}
 
-	if !slices.ContainsFunc(args, func(arg string) bool {
+	standsAlone := func(arg string) bool {
 		return strings.Contains(arg, "/") || optionStart.MatchString(arg)
-	}) {
+	}
+	if !slices.ContainsFunc(args, standsAlone) {
 		return parseTypesAndNames(args[0], args[1:])
 	}
 

@@ -112,7 +112,8 @@ type MissingFunc func(ctx context.Context, resource, namespace string, reason er
 // answer.
 func (c *Cluster) AwaitTargets(ctx context.Context, forever bool) ([]ResolvedTarget, error) {
 	found, err := c.resolveAndCheck(ctx)
-	if !connect.IsUnreachable(err) || c.flags.NoWait || !c.flags.Wait && !forever {
+	mayWait := !c.flags.NoWait && (c.flags.Wait || forever)
+	if !connect.IsUnreachable(err) || !mayWait {
 		return found, err
 	}
 
@@ -201,15 +202,22 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 		case isMissing && c.shouldWaitForKind(t.Kind, missing):
 			// The scope of the kind is not known yet. If it turns out to be
 			// cluster-scoped, package follow ignores the namespaces.
-			for _, s := range c.selections(t, true) {
+			const namespaced = true
+			for _, s := range c.selections(t, namespaced) {
 				out = append(out, ResolvedTarget{Selection: s, Target: t, Missing: missing})
 			}
 			continue
 		case err != nil:
 			return nil, err
 		case !kind.Watchable && !c.flags.ListOnly:
-			return nil, &cmdutil.Failure{Code: cmdutil.ExitError, Try: c.env.Say(text.TryWatchable), Message: fmt.Sprintf(
-				"Error from server (MethodNotAllowed): the server does not allow this method on the requested resource: watch %s", kind)}
+			message := fmt.Sprintf(
+				"Error from server (MethodNotAllowed): the server does not allow this method on the requested resource: watch %s",
+				kind)
+			return nil, &cmdutil.Failure{
+				Code:    cmdutil.ExitError,
+				Try:     c.env.Say(text.TryWatchable),
+				Message: message,
+			}
 		}
 
 		for _, s := range c.selections(t, kind.Namespaced) {
@@ -260,9 +268,8 @@ func (c *Cluster) shouldWaitForKind(kind string, missing *kube.NoKindError) bool
 }
 
 func (c *Cluster) resolveKind(ctx context.Context, kind string) (kube.Kind, error) {
-	return connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (kube.Kind, error) {
-		return c.Client.Resolve(ctx, kind)
-	})
+	resolve := func(ctx context.Context) (kube.Kind, error) { return c.Client.Resolve(ctx, kind) }
+	return connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), resolve)
 }
 
 // checkNamespace rejects a namespace that does not exist, or waits for it with
@@ -288,13 +295,15 @@ func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
 // getNamespace reads a namespace to see whether it exists. It ignores a missing
 // permission, which a user does not need to watch the objects in it.
 func (c *Cluster) getNamespace(ctx context.Context, namespace string) error {
-	_, err := connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), func(ctx context.Context) (any, error) {
+	get := func(ctx context.Context) (any, error) {
 		core, err := coreclient.NewForConfigAndClient(c.Client.Config(), c.Client.HTTP())
 		if err != nil {
 			return nil, err
 		}
 		return core.Namespaces().Get(ctx, namespace, metav1.GetOptions{})
-	})
+	}
+
+	_, err := connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), get)
 	if apierrors.IsForbidden(err) {
 		return nil
 	}
@@ -358,10 +367,10 @@ func (c *Cluster) kindResolver(
 		}
 
 		c.env.LogMessage(text.WaitingForKind, "kind", f.Target.Kind, "reason", f.Missing.Error())
-		missing, found := context.WithCancel(ctx)
-		defer found()
+		whileMissing, cancel := context.WithCancel(ctx)
+		defer cancel()
 		if onMissing != nil {
-			go onMissing(missing, f.Target.Kind, f.Namespace, f.Missing)
+			go onMissing(whileMissing, f.Target.Kind, f.Namespace, f.Missing)
 		}
 
 		var kind kube.Kind
@@ -389,7 +398,8 @@ func (c *Cluster) Describe(found []ResolvedTarget) (list string, namespaced bool
 		if !slices.Contains(kinds, t.String()) {
 			kinds = append(kinds, t.String())
 		}
-		namespaced = namespaced || t.namespaces == "" && (f.Missing != nil || f.Kind.Namespaced)
+		usesFlags := t.namespaces == "" && (f.Missing != nil || f.Kind.Namespaced)
+		namespaced = namespaced || usesFlags
 	}
 	return text.Printable(c.env.Lang.List(kinds)), namespaced
 }

@@ -33,9 +33,12 @@ func (f *Flags) addCompletions(cmd *cobra.Command) {
 		return f.completeArgument(cmd.Context(), args, typed)
 	}
 
-	cmdutil.CompleteFlag(cmd, "namespace", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	completeNamespace := func(
+		cmd *cobra.Command, _ []string, typed string,
+	) ([]string, cobra.ShellCompDirective) {
 		return f.completeNamespaceList(cmd.Context(), typed), cobra.ShellCompDirectiveNoFileComp
-	})
+	}
+	cmdutil.CompleteFlag(cmd, "namespace", completeNamespace)
 
 	cmdutil.CompletePaths(
 		cmd, "kubeconfig", "client-certificate", "client-key", "certificate-authority")
@@ -46,13 +49,16 @@ func (f *Flags) addCompletions(cmd *cobra.Command) {
 		"cluster": func(c *api.Config) []string { return slices.Collect(maps.Keys(c.Clusters)) },
 		"user":    func(c *api.Config) []string { return slices.Collect(maps.Keys(c.AuthInfos)) },
 	} {
-		cmdutil.CompleteFlag(cmd, flag, func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+		complete := func(
+			_ *cobra.Command, _ []string, typed string,
+		) ([]string, cobra.ShellCompDirective) {
 			raw, err := f.Connection.Loader().RawConfig()
 			if err != nil {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
 			return filterByPrefix(typed, choices(&raw)), cobra.ShellCompDirectiveNoFileComp
-		})
+		}
+		cmdutil.CompleteFlag(cmd, flag, complete)
 	}
 }
 
@@ -74,12 +80,12 @@ func (f *Flags) completeArgument(
 	case len(options) > 0 && options[len(options)-1] == ":n=":
 		return f.completeNamespaceList(ctx, typed), cobra.ShellCompDirectiveNoFileComp
 	case slashed:
-		return addPrefix(
-			kind+"/", f.completeObjectNames(ctx, kind, name)), cobra.ShellCompDirectiveNoFileComp
+		names := f.completeObjectNames(ctx, kind, name)
+		return addPrefix(kind+"/", names), cobra.ShellCompDirectiveNoFileComp
 	case len(args) == 0 || strings.ContainsAny(args[0], "/="):
 		comma := strings.LastIndexByte(typed, ',') + 1
-		return addPrefix(
-			typed[:comma], f.matchingKinds(typed[comma:])), cobra.ShellCompDirectiveNoFileComp
+		kinds := f.matchingKinds(typed[comma:])
+		return addPrefix(typed[:comma], kinds), cobra.ShellCompDirectiveNoFileComp
 	case strings.Contains(args[0], ","):
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -109,8 +115,8 @@ func (f *Flags) matchingKinds(typed string) []string {
 		}
 		for _, resource := range list.APIResources {
 			if slices.Contains(resource.Verbs, "watch") && slices.Contains(resource.Verbs, "list") {
-				out = append(
-					out, schema.GroupResource{Group: group.Group, Resource: resource.Name}.String())
+				name := schema.GroupResource{Group: group.Group, Resource: resource.Name}
+				out = append(out, name.String())
 			}
 		}
 	}

@@ -94,16 +94,14 @@ func (f *Flags) ParseArgs(args []string) ([]Target, error) {
 		return nil, err
 	}
 
+	needsNamespace := func(t Target) bool { return t.Name != "" && t.namespaces == "" }
+	isUnnamed := func(t Target) bool { return t.Name == "" }
 	switch {
-	case f.allNamespaces &&
-		slices.ContainsFunc(targets, func(t Target) bool {
-			return t.Name != "" && t.namespaces == ""
-		}):
+	case f.allNamespaces && slices.ContainsFunc(targets, needsNamespace):
 		return nil, errors.New("a resource cannot be retrieved by name across all namespaces")
 	case f.Wait && f.NoWait:
 		return nil, errors.New("--wait and --no-wait exclude each other")
-	case f.Selector != "" &&
-		!slices.ContainsFunc(targets, func(t Target) bool { return t.Name == "" }):
+	case f.Selector != "" && !slices.ContainsFunc(targets, isUnnamed):
 		return nil, errors.New("name cannot be provided when a selector is specified")
 	}
 	return targets, nil
