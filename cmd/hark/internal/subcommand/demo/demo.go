@@ -25,10 +25,11 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		Args:    env.NoArguments,
 	}
 
+	const dashActions = true
 	f := &demoOptions{
 		limit: cmdutil.AddForFlag(env, cmd),
 		color: cmdutil.AddColorFlag(env, cmd),
-		dash:  dashserver.AddFlags(env, cmd, "127.0.0.1:0", true),
+		dash:  dashserver.AddFlags(env, cmd, "127.0.0.1:0", dashActions),
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(env, cmd, f) }
 	return cmd

@@ -61,8 +61,8 @@ func (p *player) playBacklog(ctx context.Context, tasks *taskGroup) error {
 
 	key := hark.Key{Namespace: backlogNamespace, Name: newObject}
 	p.screen.printExplanationWithTime(text.DemoBacklogDone, "key", key.String(),
-		"wait", time.Since(created).Round(
-			time.Millisecond).String(), "overtaken", strconv.Itoa(w.overtaken))
+		"wait", time.Since(created).Round(time.Millisecond).String(),
+		"overtaken", strconv.Itoa(w.overtaken))
 	p.screen.printExplanation(text.DemoBacklogWhy,
 		"wait", (time.Duration(w.overtaken) * backlogWork).String())
 	return nil

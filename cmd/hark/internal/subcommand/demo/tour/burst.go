@@ -68,13 +68,8 @@ func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
 func (p *player) startBurst(
 	ctx context.Context, tasks *taskGroup, object watch.Key, b *burstWorker,
 ) error {
-	if err := p.startPipeline(
-		ctx,
-		tasks,
-		&b.pipeline,
-		object.Name,
-		b.work,
-		workqueue.PoolOptions[watch.Key]{}); err != nil {
+	var defaults workqueue.PoolOptions[watch.Key]
+	if err := p.startPipeline(ctx, tasks, &b.pipeline, object.Name, b.work, defaults); err != nil {
 		return err
 	}
 	if err := p.createConfigMap(ctx, object.Name, map[string]string{burstData: "0"}); err != nil {
@@ -123,7 +118,8 @@ func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
 	before := b.read
 	b.read = configMap.Data[burstData]
 	switch {
-	case b.read == before: // it was read again
+	case b.read == before:
+	// A value may be read twice, but a channel can be closed only once.
 	case b.read == "0":
 		close(b.first)
 	case b.read == strconv.Itoa(burstChanges):

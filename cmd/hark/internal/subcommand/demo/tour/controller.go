@@ -28,17 +28,16 @@ const (
 // keeps running.
 func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	web := hark.Key{Namespace: namespace, Name: "web"}
-	p.screen.printTitle(text.DemoControllerTitle, "wanted", strconv.Itoa(wantedReplicas), "namespace", namespace,
+	p.screen.printTitle(text.DemoControllerTitle,
+		"wanted", strconv.Itoa(wantedReplicas), "namespace", namespace,
 		"key", web.String(), "replicas", strconv.Itoa(firstReplicas))
 
 	kind, err := kube.KindOf[appsv1.Deployment](ctx, p.client)
 	if err != nil {
 		return err
 	}
-	if err := p.printChanges(ctx, tasks, kind, printer.Options{
-		ShowKind: true,
-		Kinds:    []printer.Kind{kind.GVK},
-	}); err != nil {
+	printing := printer.Options{ShowKind: true, Kinds: []printer.Kind{kind.GVK}}
+	if err := p.printChanges(ctx, tasks, kind, printing); err != nil {
 		return err
 	}
 
@@ -52,10 +51,9 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	// missed.
 	ready := haveReady(firstReplicas)
 	p.screen.printCommand("kubectl create deployment web --image=nginx:1.27")
-	if _, err := p.apps.Deployments(namespace).Create(
-		ctx,
-		newDeployment(web.Name),
-		metav1.CreateOptions{FieldManager: "kubectl-create"}); err != nil {
+	options := metav1.CreateOptions{FieldManager: "kubectl-create"}
+	_, err = p.apps.Deployments(namespace).Create(ctx, newDeployment(web.Name), options)
+	if err != nil {
 		return err
 	}
 	if err := p.await(ctx, ready); err != nil {
@@ -118,7 +116,7 @@ func (s *scaler) reconcile(
 	if d == nil {
 		// The Deployment was deleted, so there is nothing to scale.
 		s.scaled.Delete(k)
-		return hark.Result{}, nil // deleted: nothing to bring in order
+		return hark.Result{}, nil
 	}
 
 	// The controller and the printer have separate informers. Wait until this
@@ -140,8 +138,8 @@ func (s *scaler) reconcile(
 		"key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
 	// Each reconcile gets its own copy of the object, and may change it.
 	d.Spec.Replicas = new(int32(wantedReplicas))
-	if _, err := s.player.apps.Deployments(k.Namespace).Update(
-		ctx, d, metav1.UpdateOptions{}); err != nil {
+	_, err := s.player.apps.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{})
+	if err != nil {
 		// Probably a conflict with a status update. The queue retries the key.
 		s.player.screen.printExplanationWithTime(text.DemoRejected,
 			"key", k.String(), "error", err.Error())

@@ -161,13 +161,14 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 		return err
 	}
 
-	for i, part := range []func(context.Context, *taskGroup) error{
+	parts := []func(context.Context, *taskGroup) error{
 		p.playPodLifecycle,
 		p.playBurst,
 		p.playRetry,
 		p.playController,
 		p.playBacklog,
-	} {
+	}
+	for i, part := range parts {
 		p.part = i + 1
 		if err := part(ctx, tasks); err != nil {
 			return err

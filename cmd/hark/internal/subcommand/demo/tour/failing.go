@@ -53,22 +53,22 @@ func (p *player) reconcileSettings(
 	}
 
 	if needed := settings.Data[needsField]; needed != "" {
-		if _, err := hark.Get[corev1.ConfigMap](ctx, c, hark.Key{
-			Namespace: k.Namespace,
-			Name:      needed,
-		}); apierrors.IsNotFound(err) {
-			return hark.Result{}, errors.New(p.options.Lang.Say(text.DemoMissingConfigMap,
-				"key", k.String(), "name", strconv.Quote(needed)))
-		} else if err != nil {
+		_, err := hark.Get[corev1.ConfigMap](ctx, c, hark.Key{Namespace: k.Namespace, Name: needed})
+		if apierrors.IsNotFound(err) {
+			message := p.options.Lang.Say(text.DemoMissingConfigMap,
+				"key", k.String(), "name", strconv.Quote(needed))
+			return hark.Result{}, errors.New(message)
+		}
+		if err != nil {
 			return hark.Result{}, err
 		}
 	}
 
 	if workers := settings.Data[workersField]; workers != "" {
 		if _, err := strconv.Atoi(workers); err != nil {
-			return hark.Result{}, hark.Permanent(
-				errors.New(p.options.Lang.Say(text.DemoNotANumber,
-					"field", workersField, "value", strconv.Quote(workers))))
+			message := p.options.Lang.Say(text.DemoNotANumber,
+				"field", workersField, "value", strconv.Quote(workers))
+			return hark.Result{}, hark.Permanent(errors.New(message))
 		}
 	}
 	return hark.Result{}, nil

@@ -39,9 +39,10 @@ func (p *player) startPipeline(ctx context.Context, tasks *taskGroup, line *pipe
 	o.Logger = slog.New(slog.DiscardHandler)
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
 	tasks.start(ctx, f.Run)
-	tasks.start(ctx, workqueue.NewPool(queue, func(ctx context.Context, k watch.Key) (workqueue.Result, error) {
+	handle := func(ctx context.Context, k watch.Key) (workqueue.Result, error) {
 		return workqueue.Result{}, work(ctx, k)
-	}, o).Run)
+	}
+	tasks.start(ctx, workqueue.NewPool(queue, handle, o).Run)
 
 	_, err = line.informer.AddHandler(informer.Handler[corev1.ConfigMap]{OnKey: func(k watch.Key) {
 		line.adds.Add(1)

@@ -33,13 +33,8 @@ func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 		_, err := p.core.ConfigMaps(namespace).Get(ctx, missing, metav1.GetOptions{})
 		return err
 	}
-	err := p.startPipeline(
-		ctx,
-		tasks,
-		&pipeline{},
-		object.Name,
-		work,
-		workqueue.PoolOptions[watch.Key]{Workers: 1, OnEnd: tries.print})
+	options := workqueue.PoolOptions[watch.Key]{Workers: 1, OnEnd: tries.print}
+	err := p.startPipeline(ctx, tasks, &pipeline{}, object.Name, work, options)
 	if err != nil {
 		return err
 	}
@@ -67,7 +62,7 @@ type attemptPrinter struct {
 	last time.Time
 	// done is set, and succeeded is closed, at the first success.
 	done      bool
-	succeeded chan struct{} // closed at the first success
+	succeeded chan struct{}
 }
 
 // print prints the result of an attempt, and the backoff that preceded it.

@@ -28,7 +28,14 @@ func (w *eventWaiter) expect(match func(informer.Event) bool) <-chan struct{} {
 
 // markPrinted is called with each event after it is printed.
 func (w *eventWaiter) markPrinted(event informer.Event) {
-	if e := w.expected.Load(); e != nil && e.match(event) && w.expected.CompareAndSwap(e, nil) {
+	e := w.expected.Load()
+	if e == nil || !e.match(event) {
+		return
+	}
+
+	// Several informers print events. Only the one that clears the expectation
+	// may close its channel.
+	if w.expected.CompareAndSwap(e, nil) {
 		close(e.met)
 	}
 }
