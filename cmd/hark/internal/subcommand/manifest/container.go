@@ -164,9 +164,8 @@ func parseMounts(
 		}
 
 		dir = path.Clean(dir)
-		if at := slices.IndexFunc(taken, func(other string) bool {
-			return isWithin(dir, other) || isWithin(other, dir)
-		}); at >= 0 {
+		overlaps := func(other string) bool { return isWithin(dir, other) || isWithin(other, dir) }
+		if at := slices.IndexFunc(taken, overlaps); at >= 0 {
 			return nil, nil, errors.New(env.Say(text.MountOverlaps,
 				"value", value, "directory", taken[at]))
 		}

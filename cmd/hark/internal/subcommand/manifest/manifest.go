@@ -126,10 +126,8 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 	if _, err := f.run.Program.EngineOptions(cmd); err != nil {
 		return cmdutil.AsUsageError(env, cmd, err)
 	}
-	if err := runner.CheckPlaceholders(env, cmd, f.run.Program, hook.Command{
-		Path: program[0],
-		Args: program[1:],
-	}); err != nil {
+	command := hook.Command{Path: program[0], Args: program[1:]}
+	if err := runner.CheckPlaceholders(env, cmd, f.run.Program, command); err != nil {
 		return err
 	}
 
@@ -142,7 +140,7 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 	}
 
 	// Without --name, the objects are named after the program.
-	base, named := hook.Command{Path: program[0], Args: program[1:]}.ProgramName()
+	base, named := command.ProgramName()
 	job := run.Slug(strings.TrimSuffix(base, filepath.Ext(base)))
 	if f.name == "" && (!named || job == "") {
 		return cmdutil.UsageError(env.Say(text.NoName, "program", base), env.TryHelp(cmd))
@@ -237,7 +235,8 @@ func (b *manifestBuilder) accessAdvice(env *cmdutil.Env) string {
 	// The identity of a Lease's holder is the name of its pod, up to an
 	// underscore.
 	kubectl := "kubectl -n " + b.namespace
-	leader := kubectl + " get lease " + b.name + " -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1"
+	leader := kubectl + " get lease " + b.name +
+		" -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1"
 	return fmt.Sprintf(
 		"%s\n  %s port-forward \"$(%s)\" %s\n%s",
 		env.Say(text.ManifestForward),

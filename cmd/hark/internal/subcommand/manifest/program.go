@@ -82,14 +82,18 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 		name := filepath.Base(path)
 		_, taken := scripts[name]
 		size += len(content)
+
+		// In the pod, a script is ./NAME. Its local path does not exist there, and a
+		// program without a directory would be looked up in PATH.
+		isLocalPath := func(word string) bool {
+			return filepath.Clean(word) == filepath.Clean(path) && filepath.Clean(word) != name
+		}
 		switch {
 		case taken || len(validation.IsConfigMapKey(name)) > 0:
 			return nil, errors.New(env.Say(text.BadScriptName, "file", path))
 		case size > maxScriptBytes || !utf8.Valid(content):
 			return nil, errors.New(env.Say(text.BadScriptContent, "file", path))
-		case program[0] == name || slices.ContainsFunc(program, func(word string) bool {
-			return filepath.Clean(word) == filepath.Clean(path) && filepath.Clean(word) != name
-		}):
+		case program[0] == name || slices.ContainsFunc(program, isLocalPath):
 			return nil, errors.New(env.Say(text.BadScriptPath, "file", name))
 		}
 		scripts[name] = string(content)
@@ -135,10 +139,14 @@ func (b *manifestBuilder) mountScripts(pod *corev1.PodTemplateSpec) *corev1.Conf
 		"checksum/scripts": fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", b.scripts))),
 	}
 
-	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: "scripts", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
+	source := &corev1.ConfigMapVolumeSource{
 		LocalObjectReference: corev1.LocalObjectReference{Name: scripts.Name},
 		DefaultMode:          new(int32(0o555)),
-	}}})
+	}
+	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
+		Name:         "scripts",
+		VolumeSource: corev1.VolumeSource{ConfigMap: source},
+	})
 
 	container := &pod.Spec.Containers[0]
 	container.WorkingDir = scriptsDir
