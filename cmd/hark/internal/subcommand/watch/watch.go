@@ -30,10 +30,11 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		SuggestFor: []string{"get", "events"}, // of kubectl
 	}
 
+	const dashActions = false
 	o := &options{
 		selection: selection.AddFlags(env, cmd),
 		printing:  cmdutil.AddPrintFlags(env, cmd),
-		dash:      dashserver.AddFlags(env, cmd, "", false),
+		dash:      dashserver.AddFlags(env, cmd, "", dashActions),
 	}
 	cmd.Flags().BoolVar(&o.watchOnly, "watch-only", false, env.Pick(
 		"Print only changes, without the objects that exist at the start",
@@ -73,7 +74,8 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	defer cluster.Client.CloseIdle()
 
 	// An unreachable server is an error, unless the user has given --wait.
-	found, err := cluster.AwaitTargets(ctx, false)
+	const waitByDefault = false
+	found, err := cluster.AwaitTargets(ctx, waitByDefault)
 	if err != nil {
 		return cmdutil.IgnoreEnd(ctx, cluster.FailIfTimeUp(err))
 	}
