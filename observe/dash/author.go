@@ -11,16 +11,22 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// authorOf returns the field manager that made changes, or "" if it is not known. writers are
-// those of Cause.Writers. If there are several, the author is the one that owns the first
-// changed field. A pod is bound to a node without an entry.
-func authorOf(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dashapi.FieldChange) string {
+// authorOf returns the field manager that made changes, or "" if it is not
+// known. The candidates in writers come from Cause.Writers.
+func authorOf(
+	kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dashapi.FieldChange,
+) string {
+	// Binding a pod to a node leaves no entry in managedFields.
 	if len(changes) > 0 && changes[0].Path == "spec.nodeName" && isPod(kind) {
 		return ""
 	}
+
 	if len(writers) == 1 {
 		return writers[0].Manager
 	}
+
+	// Among several candidates, the first changed field with a clear owner
+	// decides. The most specific match wins, and a tie decides nothing.
 	for _, c := range changes {
 		owner, longest := "", 0
 		for _, w := range writers {
@@ -41,8 +47,10 @@ func authorOf(kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []da
 
 func isPod(kind *kube.Kind) bool { return kind.GVK.GroupKind() == schema.GroupKind{Kind: "Pod"} }
 
-// ownedPrefixLen returns the length of the longest path that path has in common with one of the fields:
-// that of the field, if path is inside of it, or that of path, if the field is inside of path.
+// ownedPrefixLen measures how closely the best of fields matches path. A field
+// matches if it contains path or lies within it, and the shorter of the two
+// gives the length. For example, the field "spec.template" matches the path
+// "spec.template.spec" with len("spec.template").
 func ownedPrefixLen(fields *metav1.FieldsV1, path string) (longest int) {
 	if fields == nil {
 		return 0
@@ -51,6 +59,7 @@ func ownedPrefixLen(fields *metav1.FieldsV1, path string) (longest int) {
 	if err != nil {
 		return 0
 	}
+
 	for _, field := range diff.Managed(raw) {
 		if isSubpath(field, path) || isSubpath(path, field) {
 			longest = max(longest, min(len(field), len(path)))

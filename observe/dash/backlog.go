@@ -23,7 +23,8 @@ const (
 const (
 	// usualWait is the longest wait of a key with which a controller keeps up.
 	usualWait = 10 * time.Second
-	// longWait is how long a key must have waited, or a reconcile must have run, before that is worth a line.
+	// longWait is how long a key must have waited, or a reconcile must have
+	// run, before the overview reports it.
 	longWait = 30 * time.Second
 	// trendWindow is the longest time over which a backlog is judged.
 	trendWindow = 5 * time.Minute
@@ -39,10 +40,19 @@ type trend struct {
 	left  time.Duration
 }
 
-// trendOf judges the queue of a controller that has work, by the last half minute. If few reconciles have ended in that time, it looks
-// further back. The backlog shrinks if it has lost a tenth of the reconciles since its peak, which chance does not explain. The
-// controller is behind if the backlog has grown by as much in the second half of the oldest key's wait, and reconciles have ended during
-// that wait: until then their rate is not known. A level backlog is neither. It is usual in a rollout, where each write queues its key again.
+// trendOf judges the queue of a busy controller by the last half minute, or by
+// a longer time if few reconciles have ended. A change in depth counts only if
+// it is at least a tenth of the number of reconciles, because less may be
+// chance.
+//
+// Suppose that the depth peaked at 500 keys 30 seconds ago, and that 200
+// reconciles have ended since. With 400 keys left, the controller is catching
+// up, and needs two more minutes. With 490 keys left, it is not.
+//
+// The controller is behind if the backlog has grown in the second half of the
+// oldest key's wait. Some reconciles must have ended during that wait, or their
+// rate is not known. A level backlog is neither catching up nor behind. It is
+// usual in a rollout, where each write queues its key again.
 func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 	if c.LengthOnly {
 		return trend{state: stateByLength(samples, c)}
@@ -52,7 +62,11 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 	if c.OldestQueued.IsZero() || waited <= usualWait {
 		return trend{state: keepingUp}
 	}
-	var peak, first, middle *sample // first is the oldest one while that key has waited, and middle in the second half of that
+
+	// Walk back in time. peak is the sample with the deepest queue, first is
+	// the earliest one within the oldest key's wait, and middle is the earliest
+	// one within the second half of that wait.
+	var peak, first, middle *sample
 	for i := range slices.Backward(samples) {
 		s := &samples[i]
 		age := now.Sub(s.time)
@@ -68,21 +82,31 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 		if age <= waited/2 {
 			middle = s
 		}
-		// The span starts after the end of a reconcile. Starting just before one would count it without the time that it took.
+
+		// The span starts after the end of a reconcile. Starting just before
+		// one would count it without the time that it took.
 		followsRun := i > 0 && samples[i-1].counts.Runs < s.counts.Runs
 		if followsRun && age >= longWait && c.Counts.Runs-s.counts.Runs >= trendRuns {
 			break
 		}
 	}
-	ratesSince := func(s *sample) dashapi.Rates { return ratesBetween(s.counts, c.Counts, now.Sub(s.time)) }
+
+	ratesSince := func(s *sample) dashapi.Rates {
+		return ratesBetween(s.counts, c.Counts, now.Sub(s.time))
+	}
 	exceedsChance := func(keys int, since *sample) bool {
 		return keys > 0 && uint64(keys)*10 >= c.Counts.Runs-since.counts.Runs
 	}
+
 	if peak != nil {
 		if shrunk := peak.depth - c.Keys.Queued; exceedsChance(shrunk, peak) {
-			return trend{catchingUp, ratesSince(peak), now.Sub(peak.time) / time.Duration(shrunk) * time.Duration(c.Keys.Queued)}
+			return trend{
+				catchingUp, ratesSince(peak),
+				now.Sub(peak.time) / time.Duration(shrunk) * time.Duration(c.Keys.Queued),
+			}
 		}
 	}
+
 	isGrowing := middle != nil && exceedsChance(c.Keys.Queued-middle.depth, middle)
 	if isGrowing && waited > longWait && c.Counts.Runs > first.counts.Runs {
 		return trend{state: behind, rates: ratesSince(first)}
@@ -124,11 +148,20 @@ func workState(v *controllerSnapshot, c *dashapi.Controller, t trend) string {
 	return t.state
 }
 
-// workFindings returns the problems and the notices about the workers and the queue of a controller.
-func (r *recorder) workFindings(c *dashapi.Controller, now time.Time) (problems, notices []dashapi.Attention) {
+// workFindings returns the problems and the notices about the workers and the
+// queue of a controller.
+func (r *recorder) workFindings(
+	c *dashapi.Controller, now time.Time,
+) (problems, notices []dashapi.Attention) {
 	about := func(code string, since time.Time, keys int) dashapi.Attention {
-		return dashapi.Attention{Code: code, Controllers: []string{c.Name}, Since: since, Keys: keys}
+		return dashapi.Attention{
+			Code:        code,
+			Controllers: []string{c.Name},
+			Since:       since,
+			Keys:        keys,
+		}
 	}
+
 	var longest []*keyEntry // the running keys, the oldest first
 	keys := r.snapshot().keys
 	for i := range keys {
@@ -136,18 +169,24 @@ func (r *recorder) workFindings(c *dashapi.Controller, now time.Time) (problems,
 			longest = append(longest, &keys[i])
 		}
 	}
+
 	if len(longest) > 0 && (c.State == allStuck || !c.AllBusySince.IsZero()) {
 		a := about(allBusy, longest[len(longest)-1].Since, len(longest))
 		for _, k := range longest[:min(len(longest), maxNamed)] {
 			a.Running = append(a.Running, r.keyID(k.name))
 		}
-		if c.State == allStuck { // the backlog follows from that
+		// A backlog follows from stuck workers, so it is not reported too.
+		if c.State == allStuck {
 			a.Code = allStuck
 			return []dashapi.Attention{a}, nil
 		}
 		notices = append(notices, a)
 	} else if len(longest) > 0 && !longest[0].Stuck && now.Sub(longest[0].Since) >= longWait {
-		notices = append(notices, dashapi.Attention{Code: "slow", Key: r.keyID(longest[0].name), Since: longest[0].Since})
+		notices = append(notices, dashapi.Attention{
+			Code:  "slow",
+			Key:   r.keyID(longest[0].name),
+			Since: longest[0].Since,
+		})
 	}
 	problems = r.stuckKeys()
 

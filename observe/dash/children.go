@@ -18,17 +18,21 @@ import (
 // maxUnwatched limits keyHistory.unwatched. The oldest child is forgotten.
 const maxUnwatched = 8
 
-// unwatchedChild is a child that this process has written with labels that no watch of the controller selects.
+// unwatchedChild is a child that this process has written with labels that no
+// watch of the controller selects.
 type unwatchedChild struct {
 	kind     *selectedKind
 	key      watch.Key
 	ownerUID string
-	written  time.Time
-	version  uint64 // that the write has made
+	// written and version are the time and the resourceVersion of the write.
+	written time.Time
+	version uint64 // that the write has made
 }
 
-// selectedKind is a kind that a controller watches only with label selectors. It implements writes.Subscriber, and so
-// finds unwatched children in the responses to writes, without a request. Its fields do not change once it has subscribed.
+// selectedKind is a kind that a controller watches only with label selectors.
+// It implements writes.Subscriber, and so finds unwatched children in the
+// responses to writes, without a request. Its fields do not change once it has
+// subscribed.
 type selectedKind struct {
 	recorder  *recorder
 	resource  schema.GroupResource
@@ -36,12 +40,14 @@ type selectedKind struct {
 	selectors []labels.Selector
 }
 
-// subscribeToWrites begins to look for unwatched children. The controller must have its informers.
+// subscribeToWrites begins to look for unwatched children. The controller must
+// have its informers.
 func (r *recorder) subscribeToWrites() {
 	client := r.client.Load()
 	if client == nil {
 		return
 	}
+
 	kinds := map[schema.GroupResource]*selectedKind{}
 	for _, i := range r.controller.Status().Informers {
 		resource := i.Kind.GVR.GroupResource()
@@ -50,13 +56,18 @@ func (r *recorder) subscribeToWrites() {
 		}
 		selector, err := labels.Parse(i.Options.LabelSelector)
 		if err != nil {
-			selector = labels.Everything() // nothing is known
+			// Without a usable selector, assume that every child is watched.
+			selector = labels.Everything()
 		}
 		kinds[resource].selectors = append(kinds[resource].selectors, selector)
 	}
+
+	// A single watch without a selector matches all labels, so such a kind
+	// needs no subscription.
 	for _, kind := range kinds {
 		if !slices.ContainsFunc(kind.selectors, labels.Selector.Empty) {
-			r.subscriptions = append(r.subscriptions, client.Internal().Writes.Subscribe(kind.resource.Group, kind))
+			r.subscriptions = append(r.subscriptions,
+				client.Internal().Writes.Subscribe(kind.resource.Group, kind))
 		}
 	}
 }
@@ -80,6 +91,7 @@ func (s *selectedKind) Apply(w *writes.Write, _ *watch.Object) {
 	if w.Effect == writes.Removed && s.recorder.hasHadUnwatched.Load() {
 		s.forgetDeletedChild(w.Key)
 	}
+
 	if w.Effect != writes.Stored {
 		return
 	}
@@ -87,35 +99,48 @@ func (s *selectedKind) Apply(w *writes.Write, _ *watch.Object) {
 	if !isOwned {
 		return
 	}
+
 	written := (*wire.Object)(w.Object).Labels()
-	isSelected := slices.ContainsFunc(s.selectors, func(selector labels.Selector) bool { return selector.Matches(written) })
+	isSelected := slices.ContainsFunc(s.selectors, func(selector labels.Selector) bool {
+		return selector.Matches(written)
+	})
 	s.recorder.updateHistory(owner, func(m *keyHistory) {
-		m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool { return c.kind == s && c.key == w.Key })
+		m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool {
+			return c.kind == s && c.key == w.Key
+		})
 		if isSelected {
 			return
 		}
+
 		if len(m.unwatched) == maxUnwatched {
 			m.unwatched = slices.Delete(m.unwatched, 0, 1)
 		}
 		s.recorder.hasHadUnwatched.Store(true)
 		m.unwatched = append(m.unwatched, unwatchedChild{
-			kind: s, key: w.Key.Clone(), ownerUID: strings.Clone(w.Object.OwnerUID()), written: time.Now(), version: w.Version,
+			kind:     s,
+			key:      w.Key.Clone(),
+			ownerUID: strings.Clone(w.Object.OwnerUID()),
+			written:  time.Now(),
+			version:  w.Version,
 		})
 	})
 }
 
-// forgetDeletedChild visits all histories, because the response to a deletion does not name the owner.
+// forgetDeletedChild removes a child from all histories, because the response
+// to a deletion does not name the owner.
 func (s *selectedKind) forgetDeletedChild(k watch.Key) {
 	r := s.recorder
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, m := range r.keys {
-		m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool { return c.kind == s && c.key == k })
+		m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool {
+			return c.kind == s && c.key == k
+		})
 	}
 }
 
-// forgetSelectedChild forgets a child that has entered a cache after its write. Otherwise it would count as unwatched
-// again once it is deleted.
+// forgetSelectedChild forgets a child that has entered a cache after its write.
+// Otherwise it would count as unwatched again once it is deleted.
 func (r *recorder) forgetSelectedChild(cause observe.Cause) {
 	if cause.Type != watch.EventAdded || cause.New == nil || !r.hasHadUnwatched.Load() {
 		return
@@ -124,6 +149,7 @@ func (r *recorder) forgetSelectedChild(cause observe.Cause) {
 	if !isOwned {
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.keys[owner]
@@ -136,13 +162,16 @@ func (r *recorder) forgetSelectedChild(cause observe.Cause) {
 	})
 }
 
-// ownerOf returns the key of a child's controlling owner, if that is one of the controller's objects.
+// ownerOf returns the key of a child's controlling owner, if that is one of the
+// controller's objects.
 func (r *recorder) ownerOf(child *watch.Object) (k watch.Key, isOwned bool) {
 	reference := (*wire.Object)(child).Owner()
 	if reference.UID == "" {
 		return k, false
 	}
-	for _, namespace := range []string{child.Key().Namespace, ""} { // the owner may be cluster-scoped
+
+	// The owner is either in the child's namespace or cluster-scoped.
+	for _, namespace := range []string{child.Key().Namespace, ""} {
 		owner, exists := r.controller.Object(watch.Key{Namespace: namespace, Name: reference.Name})
 		if exists && owner.UID() == reference.UID {
 			return owner.Key(), true
@@ -151,14 +180,22 @@ func (r *recorder) ownerOf(child *watch.Object) (k watch.Key, isOwned bool) {
 	return k, false
 }
 
-// unwatchedChildren returns the documents of an object's unwatched children, the newest first. It leaves out those
-// that a cache has by now, because somebody else has changed their labels.
+// unwatchedChildren returns the documents of an object's unwatched children,
+// the newest first. It leaves out those that a cache has by now, because
+// somebody else has changed their labels.
 func (r *recorder) unwatchedChildren(owner *watch.Object) (children []dashapi.UnwatchedChild) {
 	for _, c := range slices.Backward(r.copyHistory(owner.Key()).unwatched) {
-		if c.ownerUID != owner.UID() || slices.ContainsFunc(r.controller.Status().Informers, c.isCachedBy) {
+		if c.ownerUID != owner.UID() ||
+			slices.ContainsFunc(r.controller.Status().Informers, c.isCachedBy) {
 			continue
 		}
-		child := dashapi.UnwatchedChild{Kind: c.kind.name, Namespace: c.key.Namespace, Name: c.key.Name, Written: c.written}
+
+		child := dashapi.UnwatchedChild{
+			Kind:      c.kind.name,
+			Namespace: c.key.Namespace,
+			Name:      c.key.Name,
+			Written:   c.written,
+		}
 		for _, selector := range c.kind.selectors {
 			if !slices.Contains(child.Selectors, selector.String()) {
 				child.Selectors = append(child.Selectors, selector.String())

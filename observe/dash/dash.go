@@ -27,26 +27,33 @@ import (
 type Options struct {
 	// Program is the program's name; "" means the name of the executable.
 	Program string
-	// Actions lets users requeue objects from the page. Such a request needs Dashboard.Token.
+	// Actions lets users requeue objects from the page. Such a request needs
+	// Dashboard.Token.
 	Actions bool
 	// Hosts are further host names that the dashboard accepts, such as
-	// "dash.example.com" behind a proxy. It always accepts IP addresses and localhost.
+	// "dash.example.com" behind a proxy. It always accepts IP addresses and
+	// localhost.
 	Hosts []string
 }
 
 // Dashboard shows controllers and informers. It is an http.Handler for the page
-// and its data. It is also an observe.Observer. It is safe for concurrent use, and a nil
-// *Dashboard records nothing.
+// and its data. It is also an observe.Observer. It is safe for concurrent use,
+// and a nil *Dashboard records nothing.
 type Dashboard struct {
 	options Options
 	token   string
 	started time.Time
-	turns   chan struct{} // has a value for each call of serveLimited that builds its document
+	// turns is a semaphore that serveLimited holds while it builds a document.
+	turns   chan struct{}
 	mux     http.ServeMux
 	origins http.CrossOriginProtection
 	marker  *redact.Marker
-	size    atomic.Int32 // of controllers; at least 1 after the first
-	server  atomic.Value // its version as a string, once it is known
+
+	// size is len(controllers), for use without mu. It is at least 1 once a
+	// controller has been attached.
+	size atomic.Int32
+	// server holds the API server's version as a string, once it is known.
+	server atomic.Value
 
 	workerTime recentSums // seconds by namespace
 	writers    writerCounts
@@ -63,18 +70,27 @@ func New(o Options) *Dashboard {
 	if o.Program == "" {
 		o.Program = strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
 	}
-	d := &Dashboard{options: o, token: rand.Text(), marker: redact.NewMarker(), started: time.Now(), turns: make(chan struct{}, maxBuilding)}
+
+	d := &Dashboard{
+		options: o,
+		token:   rand.Text(),
+		marker:  redact.NewMarker(),
+		started: time.Now(),
+		turns:   make(chan struct{}, maxBuilding),
+	}
 	d.addRoutes()
 	return d
 }
 
-// AskServer asks the API server for its version, which the page shows. A dashboard with a
-// controller asks by itself. If the request fails, the page shows no version.
+// AskServer asks the API server for its version, which the page shows. A
+// dashboard with a controller asks by itself. If the request fails, the page
+// shows no version.
 func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
 	api, err := discovery.NewDiscoveryClientForConfigAndClient(client.Config(), client.HTTP())
 	if err != nil {
 		return
 	}
+
 	answer, err := api.RESTClient().Get().AbsPath("/version").Do(ctx).Raw()
 	var server version.Info
 	if err == nil && json.Unmarshal(answer, &server) == nil {
@@ -86,12 +102,16 @@ func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
 // from its own address: "http://HOST/#token=TOKEN".
 func (d *Dashboard) Token() string { return d.token }
 
-// Attach implements observe.Observer. A second controller of one name is shown as NAME-2. A controller is
-// removed when it stops. The last one is shown as stopped until another one is attached.
+// Attach implements observe.Observer. A second controller of one name is shown
+// as NAME-2. A controller is removed when it stops. The last one is shown as
+// stopped until another one is attached.
 func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 	if d == nil {
 		return observe.Hooks{}
 	}
+
+	// One client is enough to ask the server for its version. The hook must not
+	// block on further ones.
 	clients := make(chan *kube.Client, 1)
 	offerClient := func(client *kube.Client) {
 		select {
@@ -99,6 +119,7 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 		default:
 		}
 	}
+
 	hooks := observe.Hooks{Changed: d.writers.count, Connected: offerClient}
 	var takeSamples func(context.Context)
 	if status := c.Status(); status.InformersOnly {
@@ -122,6 +143,7 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 			d.removeController(r)
 		}
 	}
+
 	hooks.Run = func(ctx context.Context) {
 		var sampling sync.WaitGroup
 		defer sampling.Wait()
@@ -135,14 +157,18 @@ func (d *Dashboard) Attach(c observe.Controller) observe.Hooks {
 	return hooks
 }
 
+// addController returns a new recorder for c, under a name that no other one
+// has. It replaces a controller that is shown as stopped.
 func (d *Dashboard) addController(name string, c observe.Controller) *recorder {
 	status := c.Status()
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.stopped {
 		d.controllers = nil
 		d.stopped = false
 	}
+
 	taken := func(name string) bool {
 		return slices.ContainsFunc(d.controllers, func(r *recorder) bool { return r.name == name })
 	}
@@ -150,13 +176,22 @@ func (d *Dashboard) addController(name string, c observe.Controller) *recorder {
 	for n := 2; taken(unique); n++ {
 		unique = name + "-" + strconv.Itoa(n)
 	}
-	r := &recorder{board: d, name: unique, controller: c, attached: time.Now(), keys: map[watch.Key]*keyHistory{}}
+
+	r := &recorder{
+		board:      d,
+		name:       unique,
+		controller: c,
+		attached:   time.Now(),
+		keys:       map[watch.Key]*keyHistory{},
+	}
 	r.hasForeignQueue = status.ForeignQueue
 	d.controllers = append(d.controllers, r)
 	d.size.Store(int32(len(d.controllers)))
 	return r
 }
 
+// removeController removes a controller that has stopped. The last one stays,
+// so that the page can say that it has stopped.
 func (d *Dashboard) removeController(r *recorder) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -164,6 +199,8 @@ func (d *Dashboard) removeController(r *recorder) {
 		d.stopped = true
 		return
 	}
-	d.controllers = slices.DeleteFunc(d.controllers, func(other *recorder) bool { return other == r })
+	d.controllers = slices.DeleteFunc(d.controllers, func(other *recorder) bool {
+		return other == r
+	})
 	d.size.Store(int32(len(d.controllers)))
 }

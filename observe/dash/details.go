@@ -27,40 +27,53 @@ func (r *recorder) keyID(k watch.Key) string {
 
 // findKey returns the controller and the key that an ID names.
 func (d *Dashboard) findKey(id string) (*recorder, watch.Key, error) {
-	parts := strings.Split(id, "/") // a controller's name may have slashes
+	// Count from the end, because a controller's name may contain slashes.
+	parts := strings.Split(id, "/")
 	n := len(parts)
 	if n < 3 || parts[n-1] == "" || parts[n-2] == "" {
-		return nil, watch.Key{}, fmt.Errorf("%q is no key: want CONTROLLER/NAMESPACE/NAME, with %s for no namespace", id, noNamespace)
+		return nil, watch.Key{}, fmt.Errorf(
+			"%q is no key: want CONTROLLER/NAMESPACE/NAME, with %s for no namespace",
+			id,
+			noNamespace)
 	}
+
 	k := watch.Key{Namespace: parts[n-2], Name: parts[n-1]}
 	if k.Namespace == noNamespace {
 		k.Namespace = ""
 	}
+
 	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
 		if r.name == strings.Join(parts[:n-2], "/") {
 			return r, k, nil
 		}
 	}
-	return nil, k, fmt.Errorf("the dashboard shows no controller %q", strings.Join(parts[:n-2], "/"))
+	return nil, k, fmt.Errorf("the dashboard shows no controller %q",
+		strings.Join(parts[:n-2], "/"))
 }
 
-// keyDetails returns the document of /api/keys/ID. The error says why there is no such key.
+// keyDetails returns the document of /api/keys/ID. The error says why there is
+// no such key.
 func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	r, k, err := d.findKey(id)
 	if err != nil {
 		return nil, err
 	}
+
 	now := time.Now()
 	informers, ids := d.informerList(now)
 	status := r.status(now, ids)
 	v := r.snapshot()
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
+
+	// An object that is newer than the snapshot would seem to be done, so it
+	// takes a new snapshot.
 	object, exists := r.controller.Object(k)
 	if exists && !slices.Contains(v.objects, k) {
 		r.invalidateSnapshot()
 		v = r.snapshot()
 	}
+
 	i, known := v.places[k]
 	var found keyEntry
 	switch {
@@ -73,6 +86,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	default:
 		return nil, r.explainUnknownKey(k, &status)
 	}
+
 	details.Ahead = found.ahead
 	details.Stack = found.stack
 	details.Key = r.keyDocument(found)
@@ -85,7 +99,10 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 		// Another library's controller may watch or read any kind.
 		mayBeUsed := r.hasForeignQueue || usesInformer(&status, informer.ID)
 		if mayBeUsed && informer.Synced && isFailing(&informer) {
-			details.Stale = append(details.Stale, dashapi.Stale{Informer: informer.ID, Since: informer.Since})
+			details.Stale = append(details.Stale, dashapi.Stale{
+				Informer: informer.ID,
+				Since:    informer.Since,
+			})
 		}
 	}
 
@@ -113,12 +130,17 @@ func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
 	if !ok {
 		return
 	}
+
 	reads := tracker.Reads(k)
 	details.MoreReads = max(0, len(reads)-maxReads)
 	for _, read := range reads[:len(reads)-details.MoreReads] {
 		details.Reads = append(details.Reads, dashapi.Read{
-			Kind: read.Kind.GVK.Kind, Namespace: read.Key.Namespace, Name: read.Key.Name, List: read.List, Selector: read.Selector,
-			Empty: read.IsEmpty,
+			Kind:      read.Kind.GVK.Kind,
+			Namespace: read.Key.Namespace,
+			Name:      read.Key.Name,
+			List:      read.List,
+			Selector:  read.Selector,
+			Empty:     read.IsEmpty,
 		})
 	}
 }
@@ -137,7 +159,8 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 			continue
 		}
 		if isFailing(&i) {
-			text := fmt.Sprintf("%s is not in the cache, but may exist: the watch of %s fails", k, i.Resource)
+			text := fmt.Sprintf("%s is not in the cache, but may exist: the watch of %s fails",
+				k, i.Resource)
 			if i.Reason != nil {
 				text += ": " + i.Reason.Message
 			}
@@ -153,19 +176,26 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 	case len(scopes) == 0 || !synced:
 		return &unknownKeyError{"not-synced", status.Kind + " has not been listed yet"}
 	case scopes[0] == "all namespaces" || scopes[0] == "cluster":
-		return &unknownKeyError{"not-watched", fmt.Sprintf("the cache has no %s %s", status.ObjectKind, k)}
+		return &unknownKeyError{
+			"not-watched", fmt.Sprintf("the cache has no %s %s", status.ObjectKind, k),
+		}
 	}
-	return &unknownKeyError{"not-watched", fmt.Sprintf("the cache has no %s %s among those that %s watches (%s)", status.ObjectKind, k, r.name, strings.Join(scopes, "; "))}
+	return &unknownKeyError{
+		"not-watched",
+		fmt.Sprintf("the cache has no %s %s among those that %s watches (%s)",
+			status.ObjectKind, k, r.name, strings.Join(scopes, "; ")),
+	}
 }
 
 // maxYAML limits the bytes of an object on its page.
 const maxYAML = 64 << 10
 
-// maxYAMLDepth limits the levels of an object on its page. The indentation of a deep object takes
-// its depth times its lines.
+// maxYAMLDepth limits the levels of an object on its page. The indentation of a
+// deep object takes its depth times its lines.
 const maxYAMLDepth = 64
 
-// cutBelow replaces all that is deeper than depth in a value by an ellipsis, and returns the value.
+// cutBelow replaces everything below the given depth by an ellipsis. It
+// modifies value in place, and returns it.
 func cutBelow(value any, depth int) any {
 	if depth == 0 {
 		return "…"
@@ -183,7 +213,7 @@ func cutBelow(value any, depth int) any {
 	return value
 }
 
-// redactedObject writes an object without the values of Secrets.
+// redactedObject renders an object as YAML, without the values of Secrets.
 func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashapi.Object {
 	shown := &dashapi.Object{ResourceVersion: object.ResourceVersion()}
 	var decoded unstructured.Unstructured
@@ -192,6 +222,7 @@ func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashap
 		shown.YAML = "# " + err.Error() + "\n"
 		return shown
 	}
+
 	if object.Deleting() {
 		shown.Finalizers = decoded.GetFinalizers()
 	}
@@ -199,12 +230,14 @@ func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashap
 	if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		d.marker.Secret(decoded.Object)
 	}
+
 	text, err := yaml.Marshal(cutBelow(decoded.Object, maxYAMLDepth))
 	if err != nil {
 		text = []byte("# " + err.Error() + "\n")
 	}
 	if len(text) > maxYAML {
-		text = fmt.Appendf(bytes.ToValidUTF8(text[:maxYAML], nil), "\n# … %d KiB / %d KiB: kubectl get -o yaml\n", maxYAML>>10, len(text)>>10)
+		text = fmt.Appendf(bytes.ToValidUTF8(text[:maxYAML], nil),
+			"\n# … %d KiB / %d KiB: kubectl get -o yaml\n", maxYAML>>10, len(text)>>10)
 	}
 	shown.YAML = string(text)
 	return shown
@@ -231,6 +264,8 @@ func (r *recorder) addHistory(k *keyEntry, d *dashapi.KeyDetails) {
 func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 	s := &dashapi.Steps{Stored: new(0.0)}
 	at := func(t time.Time) *float64 { return new(max(0, t.Sub(s.Received).Seconds())) }
+
+	// A change whose first run has not ended is not in runs yet.
 	if c := k.cause; c != nil && !c.Tried && !c.Received.IsZero() && (k.State == queued || k.State == running) {
 		s.Received = c.Received
 		s.Delivered = at(c.Queued)
@@ -240,13 +275,18 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 		}
 		return s
 	}
+
 	if len(runs) == 0 || k.State == elsewhere {
 		return nil
 	}
+
+	// Otherwise, find the last run that a change has caused.
 	i := len(runs) - 1
-	for i > 0 && !slices.ContainsFunc(runs[i].changes, func(c *runCause) bool { return c.Kind != "" }) {
+	for i > 0 &&
+		!slices.ContainsFunc(runs[i].changes, func(c *runCause) bool { return c.Kind != "" }) {
 		i-- // tries that follow a change belong to it
 	}
+
 	first := runs[i]
 	added := first.Started.Add(-time.Duration(first.Waited * float64(time.Second)))
 	delivered := added

@@ -19,8 +19,8 @@ const (
 	maxValue  = 400 // bytes of a value in it
 )
 
-// causeDocument returns the document of a change. The first call adds the author and the changed
-// fields, if the versions are still remembered.
+// causeDocument returns the document of a change. The first call adds the
+// author and the changed fields, if the versions are still remembered.
 func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	r.mu.Lock()
 	shown, v := c.Cause, c.versions
@@ -28,11 +28,15 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	if v == nil {
 		return shown
 	}
+
+	// Decode without holding mu, which workers need for every reconcile.
 	if v.Old != nil {
 		shown.Diff = diffVersions(v.Kind, v.Old, v.New)
 	}
 	writers, _ := v.Writers()
 	shown.By = authorOf(v.Kind, writers, shown.Diff)
+
+	// The result takes the place of the two versions.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c.By = shown.By
@@ -41,7 +45,8 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	return shown
 }
 
-// diffVersions returns the fields that differ between two versions, or none if one cannot be decoded.
+// diffVersions returns the fields that differ between two versions, or none if
+// one cannot be decoded.
 func diffVersions(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.FieldChange) {
 	var old, new unstructured.Unstructured
 	if kind.Decode(from, &old) != nil || kind.Decode(to, &new) != nil {
@@ -50,8 +55,12 @@ func diffVersions(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.Fi
 	if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		redact.Pair(old.Object, new.Object)
 	}
+
 	found := diff.Compare(old.Object, new.Object)
-	slices.SortStableFunc(found, func(a, b diff.Change) int { return fieldSortWeight(a.Path) - fieldSortWeight(b.Path) })
+	slices.SortStableFunc(found, func(a, b diff.Change) int {
+		return fieldSortWeight(a.Path) - fieldSortWeight(b.Path)
+	})
+
 	for _, d := range found[:min(len(found), maxFields)] {
 		change := dashapi.FieldChange{Path: d.Path}
 		if d.Op != diff.Added {
@@ -65,8 +74,8 @@ func diffVersions(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.Fi
 	return changes
 }
 
-// fieldSortWeight sorts timestamps, generations and conditions to the end, because people
-// look at the first field.
+// fieldSortWeight sorts timestamps, generations and conditions to the end,
+// because people look at the first field.
 func fieldSortWeight(path string) int {
 	switch {
 	case strings.HasSuffix(path, "Time"), path == "metadata.generation", path == "status.observedGeneration":
@@ -77,8 +86,8 @@ func fieldSortWeight(path string) int {
 	return 0
 }
 
-// encodeShortValue encodes a value. If the JSON is too long, the result is a string with its
-// beginning.
+// encodeShortValue encodes a value. If the JSON is too long, the result is a
+// string with its beginning.
 func encodeShortValue(value any) json.RawMessage {
 	encoded, err := json.Marshal(value)
 	if err != nil || len(encoded) <= maxValue { // decoded JSON always encodes

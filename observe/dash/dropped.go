@@ -14,7 +14,8 @@ import (
 // maxUnreconciled limits keyHistory.unreconciled. The oldest change is forgotten.
 const maxUnreconciled = 8
 
-// objectChange is a dropped change of a key's own object, with the resourceVersion that it has made.
+// objectChange is a dropped change of a key's own object, with the
+// resourceVersion that it has made.
 type objectChange struct {
 	*runCause
 	version uint64
@@ -28,7 +29,8 @@ func versionOf(object *watch.Object) uint64 {
 	return (*wire.Object)(object).Version().Number()
 }
 
-// recordFiltered counts a dropped event. If that is a change, it remembers it until a run has seen its result.
+// recordFiltered counts a dropped event. If that is a change, it remembers it
+// until a run has seen its result.
 func (r *recorder) recordFiltered(cause observe.Cause) {
 	version := versionOf(cause.New)
 	r.updateHistory(cause.Key, func(m *keyHistory) {
@@ -36,6 +38,7 @@ func (r *recorder) recordFiltered(cause observe.Cause) {
 		if !cause.IsChange() || version <= m.reconciledVersion {
 			return
 		}
+
 		if len(m.unreconciled) == maxUnreconciled {
 			r.droppedVersions.release(m.unreconciled[0].runCause)
 			m.unreconciled = slices.Delete(m.unreconciled, 0, 1)
@@ -46,7 +49,8 @@ func (r *recorder) recordFiltered(cause observe.Cause) {
 	})
 }
 
-// forgetReconciledChanges forgets the changes that a run has seen, or all if it had no object. The caller holds mu.
+// forgetReconciledChanges forgets the dropped changes that a run has seen, or
+// all of them if it had no object. The caller holds mu.
 func (r *recorder) forgetReconciledChanges(m *keyHistory, ended *observe.Reconcile) {
 	m.reconciledVersion = versionOf(cmp.Or(ended.Object, ended.Last))
 	var later []objectChange
@@ -60,12 +64,16 @@ func (r *recorder) forgetReconciledChanges(m *keyHistory, ended *observe.Reconci
 	m.unreconciled = later
 }
 
-// droppedDocument returns nil if no change of a key was dropped.
+// droppedDocument describes the changes of a key that a filter has dropped. It
+// returns nil if there are none.
 func (r *recorder) droppedDocument(k *keyEntry, m *keyHistory) *dashapi.Dropped {
 	if m.dropped.Count == 0 {
 		return nil
 	}
 	dropped := m.dropped
+
+	// No change is listed as unreconciled if a run is about to see it, or if
+	// another process may have seen it.
 	switch k.State {
 	case queued, running, elsewhere: // a run is about to see the changes, or another process may have seen them
 		return &dropped

@@ -42,22 +42,27 @@ func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
 			case k.State == parked:
 				code = parked
 			}
+
 			pattern, anonymous := errorPatterns(k.Error, k.name)
 			byCode[code] = append(byCode[code], failingKey{k, r.keyID(k.name), pattern, anonymous})
 		}
 	}
+
 	for code, keys := range byCode {
 		list = append(list, describeFailures(code, groupByCause(keys))...)
 	}
 	return list
 }
 
-// groupByCause groups keys whose errors differ only in names and ids, the largest group first. An object may be named like
-// an ordinary word of its error, so each key takes the more frequent of its two patterns.
+// groupByCause groups keys whose errors differ only in names and ids, the
+// largest group first. An object may be named like an ordinary word of its
+// error, so each key takes the more frequent of its two patterns.
 func groupByCause(keys []failingKey) [][]failingKey {
+	// The first key of a group represents it, so the oldest failure goes first.
 	slices.SortFunc(keys, func(a, b failingKey) int {
 		return cmp.Or(a.failingSince.Compare(b.failingSince), cmp.Compare(a.id, b.id))
 	})
+
 	frequency := map[string]int{}
 	for _, k := range keys {
 		frequency[k.pattern]++
@@ -65,6 +70,7 @@ func groupByCause(keys []failingKey) [][]failingKey {
 			frequency[k.anonymous]++
 		}
 	}
+
 	groups := map[string][]failingKey{}
 	for _, k := range keys {
 		cause := k.pattern
@@ -73,17 +79,27 @@ func groupByCause(keys []failingKey) [][]failingKey {
 		}
 		groups[cause] = append(groups[cause], k)
 	}
-	return slices.SortedFunc(maps.Values(groups), func(a, b []failingKey) int { return cmp.Or(len(b)-len(a), cmp.Compare(a[0].id, b[0].id)) })
+
+	return slices.SortedFunc(maps.Values(groups), func(a, b []failingKey) int {
+		return cmp.Or(len(b)-len(a), cmp.Compare(a[0].id, b[0].id))
+	})
 }
 
-// describeFailures describes each of the first groups by its first key. The last problem counts the keys of the other groups.
+// describeFailures describes each of the first groups by its first key. The
+// last problem counts the keys of the other groups.
 func describeFailures(code string, groups [][]failingKey) (list []dashapi.Attention) {
 	for _, keys := range groups {
 		if len(list) == maxFailureLines {
 			list[maxFailureLines-1].More += len(keys)
 			continue
 		}
-		a := dashapi.Attention{Code: code, Keys: len(keys), Error: keys[0].Error, Since: keys[0].failingSince}
+
+		a := dashapi.Attention{
+			Code:  code,
+			Keys:  len(keys),
+			Error: keys[0].Error,
+			Since: keys[0].failingSince,
+		}
 		if len(keys) == 1 {
 			a.Key = keys[0].id
 		}
@@ -95,21 +111,30 @@ func describeFailures(code string, groups [][]failingKey) (list []dashapi.Attent
 // urlWithPath matches a URL, and a quote behind it. Its group has the host.
 var urlWithPath = regexp.MustCompile(`://([^/\s"]+)[^\s"]*"?`)
 
-// errorPatterns returns the words of an error without the paths of URLs, and with a star for each quoted word and each id.
-// anonymous also has stars for the words with the name or the namespace of the key.
+// errorPatterns reduces an error to the words that describe its cause. In
+// pattern, URLs lose their paths, and quoted words and IDs become stars. In
+// anonymous, so do the words that contain the key's name or namespace. For the
+// key shop/web:
+//
+//	message    sync web-tls: job "a" got 503 from 10.0.0.7
+//	pattern    sync web-tls job * got 503 from *
+//	anonymous  sync * job * got 503 from *
 func errorPatterns(message string, k watch.Key) (pattern, anonymous string) {
 	words := strings.FieldsFunc(urlWithPath.ReplaceAllString(message, " $1"), func(r rune) bool {
 		isAlphanumeric := unicode.IsLetter(r) || unicode.IsDigit(r)
 		return !isAlphanumeric && !strings.ContainsRune(`-_."'`, r)
 	})
+
 	for i, word := range words {
-		const longestCode = 3 // the status 403 is another cause than 503
+		// Short numbers stay, because 403 and 503 are different causes.
+		const longestCode = 3
 		isID := len(word) > longestCode && strings.ContainsAny(word, "0123456789")
 		if isID || strings.Trim(word, `"'`) != word {
 			words[i] = "*"
 		}
 	}
 	pattern = strings.Join(words, " ")
+
 	for i, word := range words {
 		if hasName(word, k.Name) || hasName(word, k.Namespace) {
 			words[i] = "*"
@@ -118,7 +143,8 @@ func errorPatterns(message string, k watch.Key) (pattern, anonymous string) {
 	return pattern, strings.Join(words, " ")
 }
 
-// hasName reports whether a word is a name, or is made from it, as web-tls and web.shop.svc are from web.
+// hasName reports whether a word is a name, or is made from it, as web-tls and
+// web.shop.svc are from web.
 func hasName(word, name string) bool {
 	delimit := func(text string) string { return "-" + strings.ReplaceAll(text, ".", "-") + "-" }
 	return strings.Contains(word, name) && strings.Contains(delimit(word), delimit(name))

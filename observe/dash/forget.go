@@ -19,7 +19,8 @@ const (
 	maxDeleted    = 100
 )
 
-// forgetDeleted lets the recorder's memory follow the objects that exist.
+// forgetDeleted drops the histories of deleted objects, within the limits
+// above. The first sweep that misses an object only marks its history.
 func (r *recorder) forgetDeleted(now time.Time) {
 	if r.controller.Status().Kind.GVK.Empty() { // the items of a plain pool have no objects
 		return

@@ -21,7 +21,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// informerSet has informers without a controller. They may come and go.
+// informerSet is a changing set of informers that belong to no controller.
 type informerSet struct {
 	status  func() observe.Status
 	samples samples
@@ -33,7 +33,9 @@ func (d *Dashboard) ShowInformer(ctx context.Context, status func() observe.Info
 	if d == nil {
 		return
 	}
-	d.showInformers(ctx, func() observe.Status { return observe.Status{Informers: []observe.Informer{status()}} })
+	d.showInformers(ctx, func() observe.Status {
+		return observe.Status{Informers: []observe.Informer{status()}}
+	})
 }
 
 func (d *Dashboard) showInformers(ctx context.Context, status func() observe.Status) {
@@ -44,8 +46,11 @@ func (d *Dashboard) showInformers(ctx context.Context, status func() observe.Sta
 	defer func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.informers = slices.DeleteFunc(d.informers, func(other *informerSet) bool { return other == l })
+		d.informers = slices.DeleteFunc(d.informers, func(other *informerSet) bool {
+			return other == l
+		})
 	}()
+
 	wait.NonSlidingUntil(func() {
 		events := map[string]uint64{}
 		for _, i := range status().Informers {
@@ -58,7 +63,8 @@ func (d *Dashboard) showInformers(ctx context.Context, status func() observe.Sta
 // maxUnobserved limits the controllers that the notice "unobserved" names.
 const maxUnobserved = 10
 
-// unobservedNotices rule out an all-clear for controllers that the dashboard does not see.
+// unobservedNotices returns notices about controllers that the dashboard cannot
+// see, so that it does not claim that all is well.
 func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []dashapi.Attention) {
 	_, sets := d.controllersAndInformers()
 	byName := map[string]dashapi.Unobserved{}
@@ -70,16 +76,27 @@ func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []das
 			byName[c.Name] = dashapi.Unobserved(c)
 		}
 	}
-	if isStandby && !slices.ContainsFunc(shown, func(c dashapi.Controller) bool { return c.State == standby }) {
-		notices = append(notices, dashapi.Attention{Code: "not-elected", Controllers: []string{d.options.Program}, Since: d.started})
+
+	if isStandby &&
+		!slices.ContainsFunc(shown, func(c dashapi.Controller) bool { return c.State == standby }) {
+		notices = append(notices, dashapi.Attention{
+			Code:        "not-elected",
+			Controllers: []string{d.options.Program},
+			Since:       d.started,
+		})
 	}
+
 	if len(byName) == 0 {
 		return notices
 	}
 	all := slices.SortedFunc(maps.Values(byName), func(a, b dashapi.Unobserved) int {
 		return cmp.Or(b.Failures-a.Failures, cmp.Compare(a.Name, b.Name))
 	})
-	return append(notices, dashapi.Attention{Code: "unobserved", Keys: len(all), Unobserved: all[:min(len(all), maxUnobserved)]})
+	return append(notices, dashapi.Attention{
+		Code:       "unobserved",
+		Keys:       len(all),
+		Unobserved: all[:min(len(all), maxUnobserved)],
+	})
 }
 
 // informerDocument converts the state of an informer for the documents.
@@ -87,17 +104,37 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 	kind, s := status.Kind, status.InformerStatus
 	r := s.Reflector
 	i := dashapi.Informer{
-		ID: kind.String(), Resource: kind.String(), Scope: describeSelection(kind, status.Options, s.Scope), Version: kind.GVR.GroupVersion().String(),
-		Content: listwatch.DescribeContent(status.Options),
-		State:   r.Phase.String(), Phase: r.Phase.String(), Since: r.Since, Synced: r.Synced,
-		Stale: r.Stale && r.Phase != watch.PhaseStopped, AllowStale: status.Options.AllowStale,
-		Failures: r.Failures, Retry: r.Retry, LastEvent: r.LastEvent, ResourceVersion: r.ResourceVersion, Objects: s.Objects, Bytes: s.Bytes,
+		ID:              kind.String(),
+		Resource:        kind.String(),
+		Scope:           describeSelection(kind, status.Options, s.Scope),
+		Version:         kind.GVR.GroupVersion().String(),
+		Content:         listwatch.DescribeContent(status.Options),
+		State:           r.Phase.String(),
+		Phase:           r.Phase.String(),
+		Since:           r.Since,
+		Synced:          r.Synced,
+		Stale:           r.Stale && r.Phase != watch.PhaseStopped,
+		AllowStale:      status.Options.AllowStale,
+		Failures:        r.Failures,
+		Retry:           r.Retry,
+		LastEvent:       r.LastEvent,
+		ResourceVersion: r.ResourceVersion,
+		Objects:         s.Objects,
+		Bytes:           s.Bytes,
 		Counts: dashapi.InformerCounts{
-			Lists: r.Counts.Lists, Watches: r.Counts.Watches, Relists: r.Counts.Relists, Events: r.Counts.Events,
-			Bookmarks: r.Counts.Bookmarks, BadObjects: r.Counts.BadObjects, Contradictions: r.Counts.Contradictions, Timeouts: r.Counts.Timeouts,
+			Lists:          r.Counts.Lists,
+			Watches:        r.Counts.Watches,
+			Relists:        r.Counts.Relists,
+			Events:         r.Counts.Events,
+			Bookmarks:      r.Counts.Bookmarks,
+			BadObjects:     r.Counts.BadObjects,
+			Contradictions: r.Counts.Contradictions,
+			Timeouts:       r.Counts.Timeouts,
 		},
 		Handlers: []dashapi.Handler{},
 	}
+
+	// The state is a simplified phase, unless a failure overrides it.
 	switch r.Phase {
 	case watch.PhaseStreaming, watch.PhaseIdle, watch.PhaseWaiting:
 		i.State = "listing"
@@ -114,9 +151,12 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 			}
 		}
 	}
+
 	if others := failingNamespaces(s.Watches); i.Reason != nil && len(others) > 1 {
-		i.Reason.Message += fmt.Sprintf(" (%d namespaces fail: %s)", len(others), strings.Join(others[:min(len(others), maxNamespaces)], ", "))
+		i.Reason.Message += fmt.Sprintf(" (%d namespaces fail: %s)",
+			len(others), strings.Join(others[:min(len(others), maxNamespaces)], ", "))
 	}
+
 	if status.IsMissingOptional() && i.State == "missing" {
 		i.State = "optional"
 	}
@@ -126,8 +166,15 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 			i.Since = r.Failing
 		}
 	}
+
 	for _, h := range s.Handlers {
-		i.Handlers = append(i.Handlers, dashapi.Handler{Controller: h.Name, Synced: h.Synced, Pending: h.Pending, Delivered: h.Delivered, Panics: h.Panics})
+		i.Handlers = append(i.Handlers, dashapi.Handler{
+			Controller: h.Name,
+			Synced:     h.Synced,
+			Pending:    h.Pending,
+			Delivered:  h.Delivered,
+			Panics:     h.Panics,
+		})
 	}
 	return i
 }
@@ -145,7 +192,8 @@ func failingNamespaces(watches []watch.PartStatus) (namespaces []string) {
 	return namespaces
 }
 
-// describeSelection says which objects are selected. scope is that of watch.InformerStatus.
+// describeSelection says which objects are selected. scope is that of
+// watch.InformerStatus.
 func describeSelection(kind kube.Kind, o kube.SourceOptions, scope string) string {
 	parts := []string{"all namespaces"}
 	switch {
@@ -156,6 +204,7 @@ func describeSelection(kind kube.Kind, o kube.SourceOptions, scope string) strin
 	case scope != "":
 		parts[0] = scope
 	}
+
 	for _, selector := range []string{o.LabelSelector, o.FieldSelector} {
 		if selector != "" {
 			parts = append(parts, selector)
@@ -164,8 +213,8 @@ func describeSelection(kind kube.Kind, o kube.SourceOptions, scope string) strin
 	return strings.Join(parts, ", ")
 }
 
-// failureState returns the state of an informer after a failure, or "" if the informer
-// recovers at once.
+// failureState returns the state of an informer after a failure, or "" if the
+// informer recovers at once.
 func failureState(reason *watch.Error) string {
 	switch reason.Type {
 	case watch.ErrorForbidden:
@@ -191,7 +240,8 @@ func failureState(reason *watch.Error) string {
 	return ""
 }
 
-// isFailing reports whether an informer does not receive changes now, though it should.
+// isFailing reports whether an informer does not receive changes now, though it
+// should.
 func isFailing(i *dashapi.Informer) bool {
 	switch i.State {
 	case "watching", "listing", "stopped", "optional":

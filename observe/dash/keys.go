@@ -20,7 +20,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// keyQuery are the parameters of /api/keys.
+// keyQuery holds the parameters of /api/keys.
 type keyQuery struct {
 	states                      []string
 	controller, namespace, kind string
@@ -68,17 +68,24 @@ var (
 
 func parseQuery(v url.Values) (q keyQuery, err error) {
 	q = keyQuery{
-		controller: v.Get("controller"), namespace: v.Get("namespace"), kind: v.Get("kind"),
-		text: strings.ToLower(v.Get("q")), sort: cmp.Or(v.Get("sort"), "urgency"), limit: defaultLimit,
+		controller: v.Get("controller"),
+		namespace:  v.Get("namespace"),
+		kind:       v.Get("kind"),
+		text:       strings.ToLower(v.Get("q")),
+		sort:       cmp.Or(v.Get("sort"), "urgency"),
+		limit:      defaultLimit,
 	}
+
 	if states := v.Get("state"); states != "" {
 		q.states = strings.Split(states, ",")
 	}
 	for _, state := range q.states {
 		if !slices.Contains(allStates, state) {
-			return q, fmt.Errorf("state must be of %s, not %q", strings.Join(allStates, ", "), state)
+			return q, fmt.Errorf("state must be of %s, not %q",
+				strings.Join(allStates, ", "), state)
 		}
 	}
+
 	if !slices.Contains(allSorts, q.sort) {
 		return q, fmt.Errorf("sort must be one of %s, not %q", strings.Join(allSorts, ", "), q.sort)
 	}
@@ -88,6 +95,7 @@ func parseQuery(v url.Values) (q keyQuery, err error) {
 			return q, fmt.Errorf("desc must be true or false, not %q", desc)
 		}
 	}
+
 	if limit := v.Get("limit"); limit != "" {
 		q.limit, err = strconv.Atoi(limit)
 		if err != nil || q.limit < 1 || q.limit > maxLimit {
@@ -103,7 +111,8 @@ func parseQuery(v url.Values) (q keyQuery, err error) {
 	return q, nil
 }
 
-// sortPosition is the position of a key in a sorted list.
+// sortPosition is the position of a key in a sorted list. Its encoded form is
+// the cursor with which a client asks for the next page.
 type sortPosition struct {
 	By         float64
 	Since      int64
@@ -129,10 +138,15 @@ func (q *keyQuery) compare(p, other *sortPosition) int {
 	if q.descending {
 		p, other = other, p
 	}
-	return cmp.Or(cmp.Compare(p.By, other.By), cmp.Compare(p.Since, other.Since), p.Key.Compare(other.Key), cmp.Compare(p.Controller, other.Controller))
+	return cmp.Or(
+		cmp.Compare(p.By, other.By),
+		cmp.Compare(p.Since, other.Since),
+		p.Key.Compare(other.Key),
+		cmp.Compare(p.Controller, other.Controller))
 }
 
-// urgency sorts the keys that need attention to the top, and queued keys by their expected wait.
+// urgency sorts the keys that need attention to the top, and queued keys by
+// their expected wait.
 func urgency(k *keyEntry) float64 {
 	switch {
 	case k.Stuck:
@@ -155,6 +169,7 @@ func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
 	if !k.Since.IsZero() {
 		p.Since = k.Since.UnixMicro()
 	}
+
 	switch q.sort {
 	case "urgency":
 		p.By = urgency(k)
@@ -180,7 +195,12 @@ type keyRow struct {
 	entry    keyEntry
 }
 
-// keySearch is one pass over all keys. It sorts no more than two pages at a time.
+// keySearch finds one page in a single pass over all keys, without sorting more
+// than about two pages at a time.
+//
+// With a limit of 2, suppose that the keys e, b, g, a and d arrive. The fifth
+// one causes the rows to be sorted and trimmed to a, b and d. From then on d is
+// the cutoff, so f is only counted, while c still becomes a candidate.
 type keySearch struct {
 	keyQuery
 	rows       []keyRow      // candidates for the page
@@ -194,6 +214,7 @@ type keySearch struct {
 func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	s := keySearch{keyQuery: q, namespaces: sets.Set[string]{}, kinds: sets.Set[string]{}}
 	s.list = dashapi.KeyList{Time: time.Now(), Controllers: []string{}, Keys: []dashapi.Key{}}
+
 	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
 		s.list.Controllers = append(s.list.Controllers, r.name)
@@ -204,6 +225,7 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	}
 	s.list.Namespaces = sets.List(s.namespaces.Delete(""))
 	s.list.Kinds = sets.List(s.kinds)
+
 	s.trimRows()
 	if len(s.rows) > q.limit {
 		s.rows = s.rows[:q.limit]
@@ -215,12 +237,14 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	return s.list
 }
 
-// forEachKey calls visit for all keys of a controller.
+// forEachKey calls visit for all keys of a controller. visit must not keep its
+// argument, which is reused.
 func (r *recorder) forEachKey(visit func(*keyEntry)) {
 	v := r.snapshot()
 	for i := range v.keys {
 		visit(&v.keys[i])
 	}
+
 	var k keyEntry
 	for _, name := range v.objects {
 		if _, known := v.places[name]; known {
@@ -233,7 +257,14 @@ func (r *recorder) forEachKey(visit func(*keyEntry)) {
 
 // idleEntry is the state of an object whose key is not in the queue.
 func (v *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
-	k := keyEntry{name: name, Key: dashapi.Key{Kind: v.status.ObjectKind, State: done, MissingObject: v.missingObjectOf(name)}}
+	k := keyEntry{
+		name: name,
+		Key: dashapi.Key{
+			Kind:          v.status.ObjectKind,
+			State:         done,
+			MissingObject: v.missingObjectOf(name),
+		},
+	}
 	if v.status.State == notStarted {
 		k.State = queued
 	}
@@ -259,19 +290,25 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 	s.list.Total++
 	s.namespaces.Insert(k.name.Namespace)
 	s.kinds.Insert(k.Kind)
-	if s.controller != "" && s.controller != r.name || s.namespace != "" && s.namespace != k.name.Namespace ||
+	if s.controller != "" && s.controller != r.name ||
+		s.namespace != "" && s.namespace != k.name.Namespace ||
 		s.kind != "" && s.kind != k.Kind || !s.matchesText(k) {
 		return
 	}
+
+	// The counts by state apply every filter except the state itself.
 	countKey(&s.list.Counts, k)
 	if !s.matchesState(k) {
 		return
 	}
+
 	s.list.Matched++
 	place := s.positionOf(r.name, k)
-	if s.after != nil && s.compare(&place, s.after) <= 0 || s.cutoff != nil && s.compare(&place, s.cutoff) > 0 {
+	if s.after != nil && s.compare(&place, s.after) <= 0 ||
+		s.cutoff != nil && s.compare(&place, s.cutoff) > 0 {
 		return
 	}
+
 	s.rows = append(s.rows, keyRow{place, r, *k})
 	if len(s.rows) > 2*s.limit {
 		s.trimRows()
@@ -288,16 +325,20 @@ func (s *keySearch) matchesState(k *keyEntry) bool {
 	return len(s.states) == 0 || slices.Contains(s.states, k.State)
 }
 
-// trimRows sorts the rows. It keeps one more than the page has, which shows that there is a next page.
+// trimRows sorts the rows. It keeps one more than the page has, which shows
+// that there is a next page.
 func (s *keySearch) trimRows() {
-	slices.SortFunc(s.rows, func(a, b keyRow) int { return s.compare(&a.sortPosition, &b.sortPosition) })
+	slices.SortFunc(s.rows, func(a, b keyRow) int {
+		return s.compare(&a.sortPosition, &b.sortPosition)
+	})
 	if len(s.rows) > s.limit {
 		s.rows = s.rows[:s.limit+1]
 		s.cutoff = new(s.rows[s.limit].sortPosition)
 	}
 }
 
-// addDeletedKeys finds keys whose objects do not exist any more, but whose runs are remembered.
+// addDeletedKeys finds keys whose objects do not exist any more, but whose runs
+// are remembered.
 func (s *keySearch) addDeletedKeys(r *recorder) {
 	v := r.snapshot()
 	for name := range v.ended {
@@ -311,7 +352,8 @@ func (s *keySearch) addDeletedKeys(r *recorder) {
 	}
 }
 
-// matchesText looks for the text in the name, which is in lower case, and in the last error.
+// matchesText looks for the text in the name, which is in lower case, and in
+// the last error.
 func (s *keySearch) matchesText(k *keyEntry) bool {
 	switch {
 	case s.text == "", strings.Contains(k.name.Name, s.text), strings.Contains(k.name.Namespace, s.text):
@@ -322,11 +364,14 @@ func (s *keySearch) matchesText(k *keyEntry) bool {
 	return k.Error != "" && strings.Contains(strings.ToLower(k.Error), s.text)
 }
 
-// keyDocument completes an entry with ID, Terminating and Cause, which only the keys on the page need.
+// keyDocument completes an entry with ID, Terminating and Cause, which only the
+// keys on the page need.
 func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	k.ID = r.keyID(k.name)
 	object, exists := r.controller.Object(k.name)
 	k.Terminating = exists && object.Deleting()
+
+	// Show the cause of the next run or, if none is due, that of the last one.
 	m, due := r.copyHistory(k.name), k.State == queued || k.State == running
 	switch last := m.lastRun(); {
 	case k.State == elsewhere, k.State == unreconciled, k.State == outdated:

@@ -13,7 +13,7 @@ import (
 // maxLoadRows limits the namespaces and the writers that a Load names.
 const maxLoadRows = 5
 
-// loadCache has the newest Load, because making one visits all keys and objects.
+// loadCache holds the newest Load, because computing it visits all keys and objects.
 type loadCache struct {
 	mu       sync.Mutex
 	document dashapi.Load
@@ -24,17 +24,22 @@ type loadCache struct {
 func (d *Dashboard) loadDocument() dashapi.Load {
 	d.load.mu.Lock()
 	defer d.load.mu.Unlock()
+
 	now := time.Now()
 	if now.Before(d.load.expires) {
 		return d.load.document
 	}
+
 	var load dashapi.Load
 	load.Namespaces, load.Others = d.loadByNamespace(now).heaviest()
 
 	changes := d.writers.changes.total(now)
 	changes.keepLargest(maxLoadRows)
 	for _, name := range changes.largestFirst() {
-		load.Writers = append(load.Writers, dashapi.WriterLoad{Name: name, Changes: int(changes.byName[name])})
+		load.Writers = append(load.Writers, dashapi.WriterLoad{
+			Name:    name,
+			Changes: int(changes.byName[name]),
+		})
 	}
 	load.OtherChanges = int(changes.others)
 	load.Sampled = d.writers.isSampled(now)
@@ -53,7 +58,8 @@ type namespaceLoads struct {
 func (l *namespaceLoads) of(namespace string) *dashapi.NamespaceLoad {
 	load := l.byName[namespace]
 	if load == nil {
-		load = &dashapi.NamespaceLoad{Name: strings.Clone(namespace)} // the name may be a part of an object
+		// Copy the name, or it might keep a whole object in memory.
+		load = &dashapi.NamespaceLoad{Name: strings.Clone(namespace)}
 		l.byName[load.Name] = load
 	}
 	return load
@@ -66,6 +72,9 @@ func (d *Dashboard) loadByNamespace(now time.Time) *namespaceLoads {
 	for namespace, seconds := range ended.byName {
 		loads.of(namespace).WorkerTime = seconds
 	}
+
+	// workerTime covers only reconciles that have ended. Add the running ones,
+	// and count the queued keys.
 	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
 		keys := r.snapshot().keys
@@ -74,10 +83,12 @@ func (d *Dashboard) loadByNamespace(now time.Time) *namespaceLoads {
 			case queued:
 				loads.of(k.name.Namespace).Waiting++
 			case running:
-				loads.of(k.name.Namespace).WorkerTime += min(now.Sub(k.Since), recentWindow).Seconds()
+				loads.of(k.name.Namespace).WorkerTime += min(now.Sub(k.Since),
+					recentWindow).Seconds()
 			}
 		}
 	}
+
 	for _, informer := range d.readableInformers() {
 		for object := range informer.All {
 			loads.of(object.Key().Namespace).Bytes += (*wire.Object)(object).Size()
@@ -94,6 +105,7 @@ func (d *Dashboard) readableInformers() map[string]observe.Informer {
 			readable[informerID(new(informerDocument(i)))] = i
 		}
 	}
+
 	controllers, informers := d.controllersAndInformers()
 	for _, r := range controllers {
 		for _, i := range r.controller.Status().Informers {
@@ -108,16 +120,22 @@ func (d *Dashboard) readableInformers() map[string]observe.Informer {
 	return readable
 }
 
-// heaviest returns the namespaces with the largest share of any figure, and the sums of the others.
+// heaviest returns the namespaces with the largest share of any figure, and the
+// sums of the others.
 func (l *namespaceLoads) heaviest() (top []dashapi.NamespaceLoad, others dashapi.NamespaceLoad) {
 	total := l.others
 	for _, load := range l.byName {
 		addLoad(&total, load)
 	}
+
 	shares := sums{byName: make(map[string]float64, len(l.byName))}
 	for name, load := range l.byName {
-		shares.byName[name] = max(share(load.Waiting, total.Waiting), share(load.WorkerTime, total.WorkerTime), share(load.Bytes, total.Bytes))
+		shares.byName[name] = max(
+			share(load.Waiting, total.Waiting),
+			share(load.WorkerTime, total.WorkerTime),
+			share(load.Bytes, total.Bytes))
 	}
+
 	others = l.others
 	for i, name := range shares.largestFirst() {
 		if i < maxLoadRows {

@@ -8,8 +8,8 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
-// controllersAndInformers returns the controllers and informers, in the order in which they were
-// added.
+// controllersAndInformers returns the controllers and informers, in the order
+// in which they were added.
 func (d *Dashboard) controllersAndInformers() ([]*recorder, []*informerSet) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -22,19 +22,28 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 	controllers, _ := d.controllersAndInformers()
 	informers, ids := d.informerList(now)
 	s := dashapi.Status{
-		Schema: dashapi.Schema, Time: now, Program: d.options.Program, Started: d.started,
-		Actions: []string{}, Attention: []dashapi.Attention{}, Informers: informers, Controllers: []dashapi.Controller{}, Runs: []dashapi.Run{},
+		Schema:      dashapi.Schema,
+		Time:        now,
+		Program:     d.options.Program,
+		Started:     d.started,
+		Actions:     []string{},
+		Attention:   []dashapi.Attention{},
+		Informers:   informers,
+		Controllers: []dashapi.Controller{},
+		Runs:        []dashapi.Run{},
 	}
 	s.Server, _ = d.server.Load().(string)
 	if d.options.Actions {
 		s.Actions = append(s.Actions, "requeue")
 	}
+
 	for _, r := range controllers {
 		s.Controllers = append(s.Controllers, r.status(now, ids))
 		s.Runs = append(s.Runs, r.lastRuns()...)
 	}
 	slices.SortStableFunc(s.Runs, func(a, b dashapi.Run) int { return b.Ended.Compare(a.Ended) })
 	s.Runs = s.Runs[:min(len(s.Runs), maxLast)]
+
 	s.Attention, s.Notices = findProblems(&s, controllers)
 	s.Notices = append(s.Notices, d.unobservedNotices(s.Controllers)...)
 	s.Moves = lastMoves(controllers)
@@ -47,8 +56,8 @@ func informerID(s *dashapi.Informer) string {
 	return s.Resource + " " + s.Version + " " + s.Scope + " " + s.Content
 }
 
-// informerList returns each informer once, also if several controllers use it. ids
-// has the IDs by identity.
+// informerList returns each informer once, even if several controllers use it.
+// ids maps the result of informerID to the ID that users see.
 func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids map[string]string) {
 	controllers, informers := d.controllersAndInformers()
 	list = []dashapi.Informer{}
@@ -66,6 +75,7 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 		}
 		list = append(list, s)
 	}
+
 	for _, r := range controllers {
 		samples := r.samples.all()
 		for _, s := range r.informers() {
@@ -79,6 +89,9 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 			add(s, l.samples.all())
 		}
 	}
+
+	// Only now is it known which informers share a resource, and so need their
+	// scope in the ID.
 	for i := range list {
 		s := &list[i]
 		var details []string
@@ -96,16 +109,20 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 	return list, ids
 }
 
-// status completes the status of a controller. ids are those of informers, by identity.
+// status returns the complete document of a controller. ids comes from informerList.
 func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controller {
 	v := r.snapshot()
 	c := v.status
 	c.Counts = r.totals(c.Keys.Queued)
+
+	// Until the controller starts, the objects of its own kind count as queued.
+	// Their informer is the first one.
 	informers := r.informers()
 	queuesAllObjects := len(c.Leases) == 0 && !c.ForeignQueue
 	if c.State == notStarted && len(informers) > 0 && queuesAllObjects {
 		c.Keys.Queued = max(c.Keys.Queued, informers[0].Objects)
 	}
+
 	c.Handlers = []dashapi.Handler{}
 	for _, i := range informers {
 		h := dashapi.Handler{Informer: ids[informerID(&i)], Synced: i.Synced}
@@ -121,11 +138,13 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 			c.WaitsFor = append(c.WaitsFor, h.Informer)
 		}
 	}
+
 	samples := r.samples.all()
 	c.History = history(samples)
 	if before, ok := rateBaseline(samples, now); ok {
 		c.PerSecond = ratesBetween(before.counts, c.Counts, now.Sub(before.time))
 	}
+
 	r.mu.Lock()
 	c.LastHandled = r.handled
 	hasStopped := r.stopped
@@ -147,6 +166,7 @@ func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 	if k.MissingObject != "" {
 		c.MissingObject++
 	}
+
 	switch k.State {
 	case running:
 		c.Running++
@@ -178,6 +198,7 @@ func (r *recorder) lastRuns() []dashapi.Run {
 	r.mu.Lock()
 	last := slices.Clone(r.last)
 	r.mu.Unlock()
+
 	var runs []dashapi.Run
 	for _, run := range last {
 		runs = append(runs, r.runDocument(run))

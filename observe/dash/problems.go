@@ -15,26 +15,38 @@ import (
 // problem.
 const settled = 5 * time.Second
 
-// urgent are the codes of Attention, the worst first.
+// urgent lists the codes of Attention, the worst first.
 var urgent = []string{
 	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
 	"server-error", "undecodable", "stale",
-	noWorker, allStuck, waiting, "stuck", behind, "overrun", "panic", parked, retrying, "loop", "fight", leaseUnusable,
+	noWorker, allStuck, waiting, "stuck", behind, "overrun", "panic", parked, retrying,
+	"loop", "fight", leaseUnusable,
 }
 
-// ofConnection are the problems that all informers have at once, because they are those of the connection to the server.
+// ofConnection are the problems that all informers have at once, because they
+// are those of the connection to the server.
 var ofConnection = []string{"unauthorized", "throttled", "unreachable", "silent", "server-error"}
 
 // temporary are the problems of an informer that often end by themselves.
 var temporary = []string{"throttled", "unreachable", "silent", "server-error"}
 
-// findProblems returns the problems, the worst first, and the notices. controllers has the recorder of each of s.Controllers.
-func findProblems(s *dashapi.Status, controllers []*recorder) (problems, notices []dashapi.Attention) {
+// findProblems returns the problems, the worst first, and the notices.
+// controllers has the recorder of each of s.Controllers.
+func findProblems(
+	s *dashapi.Status, controllers []*recorder,
+) (problems, notices []dashapi.Attention) {
 	problems = informerProblems(s)
 	isBlocked := func(controller string, by func(dashapi.Attention) bool) bool {
-		return slices.ContainsFunc(problems, func(a dashapi.Attention) bool { return by(a) && slices.Contains(a.Controllers, controller) })
+		return slices.ContainsFunc(problems, func(a dashapi.Attention) bool {
+			return by(a) && slices.Contains(a.Controllers, controller)
+		})
 	}
-	connection := slices.IndexFunc(problems, func(a dashapi.Attention) bool { return slices.Contains(ofConnection, a.Code) })
+
+	// If the connection fails, a Lease without a worker is reported as part of
+	// that problem, because one outage causes both.
+	connection := slices.IndexFunc(problems, func(a dashapi.Attention) bool {
+		return slices.Contains(ofConnection, a.Code)
+	})
 	for _, a := range leaseFindings(s.Controllers, len(problems) > 0, s.Time) {
 		switch {
 		case a.Code == takingOver:
@@ -45,32 +57,58 @@ func findProblems(s *dashapi.Status, controllers []*recorder) (problems, notices
 			problems = append(problems, a)
 		}
 	}
+
 	problems = append(problems, overrunHandlers(s)...)
 	problems = append(problems, groupFailingKeys(controllers)...)
+
 	for i, r := range controllers {
 		c := &s.Controllers[i]
 		switch {
 		case c.State == stopped:
-			notices = append(notices, dashapi.Attention{Code: stopped, Controllers: []string{c.Name}})
+			notices = append(notices, dashapi.Attention{
+				Code:        stopped,
+				Controllers: []string{c.Name},
+			})
 		case c.State == standby && len(c.Leases) == 0: // there may be no leader, so this is no all-clear
-			notices = append(notices, dashapi.Attention{Code: "not-elected", Controllers: []string{c.Name}, Since: r.attached})
-		case c.State == notStarted && !isBlocked(c.Name, func(a dashapi.Attention) bool { return a.Informer != "" }):
-			notices = append(notices, dashapi.Attention{Code: "starting", Controllers: []string{c.Name}, Since: r.attached})
+			notices = append(notices, dashapi.Attention{
+				Code:        "not-elected",
+				Controllers: []string{c.Name},
+				Since:       r.attached,
+			})
+		case c.State == notStarted &&
+			!isBlocked(c.Name, func(a dashapi.Attention) bool { return a.Informer != "" }):
+			notices = append(notices, dashapi.Attention{
+				Code:        "starting",
+				Controllers: []string{c.Name},
+				Since:       r.attached,
+			})
 		}
+
+		// An outage that is listed already explains why keys wait.
 		if !isBlocked(c.Name, func(a dashapi.Attention) bool { return a.Stale || slices.Contains(ofConnection, a.Code) }) {
 			problems = append(problems, r.waitingKeys(s.Time)...)
 		}
+
 		workProblems, workNotices := r.workFindings(c, s.Time)
-		problems = slices.Concat(problems, workProblems, r.describeLoop("loop", r.slowedKeys(s.Time), s.Time), r.fightingKeys())
-		notices = slices.Concat(notices, r.repeatingKeys(s.Time), workNotices, r.keysWithMissingObjects())
+		problems = slices.Concat(problems,
+			workProblems, r.describeLoop("loop", r.slowedKeys(s.Time), s.Time),
+			r.fightingKeys())
+		notices = slices.Concat(notices,
+			r.repeatingKeys(s.Time), workNotices, r.keysWithMissingObjects())
 	}
+
 	slices.SortStableFunc(problems, func(a, b dashapi.Attention) int {
-		return cmp.Or(slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code), a.Since.Compare(b.Since))
+		return cmp.Or(
+			slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code),
+			a.Since.Compare(b.Since))
 	})
+
+	// An empty list must be encoded as [], not as null.
 	return append([]dashapi.Attention{}, problems...), notices
 }
 
-// informerProblems returns a problem for each informer that fails, but only one for each problem of the connection.
+// informerProblems returns a problem for each informer that fails, but only one
+// for each problem of the connection.
 func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
 		mayHeal := slices.Contains(temporary, i.State) && s.Time.Sub(i.Since) < settled
@@ -78,7 +116,9 @@ func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 			continue
 		}
 		a := informerProblem(&i, s.Controllers)
-		same := slices.IndexFunc(list, func(other dashapi.Attention) bool { return other.Code == a.Code })
+		same := slices.IndexFunc(list, func(other dashapi.Attention) bool {
+			return other.Code == a.Code
+		})
 		if same < 0 || !slices.Contains(ofConnection, a.Code) {
 			list = append(list, a)
 			continue
@@ -96,7 +136,8 @@ func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
 		for _, h := range i.Handlers {
 			if h.Pending >= overrun && h.Synced {
-				owner := cmp.Or(h.Controller, s.Program) // the handlers of other libraries have no name
+				// The handlers of other libraries have no name.
+				owner := cmp.Or(h.Controller, s.Program)
 				list = append(list, dashapi.Attention{
 					Code: "overrun", Informer: i.ID, Controllers: []string{owner}, Keys: h.Pending,
 				})
@@ -106,8 +147,9 @@ func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
 	return list
 }
 
-// keysWithMissingObjects returns one notice for all keys that have read an object which does not exist, unless they all fail.
-// That is no problem by itself, because the object may be optional.
+// keysWithMissingObjects returns one notice for all keys that have read an
+// object which does not exist, unless they all fail. That is no problem by
+// itself, because the object may be optional.
 func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 	v := r.snapshot()
 	var example *watch.Key
@@ -121,7 +163,13 @@ func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 	if example == nil {
 		return nil
 	}
-	a := dashapi.Attention{Code: missingObject, Controllers: []string{r.name}, Keys: len(v.missing), Object: v.missingObjectOf(*example)}
+
+	a := dashapi.Attention{
+		Code:        missingObject,
+		Controllers: []string{r.name},
+		Keys:        len(v.missing),
+		Object:      v.missingObjectOf(*example),
+	}
 	if a.Keys == 1 {
 		a.Key = r.keyID(*example)
 	}
@@ -131,7 +179,13 @@ func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 // fightingKeys returns the fights, the oldest first.
 func (r *recorder) fightingKeys() []dashapi.Attention {
 	return nameFirst(r.snapshot().fights, func(f observe.Fight) dashapi.Attention {
-		a := dashapi.Attention{Code: "fight", Key: r.keyID(f.Key), Since: f.Since, By: f.Writer, Object: f.Change.Kind.GVK.Kind + " " + f.Change.Key.String()}
+		a := dashapi.Attention{
+			Code:   "fight",
+			Key:    r.keyID(f.Key),
+			Since:  f.Since,
+			By:     f.Writer,
+			Object: f.Change.Kind.GVK.Kind + " " + f.Change.Key.String(),
+		}
 		if fields := f.Change.ChangedFields(); len(fields) > 0 {
 			a.Field = fields[0]
 		}
@@ -145,6 +199,7 @@ func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dash
 	if i.Reason != nil {
 		a.Error = i.Reason.Message
 	}
+
 	for _, c := range controllers {
 		if !usesInformer(&c, i.ID) {
 			continue
@@ -160,8 +215,9 @@ func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dash
 	return a
 }
 
-// waitingKeys returns one problem for all waiting keys, with the reason of the oldest, unless all waits are short. A
-// key whose history is forgotten has no Since. It counts as old, because only many waiting keys cause that.
+// waitingKeys returns one problem for all waiting keys, with the reason of the
+// oldest, unless all waits are short. A key whose history is forgotten has no
+// Since. It counts as old, because only many waiting keys cause that.
 func (r *recorder) waitingKeys(now time.Time) []dashapi.Attention {
 	v := r.snapshot()
 	var oldest *keyEntry
@@ -171,20 +227,30 @@ func (r *recorder) waitingKeys(now time.Time) []dashapi.Attention {
 			oldest = k
 		}
 	}
+
 	if oldest == nil || now.Sub(oldest.Since) < settled {
 		return nil
 	}
-	return []dashapi.Attention{{Code: waiting, Controllers: []string{r.name}, Keys: v.status.Keys.Waiting, Error: oldest.Error, Since: oldest.Since}}
+	return []dashapi.Attention{{
+		Code:        waiting,
+		Controllers: []string{r.name},
+		Keys:        v.status.Keys.Waiting,
+		Error:       oldest.Error,
+		Since:       oldest.Since,
+	}}
 }
 
-// A handler with this number of pending events or more is too slow.
+// overrun is the number of pending events at which a handler counts as too slow.
 const overrun = 1000
 
 func usesInformer(c *dashapi.Controller, informer string) bool {
-	return slices.ContainsFunc(c.Handlers, func(h dashapi.Handler) bool { return h.Informer == informer })
+	return slices.ContainsFunc(c.Handlers, func(h dashapi.Handler) bool {
+		return h.Informer == informer
+	})
 }
 
-// maxNamed limits the stuck keys, and the keys in a fight, that are named as problems of one controller.
+// maxNamed limits the stuck keys, and the keys in a fight, that are named as
+// problems of one controller.
 const maxNamed = 3
 
 // nameFirst describes the first keys of a list. The last problem counts the rest.
@@ -213,7 +279,8 @@ func (r *recorder) stuckKeys() []dashapi.Attention {
 	})
 }
 
-// noticedLoop is the number of runs in a row that a key must have triggered itself for a notice. A workflow may have as many steps.
+// noticedLoop is how many times in a row a key must trigger itself to get a
+// notice. It is only a notice, because a workflow may have that many steps.
 const noticedLoop = 8
 
 // frequentRuns is the number of a key's runs in a minute that is worth a notice.
@@ -246,8 +313,8 @@ func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 	})
 }
 
-// loopingKeys returns since when keys keep triggering themselves without being slowed down. A loop counts as
-// ended when its key has missed a turn.
+// loopingKeys returns since when keys keep triggering themselves without being
+// slowed down. A loop counts as ended when its key has missed a turn.
 func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
 	since := map[watch.Key]time.Time{}
 	for k, last := range r.snapshot().ended {
@@ -262,7 +329,8 @@ func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
 	return since
 }
 
-// slowedKeys returns since when keys are in a loop for which the queue slows them down.
+// slowedKeys returns since when keys are in a loop for which the queue slows
+// them down.
 func (r *recorder) slowedKeys(now time.Time) map[watch.Key]time.Time {
 	since := map[watch.Key]time.Time{}
 	for _, k := range r.snapshot().keys {
@@ -273,18 +341,32 @@ func (r *recorder) slowedKeys(now time.Time) map[watch.Key]time.Time {
 	return since
 }
 
-// describeLoop returns one line for all keys, because one bug makes all objects loop. It names the oldest loop.
-func (r *recorder) describeLoop(code string, since map[watch.Key]time.Time, now time.Time) []dashapi.Attention {
+// describeLoop returns one line for all keys, because one bug makes all objects
+// loop. It names the oldest loop.
+func (r *recorder) describeLoop(
+	code string, since map[watch.Key]time.Time, now time.Time,
+) []dashapi.Attention {
 	if len(since) == 0 {
 		return nil
 	}
-	k := slices.MinFunc(slices.Collect(maps.Keys(since)), func(a, b watch.Key) int { return cmp.Or(since[a].Compare(since[b]), a.Compare(b)) })
+
+	k := slices.MinFunc(slices.Collect(maps.Keys(since)), func(a, b watch.Key) int {
+		return cmp.Or(since[a].Compare(since[b]), a.Compare(b))
+	})
 	l := r.loopDocument(k, since[k], now)
-	return []dashapi.Attention{{Code: code, Key: r.keyID(k), More: len(since) - 1, Field: l.Field, By: l.By, Runs: l.Runs, Since: l.Since}}
+	return []dashapi.Attention{{
+		Code:  code,
+		Key:   r.keyID(k),
+		More:  len(since) - 1,
+		Field: l.Field,
+		By:    l.By,
+		Runs:  l.Runs,
+		Since: l.Since,
+	}}
 }
 
-// isLooping reports whether the queue slows a key down that has run in the last minute. A key that only waits
-// in a backlog causes no load.
+// isLooping reports whether the queue slows a key down that has run in the last
+// minute. A key that only waits in a backlog causes no load.
 func (r *recorder) isLooping(k *keyEntry, now time.Time) bool {
 	return k.loop != nil && r.copyHistory(k.name).runsPerMinute(now) > 0
 }

@@ -15,7 +15,8 @@ import (
 
 const (
 	recentWindow = time.Minute
-	// keptNames is the number of names that a period keeps when it has twice as many.
+	// keptNames bounds the names in a period. When there are twice as many,
+	// only the keptNames largest amounts stay.
 	keptNames = 100
 )
 
@@ -41,8 +42,9 @@ func (s *sums) keepLargest(n int) {
 	}
 }
 
-// recentSums has the sums of the last 50 to 60 seconds. Its memory is bounded: among many names, the small amounts
-// count as others. The zero value is ready to use. It is safe for concurrent use.
+// recentSums has the sums of the last 50 to 60 seconds. Its memory is bounded:
+// among many names, the small amounts count as others. The zero value is ready
+// to use. It is safe for concurrent use.
 type recentSums struct {
 	mu      sync.Mutex
 	periods []period // the oldest first
@@ -57,10 +59,12 @@ type period struct {
 func (r *recentSums) add(now time.Time, name string, amount float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if len(r.periods) == 0 || now.Sub(r.periods[len(r.periods)-1].start) >= step {
 		r.dropOldPeriods(now)
 		r.periods = append(r.periods, period{now, sums{byName: map[string]float64{}}})
 	}
+
 	p := &r.periods[len(r.periods)-1]
 	p.byName[name] += amount
 	if len(p.byName) >= 2*keptNames {
@@ -69,12 +73,15 @@ func (r *recentSums) add(now time.Time, name string, amount float64) {
 }
 
 func (r *recentSums) dropOldPeriods(now time.Time) {
-	r.periods = slices.DeleteFunc(r.periods, func(p period) bool { return now.Sub(p.start) >= recentWindow })
+	r.periods = slices.DeleteFunc(r.periods, func(p period) bool {
+		return now.Sub(p.start) >= recentWindow
+	})
 }
 
 func (r *recentSums) total(now time.Time) sums {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.dropOldPeriods(now)
 	total := sums{byName: map[string]float64{}}
 	for _, p := range r.periods {
@@ -115,12 +122,14 @@ func (c *recentCount) periodsUntil(now time.Time) int {
 	return int(min(max(now.Sub(c.newest), 0), recentWindow) / countPeriod)
 }
 
-// exactChanges is the number of changes in a step that are all decoded. Of the next as many, a half is decoded,
-// then a third, and so on. So 100,000 changes in a step cost about 400 decodings.
+// exactChanges controls the sampling of changes, whose writers can only be
+// found by decoding them. In each step, the first 50 changes are all decoded.
+// Of the next 50, one in two is decoded and counts twice, then one in three,
+// and so on. So 100,000 changes in a step cost about 400 decodings.
 const exactChanges = 50
 
-// writerCounts counts recent changes by their field manager. The zero value is ready to use. It is safe for
-// concurrent use.
+// writerCounts counts recent changes by their field manager. The zero value is
+// ready to use. It is safe for concurrent use.
 type writerCounts struct {
 	changes recentSums
 
@@ -137,14 +146,17 @@ func (w *writerCounts) count(change observe.Cause) {
 	}
 }
 
-// nextWeight returns n if one of n changes is decoded now.
+// nextWeight counts a change, and returns n if it is to be decoded with a
+// probability of 1/n.
 func (w *writerCounts) nextWeight(now time.Time) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if now.Sub(w.stepStart) >= step {
 		w.stepStart = now
 		w.seen = 0
 	}
+
 	weight := 1 + w.seen/exactChanges
 	w.seen++
 	if weight > 1 {
@@ -167,5 +179,7 @@ func writerOf(change observe.Cause) string {
 	if needsFields && change.Old != nil && change.New != nil {
 		fields = diffVersions(change.Kind, change.Old, change.New)
 	}
-	return strings.Clone(authorOf(change.Kind, writers, fields)) // it must not keep the object in memory
+
+	// Copy the name, so that it does not keep the object in memory.
+	return strings.Clone(authorOf(change.Kind, writers, fields))
 }

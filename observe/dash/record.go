@@ -49,10 +49,14 @@ type recorder struct {
 
 	hasForeignQueue bool
 
-	client        atomic.Pointer[kube.Client] // of the controller's first informer, or nil
-	subscribing   sync.Once                   // calls subscribeToWrites before the first run
-	subscriptions []func()                    // cancel what it has subscribed; written only under subscribing
-	// hasHadUnwatched is set with the first unwatched child. Until then no event and no deletion has to look for one.
+	client atomic.Pointer[kube.Client] // of the controller's first informer, or nil
+	// subscribing calls subscribeToWrites before the first run.
+	subscribing sync.Once
+	// subscriptions holds the functions that cancel them. It is written only
+	// within subscribing.Do.
+	subscriptions []func()
+	// hasHadUnwatched is set with the first unwatched child. Until then no
+	// event and no deletion has to look for one.
 	hasHadUnwatched atomic.Bool
 
 	mu             sync.Mutex // guards the fields below, and all changes
@@ -63,7 +67,8 @@ type recorder struct {
 	counts         dashapi.ControllerCounts
 	handled        time.Time
 	stopped        bool
-	// Dropped changes have their own limit, so that many of them do not displace the cause of a failure.
+	// Dropped changes have their own limit, so that many of them do not
+	// displace the cause of a failure.
 	runVersions, droppedVersions keptVersions
 }
 
@@ -74,20 +79,25 @@ type keyHistory struct {
 	recent  recentCount    // of runs
 	dropped dashapi.Dropped
 	manual  bool // the dashboard has requeued the key
+	// list is recorder.failed or recorder.others, and element is the key's
+	// place in it.
 	list    *list.List
 	element *list.Element
 	// goneSince is when forgetDeleted first missed the object, or zero.
 	goneSince time.Time
-	// waitingSince is the end of the first of the last reconciles that all had the outcome Waiting, or zero.
+	// waitingSince is the end of the first of the last reconciles that all had
+	// the outcome Waiting, or zero.
 	waitingSince time.Time
-	// reconciledVersion is the resourceVersion of the object in the last run, or 0. unreconciled has the last dropped changes of
-	// the object that are newer, the oldest first.
+	// reconciledVersion is the resourceVersion of the object in the last run,
+	// or 0. unreconciled has the last dropped changes of the object that are
+	// newer, the oldest first.
 	reconciledVersion uint64
 	unreconciled      []objectChange
 	unwatched         []unwatchedChild // the oldest first
 }
 
-// finishedRun is a run that has ended. Its document has no Key, no Error and no Causes.
+// finishedRun is a run that has ended. Its document has no Key, no Error and no
+// Causes.
 type finishedRun struct {
 	dashapi.Run
 	key     watch.Key
@@ -95,12 +105,14 @@ type finishedRun struct {
 	next    time.Duration
 	loop    workqueue.Loop
 	changes []*runCause
-	// rawError may have values of Secrets if redacted is not nil. Only errorText may be shown.
+	// rawError may have values of Secrets if redacted is not nil. Only
+	// errorText may be shown.
 	rawError string
 	redacted *redact.Error
 }
 
-// errorText may search the error for Secrets, so no worker must call it or wait for it.
+// errorText returns the error as it may be shown. It may have to search the
+// text for Secrets, so workers must neither call it nor wait for it.
 func (r *finishedRun) errorText() string {
 	if r.redacted != nil {
 		return truncate(r.redacted.Error())
@@ -108,7 +120,7 @@ func (r *finishedRun) errorText() string {
 	return r.rawError
 }
 
-// runCause is a cause of a run. describe completes its document.
+// runCause is a cause of a run. causeDocument completes its document.
 type runCause struct {
 	dashapi.Cause
 	received time.Time
@@ -125,11 +137,18 @@ func (r *recorder) runStarted(ctx context.Context, _ *observe.Reconcile) context
 	return ctx
 }
 
+// runEnded is the Ended hook. It counts a reconcile, and adds it to the history
+// of its key and to the overview.
 func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 	this := &finishedRun{key: ended.Item.Clone(), failed: ended.Err != nil, next: ended.Next, loop: ended.Loop, Run: dashapi.Run{
-		Try: ended.Tries, Started: ended.Started, Ended: ended.Started.Add(ended.Duration),
-		Waited: ended.Waited.Seconds(), Duration: ended.Duration.Seconds(), Outcome: ended.Outcome.String(),
+		Try:      ended.Tries,
+		Started:  ended.Started,
+		Ended:    ended.Started.Add(ended.Duration),
+		Waited:   ended.Waited.Seconds(),
+		Duration: ended.Duration.Seconds(),
+		Outcome:  ended.Outcome.String(),
 	}}
+
 	if redacted, ok := ended.Err.(*redact.Error); ok { //nolint:errorlint // an error around it has another text
 		this.redacted = redacted
 		this.rawError = truncate(redacted.Cause.Error())
@@ -144,19 +163,24 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.noteWait(this.key, ended.Outcome == observe.OutcomeWaiting, this.Ended)
 	if !ended.IsCounted() {
+		// runStarted has counted it before the outcome was known.
 		r.started--
 		return
 	}
+
 	r.counts.Runs++
-	r.board.workerTime.add(this.Ended, this.key.Namespace, min(ended.Duration, recentWindow).Seconds())
+	r.board.workerTime.add(this.Ended,
+		this.key.Namespace, min(ended.Duration, recentWindow).Seconds())
 	if failure {
 		r.counts.Failures++
 	}
 	if panicked {
 		r.counts.Panics++
 	}
+
 	m := r.touchHistory(this.key, this.failed)
 	r.forgetReconciledChanges(m, ended)
 	for i, cause := range ended.Causes {
@@ -164,9 +188,13 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		if isHandledChange && !r.hasForeignQueue {
 			r.handled = this.Ended
 		}
+
+		// An earlier run already shows a cause that was tried. The last one is
+		// kept as a retry if this run would have no cause otherwise.
 		if cause.Tried && (i < len(ended.Causes)-1 || len(this.changes) > 0) {
 			continue // an earlier run shows it
 		}
+
 		c := m.newRunCause(cause, ended.Started.Add(-ended.Waited))
 		if ended.Absence == observe.Unselected && cause.Old == ended.Last && c.Event == "deleted" {
 			c.Event = this.Absence
@@ -187,7 +215,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 	}
 }
 
-// noteWait keeps keyHistory.waitingSince true after a reconcile. The caller holds mu.
+// noteWait updates keyHistory.waitingSince after a reconcile. The caller holds mu.
 func (r *recorder) noteWait(k watch.Key, waits bool, ended time.Time) {
 	m := r.keys[k]
 	if m == nil && waits {
@@ -209,9 +237,14 @@ func truncate(text string) string {
 	return text
 }
 
-// newRunCause converts a cause of the run that follows those of m, and was queued at a time.
+// newRunCause converts a cause of the key's next run, which was queued at the
+// given time.
 func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
-	c := &runCause{Cause: dashapi.Cause{Type: string(cause.Reason), Time: cause.Queued, Merged: cause.Merged}, received: cause.Received}
+	c := &runCause{
+		Cause:    dashapi.Cause{Type: string(cause.Reason), Time: cause.Queued, Merged: cause.Merged},
+		received: cause.Received,
+	}
+
 	last := m.lastRun()
 	switch {
 	case cause.Tried:
@@ -244,7 +277,9 @@ func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
 	return c
 }
 
-// touchHistory returns the history of a key, which becomes the newest of its list. The caller holds mu.
+// touchHistory returns the history of a key, creating it if necessary, and
+// marks it as the most recently used of its list. If the list is then too long,
+// its oldest history is forgotten. The caller holds mu.
 func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 	m := r.keys[k]
 	if m == nil {
@@ -254,12 +289,14 @@ func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
 		m.list.Remove(m.element)
 		m.goneSince = time.Time{}
 	}
+
 	limit := maxOthers
 	m.list = &r.others
 	if failed {
 		m.list = &r.failed
 		limit = maxFailed
 	}
+
 	m.element = m.list.PushBack(k)
 	if m.list.Len() > limit {
 		r.forgetHistory(m.list.Front().Value.(watch.Key))
@@ -279,6 +316,7 @@ func (r *recorder) updateHistory(k watch.Key, change func(*keyHistory)) {
 func (r *recorder) copyHistory(k watch.Key) *keyHistory {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	var m keyHistory
 	if known := r.keys[k]; known != nil {
 		m = *known
@@ -308,12 +346,15 @@ func (m *keyHistory) firstTry() int {
 
 // add remembers a run. If there are too many, it forgets and returns the oldest
 // one. It keeps the first failure since the last success, because that run
-// shows what has changed.
+// shows what has changed. After ten failures in a row, for example, it has try
+// 1, a gap of two, and tries 4 to 10.
 func (m *keyHistory) add(r *finishedRun) (forgotten *finishedRun) {
-	if last := m.lastRun(); last != nil && r.failed && last.rawError == r.rawError { // keep equal errors and their Secrets once
+	// Runs with the same error share its text and its Secrets.
+	if last := m.lastRun(); last != nil && r.failed && last.rawError == r.rawError {
 		r.rawError = last.rawError
 		r.redacted = cmp.Or(last.redacted, r.redacted)
 	}
+
 	m.runs = append(m.runs, r)
 	m.recent.add(r.Ended)
 	switch {
@@ -338,18 +379,22 @@ func (m *keyHistory) consecutiveRuns() []*finishedRun {
 	return m.runs
 }
 
-// runsPerMinute returns the number of runs that have ended in the last minute. If the remembered runs cover
-// less than that, it returns their rate.
+// runsPerMinute returns the number of runs that have ended in the last minute.
+// If the remembered runs cover less than that, it returns their rate.
 func (m *keyHistory) runsPerMinute(now time.Time) int {
 	runs := m.consecutiveRuns()
-	first := slices.IndexFunc(runs, func(r *finishedRun) bool { return now.Sub(r.Ended) < time.Minute })
+	first := slices.IndexFunc(runs, func(r *finishedRun) bool {
+		return now.Sub(r.Ended) < time.Minute
+	})
 	switch {
 	case first < 0:
 		return 0
 	case first > 0 || len(runs) == 1:
 		return len(runs) - first
 	}
-	// A key that has stopped running gets a lower rate each second. A usual pause does not lower it.
+
+	// A key that has stopped running gets a lower rate each second. A usual
+	// pause does not lower it.
 	covered := max(runs[len(runs)-1].Ended.Sub(runs[0].Ended), now.Sub(runs[1].Ended))
 	if covered < time.Second { // too short for a rate
 		return m.recent.total(now)

@@ -33,19 +33,22 @@ func (s *samples) add(next sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.list = append(s.list, next)
+	// One extra sample is the baseline for the rate of the oldest step.
 	if len(s.list) > maxSamples+1 {
 		s.list = s.list[1:]
 	}
 }
 
+// all returns the samples without copying them. That is safe because add never
+// overwrites an element.
 func (s *samples) all() []sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.list[:len(s.list):len(s.list)]
 }
 
-// takeSamples takes samples for the rates and the history until ctx ends. From then on the controller
-// is shown as stopped.
+// takeSamples takes samples for the rates and the history until ctx ends. From
+// then on the controller is shown as stopped.
 func (r *recorder) takeSamples(ctx context.Context) {
 	lastSweep := time.Now()
 	wait.NonSlidingUntil(func() {
@@ -63,9 +66,12 @@ func (r *recorder) takeSamples(ctx context.Context) {
 
 func (r *recorder) takeSample() sample {
 	s := sample{time: time.Now(), events: map[string]uint64{}}
-	if r.controller.Status().Queue.Queued > 0 { // the queue may have keys of other kinds too
+	// The queue may hold keys of other kinds too, so the depth comes from the
+	// snapshot.
+	if r.controller.Status().Queue.Queued > 0 {
 		s.depth = r.snapshot().status.Keys.Queued
 	}
+
 	s.counts = r.totals(s.depth)
 	for _, i := range r.informers() {
 		s.events[informerID(&i)] = i.Counts.Events
@@ -110,7 +116,8 @@ func history(list []sample) dashapi.History {
 	h := dashapi.History{Step: int(step.Seconds()), Depth: []int{}, Runs: []float64{}}
 	for i := 1; i < len(list); i++ {
 		h.Depth = append(h.Depth, list[i].depth)
-		h.Runs = append(h.Runs, rate(list[i].counts.Runs, list[i-1].counts.Runs, list[i].time.Sub(list[i-1].time)))
+		h.Runs = append(h.Runs,
+			rate(list[i].counts.Runs, list[i-1].counts.Runs, list[i].time.Sub(list[i-1].time)))
 	}
 	return h
 }

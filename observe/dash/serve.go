@@ -27,26 +27,33 @@ var files embed.FS
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// extendWriteDeadline gives the client 30 seconds to read the next document. A client that
-// never reads would keep its goroutine forever.
+// extendWriteDeadline gives the client 30 seconds to read the next document. A
+// client that never reads would keep its goroutine forever.
 func extendWriteDeadline(w http.ResponseWriter) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(30 * time.Second)) // not every writer has a deadline
+	// The error is ignored, because not every writer supports deadlines.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(30 * time.Second))
 }
 
-// ServeHTTP implements http.Handler. The dashboard may be served below a prefix, with
-// http.StripPrefix.
+// ServeHTTP implements http.Handler. The dashboard may be served below a
+// prefix, with http.StripPrefix.
 func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	extendWriteDeadline(w)
+
 	h := w.Header()
 	h.Set("Content-Security-Policy", policy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+
 	if !d.acceptsHost(r.Host) {
-		writeError(w, http.StatusForbidden, fmt.Errorf("the dashboard does not answer under the name %q: use its IP address or localhost, or add the name with --dash-host or dash.Options.Hosts", r.Host))
+		writeError(w,
+			http.StatusForbidden,
+			fmt.Errorf("the dashboard does not answer under the name %q: use its IP address or localhost, or add the name with --dash-host or dash.Options.Hosts", r.Host))
 		return
 	}
-	if !strings.HasPrefix(r.URL.Path, "/") { // StripPrefix has removed the slash too
+
+	// Restore the leading slash if StripPrefix has removed it.
+	if !strings.HasPrefix(r.URL.Path, "/") {
 		r = r.Clone(r.Context())
 		r.URL.Path = "/" + r.URL.Path
 	}
@@ -56,7 +63,9 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (d *Dashboard) addRoutes() {
 	d.mux.HandleFunc("GET /{$}", servePage)
 	d.mux.HandleFunc("GET /{file}", servePage)
-	d.mux.HandleFunc("GET /api/state", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, d.stateDocument()) })
+	d.mux.HandleFunc("GET /api/state", func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, http.StatusOK, d.stateDocument())
+	})
 	d.mux.HandleFunc("GET /api/informers", d.serveInformers)
 	d.mux.HandleFunc("GET /api/keys", d.serveKeys)
 	d.mux.HandleFunc("GET /api/keys/{id...}", func(w http.ResponseWriter, r *http.Request) {
@@ -80,19 +89,24 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) {
 	d.serveLimited(w, r, func() (any, error) { return d.listKeys(q), nil })
 }
 
-// maxBuilding limits the documents about keys that are built at once. Building one takes
-// memory in proportion to the number of keys and the size of the object.
+// maxBuilding limits the documents about keys that are built at once. Building
+// one takes memory in proportion to the number of keys and the size of the
+// object.
 const maxBuilding = 2
 
-// serveLimited waits for its turn, builds a document and sends it. An error means 404. The turn ends
-// before the sending, so a client that does not read delays no other.
-func (d *Dashboard) serveLimited(w http.ResponseWriter, r *http.Request, build func() (any, error)) {
+// serveLimited waits for its turn, builds a document and sends it. An error
+// means 404. The turn ends before the sending, so a client that does not read
+// delays no other.
+func (d *Dashboard) serveLimited(
+	w http.ResponseWriter, r *http.Request, build func() (any, error),
+) {
 	select {
 	case d.turns <- struct{}{}:
 	case <-r.Context().Done():
 		writeError(w, http.StatusServiceUnavailable, errors.New("the dashboard is busy: try again"))
 		return
 	}
+
 	document, err := func() (any, error) {
 		defer func() { <-d.turns }()
 		if r.URL.Query().Get("fresh") == "true" {
@@ -103,6 +117,7 @@ func (d *Dashboard) serveLimited(w http.ResponseWriter, r *http.Request, build f
 		}
 		return build()
 	}()
+
 	if err != nil {
 		writeError(w, http.StatusNotFound, err)
 		return
@@ -119,6 +134,7 @@ func writeJSON(w http.ResponseWriter, code int, document any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(code)
+
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(document) // the client has gone
@@ -144,7 +160,9 @@ func (d *Dashboard) acceptsHost(host string) bool {
 
 // isConfiguredHost reports whether Options.Hosts contains a name.
 func (d *Dashboard) isConfiguredHost(name string) bool {
-	return slices.ContainsFunc(d.options.Hosts, func(host string) bool { return strings.EqualFold(host, name) })
+	return slices.ContainsFunc(d.options.Hosts, func(host string) bool {
+		return strings.EqualFold(host, name)
+	})
 }
 
 // serveEvents sends the state once a second as server-sent events.
@@ -152,10 +170,12 @@ func (d *Dashboard) serveEvents(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would keep the events back
+
 	out := http.NewResponseController(w)
 	if _, err := fmt.Fprint(w, "retry: 2000\n\n"); err != nil {
 		return
 	}
+
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {
@@ -167,6 +187,7 @@ func (d *Dashboard) serveEvents(w http.ResponseWriter, r *http.Request) {
 		if err != nil || out.Flush() != nil {
 			return
 		}
+
 		select {
 		case <-ticker.C:
 		case <-r.Context().Done():
@@ -184,6 +205,7 @@ func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
 		writeError(w, code, err)
 		return
 	}
+
 	var asked struct {
 		Keys []string `json:"keys"`
 	}
@@ -191,6 +213,7 @@ func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, errors.New(`the body must be like {"keys": ["CONTROLLER/NAMESPACE/NAME"]}`))
 		return
 	}
+
 	done := dashapi.Requeued{}
 	for _, id := range asked.Keys {
 		if why := d.requeueKey(id); why != "" {
@@ -202,12 +225,14 @@ func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, done)
 }
 
-// requeueKey returns why a key was not requeued, or "".
+// requeueKey requeues a key. It returns "" on success, and otherwise the reason
+// why the key was left alone.
 func (d *Dashboard) requeueKey(id string) string {
 	r, k, err := d.findKey(id)
 	if err != nil {
 		return "unknown"
 	}
+
 	v := r.snapshot()
 	if i, ok := v.places[k]; ok {
 		if entry := &v.keys[i]; !canRunSooner(entry) {
@@ -216,11 +241,14 @@ func (d *Dashboard) requeueKey(id string) string {
 	} else if !r.knowsIdleKey(v, k) {
 		return "unknown"
 	}
+
+	// Mark the key first, because its run may end before Requeue returns.
 	r.updateHistory(k, func(m *keyHistory) { m.manual = true })
 	if r.controller.Requeue(k) != nil {
 		r.updateHistory(k, func(m *keyHistory) { m.manual = false })
 		return elsewhere
 	}
+
 	r.invalidateSnapshot()
 	return ""
 }
@@ -249,13 +277,20 @@ func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 	if !d.options.Actions {
 		return http.StatusForbidden, errReadOnly
 	}
+
+	// A proxy may change the Host header, so an origin in Options.Hosts is
+	// accepted without comparing the two.
 	origin, err := url.Parse(r.Header.Get("Origin"))
 	if trusted := err == nil && d.isConfiguredHost(origin.Hostname()); !trusted && d.origins.Check(r) != nil { // a proxy may change Host
-		return http.StatusForbidden, fmt.Errorf("the request comes from another page: %s", r.Header.Get("Origin"))
+		return http.StatusForbidden, fmt.Errorf("the request comes from another page: %s",
+			r.Header.Get("Origin"))
 	}
-	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
+
+	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil ||
+		kind != "application/json" {
 		return http.StatusUnsupportedMediaType, errors.New("Content-Type must be application/json")
 	}
+
 	token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if subtle.ConstantTimeCompare([]byte(token), []byte(d.token)) != 1 {
 		return http.StatusUnauthorized, errors.New("the token is missing or wrong: hark prints it when it starts, and Dashboard.Token returns it")

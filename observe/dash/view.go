@@ -13,7 +13,8 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// controllerSnapshot is a snapshot of a controller and its keys.
+// controllerSnapshot is the state of a controller and its keys. Requests share
+// it, so it must not be modified once snapshot has returned it.
 type controllerSnapshot struct {
 	time     time.Time
 	took     time.Duration
@@ -31,7 +32,8 @@ type controllerSnapshot struct {
 	moves    []replicas.Move
 }
 
-// hasObjects reports whether the keys name objects. Those of a pool without an informer do not.
+// hasObjects reports whether the keys name objects. Those of a pool without an
+// informer do not.
 func (v *controllerSnapshot) hasObjects() bool {
 	return !v.kind.GVK.Empty() || v.status.State == notStarted
 }
@@ -45,7 +47,8 @@ func (v *controllerSnapshot) missingObjectOf(k watch.Key) string {
 	return read.Kind.GVK.Kind + " " + read.Key.String()
 }
 
-// keyEntry is a key and its document, without ID, Terminating and Cause: see recorder.keyDocument.
+// keyEntry is a key and its document, without ID, Terminating and Cause: see
+// recorder.keyDocument.
 type keyEntry struct {
 	name watch.Key
 	dashapi.Key
@@ -54,16 +57,27 @@ type keyEntry struct {
 	stack string
 	// ahead is the number of keys that run before a queued one.
 	ahead int
-	// failingSince is the first remembered failure since the last success, for a key that is Failing.
+	// failingSince is the first remembered failure since the last success, for
+	// a key that is Failing.
 	failingSince time.Time
 }
 
 // newKeyEntry converts the status of a key.
 func newKeyEntry(k *observe.KeyStatus, kind string) keyEntry {
 	e := keyEntry{name: k.Key, cause: k.Cause, loop: k.Loop, stack: k.Stack, failingSince: k.Since, Key: dashapi.Key{
-		Kind: kind, State: string(k.State), Since: k.Since, Tries: k.Tries, Error: truncate(k.Error), Next: k.Next, Holder: k.Holder,
-		Failing: k.Failing, Stuck: k.Stuck, Wait: k.Wait.Seconds(), Limited: k.Limited,
+		Kind:    kind,
+		State:   string(k.State),
+		Since:   k.Since,
+		Tries:   k.Tries,
+		Error:   truncate(k.Error),
+		Next:    k.Next,
+		Holder:  k.Holder,
+		Failing: k.Failing,
+		Stuck:   k.Stuck,
+		Wait:    k.Wait.Seconds(),
+		Limited: k.Limited,
 	}}
+
 	switch k.State {
 	case observe.Retrying, observe.Parked:
 		e.Failing = true
@@ -71,6 +85,7 @@ func newKeyEntry(k *observe.KeyStatus, kind string) keyEntry {
 		e.Failing = false
 		e.Next = time.Time{}
 	}
+
 	switch k.State {
 	case observe.Running, observe.Queued, observe.Retrying, observe.Scheduled:
 		e.Class = k.Class.String()
@@ -79,17 +94,19 @@ func newKeyEntry(k *observe.KeyStatus, kind string) keyEntry {
 	return e
 }
 
-// isRetried reports whether a key has failed since its last success, and is not parked.
+// isRetried reports whether a key has failed since its last success, and is not
+// parked.
 func (k *keyEntry) isRetried() bool { return k.Failing && k.State != parked }
 
-// snapshotCache caches the newest view, because copying a long queue blocks it.
+// snapshotCache holds the newest snapshot, because copying a long queue blocks it.
 type snapshotCache struct {
 	mu     sync.Mutex
 	newest *controllerSnapshot
 }
 
-// A view is reused for minAge, or for 30 times as long as it took to make if that is longer. So
-// views of a long queue take at most 3 % of the time.
+// A snapshot is reused for minAge, or for costFactor times as long as it took
+// to make if that is longer. So snapshots of a long queue take about 3% of the
+// time.
 const (
 	minAge     = 100 * time.Millisecond
 	costFactor = 30
@@ -99,15 +116,25 @@ const (
 func (r *recorder) snapshot() *controllerSnapshot {
 	r.views.mu.Lock()
 	defer r.views.mu.Unlock()
+
 	now := time.Now()
 	if v := r.views.newest; v != nil && now.Sub(v.time) < max(minAge, costFactor*v.took) {
 		return v
 	}
-	objects := slices.Collect(r.controller.Objects) // before the keys, or a new object would seem done
+
+	// Read the objects before the keys. Otherwise an object that is added in
+	// between would have no key, and seem to be done.
+	objects := slices.Collect(r.controller.Objects)
 	s, keys := r.controller.Status(), r.controller.Keys()
 	v := &controllerSnapshot{time: now, kind: s.Kind, handlers: s.Name, objects: objects, ended: map[watch.Key]*finishedRun{}, status: dashapi.Controller{
-		Name: r.name, Kind: s.Kind.String(), ObjectKind: s.Kind.GVK.Kind, Manager: s.FieldManager, Workers: s.Workers,
-		AllBusySince: s.AllBusySince, ForeignQueue: s.ForeignQueue, LengthOnly: s.LengthOnly,
+		Name:         r.name,
+		Kind:         s.Kind.String(),
+		ObjectKind:   s.Kind.GVK.Kind,
+		Manager:      s.FieldManager,
+		Workers:      s.Workers,
+		AllBusySince: s.AllBusySince,
+		ForeignQueue: s.ForeignQueue,
+		LengthOnly:   s.LengthOnly,
 	}}
 	v.stuck = s.Stuck
 	v.fights = s.Fights
@@ -115,6 +142,7 @@ func (r *recorder) snapshot() *controllerSnapshot {
 	if tracker, ok := r.controller.(observe.ReadTracker); ok {
 		v.missing = tracker.MissingObjects()
 	}
+
 	c := &v.status
 	switch {
 	case s.AwaitsElection:
@@ -123,6 +151,7 @@ func (r *recorder) snapshot() *controllerSnapshot {
 		c.State = notStarted
 	}
 	addReplicas(c, s.Replicas, now)
+
 	v.keys = make([]keyEntry, len(keys))
 	v.places = make(map[watch.Key]int, len(keys))
 	for i, k := range keys {
@@ -140,12 +169,16 @@ func (r *recorder) snapshot() *controllerSnapshot {
 			c.OldestQueued = k.Since
 		}
 	}
+
 	if s.LengthOnly {
 		c.Keys.Queued = s.Queue.Queued
 		c.OldestQueued = time.Time{}
 	}
-	c.Keys.MissingObject = len(v.missing) // also idle keys
+
+	// Idle keys can miss an object too, and the loop has not counted those.
+	c.Keys.MissingObject = len(v.missing)
 	r.addRuns(v)
+
 	v.took = time.Since(now)
 	r.views.newest = v
 	return v
@@ -163,7 +196,7 @@ func (r *recorder) informers() []dashapi.Informer {
 	return list
 }
 
-// invalidateSnapshot makes the next call of view take a new snapshot.
+// invalidateSnapshot makes the next call of snapshot take a new one.
 func (r *recorder) invalidateSnapshot() {
 	r.views.mu.Lock()
 	defer r.views.mu.Unlock()
@@ -181,6 +214,7 @@ func (r *recorder) addRuns(v *controllerSnapshot) {
 		if ok && v.keys[i].State == waiting {
 			v.keys[i].Since = m.waitingSince
 		}
+
 		if len(m.runs) == 0 {
 			continue
 		}
@@ -189,6 +223,7 @@ func (r *recorder) addRuns(v *controllerSnapshot) {
 		if runs := m.recent.total(v.time); runs >= frequentRuns {
 			v.frequent[k] = runs
 		}
+
 		if !ok {
 			continue
 		}
