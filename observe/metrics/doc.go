@@ -1,14 +1,18 @@
 // Package metrics exports the state of controllers to Prometheus.
 //
-// Put the result of [New] into [github.com/gocampus/hark.ManagerOptions.Observers]. [CountRequests] adds the requests of a client.
+// Put the result of [New] into
+// [github.com/gocampus/hark.ManagerOptions.Observers]. [CountRequests] adds the
+// requests of a client.
 //
-// Package standalone gives informers and a workqueue.Pool the same metrics, without a controller. No label has the name,
-// the namespace or the tenant of an object, so the cardinality does not grow with the cluster.
+// Package standalone gives informers and a workqueue.Pool the same metrics,
+// without a controller. No label has the name, the namespace or the tenant of
+// an object, so the cardinality does not grow with the cluster.
 //
-// The names, labels, types and buckets of these metrics are those of controller-runtime, so existing dashboards and alerts
-// keep working.
-// https://github.com/gocampus/hark/blob/main/docs/start/from-controller-runtime.md lists the few differences. In a registry that has these names already, the metrics get the
-// prefix "hark_":
+// The names, labels, types and buckets of these metrics are those of
+// controller-runtime, so existing dashboards and alerts keep working.
+// https://github.com/gocampus/hark/blob/main/docs/start/from-controller-runtime.md
+// lists the few differences. In a registry that has these names already, the
+// metrics get the prefix "hark_":
 //
 //	controller_runtime_reconcile_total{controller,result}   result: success, error, requeue_after, requeue
 //	controller_runtime_reconcile_errors_total{controller}
@@ -28,13 +32,17 @@
 //	leader_election_master_status{name}
 //	rest_client_requests_total{code,method,host}
 //
-// The classic buckets of the reconcile time end at 60 s. Those of the queue are powers of ten up to 1,000 s, so a quantile is
-// coarse: the p99 of waits of 6 minutes is 991 s. If Prometheus scrapes native histograms, it is within 10 % at any length.
-// grafana.json works with both. Boards that ask for …_bucket, such as kubebuilder's, then need always_scrape_classic_histograms.
+// The classic buckets of the reconcile time end at 60 s. Those of the queue are
+// powers of ten up to 1,000 s, so a quantile is coarse: the p99 of waits of 6
+// minutes is 991 s. If Prometheus scrapes native histograms, it is within 10 %
+// at any length. grafana.json works with both. Boards that ask for …_bucket,
+// such as kubebuilder's, then need always_scrape_classic_histograms.
 //
-// For the series process_… and go_…, add the collectors of github.com/prometheus/client_golang/prometheus/collectors to the registry.
+// For the series process_… and go_…, add the collectors of
+// github.com/prometheus/client_golang/prometheus/collectors to the registry.
 //
-// These metrics have no counterpart in controller-runtime. A key is an object in the work queue:
+// These metrics have no counterpart in controller-runtime. A key is an object
+// in the work queue:
 //
 //	hark_controller_synced{controller}                 1 once the first lists are complete, and on a standby of harkctrl
 //	hark_oldest_queued_seconds{controller}             how long the oldest queued key has waited
@@ -60,8 +68,8 @@
 // hark_fights. It has hark_oldest_queued_seconds and hark_queued_keys only with
 // harkctrl.NewQueue.
 //
-// Controllers with Replicas have leader_election_master_status and these metrics. All
-// processes know all Leases:
+// Controllers with Replicas have leader_election_master_status and these
+// metrics. All processes know all Leases:
 //
 //	hark_lease_holder_info{name,holder}                1 for the process that holds the Lease
 //	hark_lease_acquired_timestamp_seconds{name}        when the holder took it
@@ -69,5 +77,6 @@
 //
 // replicas.LeaseStatus lists the reasons.
 //
-// See https://book.kubebuilder.io/reference/metrics-reference for controller-runtime's metrics.
+// See https://book.kubebuilder.io/reference/metrics-reference for
+// controller-runtime's metrics.
 package metrics

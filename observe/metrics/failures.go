@@ -10,8 +10,9 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// failures knows since when the keys of a controller fail. A mere count cannot tell one key that keeps failing from many that each fail
-// once. The zero value is ready to use, and is safe for concurrent use.
+// failures records since when each key of a controller has been failing. A mere
+// count cannot tell one key that keeps failing from many that each fail once.
+// The zero value is ready to use, and is safe for concurrent use.
 type failures struct {
 	mu   sync.Mutex
 	keys map[watch.Key]failure // whose last reconcile has failed
@@ -23,19 +24,22 @@ type failure struct {
 	isParked bool
 }
 
-// overdueRetry is the time after which a key counts as gone if its retry has not come, as after a failover.
+// overdueRetry is the time after which a key counts as gone if its retry has
+// not come, as after a failover.
 const overdueRetry = 20 * time.Minute
 
 func (f *failures) observeEnd(r *observe.Reconcile) {
 	if r.Outcome == observe.OutcomeWaiting {
 		return
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if r.Outcome != workqueue.Retried && r.Outcome != workqueue.Parked {
 		delete(f.keys, r.Item)
 		return
 	}
+
 	if f.keys == nil {
 		f.keys = map[watch.Key]failure{}
 	}
@@ -47,17 +51,19 @@ func (f *failures) observeEnd(r *observe.Reconcile) {
 	f.keys[r.Item.Clone()] = next
 }
 
-// longest returns how long the key has been failing that has done so longest, and is not parked. It forgets the keys that the queue
-// has dropped.
+// longest returns the longest time for which a key that is not parked has been
+// failing. It also forgets the keys that the queue has dropped.
 func (f *failures) longest(q *workqueue.Stats) (longest time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	maps.DeleteFunc(f.keys, func(_ watch.Key, k failure) bool {
 		if k.isParked {
 			return q.Parked == 0
 		}
 		return q.Failing == 0 || time.Since(k.retry) > overdueRetry
 	})
+
 	for _, k := range f.keys {
 		if !k.isParked {
 			longest = max(longest, time.Since(k.since))
@@ -66,7 +72,8 @@ func (f *failures) longest(q *workqueue.Stats) (longest time.Duration) {
 	return longest
 }
 
-// forgetDeleted forgets a parked key with its object, because a predicate may drop the reconcile of that deletion.
+// forgetDeleted forgets a parked key with its object, because a predicate may
+// drop the reconcile of that deletion.
 func (f *failures) forgetDeleted(k watch.Key) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -75,7 +82,7 @@ func (f *failures) forgetDeleted(k watch.Key) {
 	}
 }
 
-// countOthers returns the number of some keys that are neither failing nor parked.
+// countOthers returns how many of the given keys are neither failing nor parked.
 func (f *failures) countOthers(keys map[watch.Key]observe.Read) (others int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

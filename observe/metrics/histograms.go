@@ -9,7 +9,8 @@ import (
 	"github.com/gocampus/hark/observe"
 )
 
-// The bounds of controller-runtime's buckets, in seconds. Queries name them in the label "le", so they must be equal to the last digit.
+// The bounds of controller-runtime's buckets, in seconds. Queries name them in
+// the label "le", so they must be equal to the last digit.
 var (
 	queueBuckets     = prometheus.ExponentialBuckets(1e-8, 10, 12)
 	reconcileBuckets = []float64{
@@ -30,7 +31,8 @@ type histogram struct {
 	of metric
 }
 
-// newHistogram returns a histogram that has both classic buckets and those of a native histogram.
+// newHistogram returns a histogram that has both classic buckets and those of a
+// native histogram.
 func newHistogram(of metric, buckets []float64, labels prometheus.Labels) histogram {
 	return histogram{of: of, Histogram: prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:                            of.name,
@@ -42,11 +44,13 @@ func newHistogram(of metric, buckets []float64, labels prometheus.Labels) histog
 	})}
 }
 
-// Desc implements prometheus.Metric. It returns the description that the Collector has registered.
+// Desc implements prometheus.Metric. It returns the description that the
+// Collector has registered.
 func (h histogram) Desc() *prometheus.Desc { return h.of.Desc }
 
-// histograms are those of one controller. waits and works count each key that leaves the queue, and durations only
-// the reconciles.
+// histograms holds the histograms of one controller. waits and works observe
+// every key that leaves the queue, and durations only the reconciles that
+// count.
 type histograms struct{ waits, works, durations histogram }
 
 func newHistograms(name string) histograms {

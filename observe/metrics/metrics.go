@@ -20,12 +20,14 @@ import (
 
 // Options of a Collector. The zero value is ready to use.
 type Options struct {
-	// OmitStandard leaves out the metrics that have controller-runtime's names, because the program reports them otherwise.
+	// OmitStandard leaves out the metrics that have controller-runtime's names,
+	// because the program reports them otherwise.
 	OmitStandard bool
 }
 
-// Collector is an observe.Observer that exports metrics. It adds each reconcile to three histograms, and
-// reads everything else from its controllers when Prometheus asks. It is safe for concurrent use.
+// Collector is an observe.Observer that exports metrics. It adds each reconcile
+// to three histograms, and reads everything else from its controllers when
+// Prometheus asks. It is safe for concurrent use.
 type Collector struct {
 	mu          sync.Mutex
 	controllers []*controller
@@ -43,8 +45,9 @@ type controller struct {
 	adds uint64 // the highest result of countAdds
 }
 
-// countAdds counts a key when it is due, as controller-runtime does. The result never falls, although a key can leave the
-// queue without a reconcile, because Prometheus would take that for a restart.
+// countAdds counts a key when it is due, as controller-runtime does. The result
+// never falls, although a key can leave the queue without a reconcile, because
+// Prometheus would take that for a restart.
 func (c *controller) countAdds(q *workqueue.Stats) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,10 +55,13 @@ func (c *controller) countAdds(q *workqueue.Stats) uint64 {
 	return c.adds
 }
 
-// New returns a collector without controllers, and registers its metrics. Add it to hark.ManagerOptions.Observers.
+// New returns a collector without controllers, and registers its metrics. Add
+// it to hark.ManagerOptions.Observers.
 //
-// If the registry has controller-runtime's metrics already, as that of a manager does, the collector's metrics with these
-// names get the prefix "hark_". If it has a Collector already, New returns that one. The error is that of the registry.
+// If the registry has controller-runtime's metrics already, as that of a
+// manager does, the collector's metrics with these names get the prefix
+// "hark_". If it has a Collector already, New returns that one. The error is
+// that of the registry.
 func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 	c := &Collector{}
 	err := registry.Register(subset{c, ownMetrics})
@@ -64,6 +70,7 @@ func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
+
 	if o.OmitStandard {
 		return c, nil
 	}
@@ -73,14 +80,16 @@ func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 	return c, nil
 }
 
-// existingCollector returns the Collector that a registration has failed for, or nil.
+// existingCollector returns the Collector that a registration has failed for,
+// or nil.
 func existingCollector(err error) *Collector {
 	taken, _ := errors.AsType[prometheus.AlreadyRegisteredError](err)
 	existing, _ := taken.ExistingCollector.(subset)
 	return existing.of
 }
 
-// registerStandard registers metrics that have the names of controller-runtime, with a prefix if these are taken.
+// registerStandard registers metrics that have the names of controller-runtime,
+// with a prefix if these are taken.
 func registerStandard(registry prometheus.Registerer, metrics prometheus.Collector) error {
 	var err error
 	for _, r := range []prometheus.Registerer{registry, prometheus.WrapRegistererWithPrefix("hark_", registry)} {
@@ -92,25 +101,29 @@ func registerStandard(registry prometheus.Registerer, metrics prometheus.Collect
 	return fmt.Errorf("metrics: %w", err)
 }
 
-// Attach implements observe.Observer. The second controller of one name has the label NAME-2. The metrics of a
-// controller end when it stops. Those of the last controller stay until another one is attached.
+// Attach implements observe.Observer. The second controller of one name has the
+// label NAME-2. The metrics of a controller end when it stops. Those of the
+// last controller stay until another one is attached.
 func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	status := to.Status()
 	name := sanitizeLabel(status.Name)
 	added := &controller{name: name, status: to.Status}
 	added.reads, _ = to.(observe.ReadTracker)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopped {
 		c.controllers = nil
 		c.stopped = false
 	}
+
 	sameName := func(other *controller) bool { return other.name == added.name }
 	for n := 2; slices.ContainsFunc(c.controllers, sameName); n++ {
 		added.name = name + "-" + strconv.Itoa(n)
 	}
 	added.histograms = newHistograms(added.name)
 	c.controllers = append(c.controllers, added)
+
 	return observe.Hooks{
 		Started: added.histograms.observeStart,
 		Ended: func(ctx context.Context, r *observe.Reconcile) {
@@ -129,23 +142,30 @@ func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	}
 }
 
-// remove drops a controller. Of the last one it keeps the status, but not the caches.
+// remove drops a controller that has stopped. If it is the last one, its final
+// status stays, without the references that would keep its caches in memory.
 func (c *Collector) remove(stopped *controller) {
 	last := stopped.status()
 	added := stopped.countAdds(&last.Queue)
 	for i := range last.Informers {
 		last.Informers[i].All = nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.controllers) == 1 {
 		c.stopped = true
 		c.controllers = []*controller{{
-			name: stopped.name, status: func() observe.Status { return last }, histograms: stopped.histograms, adds: added,
+			name:       stopped.name,
+			status:     func() observe.Status { return last },
+			histograms: stopped.histograms,
+			adds:       added,
 		}}
 		return
 	}
-	c.controllers = slices.DeleteFunc(c.controllers, func(other *controller) bool { return other == stopped })
+	c.controllers = slices.DeleteFunc(c.controllers, func(other *controller) bool {
+		return other == stopped
+	})
 }
 
 // sanitizeLabel returns a text as Prometheus accepts it.
@@ -167,53 +187,96 @@ func newGauge(name, help string, labels ...string) metric {
 }
 
 var (
-	reconciles = newCounter("controller_runtime_reconcile_total", "Total number of reconciliations per controller", "controller", "result")
-	errorCount = newCounter("controller_runtime_reconcile_errors_total", "Total number of reconciliation errors per controller", "controller")
-	terminal   = newCounter("controller_runtime_terminal_reconcile_errors_total", "Total number of terminal reconciliation errors per controller", "controller")
-	panics     = newCounter("controller_runtime_reconcile_panics_total", "Total number of reconciliation panics per controller", "controller")
-	timeouts   = newCounter("controller_runtime_reconcile_timeouts_total", "Total number of reconciliation timeouts per controller", "controller")
-	durations  = newGauge("controller_runtime_reconcile_time_seconds", "Length of time per reconciliation per controller", "controller")
-	workers    = newGauge("controller_runtime_max_concurrent_reconciles", "Maximum number of concurrent reconciles per controller", "controller")
-	active     = newGauge("controller_runtime_active_workers", "Number of currently used workers per controller", "controller")
+	reconciles = newCounter("controller_runtime_reconcile_total",
+		"Total number of reconciliations per controller", "controller", "result")
+	errorCount = newCounter("controller_runtime_reconcile_errors_total",
+		"Total number of reconciliation errors per controller", "controller")
+	terminal = newCounter("controller_runtime_terminal_reconcile_errors_total",
+		"Total number of terminal reconciliation errors per controller", "controller")
+	panics = newCounter("controller_runtime_reconcile_panics_total",
+		"Total number of reconciliation panics per controller", "controller")
+	timeouts = newCounter("controller_runtime_reconcile_timeouts_total",
+		"Total number of reconciliation timeouts per controller", "controller")
+	durations = newGauge("controller_runtime_reconcile_time_seconds",
+		"Length of time per reconciliation per controller", "controller")
+	workers = newGauge("controller_runtime_max_concurrent_reconciles",
+		"Maximum number of concurrent reconciles per controller", "controller")
+	active = newGauge("controller_runtime_active_workers",
+		"Number of currently used workers per controller", "controller")
 
-	depth      = newGauge("workqueue_depth", "Current depth of workqueue by priority", "name", "controller", "priority")
-	adds       = newCounter("workqueue_adds_total", "Total number of adds handled by workqueue", "name", "controller")
-	retries    = newCounter("workqueue_retries_total", "Total number of retries handled by workqueue", "name", "controller")
-	waits      = newGauge("workqueue_queue_duration_seconds", "How long in seconds an item stays in workqueue before being requested", "name", "controller")
-	works      = newGauge("workqueue_work_duration_seconds", "How long in seconds processing an item from workqueue takes", "name", "controller")
-	unfinished = newGauge("workqueue_unfinished_work_seconds", "How many seconds of work is in progress and not yet in work_duration", "name", "controller")
-	longest    = newGauge("workqueue_longest_running_processor_seconds", "How many seconds the longest running processor has been running", "name", "controller")
+	depth = newGauge("workqueue_depth",
+		"Current depth of workqueue by priority", "name", "controller", "priority")
+	adds = newCounter("workqueue_adds_total",
+		"Total number of adds handled by workqueue", "name", "controller")
+	retries = newCounter("workqueue_retries_total",
+		"Total number of retries handled by workqueue", "name", "controller")
+	waits = newGauge("workqueue_queue_duration_seconds",
+		"How long in seconds an item stays in workqueue before being requested", "name",
+		"controller")
+	works = newGauge("workqueue_work_duration_seconds",
+		"How long in seconds processing an item from workqueue takes", "name", "controller")
+	unfinished = newGauge("workqueue_unfinished_work_seconds",
+		"How many seconds of work is in progress and not yet in work_duration", "name",
+		"controller")
+	longest = newGauge("workqueue_longest_running_processor_seconds",
+		"How many seconds the longest running processor has been running", "name",
+		"controller")
 
-	synced     = newGauge("hark_controller_synced", "Whether the controller waits for no first list", "controller")
-	oldest     = newGauge("hark_oldest_queued_seconds", "How long the oldest queued key has waited", "controller")
-	parked     = newGauge("hark_parked_keys", "Keys that are not retried until their object or a related one changes", "controller")
-	failing    = newGauge("hark_failing_keys", "Keys that have failed since their last success, and are not parked", "controller")
-	waiting    = newGauge("hark_waiting_keys", "Keys that wait for a cache or the API server, which is no failure", "controller")
-	queued     = newGauge("hark_queued_keys", "Queued keys by class; urgent ones count as changes", "controller", "class")
-	stuck      = newGauge("hark_stuck_reconciles", "Reconciles that run past their timeout, for 5 minutes without one, or in a deadlock", "controller")
-	allBusy    = newGauge("hark_all_workers_busy_seconds", "How long all workers have been busy without finishing, from 30 seconds on", "controller")
-	missing    = newGauge("hark_missing_object_keys", "Keys that have read an object which is not in the cache, and have not failed", "controller")
-	failingFor = newGauge("hark_oldest_failing_seconds", "How long the key that has been failing longest has done so", "controller")
-	looping    = newGauge("hark_looping_keys", "Keys that are slowed down because each reconcile causes the next one", "controller")
-	fights     = newGauge("hark_fights", "Changes that a key keeps making because another writer keeps undoing them", "controller")
+	synced = newGauge("hark_controller_synced",
+		"Whether the controller waits for no first list", "controller")
+	oldest = newGauge("hark_oldest_queued_seconds",
+		"How long the oldest queued key has waited", "controller")
+	parked = newGauge("hark_parked_keys",
+		"Keys that are not retried until their object or a related one changes",
+		"controller")
+	failing = newGauge("hark_failing_keys",
+		"Keys that have failed since their last success, and are not parked", "controller")
+	waiting = newGauge("hark_waiting_keys",
+		"Keys that wait for a cache or the API server, which is no failure", "controller")
+	queued = newGauge("hark_queued_keys",
+		"Queued keys by class; urgent ones count as changes", "controller", "class")
+	stuck = newGauge("hark_stuck_reconciles",
+		"Reconciles that run past their timeout, for 5 minutes without one, or in a deadlock",
+		"controller")
+	allBusy = newGauge("hark_all_workers_busy_seconds",
+		"How long all workers have been busy without finishing, from 30 seconds on",
+		"controller")
+	missing = newGauge("hark_missing_object_keys",
+		"Keys that have read an object which is not in the cache, and have not failed",
+		"controller")
+	failingFor = newGauge("hark_oldest_failing_seconds",
+		"How long the key that has been failing longest has done so", "controller")
+	looping = newGauge("hark_looping_keys",
+		"Keys that are slowed down because each reconcile causes the next one", "controller")
+	fights = newGauge("hark_fights",
+		"Changes that a key keeps making because another writer keeps undoing them",
+		"controller")
 
-	objects       = newGauge("hark_informer_objects", "Objects in the informer's store", "informer")
-	events        = newCounter("hark_informer_events_total", "Events received from the API server", "informer")
-	relists       = newCounter("hark_informer_relists_total", "Complete lists after the first", "informer")
-	watchFailures = newGauge("hark_informer_failures", "Failed requests since the last event", "informer")
-	stale         = newGauge("hark_informer_stale", "Whether requests have failed for 40 seconds without a success", "informer")
-	lastEvent     = newGauge("hark_informer_last_event_timestamp_seconds", "When the API server last sent anything", "informer")
-	pending       = newGauge("hark_handler_pending_events", "Events that wait for a handler", "informer", "handler")
+	objects = newGauge("hark_informer_objects", "Objects in the informer's store", "informer")
+	events  = newCounter("hark_informer_events_total",
+		"Events received from the API server", "informer")
+	relists = newCounter("hark_informer_relists_total",
+		"Complete lists after the first", "informer")
+	watchFailures = newGauge("hark_informer_failures",
+		"Failed requests since the last event", "informer")
+	stale = newGauge("hark_informer_stale",
+		"Whether requests have failed for 40 seconds without a success", "informer")
+	lastEvent = newGauge("hark_informer_last_event_timestamp_seconds",
+		"When the API server last sent anything", "informer")
+	pending = newGauge("hark_handler_pending_events",
+		"Events that wait for a handler", "informer", "handler")
 )
 
-// standardMetrics have the names of controller-runtime and client-go. ownMetrics are the others.
+// standardMetrics have the names of controller-runtime and client-go.
+// ownMetrics are the others.
 var (
 	standardMetrics = []metric{
 		reconciles, errorCount, terminal, panics, timeouts, durations, workers, active,
 		depth, adds, retries, waits, works, unfinished, longest, master,
 	}
 	ownMetrics = []metric{
-		synced, oldest, parked, failing, waiting, queued, stuck, allBusy, looping, fights, missing, failingFor,
+		synced, oldest, parked, failing, waiting, queued, stuck, allBusy, looping, fights,
+		missing, failingFor,
 		objects, events, relists, watchFailures, stale, lastEvent, pending,
 		holder, acquired, reason,
 	}
@@ -253,15 +316,21 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 	c.mu.Lock()
 	controllers := slices.Clone(c.controllers)
 	c.mu.Unlock()
-	informers := map[string]watch.InformerStatus{} // controllers share them, and Leases too
+
+	// Controllers share informers and Leases. Gather them by name first, so
+	// that each series is sent only once.
+	informers := map[string]watch.InformerStatus{}
 	leases := map[string]replicas.LeaseStatus{}
 	for _, controller := range controllers {
 		status := controller.status()
 		if !status.InformersOnly {
 			controller.collect(out, &status)
 		}
+
 		for _, i := range status.Informers {
-			name := sanitizeLabel(i.Name) // informers may share a name: report the last one, but hide no failures
+			// If informers share a name, the last one is reported, but with the
+			// worst failures of any of them.
+			name := sanitizeLabel(i.Name)
 			if i.IsMissingOptional() {
 				i.Reflector.Failures = 0
 			}
@@ -269,19 +338,22 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 			i.Reflector.Stale = i.Reflector.Stale || informers[name].Reflector.Stale
 			informers[name] = i.InformerStatus
 		}
+
 		for _, l := range status.Replicas.Leases {
 			if name := sanitizeLabel(l.Lease); !leases[name].Working {
 				leases[name] = l
 			}
 		}
 	}
+
 	for name, status := range informers {
 		collectInformer(out, name, status)
 	}
 	collectLeases(out, leases)
 }
 
-// The priorities that controller-runtime gives to changes, and to the objects of a first list or a resync.
+// The priorities that controller-runtime gives to changes, and to the objects
+// of a first list or a resync.
 const (
 	changePriority  = "0"
 	routinePriority = "-100"
@@ -291,9 +363,11 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	name := c.name
 	w, q := &status.Counts, &status.Queue
 	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
+
 	send(reconciles, float64(w.Succeeded), name, "success")
 	send(reconciles, float64(w.Requeued), name, "requeue_after")
-	send(reconciles, float64(w.Runs-w.Succeeded-w.Requeued-w.Failures), name, "requeue") // outcome.ErrAgain
+	// The remaining runs are those that have returned outcome.ErrAgain.
+	send(reconciles, float64(w.Runs-w.Succeeded-w.Requeued-w.Failures), name, "requeue")
 	send(reconciles, float64(w.Failures), name, "error")
 	send(errorCount, float64(w.Failures), name)
 	send(terminal, float64(w.Parked), name)
@@ -307,6 +381,7 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	send(adds, float64(c.countAdds(q)), name, name)
 	send(retries, float64(q.Retries+w.Requeued), name, name)
 	out(c.histograms.works)
+
 	now, sum, most := time.Now(), 0.0, 0.0
 	for _, started := range status.Running {
 		running := now.Sub(started).Seconds()
@@ -320,11 +395,13 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	send(failing, float64(q.Failing), name)
 	send(parked, float64(q.Parked), name)
 	send(stuck, float64(status.Stuck), name)
+
 	busy := 0.0
 	if !status.AllBusySince.IsZero() {
 		busy = now.Sub(status.AllBusySince).Seconds()
 	}
 	send(allBusy, busy, name)
+
 	var lacking map[watch.Key]observe.Read
 	if c.reads != nil {
 		lacking = c.reads.MissingObjects()
@@ -372,7 +449,9 @@ func collectInformer(out func(prometheus.Metric), name string, status watch.Info
 	if at := status.Reflector.LastEvent; !at.IsZero() {
 		send(lastEvent, unixSeconds(at), name)
 	}
-	byHandler := map[string]int{} // handlers can have the same name
+
+	// Handlers with the same name share a series.
+	byHandler := map[string]int{}
 	for _, h := range status.Handlers {
 		byHandler[sanitizeLabel(h.Name)] += h.Pending
 	}

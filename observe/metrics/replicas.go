@@ -11,13 +11,19 @@ import (
 )
 
 var (
-	master   = newGauge("leader_election_master_status", "Whether this process works with the Lease", "name")
-	holder   = newGauge("hark_lease_holder_info", "The process that the Lease names", "name", "holder")
-	acquired = newGauge("hark_lease_acquired_timestamp_seconds", "When the holder took the Lease", "name")
-	reason   = newGauge("hark_lease_status_reason", "Why no process works with the Lease, or why this one is about to stop", "name", "reason")
+	master = newGauge("leader_election_master_status",
+		"Whether this process works with the Lease", "name")
+	holder = newGauge("hark_lease_holder_info",
+		"The process that the Lease names", "name", "holder")
+	acquired = newGauge("hark_lease_acquired_timestamp_seconds",
+		"When the holder took the Lease", "name")
+	reason = newGauge("hark_lease_status_reason",
+		"Why no process works with the Lease, or why this one is about to stop", "name",
+		"reason")
 )
 
-// collectLeases names a Lease without its namespace, as controller-runtime does, unless that name is taken.
+// collectLeases reports the metrics of Leases. Like controller-runtime, it
+// labels a Lease without its namespace, unless another one has taken that name.
 func collectLeases(out func(prometheus.Metric), leases map[string]replicas.LeaseStatus) {
 	taken := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(leases)) {
@@ -26,6 +32,7 @@ func collectLeases(out func(prometheus.Metric), leases map[string]replicas.Lease
 			name = short
 			taken[short] = true
 		}
+
 		sendMetric(out, master, boolToFloat(lease.Working), name)
 		if lease.Holder != "" {
 			sendMetric(out, holder, 1, name, sanitizeLabel(lease.Holder))

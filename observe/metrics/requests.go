@@ -8,19 +8,25 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// CountRequests returns a copy of a client configuration whose requests are counted as
-// rest_client_requests_total. Use it for kube.New and for clients of client-go. A request
-// without a response has the code "<error>". If the registry has this metric already, as that of a controller-runtime manager
-// does, the name gets the prefix "hark_". CountRequests returns an error if it has both.
+// CountRequests returns a copy of a client configuration whose requests are
+// counted as rest_client_requests_total. Use it for kube.New and for clients of
+// client-go. A request without a response has the code "<error>". If the
+// registry has this metric already, as that of a controller-runtime manager
+// does, the name gets the prefix "hark_". CountRequests returns an error if it
+// has both.
 func CountRequests(config *rest.Config, registry prometheus.Registerer) (*rest.Config, error) {
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "rest_client_requests_total", Help: "Number of HTTP requests, partitioned by status code, method, and host.",
+		Name: "rest_client_requests_total",
+		Help: "Number of HTTP requests, partitioned by status code, method, and host.",
 	}, []string{"code", "method", "host"})
 	if err := registerStandard(registry, requests); err != nil {
 		return nil, err
 	}
+
 	counted := rest.CopyConfig(config)
-	counted.Wrap(func(next http.RoundTripper) http.RoundTripper { return &countingTransport{next, requests} })
+	counted.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return &countingTransport{next, requests}
+	})
 	return counted, nil
 }
 
