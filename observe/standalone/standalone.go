@@ -1,7 +1,9 @@
-// Package standalone shows informers and a workqueue.Pool to observers, without a hark.Controller. They
-// get the dashboard, the metrics and the traces that a controller has.
+// Package standalone shows informers and a workqueue.Pool to observers, without
+// a hark.Controller. They get the dashboard, the metrics and the traces that a
+// controller has.
 //
-// A pool needs no informer, and its items may be of any type. For informers without a pool, use RunInformers.
+// A pool needs no informer, and its items may be of any type. For informers
+// without a pool, use RunInformers.
 //
 // This package is not stable: its API may change in any minor release. See
 // https://github.com/gocampus/hark/blob/main/docs/reference/compatibility.md.
@@ -29,21 +31,25 @@ type Informer interface {
 
 // Options say what is shown, and to whom.
 type Options struct {
-	// Name is shown as the name of a controller, and is the label of the metrics; "" means "workqueue".
+	// Name is shown as the name of a controller, and is the label of the
+	// metrics; "" means "workqueue".
 	Name string
-	// Informers are shown, but not run: see informer.Factory.Run. The items of a pool are assumed to be keys of the first
-	// informer's objects, so observers show these objects and their changes.
+	// Informers are shown, but not run: see informer.Factory.Run. The items of
+	// a pool are assumed to be keys of the first informer's objects, so
+	// observers show these objects and their changes.
 	Informers []Informer
 	Observers []observe.Observer
 }
 
-// RunInformers shows informers that have no pool, until ctx ends. It fails at once if one of them has stopped.
+// RunInformers shows informers that have no pool, until ctx ends. It fails at
+// once if one of them has stopped.
 func RunInformers(ctx context.Context, o Options) error {
 	i := newInformers(o)
 	stop, err := i.startObservers(ctx, attach(o.Observers, i), func(watch.Key) {})
 	if err != nil {
 		return err
 	}
+
 	defer stop()
 	<-ctx.Done()
 	return nil
@@ -76,10 +82,15 @@ func (i *informers) Status() observe.Status {
 	for _, informer := range i.all {
 		source, status := informer.Source, informer.Informer.Status()
 		s.Informers = append(s.Informers, observe.Informer{
-			Name: source.NameUnder(status.Scope), Kind: source.Kind(), Options: source.Options(), InformerStatus: status, All: informer.Informer.Store().All(),
+			Name:           source.NameUnder(status.Scope),
+			Kind:           source.Kind(),
+			Options:        source.Options(),
+			InformerStatus: status,
+			All:            informer.Informer.Store().All(),
 		})
 		s.Synced = s.Synced && status.Reflector.Synced
 	}
+
 	if len(s.Informers) > 0 {
 		s.Kind = s.Informers[0].Kind
 	}
@@ -111,9 +122,12 @@ func (i *informers) Object(k watch.Key) (*watch.Object, bool) {
 	return i.all[0].Informer.Store().Get(k)
 }
 
-// startObservers runs the observers, and tells them of the changes, until stop is called. onDelete gets the
-// deletions of the first informer.
-func (i *informers) startObservers(ctx context.Context, hooks []observe.Hooks, onDelete func(watch.Key)) (stop func(), err error) {
+// startObservers runs the observers, and tells them of the changes, until stop
+// is called. onDelete gets the deletions of the first informer.
+func (i *informers) startObservers(
+	ctx context.Context, hooks []observe.Hooks, onDelete func(watch.Key),
+) (stop func(), err error) {
+	// Observers must outlive the last reconcile, so only stop ends their context.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var handlers []*informer.Handler
 	var running sync.WaitGroup
@@ -125,6 +139,7 @@ func (i *informers) startObservers(ctx context.Context, hooks []observe.Hooks, o
 		cancel()
 		running.Wait()
 	}
+
 	for _, shared := range i.all {
 		handler, err := shared.Informer.Handle(func(e informer.Event) {
 			if shared == i.all[0] && e.Type == watch.EventDeleted {
@@ -138,6 +153,7 @@ func (i *informers) startObservers(ctx context.Context, hooks []observe.Hooks, o
 		}
 		handlers = append(handlers, handler)
 	}
+
 	for _, h := range hooks {
 		if h.Run != nil {
 			running.Go(func() { h.Run(ctx) })
