@@ -1,7 +1,8 @@
 // Package tracing makes an OpenTelemetry span of each reconcile of a controller.
 // Put the result of [New] into [github.com/gocampus/hark.ManagerOptions.Observers].
 //
-// The reconcile's context carries the span, so that requests made with it belong to it.
+// The reconcile's context carries the span, so that requests made with it
+// belong to it.
 //
 // Annotation has the format of https://www.w3.org/TR/trace-context/.
 package tracing
@@ -24,17 +25,20 @@ import (
 	"github.com/gocampus/hark/observe"
 )
 
-// Annotation holds the W3C trace context of the last change of an object. Programs that set
-// it with Annotate link their trace to the reconciles that the change causes.
+// Annotation holds the W3C trace context of the last change of an object.
+// Programs that set it with Annotate link their trace to the reconciles that
+// the change causes.
 const Annotation = "hark.gocampus.github.io/traceparent"
 
 const scope = "github.com/gocampus/hark/observe/tracing"
 
-// Observer is an observe.Observer that makes a span named "reconcile NAME" of each reconcile. The span
-// has an event for each cause, and is linked to the trace in the object's Annotation.
+// Observer is an observe.Observer that makes a span named "reconcile NAME" of
+// each reconcile. The span has an event for each cause, and is linked to the
+// trace in the object's Annotation.
 type Observer struct{ tracer trace.Tracer }
 
-// New returns an Observer. A nil provider means that of otel.SetTracerProvider, also if it is set later.
+// New returns an Observer. A nil provider means that of otel.SetTracerProvider,
+// also if it is set later.
 func New(provider trace.TracerProvider) *Observer {
 	if provider == nil {
 		provider = otel.GetTracerProvider()
@@ -42,19 +46,24 @@ func New(provider trace.TracerProvider) *Observer {
 	return &Observer{provider.Tracer(scope)}
 }
 
-// spanKey finds the span of an Observer. A later observer may put its own span into the context.
+// spanKey is the context key of an Observer's span. The current span of the
+// context will not do, because a later observer may have started its own.
 type spanKey struct{ *Observer }
 
 // Attach implements observe.Observer.
 func (o *Observer) Attach(c observe.Controller) observe.Hooks {
 	name := c.Status().Name
 	return observe.Hooks{
-		Started: func(ctx context.Context, r *observe.Reconcile) context.Context { return o.startSpan(ctx, name, r) },
-		Ended:   o.endSpan,
+		Started: func(ctx context.Context, r *observe.Reconcile) context.Context {
+			return o.startSpan(ctx, name, r)
+		},
+		Ended: o.endSpan,
 	}
 }
 
-func (o *Observer) startSpan(ctx context.Context, name string, r *observe.Reconcile) context.Context {
+func (o *Observer) startSpan(
+	ctx context.Context, name string, r *observe.Reconcile,
+) context.Context {
 	k := r.Item.Clone()
 	options := []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(
 		attribute.String("hark.controller", name),
@@ -63,20 +72,25 @@ func (o *Observer) startSpan(ctx context.Context, name string, r *observe.Reconc
 		attribute.String("k8s.object.name", k.Name),
 		attribute.Int("hark.attempt", r.Tries),
 	)}
+
 	if m, err := kube.As[metav1.PartialObjectMetadata](r.Object); err == nil {
 		options = append(options, trace.WithLinks(Links(m.Annotations)...),
 			trace.WithAttributes(attribute.String("k8s.object.resource_version", m.ResourceVersion)))
 	}
+
 	ctx, span := o.tracer.Start(ctx, "reconcile "+name, options...)
 	for _, c := range r.Causes {
 		attributes := []attribute.KeyValue{attribute.String("hark.cause", string(c.Reason))}
 		if c.Kind != nil {
-			attributes = append(attributes, attribute.String("hark.object", c.Kind.String()+"/"+c.Key.String()))
+			attributes = append(attributes,
+				attribute.String("hark.object", c.Kind.String()+"/"+c.Key.String()))
 		}
 		if object := cmp.Or(c.New, c.Old); object != nil {
-			attributes = append(attributes, attribute.String("k8s.object.resource_version", object.ResourceVersion()))
+			attributes = append(attributes,
+				attribute.String("k8s.object.resource_version", object.ResourceVersion()))
 		}
-		span.AddEvent(cmp.Or(string(c.Type), string(c.Reason)), trace.WithTimestamp(c.Received), trace.WithAttributes(attributes...))
+		span.AddEvent(cmp.Or(string(c.Type), string(c.Reason)),
+			trace.WithTimestamp(c.Received), trace.WithAttributes(attributes...))
 	}
 	return context.WithValue(ctx, spanKey{o}, span)
 }
@@ -84,16 +98,20 @@ func (o *Observer) startSpan(ctx context.Context, name string, r *observe.Reconc
 func (o *Observer) endSpan(ctx context.Context, r *observe.Reconcile) {
 	span := ctx.Value(spanKey{o}).(trace.Span)
 	if !r.IsCounted() {
-		return // a span that does not end is not exported
+		// This discards the span, which is only exported when it ends.
+		return
 	}
+
 	defer span.End()
 	if r.Object == nil {
 		span.SetAttributes(attribute.Stringer("hark.absence", r.Absence))
 	}
 	span.SetAttributes(attribute.Stringer("hark.outcome", r.Outcome))
+
 	switch {
 	case r.Err != nil && !errors.Is(r.Err, outcome.ErrAgain):
-		text := strings.ToValidUTF8(r.Err.Error(), "\uFFFD") // OTLP would refuse the whole batch
+		// OTLP would refuse the whole batch if a text were not valid UTF-8.
+		text := strings.ToValidUTF8(r.Err.Error(), "\uFFFD")
 		span.RecordError(errors.New(text))
 		span.SetStatus(codes.Error, text)
 	case r.Next > 0:
@@ -101,8 +119,9 @@ func (o *Observer) endSpan(ctx context.Context, r *observe.Reconcile) {
 	}
 }
 
-// Annotate returns annotations with the trace context of ctx, for an object that is about to
-// be written. It changes annotations unless they are nil.
+// Annotate adds the trace context of ctx to the annotations of an object that
+// is about to be written, and returns them. It modifies the map in place, or
+// allocates one if it is nil.
 func Annotate(ctx context.Context, annotations map[string]string) map[string]string {
 	carrier := propagation.MapCarrier{}
 	propagation.TraceContext{}.Inject(ctx, carrier)
@@ -110,6 +129,7 @@ func Annotate(ctx context.Context, annotations map[string]string) map[string]str
 	if parent == "" {
 		return annotations
 	}
+
 	if annotations == nil {
 		annotations = map[string]string{}
 	}
@@ -120,7 +140,8 @@ func Annotate(ctx context.Context, annotations map[string]string) map[string]str
 // Links returns a link to the trace that is in an object's annotations, or none.
 func Links(annotations map[string]string) []trace.Link {
 	carrier := propagation.MapCarrier{"traceparent": annotations[Annotation]}
-	change := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), carrier))
+	change := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(),
+		carrier))
 	if !change.IsValid() {
 		return nil
 	}
