@@ -12,16 +12,19 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Writers returns the entries of managedFields whose managers made the change. It returns none if
-// managedFields do not show them, as for a deletion or a removed field. It decodes the metadata.
+// Writers returns the entries of managedFields whose managers made the change.
+// It returns none if managedFields do not show them, as for a deletion or a
+// removed field. It decodes the metadata.
 //
 // An entry has the time of its manager's last write, in seconds
-// (https://kubernetes.io/docs/reference/using-api/server-side-apply/). So a second write within
-// a second may change no entry. Writers then returns the newest entries, and certain is false.
+// (https://kubernetes.io/docs/reference/using-api/server-side-apply/). So a
+// second write within a second may change no entry. Writers then returns the
+// newest entries, and certain is false.
 func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 	if c.New == nil || c.Old != nil && c.Old.Deleting() != c.New.Deleting() {
 		return nil, false
 	}
+
 	before, after := managedFields(c.Old), managedFields(c.New)
 	var changed, newest []metav1.ManagedFieldsEntry
 	removed := len(after) < len(before)
@@ -29,6 +32,10 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 	for _, e := range before {
 		byWriter[writerOf(e)] = e
 	}
+
+	// A manager has written if its entry is new, has another time, or has
+	// gained a field. Losing a field proves nothing, because another manager
+	// may have removed it.
 	for _, e := range after {
 		old, known := byWriter[writerOf(e)]
 		rewritten := !known || !e.Time.Equal(old.Time)
@@ -43,6 +50,8 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 			newest = append(newest, e)
 		}
 	}
+
+	// Fall back on the newest entries only if managedFields show no change.
 	if len(changed) > 0 || removed {
 		return changed, len(changed) > 0
 	}
@@ -70,11 +79,13 @@ func hasExtraField(a, b *metav1.FieldsV1) bool {
 	if a == nil || b == nil {
 		return a != nil
 	}
+
 	rawA, _ := a.MarshalJSON() // it only returns the bytes
 	rawB, _ := b.MarshalJSON()
 	if slices.Equal(rawA, rawB) {
 		return false
 	}
+
 	var setA, setB fieldSet
 	if json.Unmarshal(rawA, &setA) != nil || json.Unmarshal(rawB, &setB) != nil {
 		return false
@@ -82,7 +93,8 @@ func hasExtraField(a, b *metav1.FieldsV1) bool {
 	return !setB.contains(setA)
 }
 
-// fieldSet is a decoded metav1.FieldsV1. Its keys name fields and elements of lists, and "." the enclosing field itself.
+// fieldSet is a decoded metav1.FieldsV1. Its keys name fields and elements of
+// lists, and "." the enclosing field itself.
 type fieldSet map[string]fieldSet
 
 // contains reports whether s has all members of other.
@@ -99,22 +111,26 @@ func (s fieldSet) contains(other fieldSet) bool {
 	return true
 }
 
-// hasItself reports whether the enclosing field is a member. A member without members below it is written as {}.
+// hasItself reports whether the enclosing field is a member. A member without
+// members below it is written as {}.
 func (s fieldSet) hasItself() bool {
 	_, found := s["."]
 	return found || len(s) == 0
 }
 
-// ChangedFields returns the paths of the fields that an update has changed, such as status.message. It returns
-// none for other causes, and if an object cannot be decoded. It decodes both objects.
+// ChangedFields returns the paths of the fields that an update has changed,
+// such as status.message. It returns none for other causes, and if an object
+// cannot be decoded. It decodes both objects.
 func (c *Cause) ChangedFields() []string {
 	if c.Old == nil || c.New == nil {
 		return nil
 	}
+
 	var before, after unstructured.Unstructured
 	if c.Kind.Decode(c.Old, &before) != nil || c.Kind.Decode(c.New, &after) != nil {
 		return nil
 	}
+
 	var paths []string
 	for _, change := range diff.Compare(before.Object, after.Object) {
 		paths = append(paths, change.Path)
