@@ -13,8 +13,8 @@ type Key struct {
 	Kind string `json:"kind"`
 	// Holder is the process that has the Lease of a key that is elsewhere, or "".
 	Holder string `json:"holder,omitempty"`
-	// State is done or an observe.State. It is abandoned if the last run has failed, the object is
-	// gone, and this process does not try again.
+	// State is done or an observe.State. It is abandoned if the last run has
+	// failed, the object is gone, and this process does not try again.
 	State string    `json:"state"`
 	Since time.Time `json:"since,omitzero"`
 	// Failing is set from a failure until the next success, whatever the State.
@@ -23,16 +23,20 @@ type Key struct {
 	Stuck bool `json:"stuck,omitempty"`
 	// Terminating is set if the key's object is being deleted, whatever the State.
 	Terminating bool `json:"terminating,omitempty"`
-	// MissingObject is an object that the key has read and that does not exist, such as "Secret shop/db", or "".
+	// MissingObject is an object that the key has read and that does not exist,
+	// such as "Secret shop/db", or "".
 	MissingObject string `json:"missingObject,omitempty"`
-	// Class is routine, change or urgent. It and Lane are set for a key that runs or waits for a run.
+	// Class is routine, change or urgent. It and Lane are set for a key that
+	// runs or waits for a run.
 	Class string `json:"class,omitempty"`
 	Lane  string `json:"lane,omitempty"`
-	// Wait is how much longer a queued key is expected to wait, if no other key is added.
+	// Wait is how much longer a queued key is expected to wait, if no other key
+	// is added.
 	Wait float64 `json:"wait,omitempty"`
-	// Limited: the pause of a retry has passed, and it waits for the limit of all retries.
+	// Limited is set if the backoff of a retry has passed, and the key waits
+	// for the rate limit that all retries share.
 	Limited bool `json:"limited,omitempty"`
-	// Tries since the last success.
+	// Tries is the number of runs since the last success.
 	Tries int    `json:"tries,omitempty"`
 	Error string `json:"error,omitempty"`
 	// Duration of the last run in seconds.
@@ -66,7 +70,8 @@ type KeyDetails struct {
 	// Changed is set with a Controller.ForeignQueue, if the object has changed
 	// since its last finished run began.
 	Changed bool `json:"changed,omitempty"`
-	// FrequentRuns is the number of runs in the last minute, if there were very many.
+	// FrequentRuns is the number of runs in the last minute, if there were very
+	// many.
 	FrequentRuns int `json:"frequentRuns,omitempty"`
 	// Stack is that of observe.KeyStatus.
 	Stack string `json:"stack,omitempty"`
@@ -77,7 +82,8 @@ type KeyDetails struct {
 	Stale   []Stale  `json:"stale,omitempty"`
 	Dropped *Dropped `json:"dropped,omitempty"`
 	Loop    *Loop    `json:"loop,omitempty"`
-	// Reads are the first 100 reads that the key depends on. MoreReads counts the others.
+	// Reads are the first 100 reads that the key depends on. MoreReads counts
+	// the others.
 	Reads     []Read `json:"reads,omitempty"`
 	MoreReads int    `json:"moreReads,omitempty"`
 	// UnwatchedChildren are the last ones, the newest first.
@@ -98,9 +104,10 @@ type Read struct {
 	Empty     bool   `json:"empty,omitempty"`
 }
 
-// UnwatchedChild is an object that a key's object controls, and that this process has last written with labels that match
-// none of Selectors. These are the label selectors of all of the controller's watches of the kind. That may be intended.
-// Somebody else may have deleted the child since.
+// UnwatchedChild is an object that a key's object controls, and that this
+// process has last written with labels that match none of Selectors. These are
+// the label selectors of all of the controller's watches of the kind. That may
+// be intended. Somebody else may have deleted the child since.
 type UnwatchedChild struct {
 	Kind      string    `json:"kind"`
 	Namespace string    `json:"namespace,omitempty"`
@@ -131,13 +138,16 @@ type Stale struct {
 type Dropped struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
-	// Unreconciled are the last dropped changes that no run of this process has seen, the newest first. It is absent while the key
-	// is queued, running or elsewhere.
+	// Unreconciled are the last dropped changes that no run of this process has
+	// seen, the newest first. It is absent while the key is queued, running or
+	// elsewhere.
 	Unreconciled []Cause `json:"unreconciled,omitempty"`
 }
 
-// Loop says that a key runs again and again for its own changes, so that the queue slows it down. Runs is the recent number of runs
-// in a minute. If a change has caused one of the last runs, Field is a field that it changed, and By is its writer.
+// Loop says that a key runs again and again for its own changes, so that the
+// queue slows it down. Runs is the recent number of runs in a minute. If a
+// change has caused one of the last runs, Field is a field that it changed, and
+// By is its writer.
 type Loop struct {
 	Field string    `json:"field"`
 	By    string    `json:"by,omitempty"`
@@ -145,8 +155,8 @@ type Loop struct {
 	Since time.Time `json:"since"`
 }
 
-// Object is the newest version that the informer has. Its YAML is cut after 64 KiB, and a
-// comment says so.
+// Object is the newest version that the informer has. Its YAML is cut after 64
+// KiB, and a comment says so.
 type Object struct {
 	ResourceVersion string `json:"resourceVersion"`
 	YAML            string `json:"yaml"`
@@ -154,7 +164,8 @@ type Object struct {
 	Finalizers []string `json:"finalizers,omitempty"`
 }
 
-// Run is a run that has ended or, in a key's list, a Gap of runs that are not remembered.
+// Run is a run that has ended or, in a key's list, a Gap of runs that are not
+// remembered.
 type Run struct {
 	Key     string    `json:"key,omitempty"`
 	Try     int       `json:"try,omitempty"`
@@ -177,7 +188,8 @@ type Run struct {
 // Cause is why a key ran.
 type Cause struct {
 	// Type is initial, watch, relist or resync for an event of an object. Other
-	// types are retry, after, manual, program, other, takeover and requeue-all: see observe.Reason.
+	// types are retry, after, manual, program, other, takeover and requeue-all:
+	// see observe.Reason.
 	Type string `json:"type"`
 	// Backoff is the pause before a retry. After is the pause that the previous run
 	// asked for. Both are in seconds.
@@ -191,19 +203,21 @@ type Cause struct {
 	Name      string `json:"name,omitempty"`
 	// Read is set if the key runs because it has read the object.
 	Read bool `json:"read,omitempty"`
-	// Preceded is set if the change came before the run, but need not have caused it.
+	// Preceded is set if the change came before the run, but need not have
+	// caused it.
 	Preceded bool `json:"preceded,omitempty"`
 	// By is the field manager that wrote last.
 	By   string    `json:"by,omitempty"`
 	Time time.Time `json:"time,omitzero"`
 	// Merged counts further changes that are merged into this one.
 	Merged int `json:"merged,omitempty"`
-	// Diff has the changed fields of a modification while both versions are remembered.
+	// Diff has the changed fields of a modification while both versions are
+	// remembered.
 	Diff []FieldChange `json:"diff,omitempty"`
 }
 
-// FieldChange is a field that differs. Old is absent if the field was added, New if it was
-// removed.
+// FieldChange is a field that differs. Old is absent if the field was added,
+// New if it was removed.
 type FieldChange struct {
 	Path string          `json:"path"`
 	Old  json.RawMessage `json:"old,omitempty"`
