@@ -15,12 +15,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// alignColumns aligns the cells of rows, two blanks apart. The last one is not padded.
+// alignColumns aligns the cells of rows, two spaces apart. The last column is
+// not padded.
 func alignColumns(rows [][]string) []string {
 	return text.Columns(rows, "  ")
 }
 
-// formatAge writes the time between two moments as kubectl does, and "-" if there is none.
+// formatAge formats the time between two moments, or returns "-" if since is zero.
 func formatAge(since, now time.Time) string {
 	if since.IsZero() {
 		return "-"
@@ -28,6 +29,7 @@ func formatAge(since, now time.Time) string {
 	return formatDuration(now.Sub(since))
 }
 
+// formatDuration formats d as kubectl does, but more precisely below ten seconds.
 func formatDuration(d time.Duration) string {
 	d = max(d, 0)
 	switch {
@@ -39,15 +41,20 @@ func formatDuration(d time.Duration) string {
 	return duration.HumanDuration(d)
 }
 
-func formatSeconds(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) }
+func formatSeconds(s float64) string {
+	return formatDuration(time.Duration(s * float64(time.Second)))
+}
 
-// formatOverview writes a dashboard's state.
+// formatOverview returns the lines of the overview: the problems, followed by
+// tables of the controllers, informers, Lease moves, load and failing keys.
 func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key) []string {
 	head := []string{st.Program, env.Say(text.DashUp, "age", formatAge(st.Started, st.Time))}
 	if st.Server != "" {
 		head = append(head, env.Say(text.DashServer, "version", st.Server))
 	}
-	lines := []string{strings.Join(append(head, st.Time.Local().Format(cmdutil.ClockFormat)), "  "), ""}
+	lines := []string{
+		strings.Join(append(head, st.Time.Local().Format(cmdutil.ClockFormat)), "  "), "",
+	}
 	lines = append(append(lines, formatProblems(env, st)...), "")
 
 	rows := [][]string{headerRow(env, text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest, text.HeadRunning, text.HeadFailing,
@@ -63,28 +70,39 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 		})
 	}
 	if len(st.Controllers) > 0 {
-		lines = slices.Concat(lines, alignColumns(rows), formatLimits(env, st.Controllers), []string{""})
+		lines = slices.Concat(lines,
+			alignColumns(rows), formatLimits(env, st.Controllers), []string{""})
 	}
 
-	rows = [][]string{headerRow(env, text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadCached, text.HeadEvents, text.HeadLast, text.HeadScope)}
+	rows = [][]string{headerRow(env,
+		text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadCached,
+		text.HeadEvents, text.HeadLast, text.HeadScope)}
 	for _, i := range st.Informers {
 		rows = append(rows, []string{
-			i.ID, describeInformerState(env, i.State, i.Stale), formatAge(i.Since, st.Time), fmt.Sprint(i.Objects), formatBytes(i.Bytes),
+			i.ID, describeInformerState(env, i.State, i.Stale), formatAge(i.Since, st.Time),
+			fmt.Sprint(i.Objects), formatBytes(i.Bytes),
 			fmt.Sprintf("%.1f", i.EventsPerSecond), formatAge(i.LastEvent, st.Time), i.Scope,
 		})
 	}
 	if len(st.Informers) > 0 {
 		lines = append(append(lines, alignColumns(rows)...), "")
 	}
+
 	lines = append(lines, formatMoves(env, st.Moves)...)
 	lines = append(lines, formatLoad(env, &st.Load, st.Controllers)...)
 	if len(failing) == 0 {
 		return lines[:len(lines)-1] // without the last empty line
 	}
-	rows = [][]string{headerRow(env, text.HeadKey, text.HeadState, text.HeadSince, text.HeadTries, text.HeadNext, text.HeadError)}
+
+	rows = [][]string{headerRow(env,
+		text.HeadKey, text.HeadState, text.HeadSince, text.HeadTries, text.HeadNext,
+		text.HeadError)}
 	for _, k := range failing {
 		next := cmp.Or(describeNext(env, &k, st.Time), describeWait(env, &k), "-")
-		rows = append(rows, []string{k.ID, translateState(env, k.State), formatAge(k.Since, st.Time), fmt.Sprint(k.Tries), next, cmdutil.OneLine(k.Error)})
+		rows = append(rows, []string{
+			k.ID, translateState(env, k.State), formatAge(k.Since, st.Time),
+			fmt.Sprint(k.Tries), next, cmdutil.OneLine(k.Error),
+		})
 	}
 	return append(lines, alignColumns(rows)...)
 }
@@ -102,15 +120,18 @@ func formatLimits(env *cmdutil.Env, controllers []dashapi.Controller) (lines []s
 	var lengthOnly []string
 	for _, c := range controllers {
 		if n := c.Keys.Unreconciled; n > 0 {
-			lines = append(lines, env.Say(text.DashUnreconciled, "controller", c.Name, "keys", fmt.Sprint(n)))
+			lines = append(lines,
+				env.Say(text.DashUnreconciled, "controller", c.Name, "keys", fmt.Sprint(n)))
 		}
-		if hasStarted := c.State != "standby" && c.State != "not-started"; hasStarted && c.LengthOnly {
+		if hasStarted := c.State != "standby" && c.State != "not-started"; hasStarted &&
+			c.LengthOnly {
 			lengthOnly = append(lengthOnly, c.Name)
 		}
 	}
 
 	if len(lengthOnly) > 0 {
-		lines = append(lines, env.Say(text.DashLengthOnly, "controllers", strings.Join(lengthOnly, ", ")))
+		lines = append(lines,
+			env.Say(text.DashLengthOnly, "controllers", strings.Join(lengthOnly, ", ")))
 	}
 	if slices.ContainsFunc(controllers, func(c dashapi.Controller) bool { return c.ForeignQueue }) {
 		lines = append(lines, env.Say(text.DashForeignLimits))
@@ -118,7 +139,7 @@ func formatLimits(env *cmdutil.Env, controllers []dashapi.Controller) (lines []s
 	return lines
 }
 
-// describeChecks says what an all-clear rests on.
+// describeChecks says what was checked to conclude that all is well.
 func describeChecks(env *cmdutil.Env, st *dashapi.Status) string {
 	runs := env.Say(text.DashCheckedRuns)
 	if len(st.Controllers) == 0 {
@@ -172,8 +193,13 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 		if a.More > 0 {
 			problem = env.Say(text.AttentionMore, "problem", problem, "keys", fmt.Sprint(a.More))
 		}
-		rows = append(rows, []string{mark + problem, formatAge(a.Since, st.Time), describeReason(env, &a)})
+		rows = append(rows, []string{
+			mark + problem, formatAge(a.Since, st.Time), describeReason(env, &a),
+		})
 	}
+
+	// Choose the line to print if there is nothing to report. It must not vouch
+	// for other replicas, or for caches that are still being filled.
 	var others []string
 	calm := text.DashStandsBy
 	for _, c := range st.Controllers {
@@ -188,6 +214,7 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 	if slices.ContainsFunc(st.Informers, func(i dashapi.Informer) bool { return i.State == "listing" && !i.Synced }) {
 		calm = text.DashListing
 	}
+
 	lines := alignColumns(rows)
 	if len(lines) == 0 {
 		lines = append(lines, env.Say(calm))
@@ -195,9 +222,11 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 			lines = append(lines, describeChecks(env, st))
 		}
 	}
+
 	if len(others) > 0 {
 		slices.Sort(others)
-		lines = append(lines, env.Say(text.DashOthersWork, "others", strings.Join(slices.Compact(others), ", ")))
+		lines = append(lines,
+			env.Say(text.DashOthersWork, "others", strings.Join(slices.Compact(others), ", ")))
 	}
 	return lines
 }
@@ -214,13 +243,15 @@ func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
 	case a.Unobserved != nil:
 		var counts []string
 		for _, c := range a.Unobserved {
-			counts = append(counts, env.Say(text.DashUnobservedRuns, "name", c.Name, "failures", fmt.Sprint(c.Failures), "runs", fmt.Sprint(c.Runs)))
+			counts = append(counts,
+				env.Say(text.DashUnobservedRuns, "name", c.Name, "failures", fmt.Sprint(c.Failures), "runs", fmt.Sprint(c.Runs)))
 		}
 		return strings.Join(counts, ", ")
 	case a.Running != nil:
 		return strings.Join(a.Running, ", ")
 	case a.PerSecond != nil:
-		return env.Say(text.DashRates, "come", fmt.Sprint(a.PerSecond.Queued), "done", fmt.Sprint(a.PerSecond.Runs))
+		return env.Say(text.DashRates,
+			"come", fmt.Sprint(a.PerSecond.Queued), "done", fmt.Sprint(a.PerSecond.Runs))
 	}
 	return cmdutil.OneLine(a.Error)
 }
@@ -230,9 +261,13 @@ func formatMoves(env *cmdutil.Env, moves []dashapi.Move) []string {
 	if len(moves) == 0 {
 		return nil
 	}
-	rows := [][]string{headerRow(env, text.HeadTime, text.HeadLease, text.HeadFrom, text.HeadTo, text.HeadWhy)}
+	rows := [][]string{headerRow(env,
+		text.HeadTime, text.HeadLease, text.HeadFrom, text.HeadTo, text.HeadWhy)}
 	for _, m := range moves {
-		rows = append(rows, []string{m.Time.Local().Format(cmdutil.ClockFormat), m.Lease, cmp.Or(m.From, "-"), m.To, translateState(env, "move."+m.Reason)})
+		rows = append(rows, []string{
+			m.Time.Local().Format(cmdutil.ClockFormat), m.Lease, cmp.Or(m.From, "-"), m.To,
+			translateState(env, "move."+m.Reason),
+		})
 	}
 	return append(alignColumns(rows), "")
 }
@@ -262,7 +297,8 @@ func translateState(env *cmdutil.Env, code string) string {
 	return code
 }
 
-// describeInformerState translates the state of an informer, and adds that its cache is stale.
+// describeInformerState translates the state of an informer, and adds that its
+// cache is stale.
 func describeInformerState(env *cmdutil.Env, state string, isStale bool) string {
 	if !isStale || state == "stale" {
 		return translateState(env, state)
@@ -273,25 +309,49 @@ func describeInformerState(env *cmdutil.Env, state string, isStale bool) string 
 // problems are the codes of problems that need a user's attention. Other codes are
 // states of informers.
 var problems = map[string]text.Message{
-	"parked": text.AttentionParked, "retrying": text.AttentionRetrying, "panic": text.AttentionPanic, "stuck": text.AttentionStuck,
-	"behind": text.AttentionBehind, "overrun": text.AttentionOverrun, "loop": text.AttentionLoop, "no-worker": text.AttentionNoWorker,
-	"waiting": text.AttentionWaiting, "fight": text.AttentionFight, "all-stuck": text.AttentionAllStuck, "lease-unusable": text.AttentionUnusable,
-	"stopped": text.NoticeStopped, "unobserved": text.NoticeUnobserved, "starting": text.NoticeStarting, "not-elected": text.NoticeNotElected, "taking-over": text.NoticeTakingOver,
-	"all-busy": text.NoticeAllBusy, "slow": text.NoticeSlow, "catching-up": text.NoticeCatchingUp, "backlog": text.NoticeBacklog, "missing-object": text.NoticeMissingObjects,
-	"looping": text.NoticeLooping, "changing": text.NoticeChanging, "frequent": text.NoticeFrequent,
+	"parked":         text.AttentionParked,
+	"retrying":       text.AttentionRetrying,
+	"panic":          text.AttentionPanic,
+	"stuck":          text.AttentionStuck,
+	"behind":         text.AttentionBehind,
+	"overrun":        text.AttentionOverrun,
+	"loop":           text.AttentionLoop,
+	"no-worker":      text.AttentionNoWorker,
+	"waiting":        text.AttentionWaiting,
+	"fight":          text.AttentionFight,
+	"all-stuck":      text.AttentionAllStuck,
+	"lease-unusable": text.AttentionUnusable,
+	"stopped":        text.NoticeStopped,
+	"unobserved":     text.NoticeUnobserved,
+	"starting":       text.NoticeStarting,
+	"not-elected":    text.NoticeNotElected,
+	"taking-over":    text.NoticeTakingOver,
+	"all-busy":       text.NoticeAllBusy,
+	"slow":           text.NoticeSlow,
+	"catching-up":    text.NoticeCatchingUp,
+	"backlog":        text.NoticeBacklog,
+	"missing-object": text.NoticeMissingObjects,
+	"looping":        text.NoticeLooping,
+	"changing":       text.NoticeChanging,
+	"frequent":       text.NoticeFrequent,
 }
 
 // problemsOfOne are the texts for a problem of a single key.
 var problemsOfOne = map[string]text.Message{
-	"parked": text.OneParked, "retrying": text.OneRetrying, "panic": text.OnePanic, "missing-object": text.OneMissingObject,
+	"parked":         text.OneParked,
+	"retrying":       text.OneRetrying,
+	"panic":          text.OnePanic,
+	"missing-object": text.OneMissingObject,
 }
 
-// describeProblem describes a problem.
+// describeProblem returns the headline of a problem or a notice.
 func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 	informer := a.Informer
 	if a.MoreInformers > 0 {
-		informer = env.Say(text.DashMoreInformers, "informer", informer, "count", fmt.Sprint(a.MoreInformers))
+		informer = env.Say(text.DashMoreInformers,
+			"informer", informer, "count", fmt.Sprint(a.MoreInformers))
 	}
+
 	m, ok := problems[a.Code]
 	switch {
 	case !ok && len(a.Controllers) == 0:
@@ -304,9 +364,11 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 	if one, ok := problemsOfOne[a.Code]; ok && a.Key != "" {
 		m = one
 	}
+
 	leases := strings.Join(a.Leases, ", ")
 	line := env.Say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", leases,
-		"informer", informer, "state", describeInformerState(env, a.Code, a.Stale), "object", a.Object, "left", formatSeconds(a.Left),
+		"informer", informer, "state", describeInformerState(env, a.Code, a.Stale), "object",
+		a.Object, "left", formatSeconds(a.Left),
 		"runs", fmt.Sprint(a.Runs))
 	if a.Informer != "" && leases != "" { // one outage causes both
 		return env.Say(text.DashAndNoLeader, "problem", line, "leases", leases)
@@ -314,7 +376,8 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 	return line
 }
 
-// formatKeyDetails writes the details of a key. again says when a parked one runs again.
+// formatKeyDetails writes the details of a key. again says when a parked one
+// runs again.
 func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
 	state := k.State
 	lacksObject := k.Kind != "" && k.Object == nil
@@ -326,15 +389,20 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	}
 	head := []string{k.ID, k.Kind, translateState(env, state), formatAge(k.Since, k.Time)}
 	if state == "done" && k.Terminating {
-		head = []string{k.ID, k.Kind, translateState(env, "terminating")} // Since is the end of the last run, not the deletion
+		// Leave out the age, because Since is the end of the last run and not
+		// the time of the deletion.
+		head = []string{k.ID, k.Kind, translateState(env, "terminating")}
 	}
 	lines := []string{strings.Join(head, "  ")}
+
+	// A table of facts follows the heading. Empty values are left out.
 	facts := [][]string{}
 	fact := func(name text.Message, value string) {
 		if value != "" {
 			facts = append(facts, []string{env.Say(name), cmdutil.OneLine(value)})
 		}
 	}
+
 	if k.Terminating && k.Object != nil {
 		fact(text.HeadDeleting, describeFinalizers(env, k.Object.Finalizers))
 	}
@@ -368,10 +436,13 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	for _, stale := range k.Stale {
 		fact(text.HeadStale, stale.Informer+" "+formatAge(stale.Since, k.Time))
 	}
+
 	if k.Dropped != nil {
-		fact(text.HeadDropped, env.Say(text.DashDropped, "count", fmt.Sprint(k.Dropped.Count), "age", formatAge(k.Dropped.Last, k.Time)))
+		fact(text.HeadDropped,
+			env.Say(text.DashDropped, "count", fmt.Sprint(k.Dropped.Count), "age", formatAge(k.Dropped.Last, k.Time)))
 		for _, c := range k.Dropped.Unreconciled {
-			fact(text.HeadNoRun, c.Time.Local().Format(cmdutil.ClockFormat)+" "+describeCause(env, &c))
+			fact(text.HeadNoRun,
+				c.Time.Local().Format(cmdutil.ClockFormat)+" "+describeCause(env, &c))
 		}
 	}
 	for _, child := range k.UnwatchedChildren {
@@ -381,21 +452,30 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	if k.Loop != nil {
 		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
 	}
+
 	for _, read := range k.Reads {
 		described := describeRead(env, &read)
 		if read.Empty {
-			described = env.Say(map[bool]text.Message{false: text.DashIsMissing, true: text.DashIsEmpty}[read.List], "read", described)
+			described = env.Say(map[bool]text.Message{
+				false: text.DashIsMissing,
+				true:  text.DashIsEmpty,
+			}[read.List], "read", described)
 		}
 		fact(text.HeadReads, described)
 	}
 	if k.MoreReads > 0 {
 		fact(text.HeadReads, env.Say(text.DashMoreReads, "count", fmt.Sprint(k.MoreReads)))
 	}
+
 	lines = append(lines, alignColumns(facts)...)
 	if k.Stack != "" {
 		lines = append(lines, formatStack(env.Say(text.HeadStack), k.Stack)...)
 	}
-	rows := [][]string{headerRow(env, text.HeadTime, text.HeadTry, text.HeadResult, text.HeadWaited, text.HeadRan, text.HeadWhy)}
+
+	// The page ends with the remembered runs and the object itself.
+	rows := [][]string{headerRow(env,
+		text.HeadTime, text.HeadTry, text.HeadResult, text.HeadWaited, text.HeadRan,
+		text.HeadWhy)}
 	for _, r := range k.Runs {
 		if r.Gap > 0 {
 			rows = append(rows, []string{env.Say(text.DashGap, "runs", fmt.Sprint(r.Gap))})
@@ -405,17 +485,21 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		if r.WaitUnknown {
 			waited = "?"
 		}
+
 		why := make([]string, 0, len(r.Causes))
 		for _, c := range r.Causes {
 			why = append(why, describeCause(env, &c))
 		}
 		rows = append(rows, []string{
-			r.Ended.Local().Format(cmdutil.ClockFormat), fmt.Sprint(r.Try), translateState(env, r.Outcome), waited, formatSeconds(r.Duration), strings.Join(why, "; "),
+			r.Ended.Local().Format(cmdutil.ClockFormat), fmt.Sprint(r.Try),
+			translateState(env, r.Outcome), waited, formatSeconds(r.Duration),
+			strings.Join(why, "; "),
 		})
 	}
 	if len(rows) > 1 {
 		lines = append(append(lines, ""), alignColumns(rows)...)
 	}
+
 	if k.Object != nil {
 		lines = append(lines, "")
 		for line := range strings.Lines(k.Object.YAML) {
@@ -430,13 +514,15 @@ func describeFinalizers(env *cmdutil.Env, finalizers []string) string {
 	if len(finalizers) == 0 {
 		return env.Say(text.DashNoFinalizer)
 	}
-	return env.Say(text.DashFinalizers, "count", fmt.Sprint(len(finalizers)), "finalizers", strings.Join(finalizers, ", "))
+	return env.Say(text.DashFinalizers,
+		"count", fmt.Sprint(len(finalizers)), "finalizers", strings.Join(finalizers, ", "))
 }
 
 func describeRead(env *cmdutil.Env, r *dashapi.Read) string {
 	if !r.List {
 		return r.Kind + " " + watch.Key{Namespace: r.Namespace, Name: r.Name}.String()
 	}
+
 	m := text.DashListIn
 	if r.Namespace == "" {
 		m = text.DashListOfAll
@@ -448,7 +534,8 @@ func describeRead(env *cmdutil.Env, r *dashapi.Read) string {
 	return list + env.Lang.Colon() + r.Selector
 }
 
-// Limits of a line: the number of changed fields, and the bytes of the values of one.
+// Limits of a line: the number of changed fields, and the bytes of the values
+// of one.
 const (
 	maxDiff   = 3
 	maxValues = 80
@@ -465,6 +552,7 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 	case c.Kind == "":
 		return why
 	}
+
 	parts := []string{c.Kind + " " + c.Name, translateState(env, c.Event)}
 	if c.Read {
 		parts = []string{env.Say(text.DashRead, "change", strings.Join(parts, " "))}
@@ -475,6 +563,7 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 	if c.By != "" {
 		parts = append(parts, "("+c.By+")")
 	}
+
 	for i, d := range c.Diff {
 		if i == maxDiff {
 			parts = append(parts, "…")
@@ -484,7 +573,8 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 			parts = append(parts, d.Path)
 			continue
 		}
-		parts = append(parts, d.Path+": "+cmp.Or(string(d.Old), "-")+" → "+cmp.Or(string(d.New), "-"))
+		parts = append(parts,
+			d.Path+": "+cmp.Or(string(d.Old), "-")+" → "+cmp.Or(string(d.New), "-"))
 	}
 	return strings.Join(parts, " ")
 }

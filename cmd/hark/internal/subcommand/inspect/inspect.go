@@ -20,7 +20,7 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
-// NewCommand is "hark inspect".
+// NewCommand returns the command "hark inspect".
 func NewCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "inspect ADDR [KEY] [flags]",
@@ -34,8 +34,11 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 			return err
 		}
 		if len(args) > 2 {
-			return cmdutil.UsageError(env.Say(text.TooMany, "command", cmd.CommandPath(), "value", strings.Join(args[2:], " ")), env.TryHelp(cmd))
+			return cmdutil.UsageError(
+				env.Say(text.TooMany, "command", cmd.CommandPath(), "value", strings.Join(args[2:], " ")),
+				env.TryHelp(cmd))
 		}
+
 		reader, err := newDashReader(env, cmd, args)
 		if err != nil {
 			return err
@@ -58,34 +61,51 @@ type dashReader struct {
 // newDashReader returns a reader for the address that is the first argument.
 func newDashReader(env *cmdutil.Env, cmd *cobra.Command, args []string) (*dashReader, error) {
 	if len(args) == 0 {
-		return nil, cmdutil.UsageError(env.Say(text.NoDashGiven), env.Say(text.TryDashGiven, "command", cmd.CommandPath()))
+		return nil, cmdutil.UsageError(
+			env.Say(text.NoDashGiven),
+			env.Say(text.TryDashGiven, "command", cmd.CommandPath()))
 	}
+
 	addr := args[0]
 	if !strings.Contains(addr, "://") {
 		addr = "http://" + addr
 	}
 	base, err := url.Parse(addr)
 	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
-		return nil, cmdutil.UsageError(env.Say(text.BadDashURL, "addr", args[0]), env.Say(text.TryDashGiven, "command", cmd.CommandPath()))
+		return nil, cmdutil.UsageError(
+			env.Say(text.BadDashURL, "addr", args[0]),
+			env.Say(text.TryDashGiven, "command", cmd.CommandPath()))
 	}
+
 	base.Fragment = ""
 	base.RawQuery = "" // the printed address may have a token
 	base.Path = strings.TrimSuffix(base.Path, "/") + "/"
-	return &dashReader{env: env, base: base, client: &http.Client{Timeout: connect.DefaultTimeout}}, nil
+	return &dashReader{
+		env:    env,
+		base:   base,
+		client: &http.Client{Timeout: connect.DefaultTimeout},
+	}, nil
 }
 
-// fetchJSON reads a document. It returns the JSON, too.
-func (r *dashReader) fetchJSON(ctx context.Context, path string, document any) (json.RawMessage, error) {
+// fetchJSON requests a path and decodes the response into document. It also
+// returns the raw JSON.
+func (r *dashReader) fetchJSON(
+	ctx context.Context, path string, document any,
+) (json.RawMessage, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.base.String()+path, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	defer r.env.SayIfSlow(text.WaitingForAnswer, "server", r.base.Host)()
 	answer, err := r.client.Do(request)
 	if err != nil {
 		return nil, r.unreachableError(ctx, err)
 	}
 	defer answer.Body.Close()
+
+	// A dashboard reports even its errors as JSON, so any other response is
+	// taken to come from a different kind of server.
 	var raw json.RawMessage
 	if json.NewDecoder(answer.Body).Decode(&raw) != nil {
 		return nil, r.noDashboardError()
@@ -107,6 +127,7 @@ func (r *dashReader) unreachableError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	reason := err.Error()
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		reason = wrapped.Err.Error()
@@ -114,11 +135,17 @@ func (r *dashReader) unreachableError(ctx context.Context, err error) error {
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		reason = connect.ErrNoAnswer.Error()
 	}
-	return cmdutil.NewFailure(r.env.Say(text.NoDashThere, "addr", r.base.Host, "reason", reason), r.env.Say(text.TryDashRuns), err)
+	return cmdutil.NewFailure(
+		r.env.Say(text.NoDashThere, "addr", r.base.Host, "reason", reason),
+		r.env.Say(text.TryDashRuns),
+		err)
 }
 
 func (r *dashReader) noDashboardError() error {
-	return cmdutil.NewFailure(r.env.Say(text.NoDashboard, "addr", r.base.Host), r.env.Say(text.TryDashRuns), nil)
+	return cmdutil.NewFailure(
+		r.env.Say(text.NoDashboard, "addr", r.base.Host),
+		r.env.Say(text.TryDashRuns),
+		nil)
 }
 
 func (r *dashReader) fetchStatus(ctx context.Context) (*dashapi.Status, json.RawMessage, error) {
@@ -130,7 +157,7 @@ func (r *dashReader) fetchStatus(ctx context.Context) (*dashapi.Status, json.Raw
 	return &status, raw, err
 }
 
-// printOverview prints the state of all.
+// printOverview prints the state of all controllers and informers.
 func (r *dashReader) printOverview(ctx context.Context, format string) error {
 	if format == "json" {
 		_, raw, err := r.fetchStatus(ctx)
@@ -139,6 +166,7 @@ func (r *dashReader) printOverview(ctx context.Context, format string) error {
 		}
 		return cmdutil.WriteJSON(r.env.Stdout, raw)
 	}
+
 	lines, err := r.overviewPage(ctx)
 	if err != nil {
 		return err
@@ -146,12 +174,14 @@ func (r *dashReader) printOverview(ctx context.Context, format string) error {
 	return printLines(r.env, lines)
 }
 
-// overviewPage returns the state of all, and the first keys that fail.
+// overviewPage returns the lines of the overview, with the first failing keys
+// and the stacks of the reconciles that occupy all workers.
 func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
 	status, _, err := r.fetchStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	var failing dashapi.KeyList
 	if _, err := r.fetchJSON(ctx, "api/keys?state=parked,failing,waiting&limit=10", &failing); err != nil {
 		return nil, err
@@ -160,7 +190,8 @@ func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
 	for _, a := range slices.Concat(status.Attention, status.Notices) {
 		for _, id := range a.Running {
 			var key dashapi.KeyDetails
-			if _, err := r.fetchJSON(ctx, "api/keys/"+id, &key); err == nil && key.Stack != "" { // it may have ended meanwhile
+			// An error is ignored, because the reconcile may have ended by now.
+			if _, err := r.fetchJSON(ctx, "api/keys/"+id, &key); err == nil && key.Stack != "" {
 				lines = append(lines, formatStack(r.env.Say(text.HeadStack)+" "+id, key.Stack)...)
 			}
 		}
@@ -181,7 +212,10 @@ func printLines(env *cmdutil.Env, lines []string) error {
 // CONTROLLER/NAMESPACE/NAME, or a part of it that matches only one key.
 func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 	id := key
-	query := "?fresh=true" // the object may be new
+
+	// The object may be newer than the dashboard's snapshot, so the first
+	// request asks for a fresh one.
+	query := "?fresh=true"
 	if strings.Count(key, "/") < 2 {
 		var list dashapi.KeyList
 		if _, err := r.fetchJSON(ctx, "api/keys"+query+"&limit=500&sort=key&q="+url.QueryEscape(strings.ToLower(key)), &list); err != nil {
@@ -194,6 +228,7 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 				alike = append(alike, k.ID)
 			}
 		}
+
 		switch len(alike) {
 		case 0:
 			try := ""
@@ -204,9 +239,13 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 		case 1:
 			id = alike[0]
 		default:
-			return cmdutil.NewFailure(r.env.Say(text.ManyKeys, "key", key), strings.Join(alike[:min(len(alike), 5)], ", "), nil)
+			return cmdutil.NewFailure(
+				r.env.Say(text.ManyKeys, "key", key),
+				strings.Join(alike[:min(len(alike), 5)], ", "),
+				nil)
 		}
 	}
+
 	var details dashapi.KeyDetails
 	raw, err := r.fetchJSON(ctx, "api/keys/"+(&url.URL{Path: id}).EscapedPath()+query, &details)
 	if err != nil {
@@ -215,6 +254,7 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 	if format == "json" {
 		return cmdutil.WriteJSON(r.env.Stdout, raw)
 	}
+
 	again, err := r.describeNextRun(ctx, &details)
 	if err != nil {
 		return err
@@ -254,5 +294,6 @@ func (r *dashReader) describeNextRun(ctx context.Context, k *dashapi.KeyDetails)
 	if err != nil || len(status.Actions) == 0 {
 		return r.env.Say(text.AgainIfChanged), err
 	}
-	return r.env.Say(text.AgainByHand, "url", r.base.String()+"#/keys/"+(&url.URL{Path: k.ID}).EscapedPath()), nil
+	return r.env.Say(text.AgainByHand,
+		"url", r.base.String()+"#/keys/"+(&url.URL{Path: k.ID}).EscapedPath()), nil
 }

@@ -20,7 +20,8 @@ func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Cont
 	knowsWorkers := len(controllers) > 0
 	knowsQueues := knowsWorkers && !slices.ContainsFunc(controllers, isLengthOnly)
 
-	rows := [][]string{headerRow(env, text.HeadNamespace, text.HeadQueued, text.HeadWorkerTime, text.HeadCached)}
+	rows := [][]string{headerRow(env,
+		text.HeadNamespace, text.HeadQueued, text.HeadWorkerTime, text.HeadCached)}
 	addNamespace := func(name string, n dashapi.NamespaceLoad) {
 		rows = append(rows, []string{
 			name, ifKnown(knowsQueues, fmt.Sprint(n.Waiting)),
@@ -33,6 +34,7 @@ func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Cont
 	if load.Others != (dashapi.NamespaceLoad{}) {
 		addNamespace(env.Say(text.DashOthers), load.Others)
 	}
+
 	lines := append([]string{env.Say(text.DashLoad)}, alignColumns(rows)...)
 	lines = append(lines, "")
 	if len(load.Writers) == 0 {
@@ -41,7 +43,10 @@ func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Cont
 
 	rows = [][]string{headerRow(env, text.HeadWriter, text.HeadChanges)}
 	for _, w := range load.Writers {
-		rows = append(rows, []string{cmp.Or(cmdutil.OneLine(w.Name), env.Say(text.DashNoWriter)), fmt.Sprint(w.Changes)})
+		rows = append(rows, []string{
+			cmp.Or(cmdutil.OneLine(w.Name), env.Say(text.DashNoWriter)),
+			fmt.Sprint(w.Changes),
+		})
 	}
 	if load.OtherChanges > 0 {
 		rows = append(rows, []string{env.Say(text.DashOthers), fmt.Sprint(load.OtherChanges)})
