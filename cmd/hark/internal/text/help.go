@@ -10,8 +10,10 @@ var (
 	HelpMore     = message(`Use "{command} COMMAND --help" for more about a command.`, `用 "{command} COMMAND --help" 查看某个命令的详细说明。`)
 	HelpDefault  = message(" (default {value})", "（默认 {value}）")
 
-	RootShort = message("Show changes of Kubernetes objects, and run programs for them", "显示 Kubernetes 对象的变化，并为它们运行程序")
-	RootLong  = message(`hark shows changes of Kubernetes objects, and runs programs for them.
+	RootShort = message(
+		"Show changes of Kubernetes objects, and run programs for them",
+		"显示 Kubernetes 对象的变化，并为它们运行程序")
+	RootLong = message(`hark shows changes of Kubernetes objects, and runs programs for them.
 
 Exit codes: 0 success, also after Ctrl+C; 1 error; 2 wrong usage; 130 second Ctrl+C.`,
 		`hark 显示 Kubernetes 对象的变化，并为变化的对象运行程序。
@@ -74,8 +76,10 @@ Secret 的值一律隐去；对象中不含 managedFields，除非加上 --show-
 # 所有命名空间的两种类型，每行一个 JSON 文档
 {command} watch pods,deployments -A -o json`)
 
-	DemoShort = message("Show events, retries and a controller, without a cluster", "无需集群，演示事件、重试和控制器")
-	DemoLong  = message(`Start an API server in this process and show five things live: the events of a pod; a
+	DemoShort = message(
+		"Show events, retries and a controller, without a cluster",
+		"无需集群，演示事件、重试和控制器")
+	DemoLong = message(`Start an API server in this process and show five things live: the events of a pod; a
 burst of changes that causes few runs; a key that fails and is retried; a controller
 that scales a Deployment; a new object that overtakes a backlog. After that the demo goes
 on, and reacts to your changes with kubectl from another terminal.`,

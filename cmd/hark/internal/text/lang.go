@@ -23,6 +23,7 @@ func ParseLang(value string) (Lang, error) {
 	if end := strings.IndexAny(value, ".@_-"); end >= 0 {
 		code = value[:end]
 	}
+
 	if lang := Lang(strings.ToLower(code)); lang == English || lang == Chinese {
 		return lang, nil
 	}
@@ -36,6 +37,7 @@ func Detect(flag string, getenv func(string) string) Lang {
 	if lang, err := ParseLang(flag); err == nil {
 		return lang
 	}
+
 	locale := cmp.Or(getenv("LC_ALL"), getenv("LC_MESSAGES"), getenv("LANG"))
 	if lang, err := ParseLang(locale); err == nil {
 		return lang

@@ -2,8 +2,10 @@ package text
 
 // Messages of "hark manifest".
 var (
-	ManifestShort = message("Print a Deployment that runs a program as a controller", "生成部署清单，以 Deployment 方式运行控制器")
-	ManifestLong  = message(`Print the manifest of a Deployment that runs "hark run TYPE -- CMD" in the cluster. It
+	ManifestShort = message(
+		"Print a Deployment that runs a program as a controller",
+		"生成部署清单，以 Deployment 方式运行控制器")
+	ManifestLong = message(`Print the manifest of a Deployment that runs "hark run TYPE -- CMD" in the cluster. It
 includes a service account with the permissions that hark needs for these types, Leases
 for the leader election, and a disruption budget.
 
@@ -36,39 +38,63 @@ service account 和 hark 处理这些类型所需的权限、选主用的 Lease�
 # 三个副本同时工作，分担所有命名空间的 ConfigMap
 {command} manifest configmaps -A --replicas 3 --shards 8 --image example.com/sync:1 -- ./sync.sh`)
 
-	ManifestRights   = message("The roles grant the permissions that hark needs, and those of --allow for the program.", "这些角色包含 hark 需要的权限，以及 --allow 授予程序的权限。")
+	ManifestRights = message(
+		"The roles grant the permissions that hark needs, and those of --allow for the program.",
+		"这些角色包含 hark 需要的权限，以及 --allow 授予程序的权限。")
 	ManifestSelected = message(`The ClusterRoleBinding {role} grants its permissions in ALL namespaces, not only in the selected ones.
 To limit them, leave it out, and bind the role in each selected namespace:
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`,
 		`ClusterRoleBinding {role} 把所选命名空间需要的权限授予了所有命名空间。
 如需收紧，请去掉它，改为在每个所选的命名空间中绑定该角色：
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`)
-	ManifestForward   = message("When the pods run, forward the ports of the leader:", "Pod 运行后，用这条命令转发 leader 的端口：")
+	ManifestForward = message(
+		"When the pods run, forward the ports of the leader:",
+		"Pod 运行后，用这条命令转发 leader 的端口：")
 	ManifestMetrics   = message("Metrics: {url}", "指标：{url}")
 	ManifestDashboard = message("Dashboard: {url}", "仪表盘：{url}")
 
-	BadPodDashAddr = message("--dash must be off, or an address with a fixed port such as 127.0.0.1:8088, not {addr}",
+	BadPodDashAddr = message(
+		"--dash must be off, or an address with a fixed port such as 127.0.0.1:8088, not {addr}",
 		"--dash 应为 off，或端口固定的地址（如 127.0.0.1:8088），而不是 {addr}")
-	BadEnv = message("--env must be NAME=VALUE, with a name such as API_URL; for a credential use --from secret/NAME",
+	BadEnv = message(
+		"--env must be NAME=VALUE, with a name such as API_URL; for a credential use --from secret/NAME",
 		"--env 应写成 NAME=VALUE，变量名形如 API_URL；凭据请用 --from secret/NAME")
-	BadFrom  = message("--from must be secret/NAME or configmap/NAME, not {value}", "--from 应写成 secret/NAME 或 configmap/NAME，而不是 {value}")
-	BadMount = message("--mount must be secret/NAME=/DIRECTORY or configmap/NAME=/DIRECTORY, not {value}",
+	BadFrom = message(
+		"--from must be secret/NAME or configmap/NAME, not {value}",
+		"--from 应写成 secret/NAME 或 configmap/NAME，而不是 {value}")
+	BadMount = message(
+		"--mount must be secret/NAME=/DIRECTORY or configmap/NAME=/DIRECTORY, not {value}",
 		"--mount 应写成 secret/NAME=/DIRECTORY 或 configmap/NAME=/DIRECTORY，而不是 {value}")
-	MountOverlaps = message("--mount {value} overlaps {directory}, which the pod needs; take a directory of its own, such as /etc/credentials",
+	MountOverlaps = message(
+		"--mount {value} overlaps {directory}, which the pod needs; take a directory of its own, such as /etc/credentials",
 		"--mount {value} 与 Pod 要用的 {directory} 重叠；请单独指定一个目录，如 /etc/credentials")
-	BadResources = message("--{flag} takes amounts of cpu, memory and ephemeral-storage, such as cpu=200m,memory=256Mi, not {value}",
+	BadResources = message(
+		"--{flag} takes amounts of cpu, memory and ephemeral-storage, such as cpu=200m,memory=256Mi, not {value}",
 		"--{flag} 用于指定 cpu、memory 和 ephemeral-storage 的用量，如 cpu=200m,memory=256Mi，而不是 {value}")
-	RequestAboveLimit = message("--requests has more {resource} than --limits: lower the request, or raise the limit",
+	RequestAboveLimit = message(
+		"--requests has more {resource} than --limits: lower the request, or raise the limit",
 		"--requests 中的 {resource} 超过了 --limits：请调低请求量，或调高上限")
 
-	NoName   = message("--name NAME is missing: {program} does not tell this job from others", "缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
-	BadAllow = message("--allow must be VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE], not {value}; the verbs are {verbs}",
+	NoName = message(
+		"--name NAME is missing: {program} does not tell this job from others",
+		"缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
+	BadAllow = message(
+		"--allow must be VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE], not {value}; the verbs are {verbs}",
 		"--allow 应写成 VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE]，而不是 {value}；可用的动词：{verbs}")
-	BadScriptName    = message("--script {file}: file names must differ, and have only ASCII letters, digits and -_.", "--script {file}：文件名不能重复，且只能包含英文字母、数字和 -_.")
-	BadScriptContent = message("--script {file}: scripts must be UTF-8 text, at most 128 KiB together; put other files into the image",
+	BadScriptName = message(
+		"--script {file}: file names must differ, and have only ASCII letters, digits and -_.",
+		"--script {file}：文件名不能重复，且只能包含英文字母、数字和 -_.")
+	BadScriptContent = message(
+		"--script {file}: scripts must be UTF-8 text, at most 128 KiB together; put other files into the image",
 		"--script {file}：脚本必须是 UTF-8 文本，总共不超过 128 KiB；其他文件请放进镜像")
-	BadScriptPath     = message("in the pod the script is ./{file}: write that after --", "脚本在 Pod 中的路径是 ./{file}，请在 -- 之后使用这个路径")
-	ScriptNotShipped  = message("no --script ships {file}; for a program of the image write its absolute path", "--script 中没有 {file}；镜像里的程序请写绝对路径")
-	SubresourceAsName = message("--allow {value} names an object; for the subresource write :sub={name}", "--allow {value} 指的是对象的名字；子资源请写成 :sub={name}")
-	NoImage           = message("--image IMAGE is missing", "缺少 --image IMAGE")
+	BadScriptPath = message(
+		"in the pod the script is ./{file}: write that after --",
+		"脚本在 Pod 中的路径是 ./{file}，请在 -- 之后使用这个路径")
+	ScriptNotShipped = message(
+		"no --script ships {file}; for a program of the image write its absolute path",
+		"--script 中没有 {file}；镜像里的程序请写绝对路径")
+	SubresourceAsName = message(
+		"--allow {value} names an object; for the subresource write :sub={name}",
+		"--allow {value} 指的是对象的名字；子资源请写成 :sub={name}")
+	NoImage = message("--image IMAGE is missing", "缺少 --image IMAGE")
 )

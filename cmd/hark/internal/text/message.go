@@ -10,8 +10,8 @@ import (
 // first form is used if {runs} is 1. Only this package creates messages.
 type Message struct{ en, zh string }
 
-// message returns a Message. It has no side effects, so that the compiler can evaluate its
-// calls.
+// message returns a Message. It has no side effects, so that the compiler can
+// evaluate its calls.
 func message(en, zh string) Message { return Message{en: en, zh: zh} }
 
 // Say returns m in the language l, with its placeholders replaced. The arguments
@@ -24,6 +24,7 @@ func (l Lang) Say(m Message, pairs ...string) string {
 	if len(pairs) == 0 {
 		return sentence
 	}
+
 	sentence = applyPlurals(sentence, pairs)
 	replacements := make([]string, len(pairs))
 	for i, part := range pairs {
@@ -35,7 +36,7 @@ func (l Lang) Say(m Message, pairs ...string) string {
 	return strings.NewReplacer(replacements...).Replace(sentence)
 }
 
-// counted is a word with its singular and plural.
+// counted matches a placeholder with a singular and a plural: "{runs:run|runs}".
 var counted = regexp.MustCompile(`\{([a-z]+):([^{}|]*)\|([^{}|]*)\}`)
 
 // applyPlurals replaces counted words by the form for their number.

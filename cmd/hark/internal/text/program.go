@@ -2,28 +2,47 @@ package text
 
 // Errors of hark run about a program that cannot be started.
 var (
-	TryProgramPath = message("install {file}, or write its path, such as ./{file}", "安装 {file}；或写出它的路径，如 ./{file}")
+	TryProgramPath = message(
+		"install {file}, or write its path, such as ./{file}",
+		"安装 {file}；或写出它的路径，如 ./{file}")
 	TryExecutable  = message("chmod +x {file}", "chmod +x {file}")
-	TryProgramHere = message("{file}, because it is in the current directory", "{file}：程序在当前目录时要这样写")
-	TryUnquoted    = message("{words}, without the quotes", "{words}，不加引号")
-	TryShell       = message("{words}, without the quotes, or bash -c {quoted}", "{words}，不加引号；或 bash -c {quoted}")
+	TryProgramHere = message(
+		"{file}, because it is in the current directory",
+		"{file}：程序在当前目录时要这样写")
+	TryUnquoted = message("{words}, without the quotes", "{words}，不加引号")
+	TryShell    = message(
+		"{words}, without the quotes, or bash -c {quoted}",
+		"{words}，不加引号；或 bash -c {quoted}")
 
-	NameInCode          = message("an object's name cannot be put into code, where it could be a command: {code}", "不能把对象的名字写进代码，它可能就是一条命令：{code}")
-	TryVariable         = message(`"$HARK_NAME" and "$HARK_NAMESPACE" in its place`, `改用 "$HARK_NAME" 和 "$HARK_NAMESPACE"`)
-	NoInterpreter       = message("{file} has no interpreter: the first line must be #!/bin/bash, or another one", "{file} 没有指定解释器：第一行须为 #!/bin/bash，或其他解释器")
-	TryInterpreter      = message("bash {file}", "bash {file}")
-	MissingInterpreter  = message("{file} needs {program}, which does not exist", "{file} 需要 {program}，但这个程序不存在")
-	TryOtherInterpreter = message("#!/usr/bin/env {program} as the first line, or install {program}", "把第一行改为 #!/usr/bin/env {program}，或安装 {program}")
-	TryInstall          = message("another program in the first line, or install {program}", "在第一行换用其他程序，或安装 {program}")
-	ByteOrderMark       = message("{file} begins with a byte order mark, as some editors of Windows write it", "{file} 以字节顺序标记（BOM）开头，Windows 的某些编辑器会写入它")
-	TryNoByteOrderMark  = message(`sed -i '1s/^\xef\xbb\xbf//' {file}`, `sed -i '1s/^\xef\xbb\xbf//' {file}`)
-	WindowsLineEnds     = message("{file} has Windows line ends", "{file} 使用的是 Windows 换行符")
-	TryUnixLineEnds     = message(`sed -i 's/\r$//' {file}`, `sed -i 's/\r$//' {file}`)
+	NameInCode = message(
+		"an object's name cannot be put into code, where it could be a command: {code}",
+		"不能把对象的名字写进代码，它可能就是一条命令：{code}")
+	TryVariable   = message(`"$HARK_NAME" and "$HARK_NAMESPACE" in its place`, `改用 "$HARK_NAME" 和 "$HARK_NAMESPACE"`)
+	NoInterpreter = message(
+		"{file} has no interpreter: the first line must be #!/bin/bash, or another one",
+		"{file} 没有指定解释器：第一行须为 #!/bin/bash，或其他解释器")
+	TryInterpreter     = message("bash {file}", "bash {file}")
+	MissingInterpreter = message(
+		"{file} needs {program}, which does not exist",
+		"{file} 需要 {program}，但这个程序不存在")
+	TryOtherInterpreter = message(
+		"#!/usr/bin/env {program} as the first line, or install {program}",
+		"把第一行改为 #!/usr/bin/env {program}，或安装 {program}")
+	TryInstall = message(
+		"another program in the first line, or install {program}",
+		"在第一行换用其他程序，或安装 {program}")
+	ByteOrderMark = message(
+		"{file} begins with a byte order mark, as some editors of Windows write it",
+		"{file} 以字节顺序标记（BOM）开头，Windows 的某些编辑器会写入它")
+	TryNoByteOrderMark = message(`sed -i '1s/^\xef\xbb\xbf//' {file}`, `sed -i '1s/^\xef\xbb\xbf//' {file}`)
+	WindowsLineEnds    = message("{file} has Windows line ends", "{file} 使用的是 Windows 换行符")
+	TryUnixLineEnds    = message(`sed -i 's/\r$//' {file}`, `sed -i 's/\r$//' {file}`)
 )
 
 // Warnings of hark run about the answers of a program.
 var (
-	AnswerOnStdout = message("warning: a line on the program's stdout looks like an answer, but hark reads answers only from $HARK_RESULT",
+	AnswerOnStdout = message(
+		"warning: a line on the program's stdout looks like an answer, but hark reads answers only from $HARK_RESULT",
 		"警告：程序的 stdout 中有一行像是应答，但 hark 只从 $HARK_RESULT 读取应答")
 	TryResultPath = message(`write the answer to the path in $HARK_RESULT; with --stream it must repeat the "id" of the request`,
 		`把应答写入 $HARK_RESULT 所指的路径；使用 --stream 时，应答须带上请求的 "id"`)

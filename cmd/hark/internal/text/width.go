@@ -44,6 +44,8 @@ func Truncate(s string, cells int) string {
 	if Width(s) <= cells {
 		return s
 	}
+
+	// One cell is reserved for the ellipsis.
 	used := 0
 	for i, r := range s {
 		if used+runeWidth(r) > cells-1 {
@@ -75,13 +77,14 @@ func PrintableLines(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// PrintableJSON escapes the characters that are not printable and that JSON allows in strings.
-// The document keeps its meaning.
+// PrintableJSON escapes the characters that are not printable and that JSON
+// allows in strings. The document keeps its meaning.
 func PrintableJSON(document []byte) []byte {
 	needsEscape := func(r rune) bool { return r > '~' && !IsPrintable(r) }
 	if !bytes.ContainsFunc(document, needsEscape) {
 		return document
 	}
+
 	var out bytes.Buffer
 	for _, r := range string(document) {
 		if needsEscape(r) {
@@ -95,13 +98,15 @@ func PrintableJSON(document []byte) []byte {
 	return out.Bytes()
 }
 
-// IsPrintable reports whether a character may reach a terminal: a letter, mark, number, punctuation,
-// symbol or space, or one of the two joiners that Persian and emoji need.
+// IsPrintable reports whether a character may reach a terminal: a letter, mark,
+// number, punctuation, symbol or space, or one of the two joiners that Persian
+// and emoji need.
 func IsPrintable(r rune) bool {
 	return unicode.IsGraphic(r) || unicode.Is(unicode.Join_Control, r)
 }
 
-// Columns aligns the cells of rows, with gap between them. It makes the cells Printable.
+// Columns aligns the cells of rows, with gap between them. It makes the cells
+// Printable.
 func Columns(rows [][]string, gap string) (lines []string) {
 	widths := map[int]int{}
 	for _, row := range rows {
@@ -109,6 +114,7 @@ func Columns(rows [][]string, gap string) (lines []string) {
 			widths[i] = max(widths[i], Width(Printable(cell)))
 		}
 	}
+
 	for _, row := range rows {
 		line := ""
 		for i, cell := range row {
