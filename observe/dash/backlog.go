@@ -100,10 +100,8 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 
 	if peak != nil {
 		if shrunk := peak.depth - c.Keys.Queued; exceedsChance(shrunk, peak) {
-			return trend{
-				catchingUp, ratesSince(peak),
-				now.Sub(peak.time) / time.Duration(shrunk) * time.Duration(c.Keys.Queued),
-			}
+			perKey := now.Sub(peak.time) / time.Duration(shrunk)
+			return trend{catchingUp, ratesSince(peak), perKey * time.Duration(c.Keys.Queued)}
 		}
 	}
 

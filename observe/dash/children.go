@@ -26,7 +26,7 @@ type unwatchedChild struct {
 	ownerUID string
 	// written and version are the time and the resourceVersion of the write.
 	written time.Time
-	version uint64 // that the write has made
+	version uint64
 }
 
 // selectedKind is a kind that a controller watches only with label selectors.

@@ -266,7 +266,8 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 	at := func(t time.Time) *float64 { return new(max(0, t.Sub(s.Received).Seconds())) }
 
 	// A change whose first run has not ended is not in runs yet.
-	if c := k.cause; c != nil && !c.Tried && !c.Received.IsZero() && (k.State == queued || k.State == running) {
+	isDue := k.State == queued || k.State == running
+	if c := k.cause; c != nil && !c.Tried && !c.Received.IsZero() && isDue {
 		s.Received = c.Received
 		s.Delivered = at(c.Queued)
 		s.Queued = at(c.Queued)
@@ -282,8 +283,8 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 
 	// Otherwise, find the last run that a change has caused.
 	i := len(runs) - 1
-	for i > 0 &&
-		!slices.ContainsFunc(runs[i].changes, func(c *runCause) bool { return c.Kind != "" }) {
+	hasObject := func(c *runCause) bool { return c.Kind != "" }
+	for i > 0 && !slices.ContainsFunc(runs[i].changes, hasObject) {
 		i-- // tries that follow a change belong to it
 	}
 

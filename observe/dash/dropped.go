@@ -75,7 +75,7 @@ func (r *recorder) droppedDocument(k *keyEntry, m *keyHistory) *dashapi.Dropped 
 	// No change is listed as unreconciled if a run is about to see it, or if
 	// another process may have seen it.
 	switch k.State {
-	case queued, running, elsewhere: // a run is about to see the changes, or another process may have seen them
+	case queued, running, elsewhere:
 		return &dropped
 	}
 	for _, c := range slices.Backward(m.unreconciled) {

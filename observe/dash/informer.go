@@ -77,8 +77,8 @@ func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []das
 		}
 	}
 
-	if isStandby &&
-		!slices.ContainsFunc(shown, func(c dashapi.Controller) bool { return c.State == standby }) {
+	showsStandby := func(c dashapi.Controller) bool { return c.State == standby }
+	if isStandby && !slices.ContainsFunc(shown, showsStandby) {
 		notices = append(notices, dashapi.Attention{
 			Code:        "not-elected",
 			Controllers: []string{d.options.Program},
@@ -232,7 +232,9 @@ func failureState(reason *watch.Error) string {
 			return "server-error"
 		}
 		timeout, ok := errors.AsType[net.Error](error(reason))
-		if ok && timeout.Timeout() || reason.Code == 0 && reason.Err == nil {
+		timedOut := ok && timeout.Timeout()
+		hasNoDetails := reason.Code == 0 && reason.Err == nil
+		if timedOut || hasNoDetails {
 			return "silent"
 		}
 		return "unreachable"

@@ -290,9 +290,10 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 	s.list.Total++
 	s.namespaces.Insert(k.name.Namespace)
 	s.kinds.Insert(k.Kind)
-	if s.controller != "" && s.controller != r.name ||
-		s.namespace != "" && s.namespace != k.name.Namespace ||
-		s.kind != "" && s.kind != k.Kind || !s.matchesText(k) {
+	isInScope := (s.controller == "" || s.controller == r.name) &&
+		(s.namespace == "" || s.namespace == k.name.Namespace) &&
+		(s.kind == "" || s.kind == k.Kind)
+	if !isInScope || !s.matchesText(k) {
 		return
 	}
 

@@ -41,6 +41,10 @@ func findProblems(
 			return by(a) && slices.Contains(a.Controllers, controller)
 		})
 	}
+	isOfInformer := func(a dashapi.Attention) bool { return a.Informer != "" }
+	isOutage := func(a dashapi.Attention) bool {
+		return a.Stale || slices.Contains(ofConnection, a.Code)
+	}
 
 	// If the connection fails, a Lease without a worker is reported as part of
 	// that problem, because one outage causes both.
@@ -69,14 +73,14 @@ func findProblems(
 				Code:        stopped,
 				Controllers: []string{c.Name},
 			})
-		case c.State == standby && len(c.Leases) == 0: // there may be no leader, so this is no all-clear
+		case c.State == standby && len(c.Leases) == 0:
+			// There may be no leader at all, so all need not be well.
 			notices = append(notices, dashapi.Attention{
 				Code:        "not-elected",
 				Controllers: []string{c.Name},
 				Since:       r.attached,
 			})
-		case c.State == notStarted &&
-			!isBlocked(c.Name, func(a dashapi.Attention) bool { return a.Informer != "" }):
+		case c.State == notStarted && !isBlocked(c.Name, isOfInformer):
 			notices = append(notices, dashapi.Attention{
 				Code:        "starting",
 				Controllers: []string{c.Name},
@@ -85,7 +89,7 @@ func findProblems(
 		}
 
 		// An outage that is listed already explains why keys wait.
-		if !isBlocked(c.Name, func(a dashapi.Attention) bool { return a.Stale || slices.Contains(ofConnection, a.Code) }) {
+		if !isBlocked(c.Name, isOutage) {
 			problems = append(problems, r.waitingKeys(s.Time)...)
 		}
 

@@ -140,14 +140,20 @@ func (r *recorder) runStarted(ctx context.Context, _ *observe.Reconcile) context
 // runEnded is the Ended hook. It counts a reconcile, and adds it to the history
 // of its key and to the overview.
 func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
-	this := &finishedRun{key: ended.Item.Clone(), failed: ended.Err != nil, next: ended.Next, loop: ended.Loop, Run: dashapi.Run{
-		Try:      ended.Tries,
-		Started:  ended.Started,
-		Ended:    ended.Started.Add(ended.Duration),
-		Waited:   ended.Waited.Seconds(),
-		Duration: ended.Duration.Seconds(),
-		Outcome:  ended.Outcome.String(),
-	}}
+	this := &finishedRun{
+		key:    ended.Item.Clone(),
+		failed: ended.Err != nil,
+		next:   ended.Next,
+		loop:   ended.Loop,
+		Run: dashapi.Run{
+			Try:      ended.Tries,
+			Started:  ended.Started,
+			Ended:    ended.Started.Add(ended.Duration),
+			Waited:   ended.Waited.Seconds(),
+			Duration: ended.Duration.Seconds(),
+			Outcome:  ended.Outcome.String(),
+		},
+	}
 
 	if redacted, ok := ended.Err.(*redact.Error); ok { //nolint:errorlint // an error around it has another text
 		this.redacted = redacted
@@ -192,7 +198,7 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 		// An earlier run already shows a cause that was tried. The last one is
 		// kept as a retry if this run would have no cause otherwise.
 		if cause.Tried && (i < len(ended.Causes)-1 || len(this.changes) > 0) {
-			continue // an earlier run shows it
+			continue
 		}
 
 		c := m.newRunCause(cause, ended.Started.Add(-ended.Waited))
@@ -219,7 +225,8 @@ func (r *recorder) runEnded(_ context.Context, ended *observe.Reconcile) {
 func (r *recorder) noteWait(k watch.Key, waits bool, ended time.Time) {
 	m := r.keys[k]
 	if m == nil && waits {
-		m = r.touchHistory(k, false)
+		const failed = false
+		m = r.touchHistory(k, failed)
 	}
 	switch {
 	case m == nil:

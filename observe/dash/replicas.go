@@ -129,7 +129,14 @@ func appendNew(list []string, names ...string) []string {
 func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
 	for _, r := range controllers {
 		for _, m := range slices.Backward(r.snapshot().moves) {
-			if move := (dashapi.Move{Time: m.Time, Lease: m.Lease, From: m.From, To: m.To, Reason: string(m.Reason)}); !slices.Contains(moves, move) {
+			move := dashapi.Move{
+				Time:   m.Time,
+				Lease:  m.Lease,
+				From:   m.From,
+				To:     m.To,
+				Reason: string(m.Reason),
+			}
+			if !slices.Contains(moves, move) {
 				moves = append(moves, move)
 			}
 		}

@@ -281,7 +281,8 @@ func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 	// A proxy may change the Host header, so an origin in Options.Hosts is
 	// accepted without comparing the two.
 	origin, err := url.Parse(r.Header.Get("Origin"))
-	if trusted := err == nil && d.isConfiguredHost(origin.Hostname()); !trusted && d.origins.Check(r) != nil { // a proxy may change Host
+	trusted := err == nil && d.isConfiguredHost(origin.Hostname())
+	if !trusted && d.origins.Check(r) != nil {
 		return http.StatusForbidden, fmt.Errorf("the request comes from another page: %s",
 			r.Header.Get("Origin"))
 	}

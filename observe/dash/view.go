@@ -64,19 +64,26 @@ type keyEntry struct {
 
 // newKeyEntry converts the status of a key.
 func newKeyEntry(k *observe.KeyStatus, kind string) keyEntry {
-	e := keyEntry{name: k.Key, cause: k.Cause, loop: k.Loop, stack: k.Stack, failingSince: k.Since, Key: dashapi.Key{
-		Kind:    kind,
-		State:   string(k.State),
-		Since:   k.Since,
-		Tries:   k.Tries,
-		Error:   truncate(k.Error),
-		Next:    k.Next,
-		Holder:  k.Holder,
-		Failing: k.Failing,
-		Stuck:   k.Stuck,
-		Wait:    k.Wait.Seconds(),
-		Limited: k.Limited,
-	}}
+	e := keyEntry{
+		name:         k.Key,
+		cause:        k.Cause,
+		loop:         k.Loop,
+		stack:        k.Stack,
+		failingSince: k.Since,
+		Key: dashapi.Key{
+			Kind:    kind,
+			State:   string(k.State),
+			Since:   k.Since,
+			Tries:   k.Tries,
+			Error:   truncate(k.Error),
+			Next:    k.Next,
+			Holder:  k.Holder,
+			Failing: k.Failing,
+			Stuck:   k.Stuck,
+			Wait:    k.Wait.Seconds(),
+			Limited: k.Limited,
+		},
+	}
 
 	switch k.State {
 	case observe.Retrying, observe.Parked:
@@ -126,16 +133,23 @@ func (r *recorder) snapshot() *controllerSnapshot {
 	// between would have no key, and seem to be done.
 	objects := slices.Collect(r.controller.Objects)
 	s, keys := r.controller.Status(), r.controller.Keys()
-	v := &controllerSnapshot{time: now, kind: s.Kind, handlers: s.Name, objects: objects, ended: map[watch.Key]*finishedRun{}, status: dashapi.Controller{
-		Name:         r.name,
-		Kind:         s.Kind.String(),
-		ObjectKind:   s.Kind.GVK.Kind,
-		Manager:      s.FieldManager,
-		Workers:      s.Workers,
-		AllBusySince: s.AllBusySince,
-		ForeignQueue: s.ForeignQueue,
-		LengthOnly:   s.LengthOnly,
-	}}
+	v := &controllerSnapshot{
+		time:     now,
+		kind:     s.Kind,
+		handlers: s.Name,
+		objects:  objects,
+		ended:    map[watch.Key]*finishedRun{},
+		status: dashapi.Controller{
+			Name:         r.name,
+			Kind:         s.Kind.String(),
+			ObjectKind:   s.Kind.GVK.Kind,
+			Manager:      s.FieldManager,
+			Workers:      s.Workers,
+			AllBusySince: s.AllBusySince,
+			ForeignQueue: s.ForeignQueue,
+			LengthOnly:   s.LengthOnly,
+		},
+	}
 	v.stuck = s.Stuck
 	v.fights = s.Fights
 	v.moves = s.Replicas.Moves
