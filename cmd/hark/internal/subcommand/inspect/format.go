@@ -57,8 +57,10 @@ func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key)
 	}
 	lines = append(append(lines, formatProblems(env, st)...), "")
 
-	rows := [][]string{headerRow(env, text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest, text.HeadRunning, text.HeadFailing,
-		text.HeadParked, text.HeadScheduled, text.HeadRuns, text.HeadHandled)}
+	rows := [][]string{headerRow(env,
+		text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest,
+		text.HeadRunning, text.HeadFailing, text.HeadParked, text.HeadScheduled,
+		text.HeadRuns, text.HeadHandled)}
 	for _, c := range st.Controllers {
 		rows = append(rows, []string{
 			c.Name, translateState(env, c.State), fmt.Sprint(c.Keys.Queued),
@@ -211,7 +213,8 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 	if len(others) == 0 {
 		calm = text.DashAllWell
 	}
-	if slices.ContainsFunc(st.Informers, func(i dashapi.Informer) bool { return i.State == "listing" && !i.Synced }) {
+	isFirstList := func(i dashapi.Informer) bool { return i.State == "listing" && !i.Synced }
+	if slices.ContainsFunc(st.Informers, isFirstList) {
 		calm = text.DashListing
 	}
 
@@ -366,10 +369,11 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 	}
 
 	leases := strings.Join(a.Leases, ", ")
-	line := env.Say(m, "keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "), "key", a.Key, "leases", leases,
-		"informer", informer, "state", describeInformerState(env, a.Code, a.Stale), "object",
-		a.Object, "left", formatSeconds(a.Left),
-		"runs", fmt.Sprint(a.Runs))
+	line := env.Say(m,
+		"keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "),
+		"key", a.Key, "leases", leases,
+		"informer", informer, "state", describeInformerState(env, a.Code, a.Stale),
+		"object", a.Object, "left", formatSeconds(a.Left), "runs", fmt.Sprint(a.Runs))
 	if a.Informer != "" && leases != "" { // one outage causes both
 		return env.Say(text.DashAndNoLeader, "problem", line, "leases", leases)
 	}
@@ -446,8 +450,11 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		}
 	}
 	for _, child := range k.UnwatchedChildren {
-		fact(text.HeadUnwatched, env.Say(text.DashUnwatched, "child", child.Kind+" "+watch.Key{Namespace: child.Namespace, Name: child.Name}.String(),
-			"age", formatAge(child.Written, k.Time), "selectors", strings.Join(child.Selectors, " "+env.Say(text.DashOr)+" ")))
+		key := watch.Key{Namespace: child.Namespace, Name: child.Name}
+		fact(text.HeadUnwatched, env.Say(text.DashUnwatched,
+			"child", child.Kind+" "+key.String(),
+			"age", formatAge(child.Written, k.Time),
+			"selectors", strings.Join(child.Selectors, " "+env.Say(text.DashOr)+" ")))
 	}
 	if k.Loop != nil {
 		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
