@@ -78,7 +78,9 @@ func diffVersions(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.Fi
 // because people look at the first field.
 func fieldSortWeight(path string) int {
 	switch {
-	case strings.HasSuffix(path, "Time"), path == "metadata.generation", path == "status.observedGeneration":
+	case strings.HasSuffix(path, "Time"),
+		path == "metadata.generation",
+		path == "status.observedGeneration":
 		return 2
 	case strings.HasPrefix(path, "status.conditions["):
 		return 1

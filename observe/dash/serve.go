@@ -209,7 +209,8 @@ func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
 	var asked struct {
 		Keys []string `json:"keys"`
 	}
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequeue)).Decode(&asked); err != nil || len(asked.Keys) == 0 {
+	body := http.MaxBytesReader(w, r.Body, maxRequeue)
+	if err := json.NewDecoder(body).Decode(&asked); err != nil || len(asked.Keys) == 0 {
 		writeError(w, http.StatusBadRequest, errors.New(`the body must be like {"keys": ["CONTROLLER/NAMESPACE/NAME"]}`))
 		return
 	}
@@ -287,8 +288,8 @@ func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 			r.Header.Get("Origin"))
 	}
 
-	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil ||
-		kind != "application/json" {
+	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	if err != nil || kind != "application/json" {
 		return http.StatusUnsupportedMediaType, errors.New("Content-Type must be application/json")
 	}
 

@@ -179,7 +179,9 @@ func (r *recorder) snapshot() *controllerSnapshot {
 			v.keys[i].Class = ""
 		}
 		countKey(&c.Keys, &v.keys[i])
-		if k.State == observe.Queued && !k.Since.IsZero() && (c.OldestQueued.IsZero() || k.Since.Before(c.OldestQueued)) {
+
+		hasKnownWait := k.State == observe.Queued && !k.Since.IsZero()
+		if hasKnownWait && (c.OldestQueued.IsZero() || k.Since.Before(c.OldestQueued)) {
 			c.OldestQueued = k.Since
 		}
 	}
