@@ -92,7 +92,8 @@ func existingCollector(err error) *Collector {
 // with a prefix if these are taken.
 func registerStandard(registry prometheus.Registerer, metrics prometheus.Collector) error {
 	var err error
-	for _, r := range []prometheus.Registerer{registry, prometheus.WrapRegistererWithPrefix("hark_", registry)} {
+	prefixed := prometheus.WrapRegistererWithPrefix("hark_", registry)
+	for _, r := range []prometheus.Registerer{registry, prefixed} {
 		err = r.Register(metrics)
 		if err == nil || existingCollector(err) != nil {
 			return nil
