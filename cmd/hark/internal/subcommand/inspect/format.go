@@ -125,8 +125,8 @@ func formatLimits(env *cmdutil.Env, controllers []dashapi.Controller) (lines []s
 			lines = append(lines,
 				env.Say(text.DashUnreconciled, "controller", c.Name, "keys", fmt.Sprint(n)))
 		}
-		if hasStarted := c.State != "standby" && c.State != "not-started"; hasStarted &&
-			c.LengthOnly {
+		hasStarted := c.State != "standby" && c.State != "not-started"
+		if hasStarted && c.LengthOnly {
 			lengthOnly = append(lengthOnly, c.Name)
 		}
 	}
@@ -246,8 +246,8 @@ func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
 	case a.Unobserved != nil:
 		var counts []string
 		for _, c := range a.Unobserved {
-			counts = append(counts,
-				env.Say(text.DashUnobservedRuns, "name", c.Name, "failures", fmt.Sprint(c.Failures), "runs", fmt.Sprint(c.Runs)))
+			counts = append(counts, env.Say(text.DashUnobservedRuns,
+				"name", c.Name, "failures", fmt.Sprint(c.Failures), "runs", fmt.Sprint(c.Runs)))
 		}
 		return strings.Join(counts, ", ")
 	case a.Running != nil:
@@ -442,8 +442,8 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	}
 
 	if k.Dropped != nil {
-		fact(text.HeadDropped,
-			env.Say(text.DashDropped, "count", fmt.Sprint(k.Dropped.Count), "age", formatAge(k.Dropped.Last, k.Time)))
+		fact(text.HeadDropped, env.Say(text.DashDropped,
+			"count", fmt.Sprint(k.Dropped.Count), "age", formatAge(k.Dropped.Last, k.Time)))
 		for _, c := range k.Dropped.Unreconciled {
 			fact(text.HeadNoRun,
 				c.Time.Local().Format(cmdutil.ClockFormat)+" "+describeCause(env, &c))
@@ -463,10 +463,11 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 	for _, read := range k.Reads {
 		described := describeRead(env, &read)
 		if read.Empty {
-			described = env.Say(map[bool]text.Message{
-				false: text.DashIsMissing,
-				true:  text.DashIsEmpty,
-			}[read.List], "read", described)
+			m := text.DashIsMissing
+			if read.List {
+				m = text.DashIsEmpty
+			}
+			described = env.Say(m, "read", described)
 		}
 		fact(text.HeadReads, described)
 	}

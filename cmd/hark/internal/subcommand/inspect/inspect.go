@@ -183,7 +183,8 @@ func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
 	}
 
 	var failing dashapi.KeyList
-	if _, err := r.fetchJSON(ctx, "api/keys?state=parked,failing,waiting&limit=10", &failing); err != nil {
+	const failingPath = "api/keys?state=parked,failing,waiting&limit=10"
+	if _, err := r.fetchJSON(ctx, failingPath, &failing); err != nil {
 		return nil, err
 	}
 	lines := formatOverview(r.env, status, failing.Keys)
@@ -218,7 +219,8 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 	query := "?fresh=true"
 	if strings.Count(key, "/") < 2 {
 		var list dashapi.KeyList
-		if _, err := r.fetchJSON(ctx, "api/keys"+query+"&limit=500&sort=key&q="+url.QueryEscape(strings.ToLower(key)), &list); err != nil {
+		search := "&limit=500&sort=key&q=" + url.QueryEscape(strings.ToLower(key))
+		if _, err := r.fetchJSON(ctx, "api/keys"+query+search, &list); err != nil {
 			return err
 		}
 		query = ""
