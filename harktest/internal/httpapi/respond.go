@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -122,7 +123,7 @@ func writeBody(w http.ResponseWriter, code int, m responseFormat, body []byte) {
 		}
 	}
 	if m.encoding == object.MediaJSON {
-		body = append(body, '\n')
+		body = append(slices.Clip(body), '\n')
 	}
 
 	w.Header().Set("Content-Type", m.encoding)

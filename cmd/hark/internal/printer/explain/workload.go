@@ -123,7 +123,7 @@ func (s *explanation) describeRollout() {
 	}
 
 	var images []string
-	s.changes = slices.DeleteFunc(s.changes, func(c diff.Change) bool {
+	s.changes = slices.DeleteFunc(slices.Clone(s.changes), func(c diff.Change) bool {
 		image, isText := c.New.(string)
 		found := isText && strings.HasPrefix(c.Path, "spec.template.spec.") &&
 			strings.HasSuffix(c.Path, "].image")
