@@ -140,7 +140,7 @@ func TestOnMissedChanges_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing
 			t.Fatalf("Check = %v after %d calls; want a missing kind, and no call", i.Check(Read{Partial: true}), overflows.Load())
 		}
 		source.isConfirmed.Store(true)
-		time.Sleep(time.Hour)
+		time.Sleep(2 * time.Minute) // later, the end of the script would count as a silent server
 		if i.Check(Read{Partial: true}) != nil || overflows.Load() != 1 {
 			t.Errorf("Check = %v after %d calls; want the kind, and one call", i.Check(Read{Partial: true}), overflows.Load())
 		}
