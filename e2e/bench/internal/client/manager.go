@@ -84,6 +84,13 @@ func startManager(f *callRecorder, config *rest.Config) error {
 	}
 	if f.job.has("+namespaces") {
 		informer := input.Must(manager.GetCache().GetInformer(ctx, newObject()))
+
+		// Without a handler that keeps the objects, the row would measure which
+		// side happens to collect its garbage, and so to decode them again.
+		var kept sync.Map
+		input.Must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+			AddFunc: func(object any) { kept.Store(object, nil) },
+		}))
 		f.reads = []read{{EventsCPU, func() error { return f.job.handleAll(informer) }}}
 	}
 
