@@ -75,6 +75,18 @@ func TestWrapper_showsAStarvedFirstListWithoutGuessingItsAge(t *testing.T) {
 	})
 }
 
+func TestWrapper_showsNoBacklogForAKeyThatAwaitsItsOwnReconcile(t *testing.T) {
+	inWorld(t, func(w *world) {
+		board := w.observe(controller.Options{MaxConcurrentReconciles: 2}, w.doAsNamed)
+		hanging := w.createConfigMap("hang")
+		w.pass(time.Second)
+
+		w.label(hanging, "color", "red")
+		w.pass(time.Minute)
+		w.shows(board, "state", "code:slow", "!backlog")
+	})
+}
+
 func TestWrapper_showsWhatHarksQueueKnows(t *testing.T) {
 	inWorld(t, func(w *world) {
 		board := w.observe(controller.Options{NewQueue: harkctrl.NewQueue}, w.doAsNamed)

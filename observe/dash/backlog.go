@@ -115,6 +115,13 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 // stateByLength judges a queue that tells only its length. That cannot show
 // whether the controller keeps up, because a short queue may starve a key.
 func stateByLength(samples []sample, c *dashapi.Controller) string {
+	// The length includes a running key that has been added again. That one
+	// waits for its own reconcile, and more workers would not help it.
+	hasFreeWorker := c.Keys.Running < c.Workers
+	if hasFreeWorker && c.Keys.Queued <= c.Keys.Running {
+		return working
+	}
+
 	n := len(samples)
 	hasLasted := n >= 2 && samples[n-1].depth > 0 && samples[n-2].depth > 0
 	if hasLasted && c.Keys.Queued > 0 {

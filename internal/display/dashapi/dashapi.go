@@ -258,7 +258,8 @@ type Controller struct {
 	// election that Hark does not run.
 	//
 	// With LengthOnly, working replaces keeping-up, and no trend is known. A
-	// backlog then means that the last two samples have found keys in the queue.
+	// backlog then means that the last two samples have found keys in the queue,
+	// and that no worker is free or more keys are queued than running.
 	State string `json:"state"`
 	// ForeignQueue and LengthOnly are those of observe.Status.
 	ForeignQueue bool `json:"foreignQueue,omitempty"`
