@@ -146,7 +146,11 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 		if state := failureState(r.Reason); state != "" && i.Phase != "stopped" {
 			i.State = state
 			i.Since = r.Failing
-			if state == "silent" && !r.LastEvent.IsZero() {
+
+			// Silence begins before it is noticed, but another failure may have
+			// begun even earlier.
+			wasQuietBefore := !r.LastEvent.IsZero() && r.LastEvent.Before(r.Failing)
+			if state == "silent" && wasQuietBefore {
 				i.Since = r.LastEvent
 			}
 		}

@@ -132,6 +132,9 @@ func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 		first.Controllers = appendNew(first.Controllers, a.Controllers...)
 		first.Stale = first.Stale || a.Stale
 		first.Keys = max(first.Keys, a.Keys)
+		if a.Since.Before(first.Since) {
+			first.Since = a.Since
+		}
 	}
 	return list
 }
