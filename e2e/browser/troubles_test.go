@@ -50,7 +50,7 @@ type told struct {
 
 const (
 	allClear  = "Nothing needs attention"
-	checked   = "Checked: no watch reports a failure. No reconcile is failing"
+	checked   = "Checked: no watch reports a lasting failure. No reconcile is failing"
 	noWarning = "!level=WARN"
 	noError   = "!level=ERROR"
 )

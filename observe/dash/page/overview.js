@@ -25,7 +25,7 @@ function attention(state, mayRequeue) {
     const { heading, why, to } = explain(alert, state);
     return html`<li data-key="${alert.code} ${alert.reason} ${alert.informer || alert.key || alert.controllers || place}">
       <span class="${tone(alert.code)}">${icon(alert.code)}</span>
-      <a href="${to}">${heading}${alert.more > 0 && t('andMoreKeys', { n: alert.more })}</a>
+      <a href="${to}">${heading}${alert.more > 0 && t(alert.error ? 'andOtherErrors' : 'andMoreKeys', { n: alert.more })}</a>
       <span class="soft why">${why}</span>
       <span class="num">${alert.since && age(alert.since, state)}</span>
       <span class="num">${alert === parked[0] && mayRequeue && html`<button data-do="requeueAll" data-filters="state=parked">${t('requeueN', { n: allParked })}</button>`}</span></li>`;

@@ -70,7 +70,7 @@ const texts = {
   // What needs attention
   attention: ['Needs attention', '需要关注'],
   allWell: ['Nothing needs attention.', '没有需要关注的问题。'],
-  checkedWatches: ['Checked: no watch reports a failure.', '已检查：没有 watch 报告失败。'],
+  checkedWatches: ['Checked: no watch reports a lasting failure.', '已检查：没有 watch 报告持续失败。'],
   checkedRuns: [
     'No reconcile is failing or stuck, and no queue has a backlog.',
     '没有失败或卡住的调谐，队列也没有积压。'],
@@ -153,6 +153,7 @@ const texts = {
   isStuckKey: ['{key} is stuck', '{key} 卡住了'],
   stuckWhy: ['Its reconcile does not return, and blocks a worker. Its page has the stack.', '调谐一直没有返回，占着一个 worker。点开可查看调用栈。'],
   andMoreKeys: [' (and {n} more {n:key|keys})', '（另有 {n} 个 key）'],
+  andOtherErrors: [' (and {n} more {n:key|keys} with other errors)', '（另有 {n} 个 key 因其他错误失败）'],
   loops: ['{key} runs in a loop of its own writes and is slowed down', '{key} 因自己的写入而循环运行，已被限速'],
   triggersItself: ['{key} keeps triggering itself by its own writes', '{key} 不断被自己的写入再次触发'],
   keepsChanging: ['{key} changes during each reconcile, and runs again', '{key} 每次调谐期间都有变化，随后再次运行'],
@@ -184,7 +185,7 @@ const texts = {
   eventsPerSecond: ['events/s', '事件/秒'],
   objects: ['{n} {n:object|objects}', '{n} 个对象'],
   soFar: ['{n} so far', '已列出 {n} 个'],
-  stateFor: ['{state} for {age}', '{state}，已 {age}'],
+  stateFor: ['{state}; failing for {age}', '{state}；故障已持续 {age}'],
   moreNotShown: ['{n} more', '另有 {n} 个'],
   pending: ['{n} pending', '{n} 个待处理'],
   controllers: ['Controllers: queue and workers', '控制器：队列和 worker'],

@@ -64,8 +64,8 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	DashGap       = message("… {runs} more {runs:try|tries}", "……另有 {runs} 次尝试")
 
 	DashCheckedWatches = message(
-		"Checked: no watch reports a failure.",
-		"已检查：没有 watch 报告失败。")
+		"Checked: no watch reports a lasting failure.",
+		"已检查：没有 watch 报告持续失败。")
 	DashCheckedRuns = message(
 		"No reconcile is failing or stuck, and no queue has a backlog.",
 		"没有失败或卡住的调谐，队列也没有积压。")
@@ -140,6 +140,9 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	AttentionMore = message(
 		"{problem} (and {keys} more {keys:key|keys})",
 		"{problem}（另有 {keys} 个 key）")
+	AttentionOtherErrors = message(
+		"{problem} (and {keys} more {keys:key|keys} with other errors)",
+		"{problem}（另有 {keys} 个 key 因其他错误失败）")
 	AttentionFight = message(
 		"{key} and another writer keep undoing each other in {object}",
 		"{key} 与另一个写入方反复覆盖对方对 {object} 的修改")
@@ -263,7 +266,7 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	HeadWriter     = message("WRITER", "写入方")
 	HeadChanges    = message("CHANGES", "变化次数")
 	HeadWaitsFor   = message("WAITS FOR", "等待")
-	HeadStale      = message("NO CHANGES OF", "收不到变化")
+	HeadStale      = message("CANNOT SEE CHANGES OF", "收不到变化")
 	HeadReads      = message("READS", "读取")
 	HeadDropped    = message("DROPPED BY FILTER", "被过滤")
 	HeadNoRun      = message("NO RUN FOR", "未触发运行")

@@ -193,7 +193,11 @@ func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
 		}
 		problem := describeProblem(env, &a)
 		if a.More > 0 {
-			problem = env.Say(text.AttentionMore, "problem", problem, "keys", fmt.Sprint(a.More))
+			more := text.AttentionMore
+			if a.Error != "" {
+				more = text.AttentionOtherErrors
+			}
+			problem = env.Say(more, "problem", problem, "keys", fmt.Sprint(a.More))
 		}
 		rows = append(rows, []string{
 			mark + problem, formatAge(a.Since, st.Time), describeReason(env, &a),
