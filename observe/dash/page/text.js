@@ -167,8 +167,8 @@ const texts = {
 
   // Who causes the load
   load: ['Who causes the load?', '负载来自哪里？'],
-  loadWindow: ['worker time and changes of the last minute', 'worker 时间和变化次数按最近一分钟统计'],
-  loadSampled: ['worker time and changes of the last minute; changes are sampled', 'worker 时间和变化次数按最近一分钟统计，变化次数为抽样估算'],
+  loadWindow: ['changes and reconciles of about the last minute, including those that began earlier', '统计最近约一分钟的变化和调谐，更早开始的调谐也计入'],
+  loadSampled: ['changes and reconciles of about the last minute, including those that began earlier; changes are sampled', '统计最近约一分钟的变化和调谐，更早开始的调谐也计入，变化次数为抽样估算'],
   namespace: ['Namespace', '命名空间'],
   queuedKeys: ['Queued', '排队'],
   workerTime: ['Worker time', 'worker 时间'],

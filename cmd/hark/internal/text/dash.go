@@ -224,8 +224,8 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 	DashOr    = message("or", "或")
 	DashAbout = message("about {age}", "约 {age}")
 	DashLoad  = message(
-		"Who causes the load? Worker time and changes are those of the last minute.",
-		"负载来自哪里？worker 时间和变化次数按最近一分钟统计。")
+		"Who causes the load? About the last minute counts, including reconciles that began earlier.",
+		"负载来自哪里？按最近约一分钟统计，更早开始的调谐也计入。")
 	DashSampled     = message("Changes are estimated from a sample.", "变化次数为抽样估算。")
 	DashOthers      = message("(others)", "（其他）")
 	DashNoNamespace = message("(no namespace)", "（无命名空间）")
