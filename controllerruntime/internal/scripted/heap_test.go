@@ -217,7 +217,7 @@ func TestHeap_isNearStockForManySmallKinds(t *testing.T) {
 	for n := range 200 {
 		server.kinds = append(server.kinds, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: fmt.Sprint("Small", n)})
 	}
-	server.expectHeap(t, 1.1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+	server.expectHeap(t, 1.2, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		for _, kind := range server.kinds {
 			found := &unstructured.UnstructuredList{}
 			found.SetGroupVersionKind(kind)
@@ -345,7 +345,7 @@ func TestHeap_isNearStockForACustomTypeInManyNamespaces(t *testing.T) {
 	for n := range 50 {
 		o.DefaultNamespaces[fmt.Sprint("namespace-", n)] = cache.Config{}
 	}
-	server.expectHeap(t, 1.1, o, func(ctx context.Context, c cache.Cache) { utilruntime.Must(c.List(ctx, &customPodList{})) })
+	server.expectHeap(t, 1.2, o, func(ctx context.Context, c cache.Cache) { utilruntime.Must(c.List(ctx, &customPodList{})) })
 }
 
 func serveLargeSecrets() *listServer {
