@@ -410,7 +410,9 @@ func readAnotherForm(t *testing.T, fields string) {
 		}, watches(toA).OfKind(corev1.SchemeGroupVersion.WithKind("Secret")).WithFieldSelector(fields), hark.Owns[corev1.Secret]().WithFieldSelector(fields))
 
 		for _, team := range []string{"created", "changed"} {
-			rig.Must(t, w.Put(secret("default", "s", team)))
+			changed := secret("default", "s", team)
+			changed.UID = "s" // a new UID would give two events
+			rig.Must(t, w.Put(changed))
 			rig.Settle(time.Minute)
 			seen.want(t, team)
 		}

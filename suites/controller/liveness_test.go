@@ -157,7 +157,9 @@ func TestPendingWrite_letsManyDrainersFinishBesideHealthyKeys(t *testing.T) {
 		w.Inject(refusedLists)
 		createMany(t, w, "default", "p", drainers)
 		for i := range 20 {
-			rig.Must(t, w.Put(rig.ConfigMap("healthy", "round", fmt.Sprint(i))))
+			changed := rig.ConfigMap("healthy", "round", fmt.Sprint(i))
+			changed.UID = "healthy" // a new UID would give two events
+			rig.Must(t, w.Put(changed))
 			rig.Settle(10 * time.Second)
 			healthy.want(t, "healthy")
 		}
