@@ -135,9 +135,8 @@ func (o *observedController) kind() *kube.Kind {
 // Status implements observe.Controller.
 func (o *observedController) Status() observe.Status {
 	// The metric has the number of workers only once the controller has started.
-	if o.runs.Stats().Workers == 0 {
-		o.runs.SetWorkers(stockWorkers.byController()[o.wrapper.options.Name])
-	}
+	// Until then it may have that of an earlier controller with the same name.
+	o.runs.SetWorkers(stockWorkers.byController()[o.wrapper.options.Name])
 
 	runs := o.runs.Stats()
 	s := observe.Status{
