@@ -338,3 +338,19 @@ func TestRead_freesTheValueOfADeletedObject(t *testing.T) {
 		}
 	})
 }
+
+func TestPassOn_freesTheValueOfAnOldObjectThatLivesOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		values := NewValues(reflect.TypeFor[*corev1.Pod]())
+		old := object(t, wire.Protobuf, pod("a", "7"))
+		for range 2 {
+			_, _ = values.Read(old, longList, func(*watch.Object) (any, error) { return new(corev1.Pod), nil })
+		}
+
+		values.PassOn(old, object(t, wire.Protobuf, pod("a", "8")))
+		runtime.GC()
+		if values.Peek(old) != nil {
+			t.Error("the old value is still kept")
+		}
+	})
+}

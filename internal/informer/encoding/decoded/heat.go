@@ -79,6 +79,9 @@ func (v *Values) PassOn(old, next *watch.Object) {
 	}
 	isHot := s.kept != nil
 	inherited := s.heat
+
+	// The old object may live on as the base of others, but its value must not.
+	s.kept = nil
 	s.mu.Unlock()
 	if !isHot {
 		return
