@@ -208,7 +208,7 @@ func namespacesGroup(s Scale) Group {
 // watchesGroup shows whether an event costs more in a cache with more watches.
 // Both sides have the same pods, so the further namespaces are empty.
 func watchesGroup(s Scale) Group {
-	pods := input.Set{Kind: input.Pods, Count: s.Pods / 10, Namespaces: 5}
+	pods := input.Set{Kind: input.Pods, Count: s.Pods / 4, Namespaces: 5}
 	title := fmt.Sprintf("CPU to give a new handler the events of %d pods", pods.Count)
 	events := value{client.EventsCPU, title}
 	few := side{harkOperator.name + "+namespaces=5", "`harkctrl` with 5 `DefaultNamespaces`"}
