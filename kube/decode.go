@@ -37,7 +37,8 @@ func As[T any](obj *watch.Object) (*T, error) {
 // Decode decodes an object of this kind, as As does and with the same errors.
 // into is a pointer to an API type, a View, an unstructured.Unstructured or a
 // metav1.PartialObjectMetadata, or for an object in JSON to any struct with
-// JSON tags. Decode replaces its content, and sets apiVersion and kind.
+// JSON tags. Decode replaces its content. It sets apiVersion and kind, except in
+// a View or a plain struct.
 //
 // An Unstructured of a built-in kind has only the fields that this program's
 // client-go knows, unless the informer reads JSON: see SourceOptions.JSON.
@@ -82,7 +83,7 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 		err = decodeTyped(obj, into)
 	}
 
-	// Objects in protobuf and the items of a list do not name their kind.
+	// Objects in protobuf and the items of a list may not name their kind.
 	object, hasKind := into.(interface{ GetObjectKind() schema.ObjectKind })
 	if hasKind && err == nil && !known.Empty() {
 		object.GetObjectKind().SetGroupVersionKind(known)
@@ -121,6 +122,7 @@ func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 }
 
 // expectKind returns the kind of into's type, and an error if that is not gvk.
+// It knows only the built-in types, and returns gvk for all others.
 func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind, error) {
 	object, ok := into.(runtime.Object)
 	_, partial := into.(*metav1.PartialObjectMetadata)

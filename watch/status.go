@@ -69,8 +69,9 @@ type Status struct {
 	Reason *Error
 	// Failing is when the current failures began. It is zero without a Reason.
 	Failing time.Time
-	// Stale is set when requests have failed for 40 seconds without a success, so
-	// that the store may be far behind the server. It is set earlier if they keep
+	// Stale is set when requests have failed for 40 seconds without a success, or
+	// have been silent for 160, so that the store may be far behind the server.
+	// It is set earlier if they keep
 	// a new leader from catching up. It ends with the next complete list, or when
 	// a watch works again. The empty store of a kind whose CRD is removed is not
 	// stale.

@@ -20,7 +20,7 @@ import (
 const maxSecretBytes = 64 << 10
 
 // Secrets remembers the Secrets that the user's code has read, so that their
-// values can be removed from its error. A nil *Secrets remembers none.
+// values can be removed from its error. Add does nothing for a nil *Secrets.
 type Secrets struct {
 	mu sync.Mutex
 	// bytes is the size of the Secrets. Once it exceeds maxSecretBytes, read

@@ -7,7 +7,7 @@ import (
 )
 
 // Handler always answers /healthz with 200. It answers /readyz with 503 and a
-// reason until unready returns "".
+// reason whenever unready returns one.
 func Handler(unready func() (reason string)) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {

@@ -261,7 +261,7 @@ var (
 	watchFailures = newGauge("hark_informer_failures",
 		"Failed requests since the last event", "informer")
 	stale = newGauge("hark_informer_stale",
-		"Whether requests have failed for 40 seconds, or have been silent for 160", "informer")
+		"Whether requests have failed for 40 seconds, or have been silent for 160 seconds", "informer")
 	lastEvent = newGauge("hark_informer_last_event_timestamp_seconds",
 		"When the API server last sent anything", "informer")
 	pending = newGauge("hark_handler_pending_events",

@@ -91,7 +91,8 @@ type reconcile struct {
 }
 
 // New returns a tracker. It calls decided, without a lock, for each change that
-// AuthorOf has left open. It does so before the key's reconcile ends.
+// AuthorOf has left open. If a reconcile waits for its writes, that happens
+// before it ends.
 func New(decided func(controller.Key, observe.Cause, workqueue.Author)) *Tracker {
 	return &Tracker{
 		decided: decided,
@@ -239,6 +240,7 @@ func (t *Tracker) AuthorOf(
 }
 
 // lookUp returns the author that expect has recorded for an event, or Other.
+// It may also record a removal.
 func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) workqueue.Author {
 	object := cause.New
 	if object == nil {
