@@ -19,7 +19,7 @@ import (
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/display/redact"
-	"github.com/gocampus/hark/internal/informer/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"

@@ -14,9 +14,9 @@ import (
 
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/informer/encoding/decoded"
-	"github.com/gocampus/hark/internal/informer/encoding/view"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"

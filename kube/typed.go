@@ -10,9 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/json"
 
-	"github.com/gocampus/hark/internal/informer/encoding/flat"
-	"github.com/gocampus/hark/internal/informer/encoding/view"
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/encoding/flat"
+	"github.com/gocampus/hark/internal/encoding/view"
+	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // protobufDecoder is implemented by the generated API types.

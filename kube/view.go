@@ -1,6 +1,6 @@
 package kube
 
-import "github.com/gocampus/hark/internal/informer/encoding/view"
+import "github.com/gocampus/hark/internal/encoding/view"
 
 // View lets an informer cache only some fields of the kind whose Go type is K,
 // which saves decoding and needless reconciles. Embed it in a struct, which is

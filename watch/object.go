@@ -1,7 +1,7 @@
 package watch
 
 import (
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // Object is one version of an object, as the server sent it. kube.As decodes

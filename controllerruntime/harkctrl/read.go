@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/encoding/decoded"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -6,7 +6,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/internal/writes"
 )
 
 func TestHasSecrets_followsTheResourceIfTheExampleHasNoKind(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
-	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/writes"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )

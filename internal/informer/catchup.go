@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/informer/scope/placement"
+	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 

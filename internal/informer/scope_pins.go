@@ -3,7 +3,7 @@ package informer
 import (
 	"sync/atomic"
 
-	"github.com/gocampus/hark/internal/informer/scope/placement"
+	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 

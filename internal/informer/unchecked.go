@@ -3,10 +3,10 @@ package informer
 import (
 	"slices"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/delta"
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
-	"github.com/gocampus/hark/internal/informer/scope/placement"
 	"github.com/gocampus/hark/internal/informer/store"
+	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 

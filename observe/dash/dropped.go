@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )

@@ -126,8 +126,8 @@ var bugs = []bug{
 	{"late-member-gets-no-term", "replicas/member.go", "s.shareTerm(now)", omit},
 
 	// Views and shared decodes.
-	{"views-always-equal", "internal/informer/encoding/view/view.go", "reflect.DeepEqual(before, after)", always},
-	{"taken-object-stays-shared", informer + "encoding/decoded/values.go", "s.value = weak.Pointer[byte]{}", omit},
+	{"views-always-equal", "internal/encoding/view/view.go", "reflect.DeepEqual(before, after)", always},
+	{"taken-object-stays-shared", "internal/encoding/decoded/values.go", "s.value = weak.Pointer[byte]{}", omit},
 
 	// The scope.
 	{"reconcile-pins-no-part", core + "reconcile.go", "r.unpin = unpin", "if BUG { unpin(); unpin = func() {} }\nRIGHT"},

@@ -14,20 +14,20 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"internal/outcome", "internal/membership", "internal/chans", "internal/logs", "internal/informer/reflector/restore", "internal/informer/encoding/dedup", "internal/informer/scope/placement", "internal/controller/expiring"},
+	{"internal/outcome", "internal/membership", "internal/chans", "internal/logs", "internal/informer/reflector/restore", "internal/encoding/dedup", "internal/scope/placement", "internal/controller/expiring"},
 	{"internal/stuck"},
 	{"workqueue", "internal/key", "replicas/internal/lease", "kube/internal/bounded", "internal/display/diff",
 		"internal/display/podstatus", "internal/probes", "internal/display/redact", "internal/sleep", "internal/display/dashapi"},
-	{"internal/informer/encoding/wire"},
-	{"watch", "internal/informer/encoding/flat"},
-	{"internal/informer/writes", "internal/informer/encoding/view"},
+	{"internal/encoding/wire"},
+	{"watch", "internal/encoding/flat"},
+	{"internal/writes", "internal/encoding/view"},
 	{"internal/client/renew"},
 	{"internal/informer/reflector/protocol", "internal/client/connection"},
 	{"internal/informer/delta", "internal/informer/store", "internal/informer/reflector"},
 	{"internal/informer"},
 	{"kube", "internal/informer/store/selectors"},
-	{"internal/informer/listwatch", "internal/informer/encoding/copies"},
-	{"internal/factory", "internal/informer/encoding/decoded", "replicas"},
+	{"internal/informer/listwatch", "internal/encoding/copies"},
+	{"internal/factory", "internal/encoding/decoded", "replicas"},
 	{"informer", "internal/dropin"},
 	{"clientgo"},
 	{"observe"},
@@ -45,8 +45,8 @@ var layers = [][]string{
 
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
 var plain = []string{
-	"internal/key", "internal/informer/encoding/dedup", "internal/informer/encoding/wire", "watch", "internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store", "internal/informer/reflector", "internal/informer",
-	"internal/informer/scope/placement", "replicas/internal/lease",
+	"internal/key", "internal/encoding/dedup", "internal/encoding/wire", "watch", "internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store", "internal/informer/reflector", "internal/informer",
+	"internal/scope/placement", "replicas/internal/lease",
 }
 
 // layerOf returns the line and the entry of a package in layers, or -1.

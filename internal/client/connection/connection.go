@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/internal/informer/reflector/restore"
-	"github.com/gocampus/hark/internal/informer/writes"
+	"github.com/gocampus/hark/internal/writes"
 )
 
 // Connection leads to one API server as one user. Its fields do not change.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/watch"

@@ -1,6 +1,6 @@
 package store
 
-import "github.com/gocampus/hark/internal/informer/encoding/wire"
+import "github.com/gocampus/hark/internal/encoding/wire"
 
 // NamespaceIndex is the name of an index with Namespace.
 const NamespaceIndex = "namespace"

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // Term selects the objects that an index has under any of some values.

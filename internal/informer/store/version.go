@@ -1,6 +1,6 @@
 package store
 
-import "github.com/gocampus/hark/internal/informer/encoding/wire"
+import "github.com/gocampus/hark/internal/encoding/wire"
 
 // Version returns the resourceVersion up to which the store has every change.
 // It is "" before the first complete list.

@@ -1,6 +1,6 @@
 // Package randtest gives random tests their seeds. A test that fails prints the command that repeats its seed:
 //
-//	HARK_SEED=42 go test -C internal/informer/encoding/wire -count=1 -run '^TestName$'
+//	HARK_SEED=42 go test -C internal/encoding/wire -count=1 -run '^TestName$'
 //
 // HARK_SEED is an environment variable and no flag, so that it also works for several packages at once. A seed
 // fixes the choices of the test, but not the order of goroutines, or the jitter in the code under test.

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 

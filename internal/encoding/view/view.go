@@ -15,7 +15,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/json"
 
-	"github.com/gocampus/hark/internal/informer/encoding/wire"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"weak"
 
-	"github.com/gocampus/hark/internal/informer/encoding/dedup"
+	"github.com/gocampus/hark/internal/encoding/dedup"
 )
 
 // compactMasked stores a masked object and its view: see
