@@ -190,12 +190,12 @@ var oracleRules = map[string]string{
 // beyondSimulation has the bugs that the simulation cannot notice, each with the package whose tests do. They
 // count as missed by the simulation, without the time that it takes to show that.
 var beyondSimulation = map[string]string{
-	"batch-ignored":              "suites/controller",
+	"batch-ignored":              "internal/controller",
 	"dropped-write-forgotten":    informer,
 	"floor-ignored":              informer,
 	"read-overtakes-write":       "controllerruntime/harkctrl",
-	"restore-not-reported":       "suites/controller",
-	"other-form-not-awaited":     "suites/controller",
+	"restore-not-reported":       "internal/controller",
+	"other-form-not-awaited":     "internal/controller",
 	"routine-work-starves":       "workqueue",
 	"tombstone-outlives-restore": informer + "store",
 	"valid-ignores-clock":        "replicas",

@@ -46,7 +46,7 @@ func (b bug) suites() []suite {
 		return slices.Compact([]suite{{dir: path.Clean(dir)}, own})
 	}
 	simulation := func(seeds int) suite { return suite{dir: "suites/simulation", seeds: seeds, simulation: true} }
-	return slices.Compact([]suite{simulation(firstSeeds), own, {dir: "e2e/forms"}, {dir: "suites/controller"}, simulation(allSeeds)})
+	return slices.Compact([]suite{simulation(firstSeeds), own, {dir: "e2e/forms"}, {dir: "internal/controller"}, simulation(allSeeds)})
 }
 
 var (

@@ -26,7 +26,7 @@ import (
 
 // seeds is the number of random histories in a test of replicas:
 //
-//	go test ./suites/controller -run TestReplicas_ -seeds 200
+//	go test ./internal/controller -run TestReplicas_ -seeds 200
 var seeds = flag.Int("seeds", 1, "random histories for each test of replicas")
 
 // TestReplicas_runEveryKeyAfterItsLastChange changes objects at random, while processes stop, start
