@@ -1,7 +1,6 @@
 package harkctrl
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -12,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	toolscache "k8s.io/client-go/tools/cache"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
@@ -94,40 +92,6 @@ func (c *harkCache) informersFor(
 		all = append(all, i)
 	}
 	return all, nil
-}
-
-// namespacesOf returns the namespaces that the options name for a kind.
-func (c *harkCache) namespacesOf(gvk schema.GroupVersionKind) map[string]cache.Config {
-	if own := c.byObject[gvk].Namespaces; own != nil {
-		return own
-	}
-	return c.options.DefaultNamespaces
-}
-
-// lacksNamespace reports whether the options exclude a namespace for a kind.
-func (c *harkCache) lacksNamespace(gvk schema.GroupVersionKind, namespace string) bool {
-	named := c.namespacesOf(gvk)
-	_, isNamed := named[namespace]
-	_, hasOthers := named[cache.AllNamespaces]
-	return len(named) > 0 && !isNamed && !hasOthers
-}
-
-// sharesObjects reports whether the options have UnsafeDisableDeepCopy for the
-// objects of a kind in a namespace.
-func (c *harkCache) sharesObjects(gvk schema.GroupVersionKind, namespace string) bool {
-	var ofKind, ofAllKinds cache.Config
-	if named := c.namespacesOf(gvk); namespace != "" && len(named) > 0 {
-		if _, isNamed := named[namespace]; !isNamed {
-			namespace = cache.AllNamespaces
-		}
-		ofKind = named[namespace]
-		ofAllKinds = c.options.DefaultNamespaces[namespace]
-	}
-
-	// The most specific setting wins.
-	first := cmp.Or(ofKind.UnsafeDisableDeepCopy, c.byObject[gvk].UnsafeDisableDeepCopy,
-		ofAllKinds.UnsafeDisableDeepCopy, c.options.DefaultUnsafeDisableDeepCopy)
-	return ptr.Deref(first, false)
 }
 
 // partsOf returns Hark's informers behind a result of GetInformer, which may
