@@ -141,8 +141,13 @@ type selection struct {
 	tweak     func(*metav1.ListOptions)
 }
 
-// selectionOf reads the private fields of a generated factory. They serve only
-// to find mistakes, because another factory may lack them.
+// selectionOf reads two private fields of a generated factory, which has no
+// getters for them. Without them, Use could not notice a forgotten namespace or
+// tweak, and the controller would silently work on objects that its factory
+// excludes.
+//
+// The fields serve only to find such mistakes, and never decide what is
+// requested. If a factory lacks one, that check is skipped.
 func selectionOf(factory any) (s selection) {
 	fields := reflect.Indirect(reflect.ValueOf(factory))
 	if fields.Kind() != reflect.Struct || !fields.CanAddr() {
@@ -155,7 +160,7 @@ func selectionOf(factory any) (s selection) {
 	}
 
 	// reflect does not hand out the value of a private field, so the function is
-	// read through its address.
+	// read through its address. CanConvert makes sure that it has this signature.
 	field := fields.FieldByName("tweakListOptions")
 	if field.IsValid() && field.CanConvert(reflect.TypeOf(s.tweak)) {
 		s.tweak = *(*func(*metav1.ListOptions))(field.Addr().UnsafePointer())

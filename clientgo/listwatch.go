@@ -130,7 +130,8 @@ func isDirect(client any) bool {
 		return true
 	}
 
-	// These two types are private, so only their constructors can name them.
+	// Dynamic and metadata clients have no method that tells them from a fake or
+	// a wrapper. Their types are private, so only their constructors can name them.
 	var resource schema.GroupVersionResource
 	dynamicType := reflect.TypeOf(dynamic.New(nil).Resource(resource))
 	metadataType := reflect.TypeOf(new(metadata.Client).Resource(resource))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+
 	"github.com/gocampus/hark/workqueue"
 
 	"github.com/gocampus/hark/harktest/internal/history"
@@ -115,6 +116,7 @@ func (r *trial) hasUnfinishedDeletion() bool {
 }
 
 // callInStack matches the name of a function in a stack, without its import path.
+// A logged panic has its stack only as text.
 var callInStack = regexp.MustCompile(`(?m)^(?:\S*/)?(\S+)\(.*\)$`)
 
 // notePanic records a panic under the name of its function.

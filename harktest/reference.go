@@ -16,6 +16,8 @@ import (
 func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
 	t.Helper()
 	r := c.play(t, o)
+
+	// This error of controller-runtime has no type. Its text only selects a hint.
 	hasDuplicateName := r.exit != nil && strings.Contains(r.exit.Error(), "name") &&
 		strings.Contains(r.exit.Error(), "already exists")
 

@@ -18,7 +18,11 @@ import (
 const updateInterval = 500 * time.Millisecond
 
 // queueMetrics writes to the collectors that controller-runtime has registered.
-// It registers nothing.
+// It cannot register its own, because the names workqueue_… are taken, and users'
+// dashboards and alerts expect those names.
+//
+// The provider of these collectors is in an internal package, which is why
+// stockMetricsProvider and newDepthGauge have to reach it indirectly.
 type queueMetrics[T comparable] struct {
 	depth               priorityGauge
 	adds, retries       clientqueue.CounterMetric
@@ -146,7 +150,8 @@ func (m *queueMetrics[T]) setDepth(priority, depth int) {
 func stockMetricsProvider() clientqueue.MetricsProvider {
 	var options *priorityqueue.Opts[int]
 
-	// A queue without a name leaves no series behind.
+	// New fills in the defaults after it has applied the options, so the pointer
+	// is kept until then. A queue without a name leaves no series behind.
 	priorityqueue.New("", func(o *priorityqueue.Opts[int]) { options = o }).ShutDown()
 	return options.MetricProvider
 }

@@ -145,8 +145,7 @@ func setItems(into client.ObjectList, items []runtime.Object) error {
 		return err
 	}
 
-	// The stock cache sets this token, so that asking for a second page fails.
-	into.SetContinue("continue-not-supported")
+	into.SetContinue(continueToken)
 	return nil
 }
 
@@ -220,11 +219,18 @@ func (c *harkCache) itemOf(
 	return gvk, item
 }
 
-// These are controller-runtime's names for the index of a field, and for all
-// namespaces in its values.
+// These strings are private to controller-runtime. They must be the same here,
+// because the stock cache's IndexField builds the indexes, and because its reader
+// still answers some lists.
 const (
+	// fieldIndexPrefix begins the name of a field's index.
 	fieldIndexPrefix = "field:"
-	allNamespaces    = "__all_namespaces"
+
+	// allNamespaces stands for any namespace in the values of such an index.
+	allNamespaces = "__all_namespaces"
+
+	// continueToken is set on every list, so that asking for a second page fails.
+	continueToken = "continue-not-supported"
 )
 
 // termsOf returns the namespace and the fields of a list, as the indexes of the

@@ -8,7 +8,9 @@ import (
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 )
 
-// Only these metrics say which controllers a process has started.
+// A manager has no method that lists its controllers or their workers, so only
+// these metrics tell. Their help texts and labels must equal controller-runtime's,
+// or findMetric does not find them.
 var (
 	stockRuns = findMetric("controller_runtime_reconcile_total",
 		"Total number of reconciliations per controller", "controller", "result")

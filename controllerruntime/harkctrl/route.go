@@ -18,11 +18,36 @@ import (
 	"github.com/gocampus/hark/internal/dropin"
 )
 
-// The stock cache knows which informer serves a read, starts it, and waits for
-// its first list. It has no method that returns that informer for one namespace.
-// So informerFor asks it for an object whose name no server allows, and the
-// informer's store answers with an error that carries the informer.
+// The stock cache has an informer for each kind and configured namespace. A read
+// needs the right one, in order to wait for own writes, to be tracked, and to
+// decode only what it returns. But the cache's API cannot name that informer:
+//
+//   - GetInformer returns the informers of all namespaces inside a private type.
+//     It also starts them all and waits for them, so one forbidden namespace
+//     would block the reads of the others. And it ignores the option
+//     ReaderFailOnMissingInformer.
+//   - The option NewInformer is not told the namespace, so this package cannot
+//     keep a table of the informers that it has made.
+//   - With a stock cache for each namespace, this package would have to repeat
+//     how controller-runtime merges options, and joins informers and handlers.
+//
+// Only Get does exactly what a read needs, so informerFor calls it with a
+// reserved name:
+//
+//	informerFor    calls Get for "web/%route"
+//	stock cache    picks the informer for "web", starts it, and waits for its sync
+//	stock reader   calls GetByKey("web/%route") on that informer's indexer
+//	routingIndexer returns a routeError that holds the informer
+//
+// The answer is an error because GetByKey has no context, and the reader rejects
+// any value that is not an object of the kind.
+//
+// This file relies on two things that controller-runtime does not promise: Get
+// returns the error of GetByKey, and the result of GetInformer passes AddIndexers
+// on unchanged (see partsOf). contributing/undocumented.md names their test. An
+// accessor for the informer of one namespace would replace both.
 
+// routeName is the name of no object, because the API server forbids "%" in names.
 const routeName = "%route"
 
 // routeError carries an informer through the stock cache to informerFor.

@@ -331,7 +331,8 @@ func (d *Detector[T]) noteStacks(profile []string) []Run[T] {
 }
 
 // waitsForMutex reports whether the innermost call of a stack waits for a
-// sync.Mutex or a sync.RWMutex.
+// sync.Mutex or a sync.RWMutex. A profile does not say what a goroutine waits
+// for, so this goes by the names of the runtime's private functions.
 func waitsForMutex(stack string) bool {
 	innermost, _, _ := strings.Cut(stack, "\n")
 	return strings.Contains(innermost, "runtime_Semacquire") && strings.Contains(innermost, "Mutex")
@@ -360,6 +361,11 @@ func LabelWorker(ctx context.Context, worker string) context.Context {
 
 // goroutineProfile returns the records of the profile of all goroutines. It
 // takes milliseconds.
+//
+// Go has no API for the stack of another goroutine, and runtime.GoroutineProfile
+// lacks the labels that identify a worker. So this package parses the profile's
+// text, whose format Go does not promise. The binary format would need a further
+// dependency.
 func goroutineProfile() []string {
 	var profile strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder never fails

@@ -34,7 +34,8 @@ func (h *Hub) DetectBypass(ctx context.Context, report func()) context.Context {
 
 // noteHeader is called for each header that is sent, and reports a write when
 // it sees a Content-Type for the hub's host. It relies on the host coming
-// first, and on client-go sending a body only with a write.
+// first, and on client-go sending a body only with a write. httptrace does not
+// show the request itself, so there is nothing else to go by.
 func (d *bypassDetector) noteHeader(name string, values []string) {
 	switch {
 	case d.passing.Load() > 0:

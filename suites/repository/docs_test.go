@@ -16,6 +16,13 @@ var (
 	testFunc  = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)[A-Za-z0-9_]+)\(`)
 )
 
+func TestUndocumentedUses_nameTestsThatExist(t *testing.T) {
+	enterRoot(t)
+	if rows := namedTests(t, "contributing/undocumented.md", "| **"); len(rows) == 0 {
+		t.Error("the table has no rows")
+	}
+}
+
 // TestGuarantees_nameTestsThatExist checks contributing/guarantees.md.
 func TestGuarantees_nameTestsThatExist(t *testing.T) {
 	enterRoot(t)

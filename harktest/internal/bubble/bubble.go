@@ -1,6 +1,9 @@
 // Package bubble runs foreign code in virtual time. Such code may leave
 // goroutines behind, or block in a way that stops the clock. testing/synctest
 // panics for the first, and hangs for the second.
+//
+// That panic has no exported type, and synctest cannot say what holds up its
+// clock. So this package reads the texts of the panic and of stack traces.
 package bubble
 
 import (

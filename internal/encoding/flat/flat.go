@@ -24,6 +24,10 @@
 // The bytes name neither fields nor types, so they are valid only for the Codec
 // that wrote them.
 //
+// Package reflect cannot set private fields, such as those of a Quantity, so a
+// Codec reads and writes fields at their offsets. It takes these from reflect
+// at run time, and so adapts when a type changes.
+//
 // A Codec refuses a value if a copy might behave differently. Such a value has:
 //   - a pointer whose address may have a meaning, as in netip.Addr. That is any
 //     pointer below a field that is private or has the tag json:"-", and a

@@ -132,6 +132,32 @@ func TestCodec_refusesWhatACopyMightBreak(t *testing.T) {
 	}
 }
 
+// A Codec copies what the private pointers of a Quantity lead to. That would be
+// wrong for a new pointer whose address has a meaning.
+func TestQuantity_pointsOnlyToANumber(t *testing.T) {
+	var pointers []string
+	var visit func(reflect.Type)
+	visit = func(part reflect.Type) {
+		switch part.Kind() {
+		case reflect.Pointer:
+			pointers = append(pointers, part.String())
+			visit(part.Elem())
+		case reflect.Array, reflect.Slice, reflect.Map:
+			visit(part.Elem())
+		case reflect.Struct:
+			for field := range part.Fields() {
+				visit(field.Type)
+			}
+		default:
+		}
+	}
+	visit(reflect.TypeFor[resource.Quantity]())
+
+	if got := strings.Join(pointers, " "); got != "*inf.Dec" {
+		t.Errorf("a Quantity has the pointers %q: review its exception in isOpaque", got)
+	}
+}
+
 func TestDecode_keepsTheIdentityOfZones(t *testing.T) {
 	object := hold([]time.Time{time.Unix(1, 0), time.Unix(1, 0).UTC()})
 	codec := flat.NewCodec(reflect.TypeOf(object))

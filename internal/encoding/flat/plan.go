@@ -148,7 +148,8 @@ func (known planner) appendFields(
 // isOpaque reports whether a field is filled by code other than the JSON
 // decoder. Such code may depend on addresses, which a copy does not preserve.
 func isOpaque(parent reflect.Type, f reflect.StructField) bool {
-	// The private pointer of a Quantity leads to a plain number.
+	// The private pointer of a Quantity leads to a plain number. Without this
+	// exception, an object with a quantity such as 1.5Gi would have no flat form.
 	if parent == reflect.TypeFor[resource.Quantity]() {
 		return false
 	}

@@ -148,7 +148,8 @@ func isSecret(object map[string]any) bool {
 	return object["kind"] == "Secret" && object["apiVersion"] == "v1"
 }
 
-// withoutValues removes the parts of an error that may quote values.
+// withoutValues removes the parts of an error that may quote values. CEL's errors
+// mostly share one type, so it goes by their texts, and hides any unknown text.
 func withoutValues(err error) error {
 	for _, known := range []string{"no such key", "no such overload", "operation cancelled"} {
 		if strings.HasPrefix(err.Error(), known) {
