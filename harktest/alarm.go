@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -177,4 +178,19 @@ func (c *checker) summarize(t *testing.T) {
 	if r.Plans == 0 {
 		t.Error("harktest: no fault was injected: does the pattern of -run name a plan?")
 	}
+}
+
+// matcher returns a function that reports whether a text begins with one of the
+// patterns, followed by a match of the regular expression end. In a pattern, *
+// stands for any text.
+func matcher(patterns []string, end string) func(string) bool {
+	if len(patterns) == 0 {
+		return func(string) bool { return false }
+	}
+
+	var expressions []string
+	for _, pattern := range patterns {
+		expressions = append(expressions, strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*"))
+	}
+	return regexp.MustCompile("^(" + strings.Join(expressions, "|") + ")" + end).MatchString
 }

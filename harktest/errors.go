@@ -14,7 +14,6 @@ import (
 
 	"github.com/gocampus/hark/workqueue"
 
-	"github.com/gocampus/hark/harktest/internal/history"
 	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/internal/logs"
 )
@@ -107,14 +106,6 @@ func (r *trial) errorAfterRestart() string {
 	return ""
 }
 
-// hasUnfinishedDeletion reports whether an object that a step has deleted is
-// still there.
-func (r *trial) hasUnfinishedDeletion() bool {
-	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
-		return c.IsDeletionByUser() && !r.isGone[c.Old.Meta().GetUID()]
-	})
-}
-
 // callInStack matches the name of a function in a stack, without its import path.
 // A logged panic has its stack only as text.
 var callInStack = regexp.MustCompile(`(?m)^(?:\S*/)?(\S+)\(.*\)$`)
@@ -159,5 +150,36 @@ func (s errorSink) Error(err error, message string, keysAndValues ...any) {
 		if pair[0] == "stack" && strings.Contains(stack, "\npanic(") {
 			s.trial.notePanic(err, stack)
 		}
+	}
+}
+
+// problem is an alarm that needs no comparison.
+type problem struct {
+	name, text string
+	step       int
+}
+
+// maxProblems bounds the problems of a run. If the error of an invariant
+// contains a counter, each violation has a new name.
+const maxProblems = 5
+
+// noteProblem records a panic or a violation of the invariant, once for each name.
+func (r *trial) noteProblem(name, text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isKnown := slices.ContainsFunc(r.problems, func(p problem) bool { return p.name == name })
+	if !isKnown && !r.isOver && len(r.problems) < maxProblems {
+		at := time.Since(r.began).Round(time.Millisecond)
+		r.problems = append(r.problems, problem{name, fmt.Sprintf("at %v: %s", at, text), r.step})
+	}
+}
+
+func (r *trial) checkInvariant() {
+	if r.scenario.Invariant == nil || r.startsLate {
+		return
+	}
+	if err := r.scenario.Invariant(r.server); err != nil {
+		firstLine, _, _ := strings.Cut(err.Error(), "\n")
+		r.noteProblem("invariant ("+firstLine+")", err.Error())
 	}
 }

@@ -2,17 +2,14 @@ package harktest
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"reflect"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
 )
@@ -28,9 +25,6 @@ type Object interface {
 
 // directManager is the field manager of direct access.
 const directManager = "harktest"
-
-// copyForNewVersion returns a copy of v that can be given a new resourceVersion.
-func copyForNewVersion(v *object.Version) *object.Version { return object.New(v.Kind(), v.Copy()) }
 
 // accessObject is the common part of all direct access: it finds the kind, calls
 // do, and copies the result to obj.
@@ -52,79 +46,6 @@ func (s *Server) accessObject(
 		return err
 	}
 	return copyInto(obj, t.Kind, version)
-}
-
-// copyInto sets obj to a copy of a version.
-func copyInto(obj Object, k *kind.Kind, version *object.Version) error {
-	answer, err := version.ObjectAs(k)
-	if err != nil {
-		return err
-	}
-	answer = answer.DeepCopyObject()
-
-	if u, ok := obj.(*unstructured.Unstructured); ok {
-		return copyIntoUnstructured(u, k, answer)
-	}
-
-	to, from := reflect.ValueOf(obj).Elem(), reflect.ValueOf(answer).Elem()
-	if u, ok := answer.(*unstructured.Unstructured); ok {
-		// obj is the caller's Go type for a custom resource, which the server stores
-		// as unstructured.
-		to.SetZero()
-		return runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, obj)
-	}
-	if to.Type() != from.Type() {
-		return fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, answer)
-	}
-	to.Set(from)
-	return nil
-}
-
-func copyIntoUnstructured(u *unstructured.Unstructured, k *kind.Kind, answer runtime.Object) error {
-	if same, ok := answer.(*unstructured.Unstructured); ok {
-		u.Object = same.Object
-		return nil
-	}
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(answer)
-	if err != nil {
-		return err
-	}
-	u.Object = fields
-	u.SetGroupVersionKind(k.GVK)
-	return nil
-}
-
-// toTyped returns a copy of obj of the kind's own type.
-func toTyped(k *kind.Kind, obj Object) (runtime.Object, error) {
-	out := k.New()
-	if reflect.TypeOf(obj) == reflect.TypeOf(out) {
-		return obj.DeepCopyObject(), nil
-	}
-
-	u, ok := obj.(*unstructured.Unstructured)
-	if !ok && !k.IsUnstructured() {
-		return nil, fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, out)
-	} else if !ok {
-		return out, copyIntoUnstructured(out.(*unstructured.Unstructured), k, obj)
-	}
-
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, out); err != nil {
-		return nil, apierrors.NewBadRequest(decodeErrorMessage(k, u, err))
-	}
-	return out, nil
-}
-
-// decodeErrorMessage returns the error of an object that does not fit its kind.
-// The JSON decoder's error names the field, which the converter's does not.
-func decodeErrorMessage(k *kind.Kind, u *unstructured.Unstructured, err error) string {
-	raw, encoding := json.Marshal(u.Object)
-	if encoding != nil {
-		return err.Error()
-	}
-	if decoding := json.Unmarshal(raw, k.New()); decoding != nil {
-		return decoding.Error()
-	}
-	return err.Error()
 }
 
 // Create stores a new object, as a POST does, and sets obj to the result. It
@@ -253,40 +174,6 @@ func (s *Server) Delete(ctx context.Context, obj Object, options ...metav1.Delet
 		return s.service.DeleteInOneStep(t, options[0])
 	}
 	return fmt.Errorf("harktest: Delete: %d options; want at most one", len(options))
-}
-
-// Preload stores objects quickly and unchecked, including their status, as the
-// initial state of a test. Names are required. Missing namespaces are created,
-// and existing ones are replaced. Missing defaults, UIDs, times, generations and
-// pod phases are filled in. The server owns the objects from then on. Preload
-// stops with an error at the first object that exists, has an unknown kind, or
-// has an invalid name.
-func (s *Server) Preload(objects ...Object) error {
-	for _, obj := range objects {
-		if err := s.preload(obj); err != nil {
-			return fmt.Errorf("harktest: %w", err)
-		}
-	}
-	return nil
-}
-
-func (s *Server) preload(obj Object) error {
-	t, err := s.resolveTargetUnprefixed(obj)
-	if err != nil {
-		return err
-	}
-
-	loaded := runtime.Object(obj)
-	if t.Kind.IsUnstructured() || reflect.TypeOf(obj) != reflect.TypeOf(t.Kind.New()) {
-		loaded, err = toTyped(t.Kind, obj)
-	}
-	if err == nil {
-		err = s.service.Load(t, loaded)
-	}
-	if err != nil {
-		return fmt.Errorf("%s %s: %w", t.Kind.GVK.Kind, t.Key(), err)
-	}
-	return nil
 }
 
 // List returns the objects of a type in a namespace, or in all namespaces for

@@ -1,17 +1,9 @@
 package harktest
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
-
-	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/gocampus/hark/harktest/internal/history"
-	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // plan is the fault of one run. The zero plan has none.
@@ -43,38 +35,6 @@ const (
 	downForTwoSteps
 	foreground
 )
-
-// family returns one text for all faults that look alike to a controller.
-func (r *trial) family() string {
-	p := r.plan
-	switch {
-	case p.skipsStep() && !p.delaysWatch(), r.startsLate:
-		return "after a missed step"
-	case p.fault == noFault:
-		return "without a fault"
-	case p.resource != "":
-		return "with a stale cache"
-	case p.fault == foreground:
-		return "in a foreground deletion"
-	case p.request.isRead():
-		return "after a failed read"
-	case p.fault == refused, p.fault == conflict, p.fault == lostResponse:
-		return "after a failed write"
-	}
-	return "after a crash"
-}
-
-// describeFault returns the fault of a run in a sentence or two.
-func (r *trial) describeFault() string {
-	if r.startsLate {
-		return "The controller starts only after " + r.scenario.describeStep(r.lastStep) + "."
-	}
-	text := r.plan.describe(r.scenario)
-	if r.plan.delaysWatch() && r.plan.fault != lateWatch {
-		text += fmt.Sprintf(" The watch of %s is %v late.", r.plan.resource, watchDelay)
-	}
-	return text
-}
 
 // faultNames has the names of the faults in subtests, indexed by faultType.
 var faultNames = []string{
@@ -173,146 +133,34 @@ func (p plan) delaysWatch() bool { return p.resource != "" && p.fault != brokenW
 // without the fault.
 func (p plan) skipsStates() bool { return p.skipsStep() || p.fault == brokenWatch }
 
-// plansOf derives all plans from a run without a fault, in the order of their
-// steps: the faults of each request, of each watch, and of each step.
-func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans []plan) {
-	for _, sent := range reference.requests {
-		plans = append(plans, plansForRequest(s, reference, baseline, sent)...)
+// family returns one text for all faults that look alike to a controller.
+func (r *trial) family() string {
+	p := r.plan
+	switch {
+	case p.skipsStep() && !p.delaysWatch(), r.startsLate:
+		return "after a missed step"
+	case p.fault == noFault:
+		return "without a fault"
+	case p.resource != "":
+		return "with a stale cache"
+	case p.fault == foreground:
+		return "in a foreground deletion"
+	case p.request.isRead():
+		return "after a failed read"
+	case p.fault == refused, p.fault == conflict, p.fault == lostResponse:
+		return "after a failed write"
 	}
-
-	changed := changedResources(reference)
-	for _, resource := range slices.Sorted(maps.Keys(changed)) {
-		plans = append(plans, plan{fault: lateWatch, resource: resource})
-		for _, step := range changed[resource] {
-			plans = append(plans, plan{fault: brokenWatch, step: step, resource: resource})
-		}
-	}
-
-	for step := 1; step <= len(s.Steps); step++ {
-		plans = append(plans, plan{fault: downForOneStep, step: step})
-		if step < len(s.Steps) {
-			plans = append(plans, plan{fault: downForTwoSteps, step: step})
-		}
-		if deletesOwner(reference.history.Changes, step) {
-			plans = append(plans, plan{fault: foreground, step: step})
-		}
-	}
-
-	slices.SortStableFunc(plans, func(a, b plan) int { return cmp.Compare(a.step, b.step) })
-	return plans
+	return "after a crash"
 }
 
-// plansForRequest returns the faults of one request.
-func plansForRequest(
-	s *Scenario, reference *trial, baseline *history.Baseline, sent sentRequest,
-) (plans []plan) {
-	// A random name does not come again in the next run, so such a request is
-	// identified only by its position.
-	hasRandomName := !baseline.IsStableName(sent.id.name)
-	if hasRandomName {
-		sent.id = sent.anyName
+// describeFault returns the fault of a run in a sentence or two.
+func (r *trial) describeFault() string {
+	if r.startsLate {
+		return "The controller starts only after " + r.scenario.describeStep(r.lastStep) + "."
 	}
-
-	add := func(fault faultType, lateResource string) {
-		plans = append(plans, plan{
-			fault:    fault,
-			step:     sent.step,
-			request:  sent.id,
-			resource: lateResource,
-		})
+	text := r.plan.describe(r.scenario)
+	if r.plan.delaysWatch() && r.plan.fault != lateWatch {
+		text += fmt.Sprintf(" The watch of %s is %v late.", r.plan.resource, watchDelay)
 	}
-
-	// A request that has changed nothing is only refused. That is not tried at the
-	// start, when a process may exit after any error.
-	if !sent.hasChanged {
-		if sent.step > 0 && !sent.isPoll {
-			add(refused, "")
-		}
-		return plans
-	}
-
-	for _, fault := range []faultType{crashAfter, crashBefore, refused, lostResponse} {
-		add(fault, "")
-	}
-	if sent.hasPrecondition {
-		add(conflict, "")
-	}
-
-	resource, _, _ := strings.Cut(sent.id.resource, "/")
-	isCached := reference.watched[resource]
-	if sent.step > 0 && sent.step < len(s.Steps) {
-		add(overtaken, "")
-		if isCached {
-			// With a late watch, the next step meets a cache that lacks this write.
-			add(overtaken, resource)
-		}
-	}
-
-	// If neither the response nor the cache shows a new object, the controller may
-	// create it again. With a random name, the server does not reject that.
-	createsRandomName := sent.hasGenerateName || hasRandomName && sent.id.verb == "create"
-	if createsRandomName && isCached {
-		add(lostResponse, resource)
-	}
-	return plans
-}
-
-// earlyDeletions returns shortened scenarios, in which a creation is followed at
-// once by the later step that deletes the object. For example, the steps
-// "create, scale, upgrade, delete" yield "create, delete".
-func earlyDeletions(s *Scenario, reference *trial) (stories [][]Step) {
-	createdIn := map[types.UID]int{}
-	hasStory := map[int]bool{}
-	for _, c := range reference.history.Changes {
-		switch {
-		case c.Author != service.User:
-		case c.Old == nil:
-			createdIn[c.New.Meta().GetUID()] = c.Step
-		case c.IsDeletion():
-			creation := createdIn[c.Old.Meta().GetUID()]
-			hasStepsBetween := creation > 0 && c.Step > creation+1
-			if hasStepsBetween && !hasStory[creation] {
-				hasStory[creation] = true
-				stories = append(stories, append(slices.Clone(s.Steps[:creation]), s.Steps[c.Step-1]))
-			}
-		}
-	}
-	return stories
-}
-
-// deletesIn reports whether the user has deleted an object in a step.
-func (r *trial) deletesIn(step int) bool {
-	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
-		return c.Step == step && c.IsDeletionByUser()
-	})
-}
-
-// changedResources returns the steps in which the objects of each watched
-// resource have changed.
-func changedResources(reference *trial) map[string][]int {
-	steps := map[string][]int{}
-	for _, c := range reference.history.Changes {
-		if c.Step > 0 && reference.watched[c.Resource] &&
-			!slices.Contains(steps[c.Resource], c.Step) {
-			steps[c.Resource] = append(steps[c.Resource], c.Step)
-		}
-	}
-	return steps
-}
-
-// deletesOwner reports whether, in a step, the user deletes an object that has
-// had children.
-func deletesOwner(changes []history.Change, step int) bool {
-	isOwner := map[types.UID]bool{}
-	for _, c := range changes {
-		if c.New != nil {
-			for _, owner := range c.New.Meta().GetOwnerReferences() {
-				isOwner[owner.UID] = true
-			}
-		}
-		if c.Step == step && c.IsDeletionByUser() && isOwner[c.Old.Meta().GetUID()] {
-			return true
-		}
-	}
-	return false
+	return text
 }

@@ -2,6 +2,9 @@ package harktest
 
 import (
 	"fmt"
+	"reflect"
+
+	"k8s.io/apimachinery/pkg/runtime"
 )
 
 // Put stores objects exactly as they are, including status and
@@ -40,6 +43,40 @@ func (s *Server) Drop(objects ...Object) error {
 		if err := s.service.ForceRemove(t); err != nil {
 			return fmt.Errorf("harktest: drop of %s %s: %w", t.Kind.GVK.Kind, t.Key(), err)
 		}
+	}
+	return nil
+}
+
+// Preload stores objects quickly and unchecked, including their status, as the
+// initial state of a test. Names are required. Missing namespaces are created,
+// and existing ones are replaced. Missing defaults, UIDs, times, generations and
+// pod phases are filled in. The server owns the objects from then on. Preload
+// stops with an error at the first object that exists, has an unknown kind, or
+// has an invalid name.
+func (s *Server) Preload(objects ...Object) error {
+	for _, obj := range objects {
+		if err := s.preload(obj); err != nil {
+			return fmt.Errorf("harktest: %w", err)
+		}
+	}
+	return nil
+}
+
+func (s *Server) preload(obj Object) error {
+	t, err := s.resolveTargetUnprefixed(obj)
+	if err != nil {
+		return err
+	}
+
+	loaded := runtime.Object(obj)
+	if t.Kind.IsUnstructured() || reflect.TypeOf(obj) != reflect.TypeOf(t.Kind.New()) {
+		loaded, err = toTyped(t.Kind, obj)
+	}
+	if err == nil {
+		err = s.service.Load(t, loaded)
+	}
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", t.Kind.GVK.Kind, t.Key(), err)
 	}
 	return nil
 }

@@ -227,3 +227,18 @@ func (c *checker) lateStart(t *testing.T, step int) *history.Run {
 	}
 	return c.lateStarts[step]
 }
+
+// hasUnfinishedDeletion reports whether an object that a step has deleted is
+// still there.
+func (r *trial) hasUnfinishedDeletion() bool {
+	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
+		return c.IsDeletionByUser() && !r.isGone[c.Old.Meta().GetUID()]
+	})
+}
+
+// deletesIn reports whether the user has deleted an object in a step.
+func (r *trial) deletesIn(step int) bool {
+	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
+		return c.Step == step && c.IsDeletionByUser()
+	})
+}

@@ -1,19 +1,15 @@
 package harktest
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"log"
 	"net"
 	"net/http"
-	"os"
 	"runtime"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"k8s.io/apimachinery/pkg/version"
 
@@ -172,112 +168,6 @@ func versionInfo(gitVersion string) version.Info {
 		Compiler:     runtime.Compiler,
 		Platform:     runtime.GOOS + "/" + runtime.GOARCH,
 	}
-}
-
-func (s *Server) newHTTP() *http.Server {
-	protocols := &http.Protocols{}
-	protocols.SetHTTP1(true)
-	protocols.SetHTTP2(true)
-	protocols.SetUnencryptedHTTP2(true)
-
-	server := &http.Server{
-		Handler:     http.HandlerFunc(s.serve),
-		Protocols:   protocols,
-		ConnContext: s.conns.add,
-		ConnState:   s.conns.trackState,
-		ErrorLog:    log.New(panicLogFilter{}, "", log.LstdFlags),
-
-		ReadHeaderTimeout: 10 * time.Second,
-		ReadTimeout:       time.Minute, // for the body; it does not end a watch
-		IdleTimeout:       -1,          // none; 0 would mean ReadTimeout
-	}
-
-	if s.options.InMemory {
-		server.Handler = closingAfterWatches(server.Handler)
-	}
-	if s.tls != nil {
-		server.TLSConfig = s.tls.serverConfig()
-	}
-	return server
-}
-
-// closingAfterWatches tells HTTP/1 clients not to use the connection of a watch
-// again. Otherwise net/http since Go 1.27 reads on for 50 ms when a watch is
-// stopped. It waits for a mutex meanwhile, so in a testing/synctest bubble that
-// time would never pass.
-func closingAfterWatches(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ProtoMajor == 1 && httpapi.InfoOf(r).Verb == "watch" {
-			w.Header().Set("Connection", "close")
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// panicLogFilter drops all of the HTTP server's log except panics. Broken
-// connections are expected, because faults cause them, but a panic is a bug in
-// this package.
-type panicLogFilter struct{}
-
-// Write implements io.Writer.
-func (panicLogFilter) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("panic serving")) {
-		return os.Stderr.Write(line)
-	}
-	return len(line), nil
-}
-
-// serve handles a request, and counts it so that Close can wait for it.
-func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
-	// The lock ensures that no request is added once Close has begun to wait.
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
-		panic(http.ErrAbortHandler)
-	}
-	s.serving.Add(1)
-	s.mu.Unlock()
-
-	defer s.serving.Done()
-	s.handler.ServeHTTP(w, r)
-}
-
-// listenAndServe opens the listener and serves it.
-func (s *Server) listenAndServe(addr string) error {
-	listener, err := s.newListener(addr)
-	if err != nil {
-		return err
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed {
-		_ = listener.Close()
-		return net.ErrClosed
-	}
-
-	accepted := make(chan struct{})
-	s.listener = listener
-	s.accepted = accepted
-	s.addr = listener.Addr().String()
-	s.serving.Go(func() {
-		defer close(accepted)
-		// Serve ends with Close or GoDown, and a loopback listener has no other
-		// errors.
-		if s.tls != nil {
-			_ = s.http.ServeTLS(listener, "", "")
-		} else {
-			_ = s.http.Serve(listener)
-		}
-	})
-	return nil
-}
-
-func (s *Server) newListener(addr string) (net.Listener, error) {
-	if s.options.InMemory {
-		return newPipeListener(), nil
-	}
-	return (&net.ListenConfig{}).Listen(context.Background(), "tcp", addr)
 }
 
 // Close closes the port and all connections, lifts all faults, and returns when

@@ -1,71 +1,10 @@
 package history
 
 import (
-	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 )
-
-// Difference is one way in which a run differs from those without a fault.
-type Difference struct {
-	Verdict Verdict
-	Object  string // a canonical name, such as "pods/default/web-*"
-	Path    string // of a field, if the Verdict is Differs
-	Text    string // says what was found, and what was expected
-	// Excuse says why the difference is only a note. It is "" for a difference
-	// that raises an alarm.
-	Excuse string
-}
-
-// Verdict is the sort of a Difference. The first ones say most about the cause.
-type Verdict uint8
-
-// The verdicts.
-const (
-	Surplus  Verdict = iota // more objects exist, or were created or deleted
-	Restless                // the controller keeps changing an object
-	Missing                 // fewer objects exist
-	Kept                    // an object was not replaced
-	Differs                 // a field has another value
-)
-
-// Name returns the same text for the same difference in any run, such as
-// "missing secrets/default/tls". The names of surplus objects lose their hashes
-// and counters, since one defect makes objects with many of them.
-func (d Difference) Name() string {
-	if d.Verdict == Surplus {
-		d.Object = numberedSuffix.ReplaceAllString(d.Object, "-*")
-	}
-	verdicts := []string{"surplus", "restless", "missing", "kept", "differs"}
-	return verdicts[d.Verdict] + " " + d.subject()
-}
-
-// numberedSuffix matches the last parts of a name that have a digit, or are
-// generated.
-var numberedSuffix = regexp.MustCompile(`(-[a-z]*[0-9*][a-z0-9]*)+$`)
-
-// subject returns the name of the object, followed by a space and the path of
-// the field if there is one.
-func (d Difference) subject() string { return strings.TrimSpace(d.Object + " " + d.Path) }
-
-// compareDifferences puts causes before their effects, as far as that can be
-// guessed: a status follows from the rest.
-func compareDifferences(a, b Difference) int {
-	rank := func(d Difference) Verdict {
-		if strings.HasPrefix(d.Path, "status") {
-			return Differs + 1
-		}
-		return d.Verdict
-	}
-	return cmp.Or(
-		cmp.Compare(rank(a), rank(b)),
-		cmp.Compare(a.Object, b.Object),
-		cmp.Compare(a.Path, b.Path),
-		cmp.Compare(a.Excuse, b.Excuse),
-	)
-}
 
 // Baseline holds some runs without a fault, which all have the same checkpoints.
 // It is not safe for concurrent use.
@@ -153,6 +92,3 @@ func (b *Baseline) Changes() int { return len(b.runs[0].Changes) }
 
 // IsStableName reports whether a name has no random part.
 func (b *Baseline) IsStableName(name string) bool { return b.words.canonical(name) == name }
-
-// String returns a line for a report.
-func (d Difference) String() string { return d.subject() + ": " + d.Text }

@@ -1,0 +1,150 @@
+package harktest
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/gocampus/hark/harktest/internal/history"
+	"github.com/gocampus/hark/harktest/internal/service"
+)
+
+// plansOf derives all plans from a run without a fault, in the order of their
+// steps: the faults of each request, of each watch, and of each step.
+func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans []plan) {
+	for _, sent := range reference.requests {
+		plans = append(plans, plansForRequest(s, reference, baseline, sent)...)
+	}
+
+	changed := changedResources(reference)
+	for _, resource := range slices.Sorted(maps.Keys(changed)) {
+		plans = append(plans, plan{fault: lateWatch, resource: resource})
+		for _, step := range changed[resource] {
+			plans = append(plans, plan{fault: brokenWatch, step: step, resource: resource})
+		}
+	}
+
+	for step := 1; step <= len(s.Steps); step++ {
+		plans = append(plans, plan{fault: downForOneStep, step: step})
+		if step < len(s.Steps) {
+			plans = append(plans, plan{fault: downForTwoSteps, step: step})
+		}
+		if deletesOwner(reference.history.Changes, step) {
+			plans = append(plans, plan{fault: foreground, step: step})
+		}
+	}
+
+	slices.SortStableFunc(plans, func(a, b plan) int { return cmp.Compare(a.step, b.step) })
+	return plans
+}
+
+// plansForRequest returns the faults of one request.
+func plansForRequest(
+	s *Scenario, reference *trial, baseline *history.Baseline, sent sentRequest,
+) (plans []plan) {
+	// A random name does not come again in the next run, so such a request is
+	// identified only by its position.
+	hasRandomName := !baseline.IsStableName(sent.id.name)
+	if hasRandomName {
+		sent.id = sent.anyName
+	}
+
+	add := func(fault faultType, lateResource string) {
+		plans = append(plans, plan{
+			fault:    fault,
+			step:     sent.step,
+			request:  sent.id,
+			resource: lateResource,
+		})
+	}
+
+	// A request that has changed nothing is only refused. That is not tried at the
+	// start, when a process may exit after any error.
+	if !sent.hasChanged {
+		if sent.step > 0 && !sent.isPoll {
+			add(refused, "")
+		}
+		return plans
+	}
+
+	for _, fault := range []faultType{crashAfter, crashBefore, refused, lostResponse} {
+		add(fault, "")
+	}
+	if sent.hasPrecondition {
+		add(conflict, "")
+	}
+
+	resource, _, _ := strings.Cut(sent.id.resource, "/")
+	isCached := reference.watched[resource]
+	if sent.step > 0 && sent.step < len(s.Steps) {
+		add(overtaken, "")
+		if isCached {
+			// With a late watch, the next step meets a cache that lacks this write.
+			add(overtaken, resource)
+		}
+	}
+
+	// If neither the response nor the cache shows a new object, the controller may
+	// create it again. With a random name, the server does not reject that.
+	createsRandomName := sent.hasGenerateName || hasRandomName && sent.id.verb == "create"
+	if createsRandomName && isCached {
+		add(lostResponse, resource)
+	}
+	return plans
+}
+
+// changedResources returns the steps in which the objects of each watched
+// resource have changed.
+func changedResources(reference *trial) map[string][]int {
+	steps := map[string][]int{}
+	for _, c := range reference.history.Changes {
+		if c.Step > 0 && reference.watched[c.Resource] &&
+			!slices.Contains(steps[c.Resource], c.Step) {
+			steps[c.Resource] = append(steps[c.Resource], c.Step)
+		}
+	}
+	return steps
+}
+
+// deletesOwner reports whether, in a step, the user deletes an object that has
+// had children.
+func deletesOwner(changes []history.Change, step int) bool {
+	isOwner := map[types.UID]bool{}
+	for _, c := range changes {
+		if c.New != nil {
+			for _, owner := range c.New.Meta().GetOwnerReferences() {
+				isOwner[owner.UID] = true
+			}
+		}
+		if c.Step == step && c.IsDeletionByUser() && isOwner[c.Old.Meta().GetUID()] {
+			return true
+		}
+	}
+	return false
+}
+
+// earlyDeletions returns shortened scenarios, in which a creation is followed at
+// once by the later step that deletes the object. For example, the steps
+// "create, scale, upgrade, delete" yield "create, delete".
+func earlyDeletions(s *Scenario, reference *trial) (stories [][]Step) {
+	createdIn := map[types.UID]int{}
+	hasStory := map[int]bool{}
+	for _, c := range reference.history.Changes {
+		switch {
+		case c.Author != service.User:
+		case c.Old == nil:
+			createdIn[c.New.Meta().GetUID()] = c.Step
+		case c.IsDeletion():
+			creation := createdIn[c.Old.Meta().GetUID()]
+			hasStepsBetween := creation > 0 && c.Step > creation+1
+			if hasStepsBetween && !hasStory[creation] {
+				hasStory[creation] = true
+				stories = append(stories, append(slices.Clone(s.Steps[:creation]), s.Steps[c.Step-1]))
+			}
+		}
+	}
+	return stories
+}

@@ -1,0 +1,63 @@
+package harktest
+
+import (
+	"github.com/gocampus/hark/harktest/internal/object"
+)
+
+// Compact forgets all past versions. A list or watch from one of them gets 410.
+// Open watches go on.
+func (s *Server) Compact() { s.store.Compact(0) }
+
+// CloseWatches ends all watches, as their timeout would. Changes made after it
+// returns are not sent on them.
+func (s *Server) CloseWatches() { s.handler.CloseWatches() }
+
+// RestartOptions say what the server forgets when it restarts.
+type RestartOptions struct {
+	// Forget drops the history. Only the newest version of each object remains.
+	Forget bool
+	// Renumber gives all objects new versions, beginning after StartVersion, as
+	// after restoring a backup. It implies Forget. Versions become lower than before
+	// unless StartVersion, at most 1<<62, is high.
+	Renumber     bool
+	StartVersion uint64
+}
+
+// Restart breaks all connections and serves again at once, on the same port. It
+// panics if StartVersion is out of range.
+func (s *Server) Restart(o RestartOptions) {
+	if err := validateStartVersion(o.StartVersion); err != nil {
+		panic("harktest: Restart: " + err.Error())
+	}
+
+	switch {
+	case o.Renumber:
+		s.store.SimulateRestore(o.StartVersion, copyForNewVersion)
+	case o.Forget:
+		s.store.Compact(0)
+	}
+	s.conns.closeAll()
+}
+
+// copyForNewVersion returns a copy of v that can be given a new resourceVersion.
+func copyForNewVersion(v *object.Version) *object.Version { return object.New(v.Kind(), v.Copy()) }
+
+// GoDown closes the port and breaks all connections. Clients get "connection
+// refused" until up is called, which listens on the same address again. If another
+// process has taken the address, up fails and may be called again. GoDown panics
+// within Options.Setup.
+func (s *Server) GoDown() (up func() error) {
+	s.mu.Lock()
+	listener, accepted, addr := s.listener, s.accepted, s.addr
+	s.mu.Unlock()
+	if listener == nil {
+		panic("harktest: GoDown: the server is not up yet")
+	}
+
+	// Wait until the listener accepts nothing more, or a connection that is just
+	// being accepted would survive.
+	_ = listener.Close()
+	<-accepted
+	s.conns.closeAll()
+	return func() error { return s.listenAndServe(addr) }
+}
