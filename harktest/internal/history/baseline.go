@@ -6,13 +6,16 @@ import (
 	"strings"
 )
 
-// Baseline holds some runs without a fault, which all have the same checkpoints.
-// It is not safe for concurrent use.
+// A Baseline is what a run with a fault is compared with: several runs without a
+// fault, which all have the same checkpoints. From the ways in which these differ
+// among themselves, it learns which names and values are random. It is not safe
+// for concurrent use.
 type Baseline struct {
-	runs  []*view
-	words vocabulary
-	keys  outsideKeys
-	// isRandom has the fields that have a different value in each run, by
+	runs []*view // at least two; the first one supplies the expected values
+
+	words vocabulary  // recognizes the random parts of the names of objects
+	keys  outsideKeys // does the same for the state outside of the cluster
+	// isRandom holds the fields that have a different value in each run, by
 	// Difference.subject.
 	isRandom map[string]bool
 }
@@ -35,32 +38,38 @@ func (b *Baseline) With(runs ...*Run) *Baseline {
 	}
 
 	for step := range runs[0].Checkpoints {
-		next.findRandomFields(step)
+		next.learnRandomFields(step)
 	}
 	return next
 }
 
-// findRandomFields adds to isRandom the fields in which no two runs agree at a
+// learnRandomFields adds to isRandom the fields in which no two runs agree at a
 // checkpoint. The values a, b, c are random, but a, a, b are not: such a field
 // may just be wrong sometimes.
-func (b *Baseline) findRandomFields(step int) {
+func (b *Baseline) learnRandomFields(step int) {
 	for id, g := range b.runs[0].stateAt(step) {
-		if !g.matters {
+		if !g.isCompared {
 			continue
 		}
 
 		for path := range b.runs[0].fieldsOf(g) {
-			distinct := map[string]bool{}
-			for _, r := range b.runs {
-				if other := r.stateAt(step)[id]; other != nil && r.fieldsOf(other)[path] != nil {
-					distinct[strings.Join(r.fieldsOf(other)[path], ",")] = true
-				}
-			}
-			if len(distinct) == len(b.runs) {
+			if b.distinctValues(step, id, path) == len(b.runs) {
 				b.isRandom[id+" "+path] = true
 			}
 		}
 	}
+}
+
+// distinctValues returns how many different values the runs have in a field at a
+// checkpoint. Runs that lack the field do not count.
+func (b *Baseline) distinctValues(step int, id, path string) int {
+	distinct := map[string]bool{}
+	for _, run := range b.runs {
+		if values := run.valuesAt(step, id, path); values != nil {
+			distinct[strings.Join(values, ",")] = true
+		}
+	}
+	return len(distinct)
 }
 
 // NeverReady returns the conditions Ready and Available of the user's objects
@@ -71,7 +80,7 @@ func (b *Baseline) NeverReady() []string {
 	wasTrue := map[string]bool{}
 	for step := range run.Checkpoints {
 		for id, g := range run.stateAt(step) {
-			if !g.isOfUser || !g.matters {
+			if !g.isCreatedByUser || !g.isCompared {
 				continue
 			}
 			for _, condition := range conditions {
@@ -87,7 +96,7 @@ func (b *Baseline) NeverReady() []string {
 	return slices.Sorted(maps.Keys(wasTrue))
 }
 
-// Changes returns the number of changes in a run.
+// Changes returns the number of changes in the first run.
 func (b *Baseline) Changes() int { return len(b.runs[0].Changes) }
 
 // IsStableName reports whether a name has no random part.

@@ -8,46 +8,50 @@ import (
 	"strings"
 )
 
-// Rules describe the run that is compared.
-type Rules struct {
-	// Ignores reports whether a subject may differ. It is called with the name of
-	// an object, and then with that name, a space and the path of a field.
-	Ignores func(subject string) bool
-	// LateStart is set if the controller may not have seen each state that the
-	// steps have made. It returns the run in which the controller starts only
-	// after a step, or nil.
-	LateStart func(step int) *Run
-	// SkipsStep says that the controller has had no time for one of the steps, and
-	// has not only missed an event.
-	SkipsStep bool
-	// IsForeground says that an owner was deleted in the foreground. To create its
-	// children again then races with the garbage collector, and loops if the
-	// controller is the quicker one.
-	IsForeground bool
-}
-
-// Comparison compares one run with a Baseline.
+// A Comparison compares one run with the references: the runs without a fault
+// in a Baseline. Objects are compared in groups that share a canonical name,
+// such as "pods/default/web-*": first by their number, and then by their
+// fields. A difference that may be harmless is returned with an excuse.
 type Comparison struct {
 	*Baseline
 	run   *view
 	rules Rules
 }
 
+// Rules say what a Comparison must know about the scenario and the fault.
+type Rules struct {
+	// Ignores reports whether a subject may differ. It is called with the name of
+	// an object, and then with that name, a space and the path of a field.
+	Ignores func(subject string) bool
+	// LateStart is set if the fault may have hidden an intermediate state from the
+	// controller. It returns a run in which the controller starts only after the
+	// step, or nil. That run shows what follows from the final state alone, which
+	// is all that can be demanded in this case.
+	LateStart func(step int) *Run
+	// SkipsStep says that the controller missed a whole step, rather than just
+	// some events.
+	SkipsStep bool
+	// IsForeground says that an owner was deleted in the foreground. Creating its
+	// children again then races with the garbage collector, and loops if the
+	// controller is the quicker one.
+	IsForeground bool
+}
+
 // Compare returns the comparison of a run.
 func (b *Baseline) Compare(r *Run, rules Rules) Comparison {
-	return Comparison{b, newView(r, b.words, b.keys), rules}
+	return Comparison{Baseline: b, run: newView(r, b.words, b.keys), rules: rules}
 }
 
 // At returns the differences at a checkpoint, the most telling one first.
 func (c Comparison) At(step int) []Difference {
-	found := pair{c, c.runs[0], step}.differences()
+	found := pair{Comparison: c, reference: c.runs[0], step: step}.differences()
 
 	// A difference counts only if the run differs in it from every reference.
 	for _, other := range c.runs[1:] {
 		if len(found) == 0 {
 			break
 		}
-		again := pair{c, other, step}.differences()
+		again := pair{Comparison: c, reference: other, step: step}.differences()
 		for i, d := range found {
 			if !slices.ContainsFunc(again, func(a Difference) bool { return a.Name() == d.Name() }) {
 				found[i].Excuse = ByChance
@@ -57,7 +61,8 @@ func (c Comparison) At(step int) []Difference {
 	return found
 }
 
-// pair is the run and one without a fault, at one checkpoint.
+// pair compares the run with one reference at one checkpoint. In its methods,
+// got belongs to the run, and want to the reference.
 type pair struct {
 	Comparison
 	reference *view
@@ -68,28 +73,14 @@ type pair struct {
 // duplicates.
 func (p pair) differences() (found []Difference) {
 	for _, id := range keysOfBoth(p.run.stateAt(p.step), p.reference.stateAt(p.step)) {
-		got, want := p.run.groupAt(p.step, id), p.reference.groupAt(p.step, id)
-		if !got.matters && !want.matters || p.rules.Ignores(id) {
-			continue
-		}
-
-		if d := p.compareCounts(id, got, want); d.Text != "" {
-			d.Object = id
-			if name := cmp.Or(got.example, want.example); !strings.HasSuffix(id, "/"+name) {
-				d.Text += ", for example " + name
-			}
-			found = append(found, d)
-		}
-		if len(got.objects) == len(want.objects) {
-			found = append(found,
-				p.compareFields(id, p.run.fieldsOf(got), p.reference.fieldsOf(want))...)
-		}
+		found = append(found, p.compareGroup(id)...)
 	}
 
 	// A controller with a schedule also writes late without a fault, so only a
 	// clear excess makes it restless.
-	if last := p.run.LateChanges(p.step); len(last) > 2*len(p.reference.LateChanges(p.step))+2 {
-		found = append(found, p.Restless(last))
+	tolerated := 2*len(p.reference.LateChanges(p.step)) + 2
+	if late := p.run.LateChanges(p.step); len(late) > tolerated {
+		found = append(found, p.Restless(late))
 	}
 
 	// The author of a controller can do nothing about what the cluster writes.
@@ -101,6 +92,30 @@ func (p pair) differences() (found []Difference) {
 	return slices.CompactFunc(found, func(a, b Difference) bool {
 		return a.Verdict == b.Verdict && a.subject() == b.subject()
 	})
+}
+
+// compareGroup compares the objects with the canonical name id.
+func (p pair) compareGroup(id string) (found []Difference) {
+	got, want := p.run.groupAt(p.step, id), p.reference.groupAt(p.step, id)
+	isCompared := got.isCompared || want.isCompared
+	if !isCompared || p.rules.Ignores(id) {
+		return nil
+	}
+
+	if d := p.compareCounts(id, got, want); d.Text != "" {
+		d.Object = id
+		if name := cmp.Or(got.example, want.example); !strings.HasSuffix(id, "/"+name) {
+			d.Text += ", for example " + name
+		}
+		found = append(found, d)
+	}
+
+	// With a different number of objects, every field would differ.
+	if len(got.objects) == len(want.objects) {
+		fields := p.compareFields(id, p.run.fieldsOf(got), p.reference.fieldsOf(want))
+		found = append(found, fields...)
+	}
+	return found
 }
 
 // keysOfBoth returns the sorted union of the keys of two maps.
@@ -134,13 +149,7 @@ func (p pair) compareCounts(id string, got, want *group) Difference {
 		lateLacksIt := len(p.lateStart().groupAt(p.step, id).objects) <= have
 		return Difference{Verdict: Missing, Text: exist, Excuse: excuseIf(lateLacksIt, byLateStart)}
 	case have > wanted:
-		mayStay := !got.isOfUser || p.rules.SkipsStep
-		lateHasIt := len(p.lateStart().groupAt(p.step, id).objects) >= have
-		hasAnotherName := skipsStates && want.changes == nil &&
-			p.run.stateAt(p.step).count(got.resource) <=
-				p.reference.stateAt(p.step).count(got.resource)
-		isExplained := mayStay && lateHasIt || hasAnotherName
-		return Difference{Verdict: Surplus, Text: exist, Excuse: excuseIf(isExplained, byLateStart)}
+		return Difference{Verdict: Surplus, Text: exist, Excuse: p.excuseOfSurplus(id, got, want)}
 	case isReplaced && got.lastCreation < p.step:
 		// The count is right, but a pod that was not restarted, for example, still
 		// runs with an old configuration.
@@ -159,6 +168,27 @@ func (p pair) compareCounts(id string, got, want *group) Difference {
 		return Difference{Verdict: Surplus, Text: text, Excuse: byCount}
 	}
 	return Difference{}
+}
+
+// excuseOfSurplus returns why the run may have more objects in a group than the
+// reference, or "".
+func (p pair) excuseOfSurplus(id string, got, want *group) string {
+	// The objects may stay if they also do after a late start. For those of the
+	// user, that holds only if the controller missed a whole step.
+	mayStay := !got.isCreatedByUser || p.rules.SkipsStep
+	lateHasThem := len(p.lateStart().groupAt(p.step, id).objects) >= len(got.objects)
+	if mayStay && lateHasThem {
+		return byLateStart
+	}
+
+	// After a missed state, an object may merely have a different name: one that
+	// never occurs in the reference, while the total of its resource is no higher.
+	if p.rules.LateStart == nil || want.changes != nil {
+		return ""
+	}
+	gotTotal := p.run.stateAt(p.step).count(got.resource)
+	wantTotal := p.reference.stateAt(p.step).count(got.resource)
+	return excuseIf(gotTotal <= wantTotal, byLateStart)
 }
 
 // Restless returns the difference for the last changes of a controller that does

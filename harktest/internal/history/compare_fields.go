@@ -10,19 +10,26 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// This file compares the fields of objects at the end of a step: got in the run
+// with a fault, and want in the reference, a run without one. A field is
+// identified by id, the canonical name of its objects, and by its path, as in
+// "pods/default/web-*" and "spec.nodeName".
+//
+// Not every difference is a defect, since two objects may well swap their
+// ports. One that may be harmless gets an excuse, and is only logged as a note.
+// One without an excuse raises an alarm, which fails the test.
+
 // compareFields compares the fields of two groups of the same size.
-func (p pair) compareFields(id string, got, want map[string][]string) (found []Difference) {
+func (p pair) compareFields(id string, got, want fieldValues) (found []Difference) {
 	for _, path := range keysOfBoth(got, want) {
 		d := Difference{Verdict: Differs, Object: id, Path: path}
 		isRandom := p.isRandom[d.subject()] && len(got[path]) == len(want[path])
 		switch {
 		case !isRandom && !slices.Equal(got[path], want[path]):
-			if !p.rules.Ignores(d.subject()) {
-				d.Path = cmp.Or(itemOnlyIn(got, want, path), itemOnlyIn(want, got, path), path)
-				d.Text = showDifference(p.withoutSecrets(id, d.Path, got),
-					p.withoutSecrets(id, d.Path, want), d.Path)
-				d.Excuse = p.excuseOfField(id, path, d.Path)
+			if p.rules.Ignores(d.subject()) {
+				continue
 			}
+			d = p.differenceInValue(id, path, got, want)
 		case isRandom || slices.ContainsFunc(want[path], hasMask):
 			d.Text, d.Excuse = p.compareMasked(id, path)
 		}
@@ -40,12 +47,26 @@ func (p pair) compareFields(id string, got, want map[string][]string) (found []D
 	return found
 }
 
+// differenceInValue returns the Difference for a field whose values differ.
+func (p pair) differenceInValue(id, path string, got, want fieldValues) Difference {
+	item := cmp.Or(itemOnlyIn(got, want, path), itemOnlyIn(want, got, path), path)
+	shownGot := p.withoutSecrets(id, item, got)
+	shownWant := p.withoutSecrets(id, item, want)
+	return Difference{
+		Verdict: Differs,
+		Object:  id,
+		Path:    item,
+		Text:    showDifference(shownGot, shownWant, item),
+		Excuse:  p.excuseOfField(id, path, item),
+	}
+}
+
 // itemOnlyIn returns the path of the outermost list item that contains the field
 // at path, and that is missing from others. It returns "" if there is none. For
 // example, it returns "status.conditions[Ready]" for
 // "status.conditions[Ready].reason" if others lacks that condition. A report
 // then has one line for the item, rather than one for each of its fields.
-func itemOnlyIn(fields, others map[string][]string, path string) string {
+func itemOnlyIn(fields, others fieldValues, path string) string {
 	if fields[path] == nil {
 		return ""
 	}
@@ -78,33 +99,53 @@ var (
 // item equals path, unless the field is in a list item that only one of the runs
 // has. It is then the path of that item.
 func (p pair) excuseOfField(id, path, item string) string {
-	got, want := p.run.valuesAt(p.step, id, path), p.reference.valuesAt(p.step, id, path)
+	got := p.run.valuesAt(p.step, id, path)
 	writer := p.reference.lastWrite(p.step, id, path).Author
-	isLostUpdate := p.reference.hasHad(p.step, id, path, got)
+	isLostUpdate := p.reference.hadValues(p.step, id, path, got)
+	mustAgree := id == outsideID || alarmingPath.MatchString(path)
 	isMessage := strings.Contains(item, "conditions[") && strings.HasSuffix(item, "].message")
+
 	switch {
 	case writer == service.User:
 		return ""
 	case writer == service.Cluster && p.run.lastWrite(p.step, id, path).Author == service.Cluster:
 		return byCluster
-	case id != outsideID && !alarmingPath.MatchString(path) && !isLostUpdate:
+	case !mustAgree && !isLostUpdate:
 		return byChoice
 	case isMessage, p.run.hasEnded(p.step, id, item), p.reference.hasEnded(p.step, id, item):
 		return byWording
 	}
+	return excuseIf(p.dependsOnMissedState(id, path), byLateStart)
+}
 
-	// The field may be a record of a state that the controller has missed. Take
-	// the steps "create v1, upgrade to v2, upgrade to v3". A count of upgrades in
-	// the status is 2 in the reference, but 0 after a late start, so a different
-	// count is excused. The version is v3 in both, so a different version is not.
+// dependsOnMissedState reports whether a field may differ because the controller
+// did not see an intermediate state. To find out, it consults a run in which the
+// controller starts late, and sees only the final state.
+//
+// Take the steps "create v1, upgrade to v2, upgrade to v3". A count of upgrades
+// in the status is 2 in the reference, but 0 after a late start, so a different
+// count is excused. The version is v3 in both, so a different version is not.
+func (p pair) dependsOnMissedState(id, path string) bool {
+	got := p.run.valuesAt(p.step, id, path)
+	want := p.reference.valuesAt(p.step, id, path)
 	late := p.lateStart().valuesAt(p.step, id, path)
-	isRequested := p.reference.isRequested(p.reference.lastWrite(p.step, id, path).Step, want)
+	if slices.Equal(late, want) {
+		return false
+	}
+
+	// A field that a late start does not produce may be left from an earlier
+	// state, or from an object that the user has deleted since.
 	mayOutliveOwner := slices.ContainsFunc(p.run.Changes, func(c Change) bool {
 		return c.Step <= p.step && c.IsDeletionByUser()
 	})
 	isLeftover := late == nil && (got == nil || mayOutliveOwner)
-	mayBeRecord := isLeftover || recordPath.MatchString(path) || !isRequested
-	return excuseIf(mayBeRecord && !slices.Equal(late, want), byLateStart)
+	if isLeftover || recordPath.MatchString(path) {
+		return true
+	}
+
+	// In any other field, a value that the user asked for must still arrive.
+	writtenIn := p.reference.lastWrite(p.step, id, path).Step
+	return !p.reference.isSetByUser(writtenIn, want)
 }
 
 // hasEnded reports whether an item is a condition that was True and is False
@@ -112,7 +153,7 @@ func (p pair) excuseOfField(id, path, item string) string {
 func (v *view) hasEnded(step int, id, item string) bool {
 	status := item + ".status"
 	return slices.Equal(v.valuesAt(step, id, status), []string{`"False"`}) &&
-		v.hasHad(step, id, status, []string{`"True"`})
+		v.hadValues(step, id, status, []string{`"True"`})
 }
 
 // hasMask reports whether a value has one of the placeholders that textCleaner
@@ -130,6 +171,8 @@ func (p pair) compareMasked(id, path string) (text, excuse string) {
 	run, reference := p.run.verbatim, p.reference.verbatim
 	got, want := run.valuesAt(p.step, id, path), reference.valuesAt(p.step, id, path)
 	writer := reference.lastWrite(p.step, id, path).Author
+
+	// Did the step change the value in the reference, and keep it in the run?
 	_, hasPrevious := run.Checkpoints[p.step-1]
 	isRewritten := hasPrevious && !slices.Equal(want, reference.valuesAt(p.step-1, id, path))
 	isKept := !hasPrevious || slices.Equal(got, run.valuesAt(p.step-1, id, path))

@@ -11,12 +11,16 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// This file puts the changes of a run into words, for the reports of
+// harktest.Check: what the controller did in a step, what followed a fault, and
+// where the run first departed from one without a fault.
+
 // maxShownFields bounds the fields in the description of a change.
 const maxShownFields = 4
 
-// changedFields returns the sorted paths that an update has changed, each with
-// its new value.
-func (v *view) changedFields(c *Change) (paths []string, values map[string][]string) {
+// changedFields returns the sorted paths that an update changed, and all fields
+// of the new object.
+func (v *view) changedFields(c *Change) (paths []string, values fieldValues) {
 	old, values := v.fieldsOfObject(c.Old), v.fieldsOfObject(c.New)
 	isUnchanged := func(path string) bool { return slices.Equal(old[path], values[path]) }
 	return slices.DeleteFunc(keysOfBoth(old, values), isUnchanged), values
@@ -67,42 +71,43 @@ func (c Comparison) describe(v *view, change *Change) string {
 // write is a change by the controller.
 type write struct {
 	*Change
-	// effects are equal for changes that do the same in two runs: one for a
-	// creation or deletion, else one for each field.
-	effects []string
+	effects []string // see effectsOf
 }
 
-// writesOf returns the controller's writes from the start of the step from to
-// the checkpoint of step.
-func (c Comparison) writesOf(v *view, from, step int) (writes []write) {
-	for i := range v.Changes[:v.Checkpoints[step].Changes] {
+// writesOf returns the controller's writes in a range of steps, including both
+// ends.
+func (c Comparison) writesOf(v *view, from, to int) (writes []write) {
+	for i := range v.Changes[:v.Checkpoints[to].Changes] {
 		change := &v.Changes[i]
-		if change.Author != service.Controller || change.Step < from {
-			continue
+		if change.Author == service.Controller && change.Step >= from {
+			writes = append(writes, write{Change: change, effects: c.effectsOf(v, change)})
 		}
-
-		id := c.words.idOf(change)
-		w := write{Change: change}
-		if verbOf(change) != "update" {
-			w.effects = []string{verbOf(change) + " " + id}
-		} else {
-			paths, values := v.changedFields(change)
-			for _, path := range paths {
-				effect := id + " " + path
-				if !c.isRandom[effect] {
-					effect += "=" + strings.Join(values[path], ",")
-				}
-				w.effects = append(w.effects, effect)
-			}
-		}
-		writes = append(writes, w)
 	}
 	return writes
 }
 
-// firstWithout returns the first write with an effect that the other writes do
+// effectsOf returns texts that are equal for changes that do the same in two runs:
+// one for each field of an update, and a single one for any other change.
+func (c Comparison) effectsOf(v *view, change *Change) (effects []string) {
+	id := c.words.idOf(change)
+	if verb := verbOf(change); verb != "update" {
+		return []string{verb + " " + id}
+	}
+
+	paths, values := v.changedFields(change)
+	for _, path := range paths {
+		effect := id + " " + path
+		if !c.isRandom[effect] {
+			effect += "=" + strings.Join(values[path], ",")
+		}
+		effects = append(effects, effect)
+	}
+	return effects
+}
+
+// firstUnmatched returns the first write with an effect that the other writes do
 // not have as often, or nil.
-func firstWithout(writes, others []write) *Change {
+func firstUnmatched(writes, others []write) *Change {
 	counts := map[string]int{}
 	for _, w := range others {
 		for _, effect := range w.effects {
@@ -124,14 +129,14 @@ func firstWithout(writes, others []write) *Change {
 // FirstWrites compares the controller's writes in a range of steps. extra
 // describes the first write that it makes only with the fault, and lacking the
 // first that it makes only without. Each is "" if there is none.
-func (c Comparison) FirstWrites(from, step int) (extra, lacking string) {
+func (c Comparison) FirstWrites(from, to int) (extra, lacking string) {
 	reference := c.runs[0]
-	got, want := c.writesOf(c.run, from, step), c.writesOf(reference, from, step)
+	got, want := c.writesOf(c.run, from, to), c.writesOf(reference, from, to)
 
-	if change := firstWithout(got, want); change != nil {
+	if change := firstUnmatched(got, want); change != nil {
 		extra = c.describeWithTime(c.run, change)
 	}
-	if change := firstWithout(want, got); change != nil {
+	if change := firstUnmatched(want, got); change != nil {
 		lacking = c.describeWithTime(reference, change)
 	}
 	return extra, lacking
@@ -141,7 +146,7 @@ func (c Comparison) describeWithTime(v *view, change *Change) string {
 	return fmt.Sprintf("at %v, %s", change.At.Round(time.Millisecond), c.describe(v, change))
 }
 
-// shownAuthors has the authors whose changes a timeline shows.
+// shownAuthors names the authors whose changes a timeline shows.
 var shownAuthors = map[service.Author]string{
 	service.User:       "user",
 	service.Controller: "controller",
@@ -154,7 +159,7 @@ func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 	for i := range c.run.Changes {
 		change := &c.run.Changes[i]
 		// The changes at time 0 are those of the setup, and are never shown.
-		isRecent := change.Step >= step && change.At >= max(since, 1)
+		isRecent := change.Step >= step && change.At >= max(since, time.Nanosecond)
 		if who := shownAuthors[change.Author]; who != "" && isRecent {
 			lines = append(lines, c.timelineLine(change, who))
 		}

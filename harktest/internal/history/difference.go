@@ -12,12 +12,13 @@ type Difference struct {
 	Object  string // a canonical name, such as "pods/default/web-*"
 	Path    string // of a field, if the Verdict is Differs
 	Text    string // says what was found, and what was expected
-	// Excuse says why the difference is only a note. It is "" for a difference
-	// that raises an alarm.
+	// Excuse says why the difference may be harmless, so that it is only logged.
+	// It is "" for a difference that can fail the test.
 	Excuse string
 }
 
-// Verdict is the sort of a Difference. The first ones say most about the cause.
+// Verdict classifies a Difference. Lower values say more about the cause, and
+// are reported first.
 type Verdict uint8
 
 // The verdicts.
@@ -29,6 +30,14 @@ const (
 	Differs                 // a field has another value
 )
 
+var verdictNames = []string{
+	Surplus:  "surplus",
+	Restless: "restless",
+	Missing:  "missing",
+	Kept:     "kept",
+	Differs:  "differs",
+}
+
 // The values of Difference.Excuse.
 const (
 	byCount     = "the objects at the end are the same"
@@ -39,6 +48,7 @@ const (
 	ByChance    = "runs without a fault differ in it too"
 )
 
+// excuseIf returns excuse if it applies, and "" otherwise.
 func excuseIf(applies bool, excuse string) string {
 	if applies {
 		return excuse
@@ -56,8 +66,7 @@ func (d Difference) Name() string {
 	if d.Verdict == Surplus {
 		d.Object = numberedSuffix.ReplaceAllString(d.Object, "-*")
 	}
-	verdicts := []string{"surplus", "restless", "missing", "kept", "differs"}
-	return verdicts[d.Verdict] + " " + d.subject()
+	return verdictNames[d.Verdict] + " " + d.subject()
 }
 
 // numberedSuffix matches the last parts of a name that have a digit, or are
@@ -73,7 +82,7 @@ func (d Difference) subject() string { return strings.TrimSpace(d.Object + " " +
 func compareDifferences(a, b Difference) int {
 	rank := func(d Difference) Verdict {
 		if strings.HasPrefix(d.Path, "status") {
-			return Differs + 1
+			return Differs + 1 // after all verdicts
 		}
 		return d.Verdict
 	}

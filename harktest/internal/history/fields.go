@@ -13,34 +13,63 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
+// fieldValues is the form in which objects are compared: it maps the path of each
+// field to its sorted values. The items of a list are told apart by their name or
+// type, and not by their order. Empty lists and maps count as absent. For example,
+//
+//	{"args": ["b", "a"], "env": [], "ports": [{"name": "web", "port": 80}]}
+//
+// becomes
+//
+//	args[]            "a", "b"
+//	ports[web].name   "web"
+//	ports[web].port   80
+type fieldValues map[string][]string
+
+func (f fieldValues) add(path string, values ...string) { f[path] = append(f[path], values...) }
+
+func (f fieldValues) sort() {
+	for _, values := range f {
+		slices.Sort(values)
+	}
+}
+
 // ForeignAnnotation is what another client adds to cause a conflict. It is not
 // compared.
 const ForeignAnnotation = "harktest.example.com/another-client"
 
-// fieldsOf returns the fields of a group's objects.
-func (v *view) fieldsOf(g *group) map[string][]string {
+// fieldsOf returns the merged fields of a group's objects. The result is
+// cached, and must not be modified.
+func (v *view) fieldsOf(g *group) fieldValues {
 	if g.fields != nil {
 		return g.fields
 	}
 
-	g.fields = map[string][]string{}
+	g.fields = fieldValues{}
 	for _, version := range g.objects {
 		for path, values := range v.fieldsOfObject(version) {
-			g.fields[path] = append(g.fields[path], values...)
+			g.fields.add(path, values...)
 		}
 	}
-	for _, values := range g.fields {
-		slices.Sort(values)
-	}
+	g.fields.sort()
 	return g.fields
 }
 
-// fieldsOfObject returns the fields of an object, which may be nil.
-func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
+// fieldsOfObject returns the fields of an object, or nil if version is nil. The
+// result is cached, and must not be modified.
+func (v *view) fieldsOfObject(version *object.Version) fieldValues {
 	if version == nil || v.flattened[version] != nil {
 		return v.flattened[version]
 	}
 
+	fields := v.flatten(contentOf(version), keepKey)
+	fields.maskGeneration(version.Meta().GetGeneration())
+	v.flattened[version] = fields
+	return fields
+}
+
+// contentOf returns the parts of an object that are compared, as decoded JSON.
+func contentOf(version *object.Version) map[string]any {
 	var content map[string]any
 	encoded, err := version.JSON(version.Kind())
 	if err == nil {
@@ -69,78 +98,88 @@ func (v *view) fieldsOfObject(version *object.Version) map[string][]string {
 			delete(metadata, field)
 		}
 	}
-	fields := v.flatten(content, func(key string) (string, bool) { return key, false })
-
-	// A fault may change the number of generations. So for a field such as
-	// observedGeneration, it only counts whether it is up to date.
-	generation := []string{strconv.FormatInt(version.Meta().GetGeneration(), 10)}
-	for path, values := range fields {
-		isGeneration := strings.HasPrefix(path, "status.") && strings.HasSuffix(path, "Generation")
-		if isGeneration && slices.Equal(values, generation) {
-			fields[path] = []string{"the current generation"}
-		}
-	}
-
-	v.flattened[version] = fields
-	return fields
+	return content
 }
 
-// flatten returns the sorted values of each path in decoded JSON. The items of a
-// list are told apart by their name or type, and not by their order. Empty lists
-// and maps count as absent. For example,
-//
-//	{"args": ["b", "a"], "env": [], "ports": [{"name": "web", "port": 80}]}
-//
-// becomes
-//
-//	args[]            "a", "b"
-//	ports[web].name   "web"
-//	ports[web].port   80
-//
-// Keys and the names of items go through canonical. Several random ones share a
-// path, so each of them gets a value there, by which they are counted.
-func (v *view) flatten(
-	root any, canonical func(key string) (name string, isRandom bool),
-) map[string][]string {
-	fields := map[string][]string{}
-	var walk func(path string, value any, isCounted bool)
-	walk = func(path string, value any, isCounted bool) {
+// maskGeneration replaces the current generation by a placeholder in fields such
+// as status.observedGeneration. A fault may change the number of generations, so
+// all that counts is whether such a field is up to date.
+func (f fieldValues) maskGeneration(generation int64) {
+	current := []string{strconv.FormatInt(generation, 10)}
+	for path, values := range f {
+		isGeneration := strings.HasPrefix(path, "status.") && strings.HasSuffix(path, "Generation")
+		if isGeneration && slices.Equal(values, current) {
+			f[path] = []string{"the current generation"}
+		}
+	}
+}
+
+// A keyFunc returns the form in which a key of a map, or the name of a list item,
+// appears in a path. isRandom reports whether it has replaced random parts.
+type keyFunc func(key string) (name string, isRandom bool)
+
+// keepKey is the keyFunc that changes nothing.
+func keepKey(key string) (name string, isRandom bool) { return key, false }
+
+// flatten returns the fields of decoded JSON.
+func (v *view) flatten(root any, canonical keyFunc) fieldValues {
+	f := flattener{clean: v.clean, canonical: canonical, fields: fieldValues{}}
+	f.walk("", root)
+	f.fields.sort()
+	return f.fields
+}
+
+// flattener holds the state of one call of flatten.
+type flattener struct {
+	clean     func(string) string // masks times, UIDs and the like in keys and values
+	canonical keyFunc
+
+	fields fieldValues // the result
+}
+
+// walk adds the value at path, or all the fields below it.
+func (f *flattener) walk(path string, value any) {
+	switch value := value.(type) {
+	case nil:
+		// A null counts as absent.
+	case map[string]any:
+		for key, member := range value {
+			if key != ForeignAnnotation {
+				name, isRandom := f.canonical(f.clean(key))
+				f.walkEntry(strings.TrimPrefix(path+"."+name, "."), member, isRandom)
+			}
+		}
+	case []any:
+		for _, item := range value {
+			name, isRandom := f.canonical(f.clean(nameOfItem(item)))
+			f.walkEntry(path+"["+name+"]", item, isRandom)
+		}
+	case string:
+		f.fields.add(path, strconv.Quote(f.clean(value)))
+	case float64:
+		// A number may be a Unix time.
+		f.fields.add(path, f.clean(strconv.FormatFloat(value, 'f', -1, 64)))
+	default:
+		f.fields.add(path, fmt.Sprint(value))
+	}
+}
+
+// walkEntry adds an entry of a map or list. Entries with random keys share a path,
+// and are counted by its values. So one that is no scalar leaves a placeholder.
+func (f *flattener) walkEntry(path string, value any, hasRandomKey bool) {
+	if hasRandomKey {
 		switch value.(type) {
 		case nil, map[string]any, []any:
-			if isCounted {
-				fields[path] = append(fields[path], "an entry")
-			}
-		}
-
-		switch value := value.(type) {
-		case nil:
-		case map[string]any:
-			for name, member := range value {
-				if name != ForeignAnnotation {
-					name, isRandom := canonical(v.clean(name))
-					walk(strings.TrimPrefix(path+"."+name, "."), member, isRandom)
-				}
-			}
-		case []any:
-			for _, item := range value {
-				members, _ := item.(map[string]any)
-				name, _ := members["name"].(string)
-				itemType, _ := members["type"].(string)
-				name, isRandom := canonical(v.clean(cmp.Or(name, itemType)))
-				walk(path+"["+name+"]", item, isRandom)
-			}
-		case string:
-			fields[path] = append(fields[path], strconv.Quote(v.clean(value)))
-		case float64:
-			fields[path] = append(fields[path], v.clean(strconv.FormatFloat(value, 'f', -1, 64)))
-		default:
-			fields[path] = append(fields[path], fmt.Sprint(value))
+			f.fields.add(path, "an entry")
 		}
 	}
+	f.walk(path, value)
+}
 
-	walk("", root, false /* isCounted */)
-	for _, values := range fields {
-		slices.Sort(values)
-	}
-	return fields
+// nameOfItem returns the name or else the type of a list item, or "".
+func nameOfItem(item any) string {
+	members, _ := item.(map[string]any)
+	name, _ := members["name"].(string)
+	itemType, _ := members["type"].(string)
+	return cmp.Or(name, itemType)
 }

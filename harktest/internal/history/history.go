@@ -1,12 +1,13 @@
-// Package history records what has happened to the objects of a server, and
-// compares runs with each other. It has no clock and no goroutine.
+// Package history records what happens to the objects of a server during a run
+// of harktest.Check, and compares a run that had a fault with the references,
+// which had none. It has no clock and no goroutine.
 //
-// Two runs of one controller differ in many ways that mean nothing. So an object
-// is compared under a canonical name, without its generated parts, and as a set
-// of fields with canonical values: see names.go and state.go. A field that still
-// differs among all runs without a fault is taken to be random, and its value is
-// not compared: see baseline.go. compare.go decides which differences raise an
-// alarm.
+// Two runs of one controller differ in many ways that mean nothing. So an
+// object is compared under a canonical name, without its generated parts
+// (names.go), and as a set of fields with canonical values (fields.go). A field
+// that still differs among all references is taken to be random, and its value
+// is not compared (baseline.go). Of the remaining differences, compare.go and
+// compare_fields.go decide which fail the test.
 package history
 
 import (
@@ -23,7 +24,7 @@ import (
 // Change is one change of an object.
 type Change struct {
 	At     time.Duration // since the start of the run
-	Step   int
+	Step   int           // of the scenario; 0 is the start of the controller
 	Author service.Author
 	// Resource is a plural with its group, such as "deployments.apps".
 	Resource    string
@@ -49,10 +50,10 @@ func (c *Change) IsDeletion() bool {
 	return c.New == nil || c.New.Meta().GetDeletionTimestamp() != nil
 }
 
-// IsDeletionByUser reports whether it is a deletion by a step.
+// IsDeletionByUser reports whether the change is a deletion by the test itself.
 func (c *Change) IsDeletionByUser() bool { return c.Author == service.User && c.IsDeletion() }
 
-// Checkpoint is the end of a step.
+// Checkpoint is the end of a step, at which runs are compared.
 type Checkpoint struct {
 	// Changes is the number of changes so far.
 	Changes int
@@ -66,8 +67,8 @@ type Checkpoint struct {
 // Run is the history of one run. It must not change once it is compared.
 type Run struct {
 	Changes []Change
-	// Checkpoints has the steps at whose end the state should be that of a run
-	// without faults.
+	// Checkpoints holds the ends of the steps, by step. It lacks those that the run
+	// did not finish, or that a fault cut short.
 	Checkpoints map[int]Checkpoint
 }
 
@@ -84,7 +85,8 @@ func (r *Run) Add(c Change) {
 	r.Changes = slices.Insert(r.Changes, position, c)
 }
 
-// LateChanges returns the controller's changes in the last quarter of a step.
+// LateChanges returns the controller's changes in the last quarter of a step,
+// when it should have come to rest.
 func (r *Run) LateChanges(step int) (late []Change) {
 	end := r.Checkpoints[step]
 	for _, c := range r.Changes[end.LastQuarter:end.Changes] {

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// vocabulary has the words that occur in the names of objects in every run
+// vocabulary holds the words that occur in the names of objects in every run
 // without a fault. Any other word is random, or is derived from something
 // random, such as a hash of a UID.
 //
@@ -19,6 +19,7 @@ import (
 // canonical names are "web-tls" and "web-*" in both runs.
 type vocabulary map[string]bool
 
+// word matches a part of a name between two separators.
 var word = regexp.MustCompile(`[^-.:_/]+`)
 
 // vocabularyOf returns the words that all runs have in common, except times.
@@ -30,7 +31,8 @@ func vocabularyOf(runs []*Run) vocabulary {
 			c := &r.Changes[i]
 			names := c.Key.Namespace + "/" + c.Key.Name + "/" + c.metadata().GetGenerateName()
 			for _, w := range word.FindAllString(names, -1) {
-				if (common == nil || common[w]) && !timestamp.MatchString(w) {
+				isCommonSoFar := common == nil || common[w]
+				if isCommonSoFar && !timestamp.MatchString(w) {
 					own[w] = true
 				}
 			}
@@ -77,9 +79,10 @@ func (v vocabulary) idOf(c *Change) string {
 }
 
 var (
-	// timestamp matches RFC 3339 in the years around virtual time, so a date that
-	// a step has set counts. It also matches the other usual forms of the first
-	// day of virtual time: RFC 1123, digits alone, and Unix time.
+	// timestamp matches the times that stem from the virtual clock, which starts on
+	// 2000-01-01: RFC 3339 from 1999 to 2019, and around that first day also RFC
+	// 1123, plain digits and Unix time (946684800). Other dates, which a step may
+	// have set, do not match, and so are compared.
 	timestamp = regexp.MustCompile(`(1999|20[01]\d)-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?` +
 		`|01 Jan 2000 [\d:]+` +
 		`|\b20000101T?\d+` +
@@ -87,9 +90,16 @@ var (
 	uid = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 )
 
-// textCleaner returns a function that removes from a text what is random in a
-// run: generated names, the addresses of pods, UIDs and times.
+// textCleaner returns a function that replaces what is random in a run by
+// placeholders: generated names, the addresses of pods, times and UIDs.
 func (v vocabulary) textCleaner(r *Run) func(string) string {
+	replacer := newLongestFirstReplacer(v.placeholdersOf(r))
+	return func(text string) string { return maskTimesAndUIDs(replacer.Replace(text)) }
+}
+
+// placeholdersOf maps the random names and pod addresses of a run to their
+// canonical forms.
+func (v vocabulary) placeholdersOf(r *Run) map[string]string {
 	replacements := map[string]string{}
 	for i := range r.Changes {
 		c := &r.Changes[i]
@@ -107,9 +117,12 @@ func (v vocabulary) textCleaner(r *Run) func(string) string {
 			}
 		}
 	}
+	return replacements
+}
 
-	// A Replacer tries its pairs in order. The longest go first, so that the
-	// address 192.0.2.1 does not match the start of 192.0.2.10.
+// newLongestFirstReplacer returns a Replacer that prefers the longest match, so
+// that the address 192.0.2.1 does not match the start of 192.0.2.10.
+func newLongestFirstReplacer(replacements map[string]string) *strings.Replacer {
 	var pairs []string
 	longestFirst := func(a, b string) int {
 		return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b))
@@ -117,17 +130,17 @@ func (v vocabulary) textCleaner(r *Run) func(string) string {
 	for _, text := range slices.SortedFunc(maps.Keys(replacements), longestFirst) {
 		pairs = append(pairs, text, replacements[text])
 	}
-	names := strings.NewReplacer(pairs...)
+	return strings.NewReplacer(pairs...)
+}
 
-	return func(text string) string {
-		text = names.Replace(text)
-
-		// The regular expressions are slow, and most texts cannot match them.
-		mayMatch := strings.Count(text, "-") >= 2 || strings.Contains(text, "2000") ||
-			strings.Contains(text, "946")
-		if !mayMatch {
-			return text
-		}
-		return uid.ReplaceAllString(timestamp.ReplaceAllString(text, "TIME"), "UID")
+// maskTimesAndUIDs replaces the times in a text by "TIME", and the UIDs by "UID".
+func maskTimesAndUIDs(text string) string {
+	// The regular expressions are slow, so first look for what any match contains.
+	mayMatch := strings.Count(text, "-") >= 2 ||
+		strings.Contains(text, "2000") ||
+		strings.Contains(text, "946")
+	if !mayMatch {
+		return text
 	}
+	return uid.ReplaceAllString(timestamp.ReplaceAllString(text, "TIME"), "UID")
 }

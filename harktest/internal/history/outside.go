@@ -1,62 +1,90 @@
 package history
 
-// outsideID is the name of the state outside of the cluster.
+// outsideID is the name under which the state outside of the cluster, the
+// result of harktest.Scenario.Outside, is compared like an object.
 const outsideID = "outside"
 
-// outsideKeys tells which keys in the state outside of the cluster are random.
-// The names of a list's items count as keys.
+// outsideKeys recognizes the random keys in that state, such as the IDs that a
+// fake cloud assigns. The names of a list's items count as keys.
+//
+// Suppose that one run without a fault has the keys "db-main" and "app-4f1c", and
+// another has "db-main" and "app-9e07". Then "app-*" is random, and the key
+// "app-77aa" of a later run is compared in that canonical form. A key "db-copy"
+// stays as it is, since no run had a key of its own of the form "db-*".
 type outsideKeys struct {
 	words vocabulary // those that occur in the keys of every run without a fault
-	// isRandom has the canonical keys, such as "app-*", for which each of these
-	// runs has a key that no other one has.
+	// isRandom holds the canonical keys under which each of these runs has a key
+	// that no other one has.
 	isRandom map[string]bool
 }
 
+// keySet holds the keys of one run.
+type keySet map[string]bool
+
 // outsideKeysOf learns from runs without a fault which keys are random.
 func outsideKeysOf(runs []*Run, names vocabulary) outsideKeys {
-	// Count in how many runs each key and each word occurs.
-	runsWithKey, runsWithWord := map[string]int{}, map[string]int{}
-	var keysOfRuns []map[string]bool
-	for _, r := range runs {
-		keys, words := map[string]bool{}, vocabulary{}
-		v := newView(r, names, outsideKeys{})
-		for _, end := range r.Checkpoints {
-			v.flatten(end.Outside, func(key string) (string, bool) {
-				keys[key] = true
-				return key, false
-			})
-		}
+	var keysOfRuns []keySet
+	for _, run := range runs {
+		keysOfRuns = append(keysOfRuns, collectKeys(run, names))
+	}
 
+	words := commonWords(keysOfRuns)
+	return outsideKeys{words: words, isRandom: randomKeys(keysOfRuns, words)}
+}
+
+// collectKeys returns the keys of a run, at any depth and at any checkpoint.
+func collectKeys(run *Run, names vocabulary) keySet {
+	keys := keySet{}
+	v := newView(run, names, outsideKeys{})
+	for _, end := range run.Checkpoints {
+		// Only the walk is needed, not its result.
+		v.flatten(end.Outside, func(key string) (string, bool) {
+			keys[key] = true
+			return keepKey(key)
+		})
+	}
+	return keys
+}
+
+// commonWords returns the words that occur in the keys of every run.
+func commonWords(keysOfRuns []keySet) vocabulary {
+	var common vocabulary
+	for i, keys := range keysOfRuns {
+		remaining := vocabulary{}
+		for key := range keys {
+			for _, w := range word.FindAllString(key, -1) {
+				if i == 0 || common[w] {
+					remaining[w] = true
+				}
+			}
+		}
+		common = remaining
+	}
+	return common
+}
+
+// randomKeys returns the canonical keys under which every run has a key of its own.
+func randomKeys(keysOfRuns []keySet, words vocabulary) map[string]bool {
+	runsWithKey := map[string]int{}
+	for _, keys := range keysOfRuns {
 		for key := range keys {
 			runsWithKey[key]++
-			for _, w := range word.FindAllString(key, -1) {
-				words[w] = true
-			}
 		}
-		for w := range words {
-			runsWithWord[w]++
-		}
-		keysOfRuns = append(keysOfRuns, keys)
 	}
 
-	k := outsideKeys{words: vocabulary{}}
-	for w, count := range runsWithWord {
-		k.words[w] = count == len(runs)
-	}
-
-	// Keep the canonical keys under which every run has a key of its own.
-	for _, keys := range keysOfRuns {
-		own := map[string]bool{}
+	var random map[string]bool
+	for i, keys := range keysOfRuns {
+		remaining := map[string]bool{}
 		for key := range keys {
-			name := k.words.canonical(key)
-			isRandomSoFar := k.isRandom == nil || k.isRandom[name]
-			if runsWithKey[key] == 1 && isRandomSoFar {
-				own[name] = true
+			name := words.canonical(key)
+			isRandomSoFar := i == 0 || random[name]
+			if isRandomSoFar && runsWithKey[key] == 1 {
+				remaining[name] = true
 			}
 		}
-		k.isRandom = own
+		random = remaining
 	}
-	return k
+	return random
 }
 
 // canonical replaces the random words of a key by "*". A key that is unlike the

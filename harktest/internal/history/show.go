@@ -12,18 +12,28 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 )
 
+// This file formats the values of fields for the reports of harktest.Check. It
+// shortens long values, and keeps the contents of Secrets out of the test's
+// log.
+
 // maxShown bounds the characters of a value in a report.
 const maxShown = 100
 
-// maxShownItemFields is enough for a condition.
+// maxShownItemFields bounds the fields shown of a list item. It is enough for a
+// condition.
 const maxShownItemFields = 5
 
+// showValues formats the values of a field.
 func showValues(values []string) string {
-	text := []rune(strings.Join(values, ", "))
-	switch {
-	case len(values) == 0:
+	if len(values) == 0 {
 		return "nothing"
-	case len(text) > maxShown:
+	}
+	return shorten([]rune(strings.Join(values, ", ")))
+}
+
+// shorten cuts a text off after maxShown characters.
+func shorten(text []rune) string {
+	if len(text) > maxShown {
 		return string(text[:maxShown]) + "…"
 	}
 	return string(text)
@@ -31,30 +41,34 @@ func showValues(values []string) string {
 
 // showDifference returns the text of a Difference in a field or item. Long
 // values are shown from shortly before they differ.
-func showDifference(got, want map[string][]string, path string) string {
-	a, b := []rune(strings.Join(got[path], ", ")), []rune(strings.Join(want[path], ", "))
-	if len(a) > 0 && slices.Equal(a, b) {
+func showDifference(got, want fieldValues, path string) string {
+	gotText := []rune(strings.Join(got[path], ", "))
+	wantText := []rune(strings.Join(want[path], ", "))
+	if len(gotText) > 0 && slices.Equal(gotText, wantText) {
 		// The values are known to differ, so the difference is in a hidden part.
 		return "a value of a Secret differs"
 	}
 
-	common := 0
-	for common < min(len(a), len(b)) && a[common] == b[common] {
-		common++
-	}
-
 	const lead = maxShown / 4 // equal characters before the difference
+	common := commonPrefixLength(gotText, wantText)
 	if common <= maxShown-lead {
 		return fmt.Sprintf("%s instead of %s", showItem(got, path), showItem(want, path))
 	}
 	from := common - lead
-	return fmt.Sprintf("…%s instead of …%s",
-		showValues([]string{string(a[from:])}), showValues([]string{string(b[from:])}))
+	return fmt.Sprintf("…%s instead of …%s", shorten(gotText[from:]), shorten(wantText[from:]))
+}
+
+func commonPrefixLength(a, b []rune) int {
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
 }
 
 // showItem returns the values of a field, or else the fields of the item of a
 // list that has this path.
-func showItem(fields map[string][]string, item string) string {
+func showItem(fields fieldValues, item string) string {
 	if fields[item] != nil || !strings.HasSuffix(item, "]") {
 		return showValues(fields[item])
 	}
@@ -75,12 +89,10 @@ func showItem(fields map[string][]string, item string) string {
 	return "{" + strings.Join(shown, ", ") + "}"
 }
 
-// withoutSecrets returns the fields of an object that begin with a path, as a
-// report may show them.
-func (c Comparison) withoutSecrets(
-	id, prefix string, fields map[string][]string,
-) map[string][]string {
-	shown := map[string][]string{}
+// withoutSecrets returns the fields of the object id whose paths begin with
+// prefix, with the values of Secrets hidden.
+func (c Comparison) withoutSecrets(id, prefix string, fields fieldValues) fieldValues {
+	shown := fieldValues{}
 	for path, values := range fields {
 		switch {
 		case !strings.HasPrefix(path, prefix):
@@ -93,28 +105,34 @@ func (c Comparison) withoutSecrets(
 	return shown
 }
 
-// HideSecrets removes the values of the Secrets in the run and in the first
-// reference from a text.
+// HideSecrets removes from a text the values of all Secrets in the run, and in the
+// first run without a fault.
 func (c Comparison) HideSecrets(text string) string {
 	var secrets []map[string]any
 	for _, change := range slices.Concat(c.run.Changes, c.runs[0].Changes) {
-		if change.Resource == "secrets" && change.New != nil {
-			// A Secret always converts.
-			secret, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(change.New.Object())
-
-			// A report may also show a value in its canonical form, so that is hidden
-			// too, unless it is so short that it may be a mere placeholder.
-			masked := map[string]any{}
-			for name, value := range change.New.Object().(*corev1.Secret).Data {
-				if form := c.run.clean(string(value)); len(form) >= minUniqueLength {
-					masked[name] = form
-				}
-			}
-			secrets = append(secrets, secret, map[string]any{"stringData": masked})
+		if change.Resource != "secrets" || change.New == nil {
+			continue
 		}
+		secret := change.New.Object().(*corev1.Secret)
+		fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(secret) // cannot fail
+		secrets = append(secrets, fields, c.canonicalSecret(secret))
 	}
 	return redact.Text(text, secrets...)
 }
 
-// Canonical removes the random parts of the run from a text.
+// canonicalSecret returns an unstructured Secret with the values of secret in
+// their canonical form, since a report may also show that. It omits those that
+// are so short that they may be mere placeholders.
+func (c Comparison) canonicalSecret(secret *corev1.Secret) map[string]any {
+	values := map[string]any{}
+	for name, value := range secret.Data {
+		if canonical := c.Canonical(string(value)); len(canonical) >= minUniqueLength {
+			values[name] = canonical
+		}
+	}
+	return map[string]any{"stringData": values}
+}
+
+// Canonical replaces the random parts of a text, such as generated names and
+// times, by placeholders.
 func (c Comparison) Canonical(text string) string { return c.run.clean(text) }

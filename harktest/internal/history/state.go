@@ -9,33 +9,31 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// state is the state of a run at a checkpoint, by the canonical names of the objects.
+// A state holds the objects of a run at a checkpoint, which is the end of a
+// step. Generated names differ from run to run, so the objects are grouped by
+// an id without random parts, their canonical name. For example, the pods
+// "web-x7k2p" and "web-9qd4z" form the group "pods/default/web-*".
 type state map[string]*group
 
-// group has the objects with one canonical name, and the history of all that
-// have had it.
+// A group holds the objects with one canonical name, and their history.
 type group struct {
 	resource string
-	objects  []*object.Version
-	changes  []*Change
-	example  string // the real name of one of them, or of one that is gone
-	// matters is set if the group is to be compared. It is not set if only the
-	// setup and the simulated cluster have written these objects, because their
-	// state then follows from that of others.
-	matters bool
-	// isOfUser is set if the user has created one of them.
-	isOfUser bool
+	objects  []*object.Version // those that exist at the checkpoint, in any order
 
-	created, deleted int // by the controller
-	lastCreation     int // the step in which the newest of them was created
+	// These are maintained by add, and also cover the objects that are gone.
+	changes          []*Change
+	example          string // the real name of one object
+	created, deleted int    // how many the controller created and deleted
+	lastCreation     int    // the step in which the newest one was created
+	isCreatedByUser  bool   // the user created at least one
+	isCompared       bool   // see needsComparison
 
-	// fields has the sorted values of each path in all objects. It is nil until
-	// fieldsOf has set it.
-	fields map[string][]string
+	// fields caches the result of view.fieldsOf.
+	fields fieldValues
 }
 
-// groupOf returns the group of a canonical name, and adds it if it is missing.
-func (s state) groupOf(id, resource string) *group {
+// ensureGroup returns the group of a canonical name, and adds it if it is missing.
+func (s state) ensureGroup(id, resource string) *group {
 	if s[id] == nil {
 		s[id] = &group{resource: resource}
 	}
@@ -56,19 +54,11 @@ func (s state) count(resource string) (n int) {
 func (g *group) add(c *Change) {
 	g.example = c.Key.Name
 	g.changes = append(g.changes, c)
-
-	// What the cluster writes follows from other objects. Claims still matter,
-	// because they hold data.
-	isSetup := c.Author == service.User && c.Step == 0
-	follows := c.Author == service.Cluster && c.Resource != "persistentvolumeclaims"
-	isRemovalOfUsers := g.isOfUser && c.IsDeletion()
-	if !isSetup && !follows || isRemovalOfUsers {
-		g.matters = true
-	}
+	g.isCompared = g.isCompared || g.needsComparison(c)
 
 	if c.Old == nil {
 		g.lastCreation = c.Step
-		g.isOfUser = g.isOfUser || c.Author == service.User
+		g.isCreatedByUser = g.isCreatedByUser || c.Author == service.User
 	}
 
 	switch {
@@ -80,20 +70,35 @@ func (g *group) add(c *Change) {
 	}
 }
 
-// view is a run with canonical names.
+// needsComparison reports whether a change makes the group worth comparing.
+func (g *group) needsComparison(c *Change) bool {
+	if g.isCreatedByUser && c.IsDeletion() {
+		return true
+	}
+
+	// The setup is the same in every run, and what the simulated cluster writes
+	// follows from other objects. Claims still matter, because they hold data.
+	isSetup := c.Author == service.User && c.Step == 0
+	isDerived := c.Author == service.Cluster && c.Resource != "persistentvolumeclaims"
+	return !isSetup && !isDerived
+}
+
+// A view presents a run in canonical form, without its random parts, so that it
+// can be compared with another.
 type view struct {
 	*Run
-	words vocabulary
-	keys  outsideKeys
-	clean func(string) string
+	words vocabulary          // makes the names of objects canonical
+	keys  outsideKeys         // does so for the keys of the state outside of the cluster
+	clean func(string) string // does so for values
 	// verbatim is a view with the same names of objects, whose values keep their
 	// times and random parts. Its own field verbatim is nil.
 	verbatim *view
+
 	// states caches the results of stateAt.
 	states map[int]state
 	// flattened caches the results of fieldsOfObject, because most objects are in
 	// several states.
-	flattened map[*object.Version]map[string][]string
+	flattened map[*object.Version]fieldValues
 }
 
 func newView(r *Run, words vocabulary, keys outsideKeys) *view {
@@ -104,7 +109,7 @@ func newView(r *Run, words vocabulary, keys outsideKeys) *view {
 			keys:      keys,
 			clean:     clean,
 			states:    map[int]state{},
-			flattened: map[*object.Version]map[string][]string{},
+			flattened: map[*object.Version]fieldValues{},
 		}
 	}
 	v := with(words.textCleaner(r))
@@ -118,37 +123,40 @@ func (v *view) stateAt(step int) state {
 		return s
 	}
 
-	type name struct {
+	end := v.Checkpoints[step]
+	s := v.replay(v.Changes[:end.Changes])
+	if end.Outside != nil {
+		s[outsideID] = &group{isCompared: true, fields: v.flatten(end.Outside, v.keys.canonical)}
+	}
+	v.states[step] = s
+	return s
+}
+
+// replay returns the state that results from a sequence of changes.
+func (v *view) replay(changes []Change) state {
+	type realName struct {
 		resource string
 		key      key.Key
 	}
 
-	// Replay the changes up to the checkpoint, to find the newest version of each
-	// object.
 	s := state{}
-	groups := map[name]*group{}
-	newest := map[name]*object.Version{}
-	end := v.Checkpoints[step]
-	for i := range v.Changes[:end.Changes] {
-		c := &v.Changes[i]
-		n := name{c.Resource, c.Key}
-		if groups[n] == nil {
-			groups[n] = s.groupOf(v.words.idOf(c), c.Resource)
+	groups := map[realName]*group{}
+	newest := map[realName]*object.Version{} // nil after a removal
+	for i := range changes {
+		c := &changes[i]
+		name := realName{resource: c.Resource, key: c.Key}
+		if groups[name] == nil {
+			groups[name] = s.ensureGroup(v.words.idOf(c), c.Resource)
 		}
-		groups[n].add(c)
-		newest[n] = c.New
+		groups[name].add(c)
+		newest[name] = c.New
 	}
 
-	for n, version := range newest {
+	for name, version := range newest {
 		if version != nil {
-			groups[n].objects = append(groups[n].objects, version)
+			groups[name].objects = append(groups[name].objects, version)
 		}
 	}
-
-	if end.Outside != nil {
-		s[outsideID] = &group{matters: true, fields: v.flatten(end.Outside, v.keys.canonical)}
-	}
-	v.states[step] = s
 	return s
 }
 
@@ -160,9 +168,9 @@ func (v *view) valuesAt(step int, id, path string) []string {
 	return v.fieldsOf(v.groupAt(step, id))[path]
 }
 
-// hasHad reports whether a field has had some values before a checkpoint. nil
-// stands for an object without the field.
-func (v *view) hasHad(step int, id, path string, values []string) bool {
+// hadValues reports whether a field had the given values at some time before a
+// checkpoint. nil stands for an object without the field.
+func (v *view) hadValues(step int, id, path string, values []string) bool {
 	for earlier := range step {
 		if len(v.groupAt(earlier, id).objects) > 0 &&
 			slices.Equal(v.valuesAt(earlier, id, path), values) {
@@ -178,8 +186,9 @@ func (v *view) hasHad(step int, id, path string, values []string) bool {
 	})
 }
 
-// isRequested reports whether the user has written a value in a step, in any field.
-func (v *view) isRequested(step int, values []string) bool {
+// isSetByUser reports whether, in a step, the user changed any field to the
+// given values.
+func (v *view) isSetByUser(step int, values []string) bool {
 	for _, c := range v.Changes {
 		if c.Step != step || c.Author != service.User {
 			continue
@@ -194,8 +203,9 @@ func (v *view) isRequested(step int, values []string) bool {
 	return false
 }
 
-// lastWrite returns the last change of a field before a checkpoint. Its Author
-// is the Cluster if there is none.
+// lastWrite returns the last change of a field before a checkpoint. If there is
+// none, the Author of the result is the Cluster. The state outside of the
+// cluster has no history, and counts as written by the controller in this step.
 func (v *view) lastWrite(step int, id, path string) Change {
 	if id == outsideID {
 		return Change{Author: service.Controller, Step: step}
