@@ -1,15 +1,21 @@
-// Package bubble runs foreign code in virtual time. Such code may leave
-// goroutines behind, or block in a way that stops the clock. testing/synctest
-// panics for the first, and hangs for the second.
+// Package bubble runs a user's controller in the virtual time of a
+// testing/synctest bubble, for harktest.Check.
 //
-// That panic has no exported type, and synctest cannot say what holds up its
+// Such code was not written for a bubble. It may leave goroutines behind, which
+// makes synctest panic, or block in a way that stops the clock, which makes it
+// hang. This package tolerates the former, and turns the latter into an error.
+//
+// The panic has no exported type, and synctest cannot say what holds up its
 // clock. So this package reads the texts of the panic and of stack traces.
 package bubble
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,7 +26,8 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// StallError says that the clock of a bubble has stopped.
+// StallError describes a goroutine that keeps the clock of a bubble from
+// advancing.
 type StallError struct {
 	// State is that of the goroutine, such as "IO wait", "sync.Mutex.Lock" or
 	// "running".
@@ -39,13 +46,6 @@ func (e *StallError) IsMutex() bool { return strings.Contains(e.State, "Mutex") 
 // IsBusy reports whether the goroutine keeps computing.
 func (e *StallError) IsBusy() bool { return e.State == "running" || e.State == "runnable" }
 
-const (
-	// tick is the virtual time between two signs of life from the bubble.
-	tick = 250 * time.Millisecond
-	// poll is the real time between two checks for a sign of life.
-	poll = 500 * time.Millisecond
-)
-
 // limit returns the real time for which the clock may stand still for this reason.
 func (e *StallError) limit() time.Duration {
 	switch {
@@ -61,50 +61,71 @@ func (e *StallError) limit() time.Duration {
 // again. If the clock stops, Run gives the bubble up and returns the reason.
 // Otherwise it returns nil.
 func Run(t *testing.T, f func()) *StallError {
-	// A goroutine in the bubble counts ticks for as long as the clock advances.
-	// name is the name of the bubble in stack traces.
-	var ticks atomic.Int64
-	var name atomic.Value
-	done := make(chan struct{})
+	m := &monitor{done: make(chan struct{})}
 	go func() {
-		defer close(done)
+		defer close(m.done)
 		defer ignoreLeftGoroutines()
 		synctest.Test(t, func(t *testing.T) {
-			name.Store(bubbleName.FindString(stacks(false /* all */)))
-			go func() {
-				for sleep.For(t.Context(), tick) == nil {
-					ticks.Add(1)
-				}
-			}()
+			m.name.Store(bubbleName.FindString(string(debug.Stack())))
+			go m.countTicks(t.Context())
 			f()
 		})
 	}()
+	return m.wait()
+}
 
-	// Watch the ticks from outside, in real time. stalled is how long they have
-	// stood still for the same sort of reason, since each sort has its own limit.
-	var stalled time.Duration
-	var last *StallError
-	for seen := int64(-1); ; seen = ticks.Load() {
+// A monitor notices when the clock of a bubble stops. A goroutine inside counts
+// ticks of virtual time, and one outside checks in real time that the count grows.
+type monitor struct {
+	ticks atomic.Int64
+	name  atomic.Value  // a string: the name of the bubble in stack traces
+	done  chan struct{} // closed when the bubble has ended
+}
+
+const (
+	// tick is the virtual time between two ticks.
+	tick = 250 * time.Millisecond
+	// poll is the real time between two checks of their count.
+	poll = 500 * time.Millisecond
+)
+
+// countTicks runs in the bubble until ctx ends.
+func (m *monitor) countTicks(ctx context.Context) {
+	for sleep.For(ctx, tick) == nil {
+		m.ticks.Add(1)
+	}
+}
+
+// wait returns nil when the bubble ends, or a stall once it reaches its limit.
+func (m *monitor) wait() *StallError {
+	var previous *StallError
+	var stalledFor time.Duration
+	seenTicks := int64(-1) // so that the first poll finds no stall
+	for {
 		select {
-		case <-done:
+		case <-m.done:
 			return nil
 		case <-time.After(poll):
 		}
 
-		bubble, _ := name.Load().(string)
 		var stall *StallError
-		if ticks.Load() == seen {
-			stall = findStall(bubble)
+		if m.ticks.Load() == seenTicks {
+			name, _ := m.name.Load().(string)
+			stall = findStall(name)
 		}
 
-		if stall == nil || last == nil || stall.limit() != last.limit() {
-			stalled = 0
+		// Each sort of stall has its own limit, so another sort starts from zero.
+		continues := stall != nil && previous != nil && stall.limit() == previous.limit()
+		if !continues {
+			stalledFor = 0
 		}
-		last = stall
-		if stall != nil && stalled >= stall.limit() {
+		if stall != nil && stalledFor >= stall.limit() {
 			return stall
 		}
-		stalled += poll
+
+		previous = stall
+		stalledFor += poll
+		seenTicks = m.ticks.Load()
 	}
 }
 
@@ -118,29 +139,32 @@ func ignoreLeftGoroutines() {
 	}
 }
 
+// These match parts of the first line of a goroutine's stack trace, such as
+//
+//	goroutine 7 [sync.Mutex.Lock, synctest bubble 1]:
 var (
-	bubbleName = regexp.MustCompile(`synctest bubble \d+\b`)
-	header     = regexp.MustCompile(`^goroutine \d+[^\[]*\[([^,\]]*)`)
+	bubbleName     = regexp.MustCompile(`synctest bubble \d+\b`)
+	goroutineState = regexp.MustCompile(`^goroutine \d+[^\[]*\[([^,\]]*)`)
 )
 
-// stacks returns the stack trace of the calling goroutine, or those of all.
-func stacks(all bool) string {
+// allStacks returns the stack traces of all goroutines.
+func allStacks() string {
 	for size := 1 << 12; ; size *= 4 {
 		buffer := make([]byte, size)
-		if n := runtime.Stack(buffer, all); n < size {
+		if n := runtime.Stack(buffer, true /* all */); n < size {
 			return string(buffer[:n])
 		}
 	}
 }
 
-// findStall returns a goroutine of a bubble that keeps its clock from advancing,
-// or nil. A running one comes first, because the others may only be waiting for
-// it.
+// findStall returns a goroutine of a bubble that keeps its clock from
+// advancing, or nil. Of several, it picks the one with the longest limit. So a
+// running one comes first, as the others may only be waiting for it.
 func findStall(bubble string) *StallError {
 	var found []*StallError
-	for stack := range strings.SplitSeq(stacks(true /* all */), "\n\n") {
+	for stack := range strings.SplitSeq(allStacks(), "\n\n") {
 		first, _, _ := strings.Cut(stack, "\n")
-		state := header.FindStringSubmatch(first)
+		state := goroutineState.FindStringSubmatch(first)
 
 		// A durably blocked goroutine does not hold up the clock.
 		isInBubble := state != nil && bubble != "" && bubbleName.FindString(first) == bubble
@@ -153,6 +177,6 @@ func findStall(bubble string) *StallError {
 		return nil
 	}
 	return slices.MaxFunc(found, func(a, b *StallError) int {
-		return int(a.limit().Seconds() - b.limit().Seconds())
+		return cmp.Compare(a.limit(), b.limit())
 	})
 }
