@@ -1,5 +1,6 @@
 // Package direct passes a client's request to an http.Handler, without a
-// connection. So the handler gets the request's context.
+// connection. The handler thus sees the values in the request's context, by
+// which harktest.Check marks the requests of the controller under test.
 package direct
 
 import (
@@ -10,6 +11,7 @@ import (
 	"strconv"
 )
 
+// errAborted is returned if the handler aborts before it sends a header.
 var errAborted = errors.New("the server has broken the connection")
 
 // RoundTrip calls a handler in a new goroutine, and returns when it has sent the
@@ -46,12 +48,12 @@ func RoundTrip(h http.Handler, sent *http.Request) (*http.Response, error) {
 		ProtoMinor:    1,
 		Header:        w.sent,
 		ContentLength: -1,
-		Body:          body{reader, cancel},
+		Body:          body{Reader: reader, cancel: cancel},
 		Request:       sent,
 	}, nil
 }
 
-// body ends the handler when it is closed.
+// body is the body of a response. Closing it cancels the handler's context.
 type body struct {
 	io.Reader
 	cancel context.CancelFunc
