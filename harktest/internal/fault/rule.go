@@ -10,6 +10,7 @@ import (
 // harktest.Fault. They must stay the same and in the same order, because a Fault
 // is converted to a Rule.
 type Rule struct {
+	// Which requests fail.
 	Verb        string
 	Resource    string
 	Namespace   string
@@ -18,21 +19,25 @@ type Rule struct {
 	Skip        int
 	Times       int
 
+	// The error with which the server answers.
 	Code       int
 	Reason     metav1.StatusReason
 	Message    string
 	Status     *metav1.Status
 	RetryAfter time.Duration
 
+	// Faults of the connection.
 	Refuse         bool
 	Silent         bool
 	Delay          time.Duration
 	BytesPerSecond int
 	CutAfterBytes  int
 
+	// Delays within the server.
 	RemovalDelay time.Duration
 	EventDelay   time.Duration
 
+	// Faults of watches.
 	AfterEvents     int
 	CutEvent        bool
 	EventError      bool
@@ -46,17 +51,20 @@ type Rule struct {
 	NoInitialEnd    bool
 }
 
-// Request has the properties of a request that a Rule can select.
+// Request holds the properties of a request that a Rule can select.
 type Request struct {
 	Verb, Group, Resource, Namespace, Name, Subresource string
 }
 
-// matches reports whether the rule selects a request. An empty field matches
-// anything.
-func (r *Rule) matches(q Request) bool {
-	return (r.Verb == "" || r.Verb == q.Verb) &&
-		(r.Resource == "" || r.Resource == q.Resource || r.Resource == q.Resource+"."+q.Group) &&
-		(r.Namespace == "" || r.Namespace == q.Namespace) &&
-		(r.Name == "" || r.Name == q.Name) &&
-		(r.Subresource == "" || r.Subresource == q.Subresource)
+// matches reports whether the rule selects a request.
+func (r *Rule) matches(req Request) bool {
+	return selects(r.Verb, req.Verb) &&
+		(selects(r.Resource, req.Resource) || r.Resource == req.Resource+"."+req.Group) &&
+		selects(r.Namespace, req.Namespace) &&
+		selects(r.Name, req.Name) &&
+		selects(r.Subresource, req.Subresource)
 }
+
+// selects reports whether a field of a rule matches a value. An empty field
+// matches anything.
+func selects(field, value string) bool { return field == "" || field == value }

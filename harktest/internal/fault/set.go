@@ -6,11 +6,13 @@ import (
 	"time"
 )
 
-// Set holds the active rules. It is safe for concurrent use.
+// Set holds the rules that are in force on a server, and counts the requests
+// that each has affected. The zero Set is empty and ready to use. It is safe
+// for concurrent use.
 type Set struct {
-	mu      sync.Mutex // guards the fields below, and the counts in the rules
-	rules   []*activeRule
-	applied int
+	mu      sync.Mutex    // guards the fields below, and the counts in the rules
+	rules   []*activeRule // oldest first
+	applied int           // see AppliedCount
 }
 
 // activeRule is a rule in force.
@@ -20,7 +22,7 @@ type activeRule struct {
 	// skip is the number of matching requests that still succeed first. left is
 	// the number that still fail after those; it is unused if Times is 0.
 	skip, left int
-	lifted     chan struct{}
+	lifted     chan struct{} // closed once the rule is removed from its Set
 }
 
 // Effect is a rule that applies to a request.
@@ -29,46 +31,46 @@ type Effect struct {
 	lifted <-chan struct{}
 }
 
-// Lifted is closed when the rule is lifted. It stays open when the rule is used
-// up.
+// Lifted returns a channel that is closed when the rule is lifted. It stays
+// open when the rule merely reaches its number of Times.
 func (e *Effect) Lifted() <-chan struct{} { return e.lifted }
 
 // Inject activates a rule. lift ends it; further calls have no effect.
 func (s *Set) Inject(r Rule) (lift func()) {
-	in := &activeRule{Rule: r, skip: r.Skip, left: r.Times, lifted: make(chan struct{})}
+	rule := &activeRule{Rule: r, skip: r.Skip, left: r.Times, lifted: make(chan struct{})}
 	s.mu.Lock()
-	s.rules = append(s.rules, in)
+	s.rules = append(s.rules, rule)
 	s.mu.Unlock()
 
 	return sync.OnceFunc(func() {
 		s.mu.Lock()
-		s.rules = slices.DeleteFunc(s.rules, func(other *activeRule) bool { return other == in })
+		s.rules = slices.DeleteFunc(s.rules, func(other *activeRule) bool { return other == rule })
 		s.mu.Unlock()
-		close(in.lifted)
+		close(rule.lifted)
 	})
 }
 
-// Match returns the effects for a request, oldest rule first, and counts the
-// request in each rule that applies.
-func (s *Set) Match(q Request) []Effect {
+// Apply counts a request against the Skip and Times of each matching rule, and
+// returns the effects for the caller to carry out, oldest rule first.
+func (s *Set) Apply(req Request) []Effect {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	var effects []Effect
-	for _, in := range s.rules {
-		isUsedUp := in.Times > 0 && in.left == 0
-		if !in.matches(q) || isUsedUp {
+	for _, rule := range s.rules {
+		isUsedUp := rule.Times > 0 && rule.left == 0
+		if !rule.matches(req) || isUsedUp {
 			continue
 		}
-		if in.skip > 0 {
-			in.skip--
+		if rule.skip > 0 {
+			rule.skip--
 			continue
 		}
 
-		if in.Times > 0 {
-			in.left--
+		if rule.Times > 0 {
+			rule.left--
 		}
-		effects = append(effects, Effect{Rule: in.Rule, lifted: in.lifted})
+		effects = append(effects, Effect{Rule: rule.Rule, lifted: rule.lifted})
 	}
 
 	s.applied += len(effects)
@@ -83,17 +85,17 @@ func (s *Set) AppliedCount() int {
 	return s.applied
 }
 
-// EventDelay returns the longest delay of events that the active rules give a
-// watch. lifted is closed when that rule is lifted. Without such a rule, both
-// results are zero.
-func (s *Set) EventDelay(q Request) (delay time.Duration, lifted <-chan struct{}) {
+// EventDelay returns the longest EventDelay of the rules that match a watch,
+// and a channel that is closed when that rule is lifted. Without such a rule,
+// both results are zero. It does not count the request.
+func (s *Set) EventDelay(req Request) (delay time.Duration, lifted <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	for _, in := range s.rules {
-		if in.EventDelay > delay && in.matches(q) {
-			delay = in.EventDelay
-			lifted = in.lifted
+	for _, rule := range s.rules {
+		if rule.EventDelay > delay && rule.matches(req) {
+			delay = rule.EventDelay
+			lifted = rule.lifted
 		}
 	}
 	return delay, lifted

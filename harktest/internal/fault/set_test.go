@@ -15,14 +15,14 @@ func TestSet_countsAndOverlapsRules(t *testing.T) {
 	var got []string
 	for range 4 {
 		line := ""
-		for _, e := range s.Match(pods) {
+		for _, e := range s.Apply(pods) {
 			line += fmt.Sprint(e.Code)
 		}
 		got = append(got, line)
 	}
-	s.Match(Request{Verb: "get", Resource: "nodes"})
+	s.Apply(Request{Verb: "get", Resource: "nodes"})
 	lift()
-	got = append(got, fmt.Sprint(len(s.Match(pods))))
+	got = append(got, fmt.Sprint(len(s.Apply(pods))))
 	if want := "[1 12 2 2 0]"; fmt.Sprint(got) != want {
 		t.Errorf("effects = %v; want %v", got, want)
 	}
@@ -31,7 +31,7 @@ func TestSet_countsAndOverlapsRules(t *testing.T) {
 func TestLifted_isClosedOnlyByLifting(t *testing.T) {
 	var s Set
 	lift := s.Inject(Rule{Times: 1})
-	effects := s.Match(Request{})
+	effects := s.Apply(Request{})
 	select {
 	case <-effects[0].Lifted():
 		t.Error("a rule that was used up counts as lifted")
@@ -49,7 +49,7 @@ func TestRule_appliesTheGivenNumberOfTimes(t *testing.T) {
 	for range 8 {
 		wait.Go(func() {
 			for range 50 {
-				hits.Add(int64(len(s.Match(Request{}))))
+				hits.Add(int64(len(s.Apply(Request{}))))
 			}
 		})
 	}

@@ -68,7 +68,7 @@ func (h *Handler) matchFaults(r *http.Request, info RequestInfo) []appliedFault 
 		return nil
 	}
 
-	matched := h.options.Faults.Match(info.faultRequest())
+	matched := h.options.Faults.Apply(info.faultRequest())
 	effects := make([]appliedFault, len(matched))
 	for i, m := range matched {
 		effects[i] = appliedFault{m, info}
