@@ -13,41 +13,41 @@ import (
 	"github.com/gocampus/hark/harktest/internal/history"
 )
 
-// verdicts collects what one call of Check has found.
+// verdicts collects what one call of Check finds: alarms, which fail the test
+// unless the scenario accepts them, and notes, which are only logged.
+//
+// One defect usually shows under many faults. To keep the report short, each
+// symptom is reported once per family of faults, such as "after a crash".
 type verdicts struct {
 	report Report
 
 	// ignores and accepts match the patterns of Scenario.Ignore and Scenario.Accept.
 	ignores, accepts func(string) bool
 
-	// isNoted has the name, family and excuse of each call of noteOnce.
-	isNoted map[[3]string]bool
+	// isNoted holds the differences that noteOnce has reported.
+	isNoted map[noteID]bool
 	// lastNote is the heading of the last of report.Notes. noteOnce adds further
 	// differences of the same plan below it.
 	lastNote string
-	// shownBy has the symptoms of all alarms, by finding.fullName. For each it has
-	// the first plan of each type of fault, because these may have different
-	// causes.
+	// shownBy maps the full name of each reported symptom to the subtests that
+	// showed it. It keeps the first one for each type of fault, because different
+	// types may reveal different causes.
 	shownBy map[string]map[faultType]string
 	// unreached counts the plans whose request was not sent.
 	unreached int
-
-	// skipsLatency is set once a run has stalled on a lock. All later runs then
-	// leave out most of the latency of requests: see trial.pause.
-	skipsLatency bool
-	// hasStalled is set when a plan is given up, until tryAll has seen that.
-	hasStalled bool
-
-	documents *documentCache
 }
 
+// noteID identifies a note, so that it is not repeated.
+type noteID struct{ name, family, excuse string }
+
 func newVerdicts(s *Scenario) *verdicts {
+	// An ignored object or field includes all fields below it.
+	const endOrSubfield = `($|[.\[ ])`
 	return &verdicts{
-		ignores:   matcher(s.Ignore, `($|[.\[ ])`),
-		accepts:   matcher(s.Accept, "$"),
-		isNoted:   map[[3]string]bool{},
-		shownBy:   map[string]map[faultType]string{},
-		documents: new(documentCache),
+		ignores: matcher(s.Ignore, endOrSubfield),
+		accepts: matcher(s.Accept, "$"),
+		isNoted: map[noteID]bool{},
+		shownBy: map[string]map[faultType]string{},
 	}
 }
 
@@ -60,6 +60,10 @@ func (v *verdicts) withoutKnown(f finding) finding {
 	return f
 }
 
+// hasNewSymptom reports whether f has a symptom that is not reported yet.
+func (v *verdicts) hasNewSymptom(f finding) bool { return len(v.withoutKnown(f).symptoms) > 0 }
+
+// isAccepted reports whether Scenario.Accept covers all symptoms of f.
 func (v *verdicts) isAccepted(f finding) bool { return !v.hasFailed(f) }
 
 // hasFailed reports whether a finding has a symptom that is not accepted.
@@ -67,68 +71,85 @@ func (v *verdicts) hasFailed(f finding) bool {
 	return slices.ContainsFunc(f.symptoms, func(s symptom) bool { return !v.accepts(f.fullName(s)) })
 }
 
-// raise reports a finding, unless it has no new symptom.
+// raise reports a finding as an alarm, unless it has no new symptom. It fails t
+// if one of the new symptoms is not accepted.
 func (v *verdicts) raise(t *testing.T, f finding) {
 	t.Helper()
+	if len(f.symptoms) == 0 {
+		return
+	}
 
-	// The new symptoms must be picked first, because the loop makes all of them
-	// known.
-	news := v.withoutKnown(f)
+	subtest := path.Base(t.Name())
+	unreported := v.withoutKnown(f)
+	v.markKnown(f, subtest)
+	if len(unreported.symptoms) == 0 {
+		t.Logf("the same alarm as before: %s", f.fullName(f.symptoms[0]))
+		return
+	}
+
+	alarm := Alarm{
+		Name:     f.symptoms[0].name,
+		Symptoms: unreported.fullNames(),
+		Text:     f.describe(t.Name()),
+	}
+	if f.trial.plan.fault != noFault {
+		alarm.Plan = subtest
+	}
+	v.addAlarm(alarm)
+
+	if v.isAccepted(unreported) {
+		t.Logf("accepted: %s", alarm.Text)
+	} else {
+		t.Error(alarm.Text)
+	}
+}
+
+// markKnown records that a subtest showed the symptoms of f.
+func (v *verdicts) markKnown(f finding, subtest string) {
+	fault := f.trial.plan.fault
 	for _, name := range f.fullNames() {
 		if v.shownBy[name] == nil {
 			v.shownBy[name] = map[faultType]string{}
 		}
-		fault := f.trial.plan.fault
-		v.shownBy[name][fault] = cmp.Or(v.shownBy[name][fault], path.Base(t.Name()))
+		v.shownBy[name][fault] = cmp.Or(v.shownBy[name][fault], subtest)
 	}
-
-	if len(news.symptoms) == 0 {
-		if len(f.symptoms) > 0 {
-			t.Logf("the same alarm as before: %s", f.fullName(f.symptoms[0]))
-		}
-		return
-	}
-
-	// Findings with the same first symptom share one alarm.
-	text := f.describe(t.Name())
-	at := slices.IndexFunc(v.report.Alarms, func(a Alarm) bool {
-		return a.Name == f.symptoms[0].name
-	})
-	if at < 0 {
-		at = len(v.report.Alarms)
-		v.report.Alarms = append(v.report.Alarms, Alarm{Name: f.symptoms[0].name, Text: text})
-		if f.trial.plan.fault != noFault {
-			v.report.Alarms[at].Plan = path.Base(t.Name())
-		}
-	}
-
-	v.report.Alarms[at].Symptoms = append(v.report.Alarms[at].Symptoms, news.fullNames()...)
-	if v.isAccepted(news) {
-		t.Logf("accepted: %s", text)
-		return
-	}
-	t.Error(text)
 }
 
+// addAlarm adds an alarm to the report. If there is one of the same name
+// already, it only adds the symptoms to that one.
+func (v *verdicts) addAlarm(alarm Alarm) {
+	for i, known := range v.report.Alarms {
+		if known.Name == alarm.Name {
+			v.report.Alarms[i].Symptoms = append(known.Symptoms, alarm.Symptoms...)
+			return
+		}
+	}
+	v.report.Alarms = append(v.report.Alarms, alarm)
+}
+
+// note adds a note to the report.
 func (v *verdicts) note(format string, args ...any) {
 	v.lastNote = fmt.Sprintf(format, args...)
 	v.report.Notes = append(v.report.Notes, v.lastNote)
 }
 
-// noteOnce makes a note of a difference with its fault, unless the family of
-// that fault has shown it before.
+// noteOnce adds a note about a difference, unless the same family of faults
+// showed it before. name identifies the difference, text describes it, and
+// excuse says why it is no alarm.
 func (v *verdicts) noteOnce(t *testing.T, r *trial, excuse, name, text string) {
-	id := [3]string{name, r.family(), excuse}
-	if excuse == history.ByChance { // each family would show it
-		id[1] = ""
+	id := noteID{name: name, family: r.family(), excuse: excuse}
+	if excuse == history.ByChance {
+		// The difference needs no fault, so every family would show it.
+		id.family = ""
 	}
 	if v.isNoted[id] {
 		return
 	}
-
 	v.isNoted[id] = true
-	if head := fmt.Sprintf("%s: %s", path.Base(t.Name()), r.describeFault()); head != v.lastNote {
-		v.note("%s", head)
+
+	heading := fmt.Sprintf("%s: %s", path.Base(t.Name()), r.describeFault())
+	if heading != v.lastNote {
+		v.note("%s", heading)
 	}
 	v.report.Notes[len(v.report.Notes)-1] += fmt.Sprintf("\n    %s (no alarm: %s)", text, excuse)
 }
@@ -137,12 +158,23 @@ func (v *verdicts) noteOnce(t *testing.T, r *trial, excuse, name, text string) {
 // has tested nothing.
 func (c *checker) summarize(t *testing.T) {
 	t.Helper()
+	c.noteCaveats()
+	t.Log(c.summary())
+
+	if c.report.Plans == 0 {
+		t.Error("harktest: no fault was injected: does the pattern of -run name a plan?")
+	}
+}
+
+// noteCaveats adds the notes that concern the check as a whole.
+func (c *checker) noteCaveats() {
 	if c.unreached > 0 {
 		c.note("%d plans were skipped, because the controller did not send their requests again",
 			c.unreached)
 	}
 	if c.skipsLatency {
-		c.note("requests took no time, because the controller holds a lock during them; so runs may vary")
+		c.note("requests took no time, " +
+			"because the controller holds a lock during them; so runs may vary")
 	}
 	for _, pattern := range c.scenario.Accept {
 		matches := matcher([]string{pattern}, "$")
@@ -150,34 +182,38 @@ func (c *checker) summarize(t *testing.T) {
 			c.note("%q of Scenario.Accept matches no symptom with its family of faults", pattern)
 		}
 	}
+}
 
-	r := &c.report
+// summary formats the report for the log of the test.
+func (v *verdicts) summary() string {
+	report := &v.report
 	lines := []string{"Without a fault, the controller has done this:"}
-	for _, line := range r.Evidence {
+	for _, line := range report.Evidence {
 		lines = append(lines, "    "+line)
 	}
-	for _, note := range r.Notes {
+	for _, note := range report.Notes {
 		lines = append(lines, "note: "+note)
 	}
 	lines = append(lines, fmt.Sprintf("%d faults were injected; alarms: %d; notes: %d",
-		r.Plans, len(r.Alarms), len(r.Notes)))
+		report.Plans, len(report.Alarms), len(report.Notes)))
 
 	// Alarms with similar names may have one cause, so they are shown together.
 	byName := func(a, b Alarm) int { return cmp.Compare(a.Name, b.Name) }
-	for _, alarm := range slices.SortedFunc(slices.Values(r.Alarms), byName) {
-		var plans []string
-		for _, name := range alarm.Symptoms {
-			plans = slices.AppendSeq(plans, maps.Values(c.shownBy[name]))
-		}
-		slices.Sort(plans)
+	for _, alarm := range slices.SortedFunc(slices.Values(report.Alarms), byName) {
 		lines = append(lines, "    "+strings.Join(alarm.Symptoms, "\n        "),
-			"        see "+strings.Join(slices.Compact(plans), ", "))
+			"        see "+strings.Join(v.subtestsOf(alarm), ", "))
 	}
-	t.Log(strings.Join(lines, "\n"))
+	return strings.Join(lines, "\n")
+}
 
-	if r.Plans == 0 {
-		t.Error("harktest: no fault was injected: does the pattern of -run name a plan?")
+// subtestsOf returns the sorted names of the subtests that showed an alarm.
+func (v *verdicts) subtestsOf(alarm Alarm) []string {
+	var subtests []string
+	for _, name := range alarm.Symptoms {
+		subtests = slices.AppendSeq(subtests, maps.Values(v.shownBy[name]))
 	}
+	slices.Sort(subtests)
+	return slices.Compact(subtests)
 }
 
 // matcher returns a function that reports whether a text begins with one of the

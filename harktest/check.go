@@ -15,19 +15,19 @@ type Report struct {
 	Alarms []Alarm
 	// Notes are the observations that do not fail the test, as they are logged.
 	Notes []string
-	// Evidence says what the controller has done without a fault: at its start,
+	// Evidence says what the controller did without a fault: at its start,
 	// and in each step.
 	Evidence []string
 }
 
-// Alarm is a defect that Check has found.
+// Alarm is a defect that Check found.
 type Alarm struct {
 	// Name is its first symptom, such as "missing secrets/default/tls".
 	Name string
-	// Symptoms has the texts for Scenario.Accept: each symptom with each family of
-	// faults that has caused it.
+	// Symptoms holds the texts for Scenario.Accept: each symptom with each family of
+	// faults that caused it.
 	Symptoms []string
-	// Plan is the name of the first subtest that has shown it. It is "" if the
+	// Plan is the name of the first subtest that showed it. It is "" if the
 	// defect needs no fault.
 	Plan string
 	// Text is the report of that subtest.
@@ -67,10 +67,15 @@ func Check(t *testing.T, s Scenario) Report {
 	s.JobDuration = cmp.Or(s.JobDuration, defaultJobDuration)
 
 	prepareResolver()
-	defer takeOverHandlers()()
-	defer collectLessOften()()
+	restoreHandlers := takeOverHandlers()
+	defer restoreHandlers()
+	restoreGC := collectLessOften()
+	defer restoreGC()
 
-	c := newChecker(&s, newVerdicts(&s))
+	c := newChecker(&s, &checkState{verdicts: newVerdicts(&s)})
+
+	// A run without a fault shows which requests the controller sends, and thus
+	// which faults there are to try.
 	reference := c.playWithoutFaults(t)
 	if reference == nil {
 		return c.report

@@ -12,20 +12,40 @@ import (
 	"github.com/gocampus/hark/harktest/internal/history"
 )
 
-// checker plays the plans for one sequence of steps.
+// A checker does the work of Check for one sequence of steps. It plays the
+// scenario once for each plan, which describes a fault, and compares the state
+// after each step with the baseline, a set of runs without a fault.
+//
+// A difference is at first only a suspicion. It becomes an alarm, which fails
+// the test, if it recurs in several longer runs. Otherwise it is logged as a
+// note, together with an excuse that says why it is no alarm.
 type checker struct {
-	*verdicts
+	*checkState
 	scenario *Scenario
+	// baseline is set before the first plan is tried.
 	baseline *history.Baseline
-	// patient caches the results of patientBaseline, by step.
-	patient map[int]*history.Baseline
-	// lateStarts has the results of lateStart, for the steps that have needed one.
+
+	// patient and lateStarts cache the results of patientBaseline and
+	// playLateStart, by step.
+	patient    map[int]*history.Baseline
 	lateStarts map[int]*history.Run
 }
 
-func newChecker(s *Scenario, v *verdicts) *checker {
+// checkState is shared by all checkers of one call of Check.
+type checkState struct {
+	*verdicts
+	documents documentCache
+
+	// skipsLatency is set once a run has stalled on a lock. All later runs then
+	// leave out most of the latency of requests: see trial.simulateLatency.
+	skipsLatency bool
+	// hasStalled is set by giveUp, and reset by tryAll.
+	hasStalled bool
+}
+
+func newChecker(s *Scenario, shared *checkState) *checker {
 	return &checker{
-		verdicts:   v,
+		checkState: shared,
 		scenario:   s,
 		patient:    map[int]*history.Baseline{},
 		lateStarts: map[int]*history.Run{},
@@ -48,9 +68,6 @@ const (
 	// again. It is higher, because a value may depend on which of two objects is
 	// reconciled first.
 	confirmationsOfValue = 10
-	// restlessRate is the time between two changes at which a controller counts as
-	// restless without a fault.
-	restlessRate = 3 * time.Second
 )
 
 // tryAll runs a subtest for each plan.
@@ -77,7 +94,7 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 	t.Helper()
 	short := *c.scenario
 	short.Steps = steps
-	other := newChecker(&short, c.verdicts)
+	other := newChecker(&short, c.checkState)
 
 	// The shortened scenario needs a baseline of its own.
 	var runs []*history.Run
@@ -94,9 +111,12 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 	}
 	other.baseline = history.NewBaseline(runs...)
 
-	isOfOtherSteps := func(p plan) bool { return !p.skipsStep() || p.step != len(steps)-1 }
-	other.tryAll(t, "early-deletion-",
-		slices.DeleteFunc(plansOf(&short, reference, other.baseline), isOfOtherSteps))
+	// Try only the plans that cut the creation short.
+	creation := len(steps) - 1
+	plans := slices.DeleteFunc(plansOf(&short, reference, other.baseline), func(p plan) bool {
+		return !p.skipsStep() || p.step != creation
+	})
+	other.tryAll(t, "early-deletion-", plans)
 }
 
 // play plays the scenario once, and raises the alarms that need no confirmation.
@@ -104,13 +124,13 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 func (c *checker) play(t *testing.T, o trialOptions) *trial {
 	t.Helper()
 	o.skipsLatency = c.skipsLatency
-	r := &trial{trialOptions: o, scenario: c.scenario, documents: c.documents}
-	running.Store(r)
-	stall := bubble.Run(t, r.play)
+	run := &trial{trialOptions: o, scenario: c.scenario, documents: &c.documents}
+	running.Store(run)
+	stall := bubble.Run(t, run.play)
 
 	switch {
 	case stall == nil:
-		for _, f := range problemsOf(r) {
+		for _, f := range problemsOf(run) {
 			c.raise(t, f)
 		}
 	case stall.IsMutex() && !c.skipsLatency:
@@ -121,26 +141,14 @@ func (c *checker) play(t *testing.T, o trialOptions) *trial {
 	default:
 		c.giveUp(t, o, stall)
 	}
-	return r
+	return run
 }
 
-// giveUp ends a test whose clock has stopped. A plan is only skipped, unless it
-// has caused an endless loop.
+// giveUp ends a test whose virtual clock has stopped. The test fails if the run
+// had no fault or is in an endless loop, and is skipped otherwise.
 func (c *checker) giveUp(t *testing.T, o trialOptions, stall *bubble.StallError) {
 	t.Helper()
-	advice := "It waits for something outside of the test, " +
-		"such as a socket or a channel that was made before Check. " +
-		"Turn off the controller's servers for metrics, probes and webhooks, " +
-		"and give it fakes for other services and for its pods. " +
-		"If it uses wait.NeverStop, set that variable to ctx.Done() in Scenario.Controller."
-	switch {
-	case stall.IsBusy():
-		advice = "It keeps computing without a pause or a request, as in an endless loop."
-	case stall.IsMutex():
-		advice = "It waits for a mutex whose holder sleeps, waits for a slow request or has ended. " +
-			"Hold none during requests, and reset one in a package variable in Scenario.Controller."
-	}
-
+	advice := adviceOnStall(stall)
 	c.hasStalled = true
 	if o.plan.fault == noFault || stall.IsBusy() {
 		t.Fatalf("harktest: the controller cannot run in virtual time. %s\n%v", advice, stall)
@@ -149,35 +157,51 @@ func (c *checker) giveUp(t *testing.T, o trialOptions, stall *bubble.StallError)
 	t.Skip("the controller has stalled: see the notes")
 }
 
+// adviceOnStall tells the user why a controller stops the virtual clock.
+func adviceOnStall(stall *bubble.StallError) string {
+	switch {
+	case stall.IsBusy():
+		return "It keeps computing without a pause or a request, as in an endless loop."
+	case stall.IsMutex():
+		return "It waits for a mutex whose holder sleeps, waits for a slow request or has ended. " +
+			"Hold none during requests, and reset one in a package variable in Scenario.Controller."
+	}
+	return "It waits for something outside of the test, " +
+		"such as a socket or a channel that was made before Check. " +
+		"Turn off the controller's servers for metrics, probes and webhooks, " +
+		"and give it fakes for other services and for its pods. " +
+		"If it uses wait.NeverStop, set that variable to ctx.Done() in Scenario.Controller."
+}
+
 // try plays one plan, and judges its steps in order. It stops at the first alarm
 // that is not accepted, because that defect disturbs the later steps.
 func (c *checker) try(t *testing.T, p plan) {
 	t.Helper()
-	r := c.play(t, trialOptions{
+	run := c.play(t, trialOptions{
 		plan:       p,
 		lastStep:   len(c.scenario.Steps),
 		maxChanges: changeLimit(c.baseline),
 	})
-	if !r.hasFault {
+	if !run.hasFault {
 		c.unreached++
 		t.Skip("the controller has not sent this request in this run")
 	}
 
 	c.report.Plans++
-	if r.failure != nil {
-		c.noteOnce(t, r, "a step has failed, so the later ones were not tested",
-			r.failure.Error(), selfComparison(r).HideSecrets(r.failure.Error()))
+	if run.failure != nil {
+		c.noteOnce(t, run, "a step has failed, so the later ones were not tested",
+			run.failure.Error(), selfComparison(run).HideSecrets(run.failure.Error()))
 	}
-	if slices.ContainsFunc(problemsOf(r), c.hasFailed) {
+	if slices.ContainsFunc(problemsOf(run), c.hasFailed) {
 		return
 	}
 
-	c.checkForeignChange(t, r)
-	comparison := c.compare(t, r, c.baseline)
-	for step := range r.step + 1 {
-		suspicion := c.find(t, r, comparison, step)
+	c.checkForeignChange(t, run)
+	comparison := c.compare(t, run, c.baseline)
+	for step := range run.step + 1 {
+		suspicion := c.judgeStep(t, run, comparison, step)
 		// A confirmation takes several runs, so only new symptoms get one.
-		if len(c.withoutKnown(suspicion).symptoms) > 0 {
+		if c.hasNewSymptom(suspicion) {
 			suspicion = c.confirm(t, suspicion)
 		}
 		c.raise(t, suspicion)
@@ -189,47 +213,75 @@ func (c *checker) try(t *testing.T, p plan) {
 
 // compare returns the comparison of a run with a baseline, under the rules that
 // apply to the run's fault.
-func (c *checker) compare(t *testing.T, r *trial, baseline *history.Baseline) history.Comparison {
+func (c *checker) compare(
+	t *testing.T, run *trial, baseline *history.Baseline,
+) history.Comparison {
 	rules := history.Rules{
 		Ignores:      c.ignores,
-		SkipsStep:    r.plan.skipsStep(),
-		IsForeground: r.plan.fault == foreground,
+		SkipsStep:    run.plan.skipsStep(),
+		IsForeground: run.plan.fault == foreground,
 	}
-	if r.plan.skipsStates() {
-		rules.LateStart = func(step int) *history.Run { return c.lateStart(t, step) }
+	if run.plan.skipsStates() {
+		rules.LateStart = func(step int) *history.Run { return c.playLateStart(t, step) }
 	}
-	return baseline.Compare(&r.history, rules)
+	return baseline.Compare(&run.history, rules)
 }
 
-// find returns the differences after a step that have no excuse. It makes notes
-// of the others.
-func (c *checker) find(t *testing.T, r *trial, comparison history.Comparison, step int) finding {
+// judgeStep returns the differences after a step that have no excuse, and adds
+// the others to the notes of the report.
+func (c *checker) judgeStep(
+	t *testing.T, run *trial, comparison history.Comparison, step int,
+) finding {
 	t.Helper()
-	if r.isRunaway && step >= r.step {
-		return runawayOf(r, comparison)
+	if run.isRunaway && step >= run.step {
+		return runawayOf(run, comparison)
 	}
 
-	f := finding{trial: r, step: step, comparison: comparison, isDifference: true}
-	if _, isCompared := r.history.Checkpoints[step]; !isCompared {
+	f := finding{trial: run, step: step, comparison: comparison, isDifference: true}
+	if _, isCompared := run.history.Checkpoints[step]; !isCompared {
 		return f
 	}
 
 	for _, d := range comparison.At(step) {
 		if d.Excuse != "" {
-			c.noteOnce(t, r, d.Excuse, d.Name(), fmt.Sprintf("after step %d, %v", step, d))
+			c.noteOnce(t, run, d.Excuse, d.Name(), fmt.Sprintf("after step %d, %v", step, d))
 		} else {
-			f.symptoms = append(f.symptoms, symptom{d.Name(), d.String()})
+			f.symptoms = append(f.symptoms, symptomOf(d))
 		}
 	}
 	return f
 }
 
-// confirm plays a plan again several times, up to the step of a suspicion, and
-// gives the controller extra time to repair it. If each of these runs has a new
-// symptom, it returns the finding of the first. Otherwise it returns that of the
-// run that went better. The symptoms may vary, because the order of a map may
-// decide which object is hit.
+// confirm tests whether a suspicion holds, and returns the finding to report in
+// its place. The symptoms that do not recur become notes.
 func (c *checker) confirm(t *testing.T, suspicion finding) finding {
+	t.Helper()
+	confirmed, hasRecurred := c.replay(t, suspicion)
+
+	excuse := fmt.Sprintf("it has lasted for %v, but not for %v more: "+
+		"it is repaired late, or is a race", c.scenario.Settle, patience)
+	if hasRecurred {
+		excuse = "it does not come in each run, so the controller may have a race"
+	}
+
+	for _, s := range c.withoutKnown(suspicion).symptoms {
+		if !confirmed.hasSymptom(s.name) {
+			text := fmt.Sprintf("after step %d, %s", suspicion.step, s.text)
+			c.noteOnce(t, suspicion.trial, excuse, s.name, text)
+		}
+	}
+	return confirmed
+}
+
+// replay plays the plan of a suspicion several more times, up to its step, and
+// gives the controller extra time to repair the difference. If every run has a
+// new symptom, replay returns the finding of the first. Otherwise it stops at
+// the run that went better, and returns the finding of that one. hasRecurred
+// reports whether at least one run had a new symptom.
+//
+// The runs need not have the same symptoms, because the order of a map may
+// decide which object the fault affects.
+func (c *checker) replay(t *testing.T, suspicion finding) (_ finding, hasRecurred bool) {
 	t.Helper()
 	p := suspicion.trial.plan
 	step := suspicion.step
@@ -239,48 +291,42 @@ func (c *checker) confirm(t *testing.T, suspicion finding) finding {
 	}
 
 	baseline := c.patientBaseline(t, step)
-	o := trialOptions{
+	options := trialOptions{
 		plan:               p,
 		lastStep:           step,
 		patience:           patience,
 		maxChanges:         changeLimit(baseline),
 		conflictsByVersion: true,
 	}
-	var confirmed finding
-	excuse := fmt.Sprintf("it has lasted for %v, but not for %v more: it is repaired late, or is a race",
-		c.scenario.Settle, patience)
-	runs := confirmations
-	if strings.HasPrefix(suspicion.symptoms[0].name, "differs ") {
-		runs = confirmationsOfValue
-	}
 
-	for n := range runs {
-		r := c.play(t, o)
-		again := c.find(t, r, c.compare(t, r, baseline), step)
+	var first finding
+	for n := range confirmationsOf(suspicion) {
+		run := c.play(t, options)
+		again := c.judgeStep(t, run, c.compare(t, run, baseline), step)
 		if n == 0 {
-			confirmed = again
+			first = again
 		}
 
-		hasNewSymptom := len(c.withoutKnown(again).symptoms) > 0
-		isAsBad := hasNewSymptom && (!c.isAccepted(again) || c.isAccepted(confirmed))
-		if !isAsBad {
-			confirmed = again
-			break
-		}
-		excuse = "it does not come in each run, so the controller may have a race"
-	}
-
-	// The symptoms that were not confirmed become notes.
-	for _, s := range c.withoutKnown(suspicion).symptoms {
-		isSame := func(other symptom) bool { return other.name == s.name }
-		if !slices.ContainsFunc(confirmed.symptoms, isSame) {
-			c.noteOnce(t, suspicion.trial, excuse, s.name,
-				fmt.Sprintf("after step %d, %s", suspicion.step, s.text))
+		isMilder := c.isAccepted(again) && !c.isAccepted(first)
+		if !c.hasNewSymptom(again) || isMilder {
+			return again, n > 0
 		}
 	}
-	return confirmed
+	return first, true
 }
 
-// changeLimit returns the number of changes beyond which a run is certainly in a
-// loop. Playing such a run to its end would take minutes of CPU time.
-func changeLimit(without *history.Baseline) int { return 300 + 5*without.Changes() }
+// confirmationsOf returns the number of runs in which a suspicion must recur.
+func confirmationsOf(suspicion finding) int {
+	if strings.HasPrefix(suspicion.symptoms[0].name, "differs ") {
+		return confirmationsOfValue
+	}
+	return confirmations
+}
+
+// changeLimit returns the number of changes beyond which a run is taken to be in
+// a loop. Playing such a run to its end would take minutes of CPU time.
+func changeLimit(baseline *history.Baseline) int {
+	// Recovery from a fault takes extra changes, so the limit is generous.
+	const allowance, factor = 300, 5
+	return allowance + factor*baseline.Changes()
+}

@@ -15,22 +15,26 @@ import (
 // Config returns a client configuration without client-side rate limits. Each call
 // returns a new one, which the caller may change.
 func (s *Server) Config() *rest.Config {
-	c := &rest.Config{Host: s.URL(), BearerToken: s.options.Token, QPS: -1}
+	c := &rest.Config{Host: s.URL(), BearerToken: s.options.Token, QPS: noRateLimit}
 	if s.tls != nil {
 		c.CAData = s.tls.authority
 	}
-
 	if s.options.InMemory {
-		c.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			// The listener is looked up for each connection, because the server gets a
-			// new one when it comes up after GoDown.
-			s.mu.Lock()
-			listener := s.listener.(*pipeListener)
-			s.mu.Unlock()
-			return listener.dial(ctx)
-		}
+		c.Dial = s.dialInMemory
 	}
 	return c
+}
+
+// noRateLimit is the rest.Config.QPS that turns off client-go's rate limiter.
+const noRateLimit = -1
+
+// dialInMemory connects to an in-memory server. It looks up the listener each
+// time, because the server gets a new one when it comes up after GoDown.
+func (s *Server) dialInMemory(ctx context.Context, _, _ string) (net.Conn, error) {
+	s.mu.Lock()
+	listener := s.listener.(*pipeListener)
+	s.mu.Unlock()
+	return listener.dial(ctx)
 }
 
 // Kubeconfig returns a kubeconfig file for kubectl and other tools. Its context is

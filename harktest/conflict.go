@@ -1,8 +1,6 @@
 package harktest
 
 import (
-	"slices"
-	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,6 +10,12 @@ import (
 	"github.com/gocampus/hark/harktest/internal/httpapi"
 	"github.com/gocampus/hark/harktest/internal/service"
 )
+
+// This file tests how a controller under Check handles a conflict. Just before
+// one of its writes, another client adds an annotation to the object: the
+// foreign change. A correct controller reads the object again, and so keeps the
+// annotation. One that retries its stale copy with the new resourceVersion
+// overwrites it.
 
 // causeConflict changes the object of a request as another client.
 func (r *trial) causeConflict(info httpapi.RequestInfo) {
@@ -25,20 +29,20 @@ func (r *trial) causeConflict(info httpapi.RequestInfo) {
 		change = func(metav1.Object) {}
 	}
 
-	// The error is ignored: if the object is gone, the controller's write fails
-	// anyway.
 	target := service.Target{
 		Kind:      kind,
 		Namespace: info.Namespace,
 		Name:      info.Name,
 		Author:    service.Cluster,
 	}
+	// The error is ignored: if the object is gone, the controller's write fails
+	// anyway.
 	_ = r.server.service.Touch(target, change)
 }
 
-// addForeignAnnotation gives each object its own value. A controller may copy the
-// annotations of an owner to its child, and that must not look as if it had kept
-// those of the child.
+// addForeignAnnotation makes the foreign change. The value is the object's UID,
+// because a controller may copy the annotations of an owner to its child, and
+// that must not look as if it had kept those of the child.
 func addForeignAnnotation(o metav1.Object) {
 	o.SetAnnotations(labels.Merge(o.GetAnnotations(),
 		labels.Set{history.ForeignAnnotation: string(o.GetUID())}))
@@ -47,7 +51,8 @@ func addForeignAnnotation(o metav1.Object) {
 // undoesForeignChange reports whether c is a write by the controller that
 // removes or replaces the annotation of addForeignAnnotation.
 func undoesForeignChange(c history.Change) bool {
-	if c.Author != service.Controller || c.Old == nil || c.New == nil {
+	isUpdate := c.Old != nil && c.New != nil
+	if c.Author != service.Controller || !isUpdate {
 		return false
 	}
 
@@ -56,58 +61,51 @@ func undoesForeignChange(c history.Change) bool {
 	return before == string(c.Old.Meta().GetUID()) && after != before
 }
 
-// foreignChangeUndoneBy returns the first write that undoes the foreign change
-// in the resource of the plan's conflict. It returns nil if there is none, or if
-// the plan has another fault.
-func (r *trial) foreignChangeUndoneBy() *history.Change {
-	resource, _, _ := strings.Cut(r.plan.request.resource, "/")
+// firstUndoing returns the first write that undoes the foreign change in an
+// object of a resource, or nil.
+func (r *trial) firstUndoing(resource string) *history.Change {
 	for _, c := range r.history.Changes {
-		if r.plan.fault == conflict && c.Resource == resource && undoesForeignChange(c) {
+		if c.Resource == resource && undoesForeignChange(c) {
 			return &c
 		}
 	}
 	return nil
 }
 
-// removesForeignChangeOf reports whether the controller has undone the foreign
-// change of any object of a resource.
-func (r *trial) removesForeignChangeOf(resource string) bool {
-	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
-		return c.Resource == resource && undoesForeignChange(c)
-	})
-}
-
 // checkForeignChange raises an alarm if the controller has undone the change
 // that caused a conflict. It may do so on purpose: a run in which the objects
 // have that change from the start shows whether it does.
-func (c *checker) checkForeignChange(t *testing.T, r *trial) {
+func (c *checker) checkForeignChange(t *testing.T, run *trial) {
 	t.Helper()
-	undoing := r.foreignChangeUndoneBy()
+	if run.plan.fault != conflict {
+		return
+	}
+	undoing := run.firstUndoing(run.plan.request.mainResource())
 	if undoing == nil {
 		return
 	}
 
-	name := selfComparison(r).Canonical(undoing.Resource + "/" + undoing.Key.String())
+	name := selfComparison(run).Canonical(undoing.Resource + "/" + undoing.Key.String())
 	subject := name + " metadata.annotations"
+	if c.ignores(subject) {
+		return
+	}
 	s := symptom{
 		name: "overwritten " + subject,
 		text: subject + ": the annotation of the other client is gone; " +
 			"read the object again after a conflict",
 	}
-	if c.ignores(subject) {
-		return
-	}
 
 	annotated := c.play(t, trialOptions{lastStep: undoing.Step, annotatesAll: true})
-	if annotated.removesForeignChangeOf(undoing.Resource) {
+	if annotated.firstUndoing(undoing.Resource) != nil {
 		const excuse = "the controller also removes foreign annotations without a conflict"
-		c.noteOnce(t, r, excuse, s.name, subject)
+		c.noteOnce(t, run, excuse, s.name, subject)
 		return
 	}
 	c.raise(t, finding{
-		trial:      r,
+		trial:      run,
 		step:       undoing.Step,
-		comparison: selfComparison(r),
+		comparison: selfComparison(run),
 		symptoms:   []symptom{s},
 	})
 }

@@ -14,10 +14,13 @@ import (
 // connection.
 var errBroken = errors.New("harktest: the server broke the connection")
 
-// connections tracks the open connections, so that they can be broken. Each has a
-// context, the parent of its requests' contexts. net/http notices a broken
-// HTTP/1.1 connection only after the request's body has been read, and a request
-// that a fault holds must end before that.
+// connections tracks the open connections of a Server, so that Close, Restart
+// and GoDown can break them. The zero value is ready to use.
+//
+// Each connection has a context, which is the parent of its requests' contexts.
+// Closing the connection would not be enough: net/http notices a broken
+// HTTP/1.1 connection only after the request's body has been read, and a
+// request that a fault holds up must end before that.
 type connections struct {
 	served sync.WaitGroup // the connections that net/http still uses
 
@@ -25,7 +28,8 @@ type connections struct {
 	open map[net.Conn]context.CancelCauseFunc
 }
 
-// add is the server's ConnContext hook, called with each new connection.
+// add tracks a new connection, and returns its context. It is the hook
+// http.Server.ConnContext.
 func (c *connections) add(ctx context.Context, conn net.Conn) context.Context {
 	ctx, cancel := context.WithCancelCause(ctx)
 
@@ -39,7 +43,8 @@ func (c *connections) add(ctx context.Context, conn net.Conn) context.Context {
 	return ctx
 }
 
-// trackState is the server's ConnState hook.
+// trackState forgets a connection once net/http is done with it. It is the hook
+// http.Server.ConnState.
 func (c *connections) trackState(conn net.Conn, state http.ConnState) {
 	if state != http.StateClosed && state != http.StateHijacked {
 		return
@@ -64,15 +69,18 @@ func (c *connections) closeAll() {
 
 	for conn, cancel := range broken {
 		cancel(errBroken)
-
-		// A process that dies does not close its connections in an orderly way. So
-		// skip the TLS close message, and make TCP send a reset.
-		if secure, ok := conn.(*tls.Conn); ok {
-			conn = secure.NetConn()
-		}
-		if tcp, ok := conn.(*net.TCPConn); ok {
-			_ = tcp.SetLinger(0)
-		}
-		_ = conn.Close()
+		reset(conn)
 	}
+}
+
+// reset closes a connection abruptly: it skips the TLS close message, and makes
+// TCP send a reset.
+func reset(conn net.Conn) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
+	_ = conn.Close()
 }

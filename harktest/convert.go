@@ -13,38 +13,45 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// copyInto sets obj to a copy of a version.
+// This file converts between the objects that a test passes to methods such as
+// Server.Create, and those that the server stores. Either may be typed or
+// unstructured: a test may pass a pod as *unstructured.Unstructured, or use its
+// own Go type for a custom resource that the server stores as unstructured.
+
+// copyInto sets obj to a deep copy of version, in the API version of k.
 func copyInto(obj Object, k *kind.Kind, version *object.Version) error {
-	answer, err := version.ObjectAs(k)
+	stored, err := version.ObjectAs(k)
 	if err != nil {
 		return err
 	}
-	answer = answer.DeepCopyObject()
+	stored = stored.DeepCopyObject()
 
 	if u, ok := obj.(*unstructured.Unstructured); ok {
-		return copyIntoUnstructured(u, k, answer)
+		return setUnstructured(u, k, stored)
 	}
 
-	to, from := reflect.ValueOf(obj).Elem(), reflect.ValueOf(answer).Elem()
-	if u, ok := answer.(*unstructured.Unstructured); ok {
+	to, from := reflect.ValueOf(obj).Elem(), reflect.ValueOf(stored).Elem()
+	if u, ok := stored.(*unstructured.Unstructured); ok {
 		// obj is the caller's Go type for a custom resource, which the server stores
 		// as unstructured.
 		to.SetZero()
 		return runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, obj)
 	}
 	if to.Type() != from.Type() {
-		return fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, answer)
+		return fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, stored)
 	}
 	to.Set(from)
 	return nil
 }
 
-func copyIntoUnstructured(u *unstructured.Unstructured, k *kind.Kind, answer runtime.Object) error {
-	if same, ok := answer.(*unstructured.Unstructured); ok {
+// setUnstructured sets u to the content of from. If from is unstructured too,
+// the two share that content.
+func setUnstructured(u *unstructured.Unstructured, k *kind.Kind, from runtime.Object) error {
+	if same, ok := from.(*unstructured.Unstructured); ok {
 		u.Object = same.Object
 		return nil
 	}
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(answer)
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(from)
 	if err != nil {
 		return err
 	}
@@ -53,35 +60,36 @@ func copyIntoUnstructured(u *unstructured.Unstructured, k *kind.Kind, answer run
 	return nil
 }
 
-// toTyped returns a copy of obj of the kind's own type.
-func toTyped(k *kind.Kind, obj Object) (runtime.Object, error) {
+// toStoredType returns a copy of obj, in the Go type in which the server stores
+// the kind.
+func toStoredType(k *kind.Kind, obj Object) (runtime.Object, error) {
 	out := k.New()
 	if reflect.TypeOf(obj) == reflect.TypeOf(out) {
 		return obj.DeepCopyObject(), nil
 	}
 
-	u, ok := obj.(*unstructured.Unstructured)
-	if !ok && !k.IsUnstructured() {
-		return nil, fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, out)
-	} else if !ok {
-		return out, copyIntoUnstructured(out.(*unstructured.Unstructured), k, obj)
+	if u, ok := obj.(*unstructured.Unstructured); ok {
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, out); err != nil {
+			return nil, apierrors.NewBadRequest(decodeErrorMessage(k, u, err))
+		}
+		return out, nil
 	}
 
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, out); err != nil {
-		return nil, apierrors.NewBadRequest(decodeErrorMessage(k, u, err))
+	if !k.IsUnstructured() {
+		return nil, fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, out)
 	}
-	return out, nil
+	return out, setUnstructured(out.(*unstructured.Unstructured), k, obj)
 }
 
-// decodeErrorMessage returns the error of an object that does not fit its kind.
-// The JSON decoder's error names the field, which the converter's does not.
-func decodeErrorMessage(k *kind.Kind, u *unstructured.Unstructured, err error) string {
-	raw, encoding := json.Marshal(u.Object)
-	if encoding != nil {
+// decodeErrorMessage says why u does not fit its kind. It prefers the error of
+// the JSON decoder, which names the field, to convertErr, which does not.
+func decodeErrorMessage(k *kind.Kind, u *unstructured.Unstructured, convertErr error) string {
+	raw, err := json.Marshal(u.Object)
+	if err != nil {
+		return convertErr.Error()
+	}
+	if err := json.Unmarshal(raw, k.New()); err != nil {
 		return err.Error()
 	}
-	if decoding := json.Unmarshal(raw, k.New()); decoding != nil {
-		return decoding.Error()
-	}
-	return err.Error()
+	return convertErr.Error()
 }

@@ -12,13 +12,15 @@ import (
 
 	"github.com/go-logr/logr"
 
-	"github.com/gocampus/hark/workqueue"
-
 	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/workqueue"
 )
 
-// This file collects the errors and panics of a controller under Check.
+// This file records what goes wrong in the controller during a trial, which is
+// one run under Check. Errors are normal, and matter only if they never end.
+// Panics and violations of Scenario.Invariant are called problems, and always
+// raise an alarm.
 
 // controllerError is an error that the controller has reported, or a write that
 // the server has rejected.
@@ -34,16 +36,17 @@ type controllerError struct {
 // failed reconciles through this context, whichever logger it uses. The errors
 // of other libraries are seen if they are logged to the context's logger.
 func (r *trial) withErrorReports(ctx context.Context) context.Context {
-	return logs.WithFailureReport(logr.NewContext(ctx, logr.New(errorSink{r})), func(err error) {
+	ctx = logr.NewContext(ctx, logr.New(errorSink{trial: r}))
+	return logs.WithFailureReport(ctx, func(err error) {
 		if p, ok := errors.AsType[*workqueue.PanicError](err); ok {
-			r.notePanic(p.Value, string(p.Stack))
+			r.recordPanic(p.Value, string(p.Stack))
 		}
-		r.noteError(err, "")
+		r.recordError(err, "")
 	})
 }
 
-// noteError records err, or message if err is nil.
-func (r *trial) noteError(err error, message string) {
+// recordError records err, or message if err is nil.
+func (r *trial) recordError(err error, message string) {
 	if err != nil {
 		message = err.Error()
 	}
@@ -64,9 +67,10 @@ func (r *trial) addError(e controllerError) {
 	}
 }
 
-// noteResponse records a write that the server has rejected. Controllers expect
-// "already exists", and "not found" for a deletion.
-func (r *trial) noteResponse(sent sentRequest, code int) {
+// recordRejection records an error if code says that the server rejected a
+// write. It leaves out what controllers expect: "already exists" for a
+// creation, and "not found" for a deletion.
+func (r *trial) recordRejection(sent sentRequest, code int) {
 	alreadyExists := sent.id.verb == "create" && code == http.StatusConflict
 	alreadyGone := sent.id.verb == "delete" && code == http.StatusNotFound
 	isExpected := alreadyExists || alreadyGone
@@ -77,6 +81,7 @@ func (r *trial) noteResponse(sent sentRequest, code int) {
 	}
 }
 
+// errorsIn returns the errors of a step, oldest first. The run must be over.
 func (r *trial) errorsIn(step int) []controllerError {
 	return slices.DeleteFunc(slices.Clone(r.errors), func(e controllerError) bool {
 		return e.step != step
@@ -106,30 +111,33 @@ func (r *trial) errorAfterRestart() string {
 	return ""
 }
 
-// callInStack matches the name of a function in a stack, without its import path.
-// A logged panic has its stack only as text.
-var callInStack = regexp.MustCompile(`(?m)^(?:\S*/)?(\S+)\(.*\)$`)
-
-// notePanic records a panic under the name of its function.
-func (r *trial) notePanic(value any, stack string) {
+// recordPanic records a panic as a problem, with the top of its stack.
+func (r *trial) recordPanic(value any, stack string) {
 	// The frames above the call of panic belong to the code that has recovered.
 	if at := strings.LastIndex(stack, "\npanic("); at >= 0 {
 		stack = stack[at+1:]
 	}
 
-	// The name is that of the innermost function outside of the runtime.
-	name := "panic"
-	for _, call := range callInStack.FindAllStringSubmatch(stack, -1) {
-		if call[1] != "panic" && !strings.HasPrefix(call[1], "runtime.") {
-			name += " in " + call[1]
-			break
-		}
-	}
-
-	const maxLines = 14
+	const maxLines = 14 // seven frames of two lines each
 	lines := strings.Split(stack, "\n")
 	top := strings.Join(lines[:min(len(lines), maxLines)], "\n")
-	r.noteProblem(name, fmt.Sprintf("%v\n%s", value, top))
+	r.recordProblem(panicName(stack), fmt.Sprintf("%v\n%s", value, top))
+}
+
+// callInStack matches a call in a stack trace, and captures the name of the
+// function without its import path. A logged panic has its stack only as text.
+var callInStack = regexp.MustCompile(`(?m)^(?:\S*/)?(\S+)\(.*\)$`)
+
+// panicName names a panic after the innermost function outside of the runtime,
+// as in "panic in main.reconcile".
+func panicName(stack string) string {
+	for _, call := range callInStack.FindAllStringSubmatch(stack, -1) {
+		function := call[1]
+		if function != "panic" && !strings.HasPrefix(function, "runtime.") {
+			return "panic in " + function
+		}
+	}
+	return "panic"
 }
 
 // errorSink is the logger in the context of the controller. It prints nothing,
@@ -142,18 +150,19 @@ func (errorSink) Info(int, string, ...any)         {}
 func (s errorSink) WithValues(...any) logr.LogSink { return s }
 func (s errorSink) WithName(string) logr.LogSink   { return s }
 
-// Error also notices the panics that Hark's pools and informers log with their stack.
+// Error implements logr.LogSink. Besides the error, it records the panics that
+// Hark's pools and informers log with their stack.
 func (s errorSink) Error(err error, message string, keysAndValues ...any) {
-	s.trial.noteError(err, message)
+	s.trial.recordError(err, message)
 	for pair := range slices.Chunk(keysAndValues, 2) {
 		stack := fmt.Sprint(pair[len(pair)-1])
 		if pair[0] == "stack" && strings.Contains(stack, "\npanic(") {
-			s.trial.notePanic(err, stack)
+			s.trial.recordPanic(err, stack)
 		}
 	}
 }
 
-// problem is an alarm that needs no comparison.
+// A problem is a panic or a violation of the invariant.
 type problem struct {
 	name, text string
 	step       int
@@ -163,23 +172,31 @@ type problem struct {
 // contains a counter, each violation has a new name.
 const maxProblems = 5
 
-// noteProblem records a panic or a violation of the invariant, once for each name.
-func (r *trial) noteProblem(name, text string) {
+// recordProblem records a problem, unless one of the same name is known.
+func (r *trial) recordProblem(name, text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	isKnown := slices.ContainsFunc(r.problems, func(p problem) bool { return p.name == name })
-	if !isKnown && !r.isOver && len(r.problems) < maxProblems {
-		at := time.Since(r.began).Round(time.Millisecond)
-		r.problems = append(r.problems, problem{name, fmt.Sprintf("at %v: %s", at, text), r.step})
+	if r.isOver || len(r.problems) >= maxProblems {
+		return
 	}
+	isKnown := slices.ContainsFunc(r.problems, func(p problem) bool { return p.name == name })
+	if isKnown {
+		return
+	}
+
+	text = fmt.Sprintf("at %v: %s", time.Since(r.began).Round(time.Millisecond), text)
+	r.problems = append(r.problems, problem{name: name, text: text, step: r.step})
 }
 
+// checkInvariant calls Scenario.Invariant, and records its error as a problem.
+// A run with a late start is exempt, because its steps take place without the
+// controller.
 func (r *trial) checkInvariant() {
 	if r.scenario.Invariant == nil || r.startsLate {
 		return
 	}
 	if err := r.scenario.Invariant(r.server); err != nil {
 		firstLine, _, _ := strings.Cut(err.Error(), "\n")
-		r.noteProblem("invariant ("+firstLine+")", err.Error())
+		r.recordProblem("invariant ("+firstLine+")", err.Error())
 	}
 }

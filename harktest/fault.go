@@ -17,13 +17,14 @@ import (
 // Direct access ([Server.Create] and so on) never fails by a fault. Numbers and
 // times must not be negative.
 type Fault struct {
-	// Verb of the requests: get, list, watch, create, update, patch, delete or
-	// deletecollection; "" for any.
+	// Verb selects requests by their verb: get, list, watch, create, update, patch,
+	// delete or deletecollection; "" for any.
 	Verb string
 	// Resource is a plural ("pods"), also with its group ("deployments.apps"); ""
 	// for any, including discovery.
 	Resource string
-	// Namespace, Name and Subresource of the requests; "" for any.
+	// Namespace, Name and Subresource must equal those of a request, unless they
+	// are "".
 	Namespace   string
 	Name        string
 	Subresource string
@@ -33,9 +34,10 @@ type Fault struct {
 	// lifted.
 	Times int
 
-	// Code, from 200 to 599, answers with this HTTP code and its usual Status.
-	// Reason and Message change that Status. The field Status replaces it. A Status
-	// without a code gets Code, or 500. RetryAfter is rounded up to whole seconds.
+	// Code, from 200 to 599, makes the server answer with this HTTP code and the
+	// usual Status object for it. Reason and Message override those parts of the
+	// object, and Status replaces all of it. If Status has no code, it gets Code,
+	// or else 500. RetryAfter is rounded up to whole seconds.
 	Code       int
 	Reason     metav1.StatusReason
 	Message    string
@@ -111,6 +113,7 @@ func (s *Server) Inject(f Fault) (lift func()) {
 	return s.faults.Inject(fault.Rule(f))
 }
 
+// validate returns an error for the first invalid field.
 func (f Fault) validate() error {
 	if f.EventDelay > 0 && max(f.Skip, f.Times, f.AfterEvents) > 0 {
 		return errors.New("EventDelay cannot be combined with Skip, Times or AfterEvents")
@@ -138,9 +141,11 @@ func (f Fault) validate() error {
 	)
 }
 
-// validateHTTPCode rejects codes that cannot answer a request.
+// validateHTTPCode rejects codes that cannot answer a request. It accepts 0,
+// which means that the field is not set.
 func validateHTTPCode(field string, code int) error {
-	if code != 0 && (code < http.StatusOK || code > 599) {
+	isFinalStatus := code >= http.StatusOK && code <= 599
+	if code != 0 && !isFinalStatus {
 		return fmt.Errorf("%s is %d; want 200 to 599", field, code)
 	}
 	return nil

@@ -11,21 +11,33 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// A finding is what is wrong in one run at one step. A finding without symptoms
-// means that all is well.
+// A finding is what Check found wrong at one step of one run, with all that is
+// needed to describe it to the user. A finding without symptoms means that all
+// is well.
 type finding struct {
 	trial      *trial
 	step       int
 	symptoms   []symptom // the most telling one first
 	comparison history.Comparison
-	// isDifference is set if it comes from the comparison at the checkpoint of step.
+	// isDifference is set if the symptoms are differences from the runs without a
+	// fault at the end of the step, rather than, say, a panic during it.
 	isDifference bool
 }
 
-// symptom is one thing that is wrong. Its name is the same in each run that has it.
-type symptom struct{ name, text string }
+// A symptom is one thing that is wrong.
+type symptom struct {
+	name string // the same in every run, such as "missing secrets/default/tls"
+	text string // the details
+}
 
-// fullName returns the text of a symptom for Scenario.Accept.
+func symptomOf(d history.Difference) symptom { return symptom{name: d.Name(), text: d.String()} }
+
+func (f finding) hasSymptom(name string) bool {
+	return slices.ContainsFunc(f.symptoms, func(s symptom) bool { return s.name == name })
+}
+
+// fullName returns the name of a symptom as Scenario.Accept lists it, such as
+// "missing secrets/default/tls after a crash".
 func (f finding) fullName(s symptom) string { return s.name + " " + f.trial.family() }
 
 // fullNames returns the full names of all symptoms, without duplicates.
@@ -58,76 +70,100 @@ func problemsOf(r *trial) (found []finding) {
 
 // runawayOf returns the finding for a run that was stopped as a hot loop.
 func runawayOf(r *trial, comparison history.Comparison) finding {
-	// The controller's changes in the last second show what the loop does.
-	var last []history.Change
-	for _, c := range r.history.Changes {
-		if c.Author == service.Controller && c.At >= r.burst.last.Sub(r.began)-time.Second {
-			last = append(last, c)
-		}
-	}
-
-	s := symptom{
-		name: "restless requests",
-		text: "the controller keeps sending requests that change nothing, without a pause",
-	}
-	if len(last) > 0 {
-		d := comparison.Restless(last)
-		s = symptom{d.Name(), d.String()}
-	} else if len(r.requests) > 0 {
-		s.text += fmt.Sprintf("; the last one was %v", r.requests[len(r.requests)-1].id)
-	}
+	s := loopSymptom(r, comparison)
 	s.text += fmt.Sprintf("\nCheck has stopped the run there as an endless loop, after %d requests",
 		len(r.requests))
 	return finding{trial: r, step: r.step, symptoms: []symptom{s}, comparison: comparison}
 }
 
-// describe returns the report of an alarm. test is the name of the test that has
-// found it.
-func (f finding) describe(test string) string {
-	r := f.trial
-	var text strings.Builder
-	section := func(title string, lines ...string) {
-		if body := strings.Join(lines, "\n"); body != "" {
-			fmt.Fprintf(&text, "\n%s\n    %s", title, strings.ReplaceAll(body, "\n", "\n    "))
+// loopSymptom describes what a hot loop does, judging by its last second.
+func loopSymptom(r *trial, comparison history.Comparison) symptom {
+	since := r.burst.last.Sub(r.began) - time.Second
+	var changes []history.Change
+	for _, c := range r.history.Changes {
+		if c.Author == service.Controller && c.At >= since {
+			changes = append(changes, c)
 		}
 	}
+	if len(changes) > 0 {
+		return symptomOf(comparison.Restless(changes))
+	}
 
+	text := "the controller keeps sending requests that change nothing, without a pause"
+	if len(r.requests) > 0 {
+		text += fmt.Sprintf("; the last one was %v", r.requests[len(r.requests)-1].id)
+	}
+	return symptom{name: "restless requests", text: text}
+}
+
+// describe returns the text of the alarm for f, which must have a symptom. test
+// is the full name of the test that found it.
+func (f finding) describe(test string) string {
+	return f.fullName(f.symptoms[0]) +
+		section("The fault:", f.trial.describeFault()) +
+		f.describeSymptoms() +
+		f.describeTimeline() +
+		section("To repeat it, in the folder of this test:", commandToRun(test)) +
+		section("To accept it, add to the Scenario:", fmt.Sprintf("Accept: %#v", f.fullNames()))
+}
+
+// describeSymptoms lists the symptoms. For differences, it adds the writes at
+// which the run departs from one without a fault.
+func (f finding) describeSymptoms() string {
 	var lines []string
 	for _, s := range f.symptoms {
 		lines = append(lines, s.text)
 	}
 
-	from := r.plan.step
-	timelineTitle := fmt.Sprintf("The changes from the fault at %v on:",
-		r.faultAt.Round(time.Millisecond))
-	if r.plan.fault == lateWatch {
-		// The watch is late in all steps, and the earlier ones have ended well.
-		from = f.step
-		timelineTitle = "The changes from that step on:"
+	step := f.trial.scenario.describeStep(f.step)
+	if !f.isDifference {
+		return section("In "+step+":", lines...)
 	}
 
-	text.WriteString(f.fullName(f.symptoms[0]))
-	section("The fault:", r.describeFault())
-	if f.isDifference {
-		title := fmt.Sprintf("%.0f minutes after %s:",
-			patience.Minutes(), r.scenario.describeStep(f.step))
-		section(title, lines...)
-		extra, lacking := f.comparison.FirstWrites(from, f.step)
-		section("The first write that differs:", extra)
+	extra, lacking := f.comparison.FirstWrites(f.firstAffectedStep(), f.step)
+	return section(fmt.Sprintf("%.0f minutes after %s:", patience.Minutes(), step), lines...) +
+		section("The first write that differs:", extra) +
 		section("The first write that is left out:", lacking)
-	} else {
-		section("In "+r.scenario.describeStep(f.step)+":", lines...)
-	}
-	if r.hasFault {
-		section(timelineTitle, f.comparison.Timeline(from, r.faultAt)...)
+}
+
+// describeTimeline lists the changes that followed the fault, if there was one.
+func (f finding) describeTimeline() string {
+	if !f.trial.hasFault {
+		return ""
 	}
 
+	faultAt := f.trial.faultAt
+	title := fmt.Sprintf("The changes from the fault at %v on:", faultAt.Round(time.Millisecond))
+	if f.trial.plan.fault == lateWatch {
+		title = "The changes from that step on:"
+	}
+	return section(title, f.comparison.Timeline(f.firstAffectedStep(), faultAt)...)
+}
+
+// firstAffectedStep returns the step from which the report shows changes.
+func (f finding) firstAffectedStep() int {
+	if f.trial.plan.fault == lateWatch {
+		// The watch is late in all steps, but the earlier ones ended well.
+		return f.step
+	}
+	return f.trial.plan.step
+}
+
+// section returns a title on a new line, with the lines indented below it. It
+// returns "" if there is nothing to show.
+func section(title string, lines ...string) string {
+	body := strings.Join(lines, "\n")
+	if body == "" {
+		return ""
+	}
+	return fmt.Sprintf("\n%s\n    %s", title, strings.ReplaceAll(body, "\n", "\n    "))
+}
+
+// commandToRun returns the shell command that runs only the given test.
+func commandToRun(test string) string {
 	var pattern []string
 	for name := range strings.SplitSeq(test, "/") {
 		pattern = append(pattern, "^"+regexp.QuoteMeta(name)+"$")
 	}
-	section("To repeat it, in the folder of this test:",
-		fmt.Sprintf("go test -count=1 -run '%s'", strings.Join(pattern, "/")))
-	section("To accept it, add to the Scenario:", fmt.Sprintf("Accept: %#v", f.fullNames()))
-	return text.String()
+	return fmt.Sprintf("go test -count=1 -run '%s'", strings.Join(pattern, "/"))
 }

@@ -11,6 +11,10 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 )
 
+// This file contains all the process-wide state that Check touches: the
+// resolver of package net, the error handlers of client-go, and the garbage
+// collector.
+
 // prepareResolver makes package net create its channels outside of a synctest
 // bubble. It creates them at the first lookup of a host. If that happened within
 // a run, they would belong to its bubble, and a lookup in the next run would end
@@ -28,8 +32,10 @@ var (
 	running atomic.Pointer[trial]
 )
 
-// takeOverHandlers directs the panics that client-go and controller-runtime
-// recover from to the running trial, until restore is called.
+// takeOverHandlers directs the errors and panics that client-go and
+// controller-runtime report to the running trial, and keeps these panics from
+// ending the program, until restore is called. It blocks while another call of
+// Check holds the handlers.
 func takeOverHandlers() (restore func()) {
 	checking.Lock()
 	installHandlers()
@@ -54,7 +60,7 @@ var installHandlers = sync.OnceFunc(func() {
 
 	handleError := func(ctx context.Context, err error, message string, keysAndValues ...any) {
 		if r := running.Load(); r != nil {
-			r.noteError(err, message)
+			r.recordError(err, message)
 			return
 		}
 		for _, handle := range onError {
@@ -63,15 +69,16 @@ var installHandlers = sync.OnceFunc(func() {
 	}
 	utilruntime.ErrorHandlers = []utilruntime.ErrorHandler{handleError}
 
-	utilruntime.PanicHandlers = []func(context.Context, any){func(ctx context.Context, value any) {
+	handlePanic := func(ctx context.Context, value any) {
 		if r := running.Load(); r != nil {
-			r.notePanic(value, string(debug.Stack()))
+			r.recordPanic(value, string(debug.Stack()))
 			return
 		}
 		for _, handle := range onPanic {
 			handle(ctx, value)
 		}
-	}}
+	}
+	utilruntime.PanicHandlers = []func(context.Context, any){handlePanic}
 })
 
 // collectLessOften lets the heap grow fivefold between collections until restore

@@ -10,20 +10,22 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// Kind describes a kind for Register.
+// Kind describes a custom kind for [Server.Register], which serves it without a
+// CustomResourceDefinition.
 type Kind struct {
-	// GroupVersionKind is required, except the group.
+	// GroupVersionKind is required, but its group may be empty.
 	schema.GroupVersionKind
-	// Object is a pointer to the Go type, for a typed kind. It supports protobuf if
-	// the type has a Marshal method. Default nil: objects are
+	// Object is a pointer to a value of the kind's Go type. The kind supports
+	// protobuf if that type has a Marshal method. If Object is nil, the objects are
 	// *unstructured.Unstructured.
 	Object Object
-	// Plural is the resource's name. Default the kind in lower case with an "s".
+	// Plural is the resource's name. It defaults to the kind in lower case,
+	// followed by "s".
 	Plural string
-	// ShortNames and Categories for kubectl. Default none.
+	// ShortNames and Categories are optional names by which kubectl finds the kind.
 	ShortNames []string
 	Categories []string
-	// ClusterScoped objects have no namespace. Default namespaced.
+	// ClusterScoped says that the objects have no namespace.
 	ClusterScoped bool
 	// NoStatus removes the status subresource. The status is then an ordinary field.
 	NoStatus bool

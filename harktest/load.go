@@ -27,7 +27,7 @@ func (s *Server) Load(in io.Reader) (int, error) {
 	documents, parseErr := s.documents.parse(in)
 	stored := 0
 	for _, document := range documents {
-		n, err := s.loadOne(document.DeepCopy())
+		n, err := s.loadDocument(document.DeepCopy())
 		stored += n
 		if err != nil {
 			return stored, fmt.Errorf("harktest: %w", err)
@@ -46,7 +46,8 @@ type documentCache struct {
 	byText sync.Map // of []*unstructured.Unstructured, which nobody modifies
 }
 
-// parse returns the documents before the first error.
+// parse is like parseDocuments, but caches the result. The caller must not
+// modify the documents.
 func (c *documentCache) parse(in io.Reader) ([]*unstructured.Unstructured, error) {
 	if c == nil {
 		return parseDocuments(in)
@@ -67,6 +68,8 @@ func (c *documentCache) parse(in io.Reader) ([]*unstructured.Unstructured, error
 	return documents, err
 }
 
+// parseDocuments returns the non-empty JSON or YAML documents of in. After an
+// error, it returns those that came before it.
 func parseDocuments(in io.Reader) (documents []*unstructured.Unstructured, err error) {
 	decoder := yaml.NewYAMLOrJSONDecoder(in, yamlBuffer)
 	for {
@@ -82,8 +85,9 @@ func parseDocuments(in io.Reader) (documents []*unstructured.Unstructured, err e
 	}
 }
 
-// loadOne stores a document, and returns the number of stored objects.
-func (s *Server) loadOne(u *unstructured.Unstructured) (int, error) {
+// loadDocument stores an object or the items of a list, and returns the number
+// of stored objects.
+func (s *Server) loadDocument(u *unstructured.Unstructured) (int, error) {
 	// A registered kind may have a field "items" without being a list.
 	if items, ok := u.Object["items"].([]any); ok && s.kinds.ByKind(u.GroupVersionKind()) == nil {
 		return s.loadItems(u, items)
@@ -96,22 +100,26 @@ func (s *Server) loadOne(u *unstructured.Unstructured) (int, error) {
 	return 1, nil
 }
 
+// loadItems stores the items of a list, which may be lists themselves, and
+// returns the number of stored objects.
 func (s *Server) loadItems(list *unstructured.Unstructured, items []any) (int, error) {
 	stored := 0
 	for i, item := range items {
-		var n int
-		var err error
-		if fields, ok := item.(map[string]any); ok {
-			n, err = s.loadOne(listItemWithKind(list, fields))
-		} else {
-			err = fmt.Errorf("is no object but %T", item)
-		}
+		n, err := s.loadItem(list, item)
 		stored += n
 		if err != nil {
 			return stored, fmt.Errorf("item %d of %s: %w", i+1, cmp.Or(list.GetKind(), "a list"), err)
 		}
 	}
 	return stored, nil
+}
+
+func (s *Server) loadItem(list *unstructured.Unstructured, item any) (int, error) {
+	fields, ok := item.(map[string]any)
+	if !ok {
+		return 0, fmt.Errorf("is no object but %T", item)
+	}
+	return s.loadDocument(listItemWithKind(list, fields))
 }
 
 // listItemWithKind returns an item of a list. Items of a typed list have no kind
@@ -122,7 +130,8 @@ func listItemWithKind(
 	u := &unstructured.Unstructured{Object: fields}
 	itemKind, isList := strings.CutSuffix(list.GetKind(), "List")
 	isTypedList := isList && itemKind != ""
-	if isTypedList && u.GetKind() == "" && u.GetAPIVersion() == "" {
+	lacksKind := u.GetKind() == "" && u.GetAPIVersion() == ""
+	if isTypedList && lacksKind {
 		u.SetKind(itemKind)
 		u.SetAPIVersion(list.GetAPIVersion())
 	}

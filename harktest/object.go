@@ -14,6 +14,10 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// This file provides direct access: the methods by which a test reads and
+// writes objects without a client. They follow the rules of the API, but bypass
+// HTTP, so they meet no faults and do not appear in Server.Requests.
+
 // Object is any API object: a generated type such as *corev1.Pod, a registered
 // type, or *unstructured.Unstructured with apiVersion and kind. The Go type of a
 // CustomResourceDefinition needs no registration. It needs apiVersion and kind
@@ -26,8 +30,8 @@ type Object interface {
 // directManager is the field manager of direct access.
 const directManager = "harktest"
 
-// accessObject is the common part of all direct access: it finds the kind, calls
-// do, and copies the result to obj.
+// accessObject is the common part of the methods that return an object. It
+// calls do with the kind and key of obj, and copies the result into obj.
 func (s *Server) accessObject(
 	ctx context.Context, obj Object, do func(service.Target) (*object.Version, error),
 ) error {
@@ -53,7 +57,7 @@ func (s *Server) accessObject(
 // also fails if the kind is unknown or ctx has ended.
 func (s *Server) Create(ctx context.Context, obj Object) error {
 	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
-		created, err := toTyped(t.Kind, obj)
+		created, err := toStoredType(t.Kind, obj)
 		if err != nil {
 			return nil, err
 		}
@@ -80,10 +84,12 @@ func (s *Server) UpdateStatus(ctx context.Context, obj Object) error {
 	return s.update(ctx, obj, "status")
 }
 
+// update replaces a subresource of obj, or the object itself if subresource is
+// "".
 func (s *Server) update(ctx context.Context, obj Object, subresource string) error {
 	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
 		t.Subresource = subresource
-		wanted, err := toTyped(t.Kind, obj)
+		wanted, err := toStoredType(t.Kind, obj)
 		if err != nil {
 			return nil, err
 		}
@@ -104,6 +110,7 @@ func (s *Server) ChangeStatus(ctx context.Context, obj Object, change func()) er
 	return s.readModifyWrite(ctx, obj, "status", change)
 }
 
+// readModifyWrite implements Change and ChangeStatus.
 func (s *Server) readModifyWrite(
 	ctx context.Context, obj Object, subresource string, change func(),
 ) error {
@@ -150,12 +157,14 @@ func (s *Server) Patch(
 	})
 }
 
-// Delete deletes the object named by obj. Without options the API's defaults
-// apply: a pod on a node gets its grace period. A pod without a grace period is
-// deleted with a single event. A client's request over the API marks the pod
-// first, as on a real server. At most one value of options is allowed. Delete
-// returns errors as Create does, such as NotFound, or Conflict for a failed
-// precondition.
+// Delete deletes the object named by obj. At most one value of options is
+// allowed. Without one, the API's defaults apply: a pod on a node gets its
+// grace period. Delete returns errors as Create does, such as NotFound, or
+// Conflict for a failed precondition.
+//
+// A pod without a grace period is removed with a single event. In this, Delete
+// differs from a client's request, which first marks the pod as deleted, as on
+// a real server.
 func (s *Server) Delete(ctx context.Context, obj Object, options ...metav1.DeleteOptions) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
@@ -180,13 +189,13 @@ func (s *Server) Delete(ctx context.Context, obj Object, options ...metav1.Delet
 // "", in the order of the API: List[*corev1.Pod](server, "default"). It returns
 // an error if T is not a pointer to a kind that the server stores.
 func List[T Object](s *Server, namespace string) ([]T, error) {
-	of := reflect.TypeFor[T]()
-	if of.Kind() != reflect.Pointer {
-		return nil, fmt.Errorf("harktest: List: %v is not a pointer to an object", of)
+	pointer := reflect.TypeFor[T]()
+	if pointer.Kind() != reflect.Pointer {
+		return nil, fmt.Errorf("harktest: List: %v is not a pointer to an object", pointer)
 	}
 
 	// The assertion holds, because T is a pointer type.
-	prototype := reflect.New(of.Elem()).Interface().(T)
+	prototype := reflect.New(pointer.Elem()).Interface().(T)
 	k, err := s.kindOf(prototype)
 	if err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
@@ -199,7 +208,7 @@ func List[T Object](s *Server, namespace string) ([]T, error) {
 
 	result := make([]T, 0, len(list.Records))
 	for _, record := range list.Records {
-		obj := reflect.New(of.Elem()).Interface().(T)
+		obj := reflect.New(pointer.Elem()).Interface().(T)
 		if err := copyInto(obj, k, record.Value); err != nil {
 			return nil, err
 		}

@@ -12,20 +12,23 @@ type Options struct {
 	// Addr is the address to listen on. Default "127.0.0.1:0", a free loopback port.
 	Addr string
 	// TLS serves HTTPS with HTTP/2, with a self-signed certificate that Config and
-	// Kubeconfig trust. Default plain HTTP/1.1 and unencrypted HTTP/2.
+	// Kubeconfig trust. By default the server speaks HTTP/1.1 and HTTP/2 without
+	// encryption.
 	TLS bool
 	// Token is a bearer token that every request must carry. Config and Kubeconfig
 	// contain it. It implies TLS, because kubectl sends no credentials over plain
-	// HTTP. Default "": no authentication.
+	// HTTP. If it is empty, there is no authentication.
 	Token string
 	// InMemory replaces the port with pipes within the process, so that the server
 	// can run inside a testing/synctest bubble. Only clients with Config reach it.
 	// Addr is ignored.
 	InMemory bool
+
 	// Setup is called by New before the server listens, to preload objects and
 	// register kinds. New returns its error unchanged. URL and Config have no
 	// address yet.
 	Setup func(*Server) error
+
 	// StartVersion is the resourceVersion before the first change, at most 1<<62.
 	// Default 0.
 	StartVersion uint64
@@ -33,13 +36,14 @@ type Options struct {
 	// and older lists. Default 10,000.
 	History int
 	// WatchBuffer is the number of changes that a watch may lag behind before it is
-	// closed. Default History.
+	// closed. It defaults to History.
 	WatchBuffer int
 	// BookmarkInterval is the time between the bookmarks of a watch that asked for
 	// them. Default one minute.
 	BookmarkInterval time.Duration
 	// WatchTimeout ends a watch that has no timeoutSeconds. Default 30 minutes.
 	WatchTimeout time.Duration
+
 	// NoStreamingLists rejects sendInitialEvents, as servers before 1.32 do.
 	NoStreamingLists bool
 	// NoAggregatedDiscovery serves only the discovery documents of single groups and
@@ -54,11 +58,12 @@ type Options struct {
 	TrackManagedFields bool
 	// Version is the server's version. Default "v1.37.2".
 	Version string
+
 	// RequestLimit is the number of requests that are kept for Requests. Default
 	// 10,000.
 	RequestLimit int
-	// Story simulates nodes and some controllers until the server is
-	// closed; see RunStory. Default none.
+	// Story simulates nodes and some controllers until the server is closed; see
+	// RunStory. If it is nil, nothing is simulated.
 	Story *StoryOptions
 }
 
@@ -69,6 +74,8 @@ const (
 	defaultRequestLimit     = 10_000
 )
 
+// withDefaults returns o with its defaults filled in. Those of History and
+// WatchBuffer are left to the packages that use them.
 func (o Options) withDefaults() Options {
 	o.Addr = cmp.Or(o.Addr, "127.0.0.1:0")
 	o.TLS = o.TLS || o.Token != ""

@@ -10,11 +10,13 @@ import (
 // pipeHost is the host name of an in-memory server.
 const pipeHost = "harktest.local"
 
-// pipeListener accepts connections that are pipes within the process.
+// pipeListener is the net.Listener of a server with Options.InMemory. Its
+// connections are pipes within the process. Unlike waiting for a socket, waiting
+// for a pipe lets the clock of a testing/synctest bubble advance.
 type pipeListener struct {
-	conns chan net.Conn
-	done  chan struct{}
-	close func()
+	conns chan net.Conn // unbuffered; passes the server's ends from dial to Accept
+	done  chan struct{} // closed when the listener is
+	close func()        // closes done, and may be called more than once
 }
 
 func newPipeListener() *pipeListener {
@@ -42,7 +44,8 @@ func (l *pipeListener) Close() error {
 // Addr implements net.Listener.
 func (l *pipeListener) Addr() net.Addr { return pipeAddr{} }
 
-// dial connects to the listener.
+// dial returns the client's end of a new connection, once the listener accepts
+// it. A closed listener refuses the connection, as a closed port does.
 func (l *pipeListener) dial(ctx context.Context) (net.Conn, error) {
 	client, server := net.Pipe()
 	select {
@@ -55,8 +58,8 @@ func (l *pipeListener) dial(ctx context.Context) (net.Conn, error) {
 	}
 }
 
+// pipeAddr is the net.Addr of every pipeListener.
 type pipeAddr struct{}
 
 func (pipeAddr) Network() string { return "pipe" }
-
-func (pipeAddr) String() string { return pipeHost }
+func (pipeAddr) String() string  { return pipeHost }

@@ -6,11 +6,13 @@ import (
 	"strings"
 )
 
-// plan is the fault of one run. The zero plan has none.
+// A plan says which fault Check injects in one run, and where: for example, "in
+// step 2, crash after the first update of the Secret tls". Each plan becomes a
+// subtest. The zero plan has no fault.
 type plan struct {
 	fault faultType
-	step  int
-	// request is set for the faults from refused to overtaken.
+	step  int // 0 is the start of the controller
+	// request is set for the faults of a single request.
 	request requestID
 	// resource is the resource whose watch is affected by lateWatch or
 	// brokenWatch. If it is set with lostResponse or overtaken, its watch is late
@@ -18,28 +20,44 @@ type plan struct {
 	resource string
 }
 
-// faultType says what goes wrong in a plan. plan.describe explains each value.
+// faultType says what goes wrong in a plan.
 type faultType uint8
 
 const (
 	noFault faultType = iota
-	refused
-	conflict
-	lostResponse
-	crashBefore
-	crashAfter
-	overtaken // the next step comes before the write
-	lateWatch
-	brokenWatch
-	downForOneStep
-	downForTwoSteps
-	foreground
+
+	// The faults of a single request.
+	refused      // it fails without reaching the server
+	conflict     // another client changes the object first
+	lostResponse // it takes effect, but seems to time out
+	crashBefore  // the process crashes before it is sent
+	crashAfter   // the process crashes before the response arrives
+	overtaken    // the next step comes first
+
+	// The faults of the watches of a resource.
+	lateWatch   // all events are delayed
+	brokenWatch // events are lost, and the controller must list again
+
+	// The faults of a step.
+	downForOneStep  // the process is down during it
+	downForTwoSteps // the process is also down during the next one
+	foreground      // it deletes with the propagation policy Foreground
 )
 
-// faultNames has the names of the faults in subtests, indexed by faultType.
+// faultNames holds the names of the faults in the names of subtests.
 var faultNames = []string{
-	"none", "refuse", "conflict", "lose-response", "crash-before", "crash-after", "next-step-before",
-	"late-watch", "broken-watch", "down", "down-for-two-steps", "foreground-deletion",
+	noFault:         "none",
+	refused:         "refuse",
+	conflict:        "conflict",
+	lostResponse:    "lose-response",
+	crashBefore:     "crash-before",
+	crashAfter:      "crash-after",
+	overtaken:       "next-step-before",
+	lateWatch:       "late-watch",
+	brokenWatch:     "broken-watch",
+	downForOneStep:  "down",
+	downForTwoSteps: "down-for-two-steps",
+	foreground:      "foreground-deletion",
 }
 
 // requestID identifies a request within a step, so that it can be found again in
@@ -51,29 +69,39 @@ type requestID struct {
 	nth      int    // from 1
 }
 
-func (w requestID) isRead() bool { return w.verb == "get" || w.verb == "list" }
+func (id requestID) isRead() bool { return id.verb == "get" || id.verb == "list" }
 
-func (w requestID) String() string {
-	text := strings.TrimSpace(w.verb + " " + w.resource + " " + w.name)
-	if w.nth == 1 {
+// mainResource returns the resource without its subresource.
+func (id requestID) mainResource() string {
+	resource, _, _ := strings.Cut(id.resource, "/")
+	return resource
+}
+
+func (id requestID) String() string {
+	text := strings.TrimSpace(id.verb + " " + id.resource + " " + id.name)
+	if id.nth == 1 {
 		return fmt.Sprintf("%q", text)
 	}
-	return fmt.Sprintf("%q number %d", text, w.nth)
+	return fmt.Sprintf("%q number %d", text, id.nth)
 }
 
 var notInTestName = regexp.MustCompile(`[^A-Za-z0-9]+`)
 
-// name returns the name of the plan's subtest, which needs no quoting in a pattern.
+// name returns the name of the plan's subtest, such as
+// "step-2-crash-after-update-secrets-tls-1". It needs no quoting in the pattern
+// of go test -run.
 func (p plan) name() string {
 	words := []any{"step", p.step, faultNames[p.fault]}
 	if p.fault == lateWatch {
 		// A late watch lasts for the whole run, so its name has no step.
 		words = words[2:]
 	}
-	if p.request.nth > 0 {
+
+	hasRequest := p.request.nth > 0
+	if hasRequest {
 		words = append(words, p.request.verb, p.request.resource, p.request.name, p.request.nth)
 	}
-	if p.request.nth > 0 && p.resource != "" {
+	if hasRequest && p.resource != "" {
 		words = append(words, faultNames[lateWatch])
 	} else {
 		words = append(words, p.resource)
@@ -113,7 +141,8 @@ func (p plan) describe(s *Scenario) string {
 		return fmt.Sprintf("The process is down during %s, and starts %v later.",
 			s.describeStep(p.step), restartDelay)
 	case downForTwoSteps:
-		return fmt.Sprintf("The process is down during %s and %s, so it sees only the result of both.",
+		return fmt.Sprintf("The process is down during %s and %s, "+
+			"so it sees only the result of both.",
 			s.describeStep(p.step), s.describeStep(p.step+1))
 	case foreground:
 		return in + "the deletion is in the foreground, " +
@@ -133,7 +162,8 @@ func (p plan) delaysWatch() bool { return p.resource != "" && p.fault != brokenW
 // without the fault.
 func (p plan) skipsStates() bool { return p.skipsStep() || p.fault == brokenWatch }
 
-// family returns one text for all faults that look alike to a controller.
+// family returns the same text for all faults that look alike to a controller.
+// A symptom is reported, and can be accepted, once for each family.
 func (r *trial) family() string {
 	p := r.plan
 	switch {

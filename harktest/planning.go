@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -12,30 +11,18 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// plansOf derives all plans from a run without a fault, in the order of their
-// steps: the faults of each request, of each watch, and of each step.
+// This file decides which faults Check tries. It derives them from the
+// reference, a run of the scenario without a fault: what the controller sent
+// there can fail, and what it watched can be stale. Each fault is described by
+// a plan.
+
+// plansOf returns all plans for a scenario, in the order of their steps.
 func plansOf(s *Scenario, reference *trial, baseline *history.Baseline) (plans []plan) {
 	for _, sent := range reference.requests {
 		plans = append(plans, plansForRequest(s, reference, baseline, sent)...)
 	}
-
-	changed := changedResources(reference)
-	for _, resource := range slices.Sorted(maps.Keys(changed)) {
-		plans = append(plans, plan{fault: lateWatch, resource: resource})
-		for _, step := range changed[resource] {
-			plans = append(plans, plan{fault: brokenWatch, step: step, resource: resource})
-		}
-	}
-
-	for step := 1; step <= len(s.Steps); step++ {
-		plans = append(plans, plan{fault: downForOneStep, step: step})
-		if step < len(s.Steps) {
-			plans = append(plans, plan{fault: downForTwoSteps, step: step})
-		}
-		if deletesOwner(reference.history.Changes, step) {
-			plans = append(plans, plan{fault: foreground, step: step})
-		}
-	}
+	plans = append(plans, plansForWatches(reference)...)
+	plans = append(plans, plansForSteps(s, reference)...)
 
 	slices.SortStableFunc(plans, func(a, b plan) int { return cmp.Compare(a.step, b.step) })
 	return plans
@@ -52,46 +39,55 @@ func plansForRequest(
 		sent.id = sent.anyName
 	}
 
-	add := func(fault faultType, lateResource string) {
-		plans = append(plans, plan{
-			fault:    fault,
-			step:     sent.step,
-			request:  sent.id,
-			resource: lateResource,
-		})
+	add := func(fault faultType) {
+		plans = append(plans, plan{fault: fault, step: sent.step, request: sent.id})
+	}
+	addWithLateWatch := func(fault faultType) {
+		p := plan{fault: fault, step: sent.step, request: sent.id, resource: sent.id.mainResource()}
+		if reference.watched[p.resource] {
+			plans = append(plans, p)
+		}
 	}
 
-	// A request that has changed nothing is only refused. That is not tried at the
-	// start, when a process may exit after any error.
+	// A request that changed nothing is only refused. That is not tried at the
+	// start, when a process may exit after any error, nor for each round of a poll.
 	if !sent.hasChanged {
 		if sent.step > 0 && !sent.isPoll {
-			add(refused, "")
+			add(refused)
 		}
 		return plans
 	}
 
 	for _, fault := range []faultType{crashAfter, crashBefore, refused, lostResponse} {
-		add(fault, "")
+		add(fault)
 	}
 	if sent.hasPrecondition {
-		add(conflict, "")
+		add(conflict)
 	}
 
-	resource, _, _ := strings.Cut(sent.id.resource, "/")
-	isCached := reference.watched[resource]
 	if sent.step > 0 && sent.step < len(s.Steps) {
-		add(overtaken, "")
-		if isCached {
-			// With a late watch, the next step meets a cache that lacks this write.
-			add(overtaken, resource)
-		}
+		add(overtaken)
+		// With a late watch, the next step meets a cache that lacks this write.
+		addWithLateWatch(overtaken)
 	}
 
 	// If neither the response nor the cache shows a new object, the controller may
 	// create it again. With a random name, the server does not reject that.
-	createsRandomName := sent.hasGenerateName || hasRandomName && sent.id.verb == "create"
-	if createsRandomName && isCached {
-		add(lostResponse, resource)
+	createsRandomName := sent.hasGenerateName || (hasRandomName && sent.id.verb == "create")
+	if createsRandomName {
+		addWithLateWatch(lostResponse)
+	}
+	return plans
+}
+
+// plansForWatches returns the faults of the watches that have events to deliver.
+func plansForWatches(reference *trial) (plans []plan) {
+	changed := changedResources(reference)
+	for _, resource := range slices.Sorted(maps.Keys(changed)) {
+		plans = append(plans, plan{fault: lateWatch, resource: resource})
+		for _, step := range changed[resource] {
+			plans = append(plans, plan{fault: brokenWatch, step: step, resource: resource})
+		}
 	}
 	return plans
 }
@@ -101,12 +97,26 @@ func plansForRequest(
 func changedResources(reference *trial) map[string][]int {
 	steps := map[string][]int{}
 	for _, c := range reference.history.Changes {
-		if c.Step > 0 && reference.watched[c.Resource] &&
-			!slices.Contains(steps[c.Resource], c.Step) {
+		isWatchedInStep := c.Step > 0 && reference.watched[c.Resource]
+		if isWatchedInStep && !slices.Contains(steps[c.Resource], c.Step) {
 			steps[c.Resource] = append(steps[c.Resource], c.Step)
 		}
 	}
 	return steps
+}
+
+// plansForSteps returns the faults that affect whole steps.
+func plansForSteps(s *Scenario, reference *trial) (plans []plan) {
+	for step := 1; step <= len(s.Steps); step++ {
+		plans = append(plans, plan{fault: downForOneStep, step: step})
+		if step < len(s.Steps) {
+			plans = append(plans, plan{fault: downForTwoSteps, step: step})
+		}
+		if deletesOwner(reference.history.Changes, step) {
+			plans = append(plans, plan{fault: foreground, step: step})
+		}
+	}
+	return plans
 }
 
 // deletesOwner reports whether, in a step, the user deletes an object that has
@@ -119,7 +129,9 @@ func deletesOwner(changes []history.Change, step int) bool {
 				isOwner[owner.UID] = true
 			}
 		}
-		if c.Step == step && c.IsDeletionByUser() && isOwner[c.Old.Meta().GetUID()] {
+
+		isDeletionInStep := c.Step == step && c.IsDeletionByUser()
+		if isDeletionInStep && isOwner[c.Old.Meta().GetUID()] {
 			return true
 		}
 	}
@@ -129,22 +141,26 @@ func deletesOwner(changes []history.Change, step int) bool {
 // earlyDeletions returns shortened scenarios, in which a creation is followed at
 // once by the later step that deletes the object. For example, the steps
 // "create, scale, upgrade, delete" yield "create, delete".
-func earlyDeletions(s *Scenario, reference *trial) (stories [][]Step) {
+func earlyDeletions(s *Scenario, reference *trial) (scenarios [][]Step) {
 	createdIn := map[types.UID]int{}
-	hasStory := map[int]bool{}
+	isShortened := map[int]bool{} // by the step of the creation
 	for _, c := range reference.history.Changes {
+		if c.Author != service.User {
+			continue
+		}
+
 		switch {
-		case c.Author != service.User:
 		case c.Old == nil:
 			createdIn[c.New.Meta().GetUID()] = c.Step
 		case c.IsDeletion():
 			creation := createdIn[c.Old.Meta().GetUID()]
 			hasStepsBetween := creation > 0 && c.Step > creation+1
-			if hasStepsBetween && !hasStory[creation] {
-				hasStory[creation] = true
-				stories = append(stories, append(slices.Clone(s.Steps[:creation]), s.Steps[c.Step-1]))
+			if hasStepsBetween && !isShortened[creation] {
+				isShortened[creation] = true
+				steps := append(slices.Clone(s.Steps[:creation]), s.Steps[c.Step-1])
+				scenarios = append(scenarios, steps)
 			}
 		}
 	}
-	return stories
+	return scenarios
 }

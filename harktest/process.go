@@ -18,19 +18,30 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest/internal/direct"
+	"github.com/gocampus/hark/harktest/internal/history"
 	"github.com/gocampus/hark/harktest/internal/httpapi"
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// process is one life of the controller, from its start to its crash. It is the
-// transport of all its clients, so it injects the faults of their requests.
+// A process simulates the operating system process of the controller under
+// Check: it is one call of Scenario.Controller, from its start to its crash. It
+// is also the http.RoundTripper of all the controller's clients, which lets it
+// inject faults into their requests.
+//
+// Goroutines cannot be killed. So a crash cancels their context, fails their
+// reads, and ends each of them when it next tries to write.
 type process struct {
-	*trial
-	cancel context.CancelFunc
-	isDead atomic.Bool
+	*trial                    // the run to which it belongs
+	cancel context.CancelFunc // ends the context of Scenario.Controller
+	isDead atomic.Bool        // set by killProcess, and never reset
 }
 
-// startProcess calls Scenario.Controller, unless the run is over.
+// restartDelay is how long a crashed process stays down. It is the kubelet's
+// first backoff.
+const restartDelay = 10 * time.Second
+
+// startProcess starts the controller in a new goroutine, unless the run is
+// over.
 func (r *trial) startProcess() {
 	ctx, cancel := context.WithCancel(r.withErrorReports(r.ctx))
 	p := &process{trial: r, cancel: cancel}
@@ -42,23 +53,25 @@ func (r *trial) startProcess() {
 		return
 	}
 	r.process = p
+	go p.run(ctx)
+}
 
-	go func() {
-		defer func() {
-			if value := recover(); value != nil {
-				r.notePanic(value, string(debug.Stack()))
-				p.crash()
-			}
-		}()
-
-		config := &rest.Config{Host: "http://" + pipeHost, QPS: -1, Transport: p}
-		if err := r.scenario.Controller(ctx, config); err != nil && ctx.Err() == nil {
-			r.mu.Lock()
-			r.exit = err
-			r.mu.Unlock()
+// run calls Scenario.Controller. A panic or an error counts as a crash.
+func (p *process) run(ctx context.Context) {
+	defer func() {
+		if value := recover(); value != nil {
+			p.recordPanic(value, string(debug.Stack()))
 			p.crash()
 		}
 	}()
+
+	config := &rest.Config{Host: "http://" + pipeHost, QPS: noRateLimit, Transport: p}
+	if err := p.scenario.Controller(ctx, config); err != nil && ctx.Err() == nil {
+		p.mu.Lock()
+		p.exit = err
+		p.mu.Unlock()
+		p.crash()
+	}
 }
 
 // killProcess ends the running process, if there is one.
@@ -92,7 +105,8 @@ func (p *process) exitIfDead() {
 	}
 }
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip implements http.RoundTripper. Requests for discovery, Events and
+// Leases are not tracked: they get no faults and take no time.
 func (p *process) RoundTrip(request *http.Request) (*http.Response, error) {
 	info := httpapi.InfoOf(request)
 	resource := info.GVR().GroupResource().String()
@@ -127,14 +141,13 @@ func (p *process) send(request *http.Request) (*http.Response, error) {
 
 // read sends a get or a list, unless the plan refuses it.
 func (p *process) read(request *http.Request, info httpapi.RequestInfo) (*http.Response, error) {
-	p.pause(readLatency)
+	p.simulateLatency(readLatency)
 	sent := p.countRequest(request, info)
-	if p.takeFault(sent) == refused {
-		return failedResponse(request, http.StatusInternalServerError,
-			metav1.StatusReasonInternalError), nil
+	if fault := p.takeFault(sent); fault == refused {
+		return refusal(request), nil
 	}
 
-	p.record(sent)
+	p.recordRequest(sent)
 	return p.send(request)
 }
 
@@ -147,31 +160,24 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	// request has made. The process may crash while this one waits.
 	p.writing <- struct{}{}
 	defer func() { <-p.writing }()
-	p.pause(writeLatency)
+	p.simulateLatency(writeLatency)
 	p.exitIfDead()
 
-	w := p.countRequest(request, info)
-	fault := p.takeFault(w)
+	sent := p.countRequest(request, info)
+	fault := p.takeFault(sent)
 	switch fault {
 	case refused:
-		return failedResponse(request, http.StatusInternalServerError,
-			metav1.StatusReasonInternalError), nil
+		return refusal(request), nil
 	case crashBefore:
 		p.crash()
 		p.exitIfDead()
 	case conflict:
 		p.causeConflict(info)
 	case overtaken:
-		// The step may be waiting for the controller, so the write is held back for
-		// a second at most.
-		select {
-		case <-p.beginStep(w.step + 1):
-		case <-time.After(time.Second):
-		}
-		p.pause(writeLatency)
+		p.yieldToStep(sent.step + 1)
 	}
 
-	response, err := p.sendWrite(request, w)
+	response, err := p.sendWrite(request, sent)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +185,7 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	if fault == crashAfter {
 		p.crash()
 	}
-	p.pause(writeLatency)
+	p.simulateLatency(writeLatency)
 	p.exitIfDead()
 	if fault == lostResponse {
 		return failedResponse(request, http.StatusGatewayTimeout, metav1.StatusReasonTimeout), nil
@@ -187,44 +193,79 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	return response, nil
 }
 
-// sendWrite sends a write, and records what it has done. The body of the
-// response is in memory.
-func (p *process) sendWrite(request *http.Request, w sentRequest) (*http.Response, error) {
+// yieldToStep begins a step early, and lets it overtake the current write. The
+// step may itself wait for the controller, so it gets a second at most.
+func (p *process) yieldToStep(step int) {
+	select {
+	case <-p.beginStep(step):
+	case <-time.After(time.Second):
+	}
+	p.simulateLatency(writeLatency)
+}
+
+// sendWrite sends a write, and records what it did. The caller must hold
+// p.writing, so that all new changes by the controller stem from this request.
+func (p *process) sendWrite(request *http.Request, sent sentRequest) (*http.Response, error) {
 	p.mu.Lock()
 	changesBefore := p.changes
-	first := len(p.history.Changes)
+	historyBefore := len(p.history.Changes)
 	p.mu.Unlock()
 
 	response, err := p.send(request)
 	if err != nil {
 		return nil, err
 	}
-	body, err := io.ReadAll(response.Body)
-	_ = response.Body.Close()
-	response.Body = io.NopCloser(bytes.NewReader(body))
+	err = bufferBody(response)
 
 	p.mu.Lock()
-	w.hasChanged = p.changes > changesBefore
-	isOrphan := false
-	for _, c := range p.history.Changes[first:] {
-		if c.Author == service.Controller && c.Old == nil {
-			created := c.New.Meta()
-			w.hasGenerateName = created.GetGenerateName() != ""
-			isGone := func(owner metav1.OwnerReference) bool { return p.isGone[owner.UID] }
-			isOrphan = slices.ContainsFunc(created.GetOwnerReferences(), isGone)
-		}
-	}
+	created := createdByController(p.history.Changes[historyBefore:])
+	sent.hasChanged = p.changes > changesBefore
+	sent.hasGenerateName = created != nil && created.GetGenerateName() != ""
+	isOrphan := created != nil && p.hasLostOwner(created)
 	p.mu.Unlock()
 
-	p.record(w)
-	p.noteResponse(w, response.StatusCode)
-	if w.hasChanged {
+	p.recordRequest(sent)
+	p.recordRejection(sent, response.StatusCode)
+	if sent.hasChanged {
 		p.checkInvariant()
 	}
 	if isOrphan {
 		time.Sleep(orphanLatency)
 	}
 	return response, err
+}
+
+// bufferBody reads the body of a response into memory. This lets the server's
+// handler finish, even if a fault then discards the response.
+func bufferBody(response *http.Response) error {
+	body, err := io.ReadAll(response.Body)
+	_ = response.Body.Close()
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return err
+}
+
+// createdByController returns the last object that the controller created in
+// the given changes, or nil.
+func createdByController(changes []history.Change) metav1.Object {
+	for _, c := range slices.Backward(changes) {
+		if c.Author == service.Controller && c.Old == nil {
+			return c.New.Meta()
+		}
+	}
+	return nil
+}
+
+// hasLostOwner reports whether one of the owners of child was removed. p.mu must
+// be held.
+func (p *process) hasLostOwner(child metav1.Object) bool {
+	return slices.ContainsFunc(child.GetOwnerReferences(), func(owner metav1.OwnerReference) bool {
+		return p.isGone[owner.UID]
+	})
+}
+
+// refusal returns the response to a request that the plan refuses.
+func refusal(request *http.Request) *http.Response {
+	return failedResponse(request, http.StatusInternalServerError, metav1.StatusReasonInternalError)
 }
 
 // failedResponse returns the response of an injected failure.
@@ -236,6 +277,7 @@ func failedResponse(request *http.Request, code int, reason metav1.StatusReason)
 		Status:        http.StatusText(code),
 		Request:       request,
 		Header:        http.Header{"Content-Type": {"application/json"}},
-		ContentLength: -1, Body: io.NopCloser(strings.NewReader(fmt.Sprintf(status, reason, code))),
+		ContentLength: -1,
+		Body:          io.NopCloser(strings.NewReader(fmt.Sprintf(status, reason, code))),
 	}
 }

@@ -14,61 +14,63 @@ import (
 	"github.com/gocampus/hark/harktest/internal/httpapi"
 )
 
-// sentRequest is a request of the controller for objects, other than a watch.
+// A sentRequest describes a read or write of the controller under Check. The
+// requests of a run without a fault determine which faults are tried. A later
+// run recognizes the request that is to fail by its step and ID.
+//
+// Suppose that the controller creates the pods "a" and "b" in one step. The id
+// of the second request is then "the first creation of the pod b", and its
+// anyName is "the second creation of a pod". The latter also finds the request
+// again if the names are random.
 type sentRequest struct {
-	step int
-	// id counts the request among those for the same name, and anyName among those
-	// for any name. A plan may use either.
+	step        int
 	id, anyName requestID
-	// hasChanged is set if the request has changed an object.
-	hasChanged      bool
-	hasPrecondition bool // it fails if the object has another resourceVersion
-	hasGenerateName bool
-	// isPoll is set if the same request was sent in an earlier second, and no
+
+	// hasPrecondition is set if the request may fail because the object has
+	// another resourceVersion.
+	hasPrecondition bool
+	// isPoll is set if the same request was sent at least a second earlier, and no
 	// object has changed since.
 	isPoll bool
+
+	// These are set once the server has handled a write.
+	hasChanged      bool // it changed an object
+	hasGenerateName bool // it created an object with a generateName
 }
 
-// countRequest counts a request, and returns its description with the resulting IDs.
+// countRequest counts a request in the current step, and returns its description.
 func (r *trial) countRequest(request *http.Request, info httpapi.RequestInfo) sentRequest {
 	resource := info.GVR().GroupResource().String()
-	id := requestID{verb: info.Verb, resource: strings.TrimSuffix(resource+"/"+info.Subresource, "/")}
-
-	// Preconditions and the name of a new object are only found in the body.
-	hasPrecondition := info.Verb == "update"
-	switch {
-	case info.Verb == "patch":
-		hasPrecondition = bytes.Contains(bodyOf(request), []byte(`"resourceVersion"`))
-	case info.Verb == "delete":
-		var options metav1.DeleteOptions
-		decodeBody(request, &options)
-		hasPrecondition = options.Preconditions != nil && options.Preconditions.ResourceVersion != nil
-	case info.Verb == "create" && info.Name == "":
-		var object metav1.PartialObjectMetadata
-		decodeBody(request, &object)
-		info.Name = object.Name
+	id := requestID{
+		verb:     info.Verb,
+		resource: strings.TrimSuffix(resource+"/"+info.Subresource, "/"),
 	}
+	name := objectNameOf(request, info)
+	sent := sentRequest{hasPrecondition: hasPrecondition(request, info)}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	count := func(id requestID) requestID {
-		r.counts[id]++
-		id.nth = r.counts[id]
-		return id
-	}
-
-	w := sentRequest{step: r.step, anyName: count(id), hasPrecondition: hasPrecondition}
-	w.id = w.anyName
-	if info.Name != "" {
-		id.name = info.Name
-		w.id = count(id)
+	sent.step = r.step
+	sent.anyName = r.assignNumber(id)
+	sent.id = sent.anyName
+	if name != "" {
+		id.name = name
+		sent.id = r.assignNumber(id)
 	}
 
 	if r.firstSent[id].IsZero() {
 		r.firstSent[id] = time.Now()
 	}
-	w.isPoll = time.Since(r.firstSent[id]) >= time.Second
-	return w
+	sent.isPoll = time.Since(r.firstSent[id]) >= time.Second
+	return sent
+}
+
+// assignNumber counts one more request like id, and returns id with that count
+// as its nth. r.mu must be held.
+func (r *trial) assignNumber(id requestID) requestID {
+	r.counts[id]++
+	id.nth = r.counts[id]
+	return id
 }
 
 // takeFault returns the plan's fault if it is meant for this request, and
@@ -79,16 +81,45 @@ func (r *trial) takeFault(sent sentRequest) faultType {
 	if r.plan.step != sent.step || !isOfPlan {
 		return noFault
 	}
-	r.noteFault()
+	r.recordFault()
 	return r.plan.fault
 }
 
-func (r *trial) record(sent sentRequest) {
+// recordRequest adds a request to the results of the run.
+func (r *trial) recordRequest(sent sentRequest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.isOver {
 		r.requests = append(r.requests, sent)
 	}
+}
+
+// objectNameOf returns the name of the object of a request, or "" if it has none.
+func objectNameOf(request *http.Request, info httpapi.RequestInfo) string {
+	if info.Verb != "create" || info.Name != "" {
+		return info.Name
+	}
+
+	// The name of a new object is not in the URL.
+	var object metav1.PartialObjectMetadata
+	decodeBody(request, &object)
+	return object.Name
+}
+
+// hasPrecondition reports whether a request demands a certain resourceVersion.
+// An update is assumed to do so.
+func hasPrecondition(request *http.Request, info httpapi.RequestInfo) bool {
+	switch info.Verb {
+	case "update":
+		return true
+	case "patch":
+		return bytes.Contains(bodyOf(request), []byte(`"resourceVersion"`))
+	case "delete":
+		var options metav1.DeleteOptions
+		decodeBody(request, &options)
+		return options.Preconditions != nil && options.Preconditions.ResourceVersion != nil
+	}
+	return false
 }
 
 // bodyOf returns the body of a request, or nil if it cannot be read twice.
@@ -105,14 +136,21 @@ func bodyOf(request *http.Request) []byte {
 	return data
 }
 
+// protobufMagic begins every protobuf body of the Kubernetes API.
+const protobufMagic = "k8s\x00"
+
 // decodeBody decodes a body in JSON or protobuf. It ignores errors, because the
-// server answers them.
+// server rejects a malformed body anyway.
 func decodeBody(request *http.Request, into interface{ Unmarshal([]byte) error }) {
 	body := bodyOf(request)
-	var envelope apiruntime.Unknown
-	if message, isProtobuf := bytes.CutPrefix(body, []byte("k8s\x00")); !isProtobuf {
+	message, isProtobuf := bytes.CutPrefix(body, []byte(protobufMagic))
+	if !isProtobuf {
 		_ = json.Unmarshal(body, into)
-	} else if envelope.Unmarshal(message) == nil {
+		return
+	}
+
+	var envelope apiruntime.Unknown
+	if err := envelope.Unmarshal(message); err == nil {
 		_ = into.Unmarshal(envelope.Raw)
 	}
 }

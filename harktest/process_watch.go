@@ -10,6 +10,17 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 )
 
+// This file injects the two faults that make the cache of a controller under
+// Check stale. A late watch delivers every event, but with a delay. A broken
+// watch ends, and cannot be resumed, so the controller must list again.
+
+const (
+	// watchDelay is how far a late watch lags behind.
+	watchDelay = 3 * time.Second
+	// watchOutage is how long a broken watch stays broken.
+	watchOutage = 20 * time.Second
+)
+
 // watch opens a watch. During an outage of the resource's watches, it first
 // waits for the end of the outage.
 func (p *process) watch(request *http.Request, resource string) (*http.Response, error) {
@@ -64,18 +75,19 @@ func (r *trial) breakWatches() {
 	})
 }
 
-// openWatch is the body of a watch.
+// openWatch wraps the response body of a watch, so that a fault can end it.
 type openWatch struct {
 	io.ReadCloser
 	process  *process
-	isBroken atomic.Bool
+	isBroken atomic.Bool // set by breakWatches
 	// ended is closed when the request's context ends.
 	ended <-chan struct{}
 }
 
-// Read ends a broken watch, or that of a dead process, as a server does at its
-// timeout. It does the same for one that its client has ended, because client-go
-// would log a warning for that.
+// Read implements io.Reader. It returns io.EOF, as at the server's timeout,
+// once the watch is broken or its process is dead. It does the same if the
+// client canceled the watch, because client-go would log a warning for another
+// error.
 func (w *openWatch) Read(data []byte) (int, error) {
 	n, err := w.ReadCloser.Read(data)
 	isCut := w.isBroken.Load() || w.process.isDead.Load()

@@ -7,6 +7,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
+// This file contains the methods that set up the state of a test, bypassing the
+// rules of the API.
+
 // Put stores objects exactly as they are, including status and
 // deletionTimestamp, and replaces existing ones. It is meant to set up a state
 // that requests cannot create. Nothing is validated, and finalizers are ignored.
@@ -19,7 +22,7 @@ func (s *Server) Put(objects ...Object) error {
 		if err != nil {
 			return err
 		}
-		stored, err := toTyped(t.Kind, obj)
+		stored, err := toStoredType(t.Kind, obj)
 		if err != nil {
 			return err
 		}
@@ -62,15 +65,18 @@ func (s *Server) Preload(objects ...Object) error {
 	return nil
 }
 
+// preload stores one object for Preload or Load.
 func (s *Server) preload(obj Object) error {
 	t, err := s.resolveTargetUnprefixed(obj)
 	if err != nil {
 		return err
 	}
 
+	// A typed object needs no copy if it has the stored type, because the caller
+	// gives it up.
 	loaded := runtime.Object(obj)
 	if t.Kind.IsUnstructured() || reflect.TypeOf(obj) != reflect.TypeOf(t.Kind.New()) {
-		loaded, err = toTyped(t.Kind, obj)
+		loaded, err = toStoredType(t.Kind, obj)
 	}
 	if err == nil {
 		err = s.service.Load(t, loaded)

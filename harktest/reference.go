@@ -12,57 +12,69 @@ import (
 	"github.com/gocampus/hark/harktest/internal/history"
 )
 
+// This file plays the references: the runs of Check that have no fault.
+// Together they form the baseline, with which all other runs are compared. That
+// is only meaningful if the controller works without a fault, so the references
+// are also checked for loops, for lasting errors, and for having any effect.
+
 // playReference plays the scenario without a fault. It ends the test if that fails.
 func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
 	t.Helper()
-	r := c.play(t, o)
-
-	// This error of controller-runtime has no type. Its text only selects a hint.
-	hasDuplicateName := r.exit != nil && strings.Contains(r.exit.Error(), "name") &&
-		strings.Contains(r.exit.Error(), "already exists")
+	run := c.play(t, o)
 
 	switch {
-	case hasDuplicateName:
+	case isDuplicateName(run.exit):
 		t.Fatalf("harktest: the controller cannot start twice: %v\n"+
-			"Set Controller.SkipNameValidation in the manager's options.", r.exit)
-	case r.exit != nil:
-		// This comes before r.failure, because a step may have failed as a result.
+			"Set Controller.SkipNameValidation in the manager's options.", run.exit)
+	case run.exit != nil:
+		// This comes before run.failure, because a step may have failed as a result.
 		t.Fatalf("harktest: without any fault, the controller has returned an error: %v",
-			selfComparison(r).HideSecrets(errors.Join(r.exit, r.failure).Error()))
-	case r.failure != nil:
+			selfComparison(run).HideSecrets(errors.Join(run.exit, run.failure).Error()))
+	case run.failure != nil:
 		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s",
-			selfComparison(r).HideSecrets(r.failure.Error()),
-			strings.Join(selfComparison(r).LastChanges(), "\n    "))
+			selfComparison(run).HideSecrets(run.failure.Error()),
+			strings.Join(selfComparison(run).LastChanges(), "\n    "))
 	}
-	return r
+	return run
 }
 
-// playWithoutFaults sets the baseline, and returns one of its runs. It returns
-// nil if a loop leaves nothing to compare with.
+// isDuplicateName reports whether err is controller-runtime's refusal to create
+// a second controller of the same name in one process. That error has no type,
+// so its text is matched. The result only selects a hint.
+func isDuplicateName(err error) bool {
+	if err == nil {
+		return false
+	}
+	return strings.Contains(err.Error(), "name") && strings.Contains(err.Error(), "already exists")
+}
+
+// playWithoutFaults sets the baseline, and returns one of its runs. It fails t
+// and returns nil if the controller loops, or if it has a panic or a violation
+// of the invariant that is not accepted.
 func (c *checker) playWithoutFaults(t *testing.T) *trial {
 	t.Helper()
 	var trials []*trial
 	var runs []*history.Run
 	for variant := range references {
-		r := c.playReference(t, trialOptions{lastStep: len(c.scenario.Steps), variant: variant})
-		loop := c.findLoop(t, r)
+		run := c.playReference(t, trialOptions{lastStep: len(c.scenario.Steps), variant: variant})
+		loop := c.findLoop(t, run)
 		c.raise(t, loop)
-		if len(loop.symptoms) > 0 || slices.ContainsFunc(problemsOf(r), c.hasFailed) {
+		if len(loop.symptoms) > 0 || slices.ContainsFunc(problemsOf(run), c.hasFailed) {
 			t.Error("harktest: no fault was injected, because the controller fails without one")
 			return nil
 		}
 
-		trials = append(trials, r)
-		runs = append(runs, &r.history)
+		trials = append(trials, run)
+		runs = append(runs, &run.history)
 	}
 	c.baseline = history.NewBaseline(runs...)
 
 	// Report how the runs differ among themselves. Each difference is only a note,
 	// because the run is part of the baseline.
-	for _, r := range trials[1:] {
-		comparison := c.compare(t, r, c.baseline)
-		for step := range r.lastStep + 1 {
-			c.find(t, r, comparison, step)
+	for _, run := range trials[1:] {
+		comparison := c.compare(t, run, c.baseline)
+		for step := range run.lastStep + 1 {
+			c.judgeStep(t, run, comparison, step)
 		}
 	}
 
@@ -70,34 +82,15 @@ func (c *checker) playWithoutFaults(t *testing.T) *trial {
 	return trials[0]
 }
 
-// collectEvidence records what a run without a fault has done, and reports what
-// would make the faults meaningless.
-func (c *checker) collectEvidence(t *testing.T, r *trial) {
+// collectEvidence fills in Report.Evidence from a reference, and warns of
+// anything that would make the faults meaningless.
+func (c *checker) collectEvidence(t *testing.T, run *trial) {
 	t.Helper()
-	comparison := c.compare(t, r, c.baseline)
+	comparison := c.compare(t, run, c.baseline)
 	hasEffect := false
-	for step := range r.lastStep + 1 {
-		name := c.scenario.describeStep(step)
-		effects := comparison.Effects(step)
-		hasEffect = hasEffect || len(effects) > 0
-
-		line := name + ": " + cmp.Or(strings.Join(effects, ", "), "nothing")
-		if errs := r.errorsIn(step); len(errs) > 0 {
-			line += fmt.Sprintf("; errors: %d, the last one: %s",
-				len(errs), comparison.HideSecrets(errs[len(errs)-1].text))
-			c.checkRecovery(t, r, step)
-		}
-		c.report.Evidence = append(c.report.Evidence, line)
-
-		if step > 0 && len(effects) == 0 && !r.deletesIn(step) {
-			c.note("%s has had no effect: does the controller fail there, or not watch the object?",
-				name)
-		}
-		if late := r.history.LateChanges(step); len(late) > 0 {
-			c.note("the controller is not at rest when %s ends; "+
-				"unless it follows a schedule, raise Scenario.Settle\n    %v",
-				name, comparison.Restless(late))
-		}
+	for step := range run.lastStep + 1 {
+		c.collectEvidenceOfStep(t, run, comparison, step)
+		hasEffect = hasEffect || len(comparison.Effects(step)) > 0
 	}
 
 	for _, name := range c.baseline.NeverReady() {
@@ -112,10 +105,39 @@ func (c *checker) collectEvidence(t *testing.T, r *trial) {
 	}
 }
 
+// collectEvidenceOfStep does the work of collectEvidence for one step.
+func (c *checker) collectEvidenceOfStep(
+	t *testing.T, run *trial, comparison history.Comparison, step int,
+) {
+	t.Helper()
+	name := c.scenario.describeStep(step)
+	effects := comparison.Effects(step)
+
+	line := name + ": " + cmp.Or(strings.Join(effects, ", "), "nothing")
+	if errs := run.errorsIn(step); len(errs) > 0 {
+		line += fmt.Sprintf("; errors: %d, the last one: %s",
+			len(errs), comparison.HideSecrets(errs[len(errs)-1].text))
+		c.checkRecovery(t, run, step)
+	}
+	c.report.Evidence = append(c.report.Evidence, line)
+
+	// A controller may have nothing to do at its start, or after a deletion.
+	expectsEffect := step > 0 && !run.deletesIn(step)
+	if expectsEffect && len(effects) == 0 {
+		c.note("%s has had no effect: "+
+			"does the controller fail there, or not watch the object?", name)
+	}
+	if late := run.history.LateChanges(step); len(late) > 0 {
+		c.note("the controller is not at rest when %s ends; "+
+			"unless it follows a schedule, raise Scenario.Settle\n    %v",
+			name, comparison.Restless(late))
+	}
+}
+
 // checkRecovery reports a controller whose errors in a step do not end. It
 // restarts the controller to find out, because after a terminal error or in a
 // long backoff, a failing controller is silent.
-func (c *checker) checkRecovery(t *testing.T, r *trial, step int) {
+func (c *checker) checkRecovery(t *testing.T, run *trial, step int) {
 	t.Helper()
 	longer := c.playReference(t, trialOptions{
 		lastStep:      step,
@@ -130,11 +152,8 @@ func (c *checker) checkRecovery(t *testing.T, r *trial, step int) {
 	// Errors are only a note if a later step may bring what the controller needs,
 	// or if this step takes it away. So the controller must succeed in the last
 	// step before the final deletions, and must not leave a deletion unfinished.
-	lastToBuild := r.lastStep
-	for lastToBuild > 1 && r.deletesIn(lastToBuild) {
-		lastToBuild--
-	}
-	mustSucceed := step == lastToBuild || step == r.lastStep && longer.hasUnfinishedDeletion()
+	blocksDeletion := step == run.lastStep && longer.hasUnfinishedDeletion()
+	mustSucceed := step == run.lastStepBeforeDeletions() || blocksDeletion
 
 	comparison := selfComparison(longer)
 	text := comparison.HideSecrets(longer.errorAfterRestart())
@@ -145,7 +164,10 @@ func (c *checker) checkRecovery(t *testing.T, r *trial, step int) {
 	}
 
 	firstLine, _, _ := strings.Cut(comparison.Canonical(text), "\n")
-	s := symptom{"failing (" + firstLine + ")", "the controller keeps failing: " + text}
+	s := symptom{
+		name: "failing (" + firstLine + ")",
+		text: "the controller keeps failing: " + text,
+	}
 	c.raise(t, finding{trial: longer, step: step, symptoms: []symptom{s}, comparison: comparison})
 }
 
@@ -156,11 +178,9 @@ func (c *checker) patientBaseline(t *testing.T, step int) *history.Baseline {
 	if c.patient[step] == nil {
 		var runs []*history.Run
 		for variant := range confirmations {
-			runs = append(runs, &c.playReference(t, trialOptions{
-				lastStep: step,
-				patience: patience,
-				variant:  variant,
-			}).history)
+			options := trialOptions{lastStep: step, patience: patience, variant: variant}
+			reference := c.playReference(t, options)
+			runs = append(runs, &reference.history)
 		}
 		c.patient[step] = c.baseline.With(runs...)
 	}
@@ -175,18 +195,14 @@ func selfComparison(r *trial) history.Comparison {
 
 // findLoop returns a finding with a symptom if the controller does not come to
 // rest without a fault.
-func (c *checker) findLoop(t *testing.T, r *trial) finding {
+func (c *checker) findLoop(t *testing.T, run *trial) finding {
 	t.Helper()
-	// LateChanges covers the last quarter of the wait.
-	isBusy := func(r *trial, step int, wait time.Duration) bool {
-		return len(r.history.LateChanges(step)) >= max(int(wait/4/restlessRate), 3)
-	}
-	if r.isRunaway {
-		return runawayOf(r, selfComparison(r))
+	if run.isRunaway {
+		return runawayOf(run, selfComparison(run))
 	}
 
-	for step := range r.lastStep + 1 {
-		if !isBusy(r, step, c.scenario.Settle) {
+	for step := range run.lastStep + 1 {
+		if !run.isRestless(step, c.scenario.Settle) {
 			continue
 		}
 
@@ -195,7 +211,7 @@ func (c *checker) findLoop(t *testing.T, r *trial) finding {
 		if longer.isRunaway {
 			return runawayOf(longer, selfComparison(longer))
 		}
-		if !isBusy(longer, step, c.scenario.Settle+patience) {
+		if !longer.isRestless(step, c.scenario.Settle+patience) {
 			t.Fatalf("harktest: %v after %s the controller is still at work: raise Scenario.Settle",
 				c.scenario.Settle, c.scenario.describeStep(step))
 		}
@@ -204,16 +220,32 @@ func (c *checker) findLoop(t *testing.T, r *trial) finding {
 		return finding{
 			trial:      longer,
 			step:       step,
-			symptoms:   []symptom{{d.Name(), d.String()}},
+			symptoms:   []symptom{symptomOf(d)},
 			comparison: selfComparison(longer),
 		}
 	}
 	return finding{}
 }
 
-// lateStart returns the run in which the controller starts only after a step, or
-// nil if that has failed.
-func (c *checker) lateStart(t *testing.T, step int) *history.Run {
+// A controller is restless if it makes a change every restlessInterval on
+// average, and at least minRestlessChanges in all.
+const (
+	restlessInterval   = 3 * time.Second
+	minRestlessChanges = 3
+)
+
+// isRestless reports whether the controller was restless in the last quarter of
+// the wait that followed a step.
+func (r *trial) isRestless(step int, wait time.Duration) bool {
+	lastQuarter := wait / 4
+	threshold := max(int(lastQuarter/restlessInterval), minRestlessChanges)
+	return len(r.history.LateChanges(step)) >= threshold
+}
+
+// playLateStart returns a run in which the controller starts only after a step,
+// and so sees none of the earlier states. It returns nil if that run fails. The
+// run is played only once for each step.
+func (c *checker) playLateStart(t *testing.T, step int) *history.Run {
 	t.Helper()
 	if run, isPlayed := c.lateStarts[step]; isPlayed {
 		return run
@@ -241,4 +273,14 @@ func (r *trial) deletesIn(step int) bool {
 	return slices.ContainsFunc(r.history.Changes, func(c history.Change) bool {
 		return c.Step == step && c.IsDeletionByUser()
 	})
+}
+
+// lastStepBeforeDeletions returns the last step in which the user deleted
+// nothing, or 1 if there is none.
+func (r *trial) lastStepBeforeDeletions() int {
+	step := r.lastStep
+	for step > 1 && r.deletesIn(step) {
+		step--
+	}
+	return step
 }

@@ -10,23 +10,26 @@ import (
 	"github.com/gocampus/hark/harktest/internal/httpapi"
 )
 
-// Request is a request that the server has received.
+// Request describes an HTTP request that the server received. A test gets these
+// from [Server.Requests], to check what its clients sent.
 type Request struct {
-	// Method, Path, Query and UserAgent as the client sent them.
+	// Method, Path, Query and UserAgent are as the client sent them.
 	Method    string
 	Path      string
 	Query     url.Values
 	UserAgent string
+
 	// Verb is get, list, watch, create, update, patch, delete or deletecollection.
 	Verb string
-	// Group, Resource, Namespace, Name and Subresource come from the path. Resource
-	// is empty for discovery and similar requests.
+	// Group, Version, Resource, Namespace, Name and Subresource come from the path.
+	// Resource is empty for discovery and similar requests.
 	Group       string
 	Version     string
 	Resource    string
 	Namespace   string
 	Name        string
 	Subresource string
+
 	// Code is the HTTP status, or 0 if none has been sent yet.
 	Code int
 	// Start is the time at which the request arrived. Ended is true once the
@@ -39,10 +42,10 @@ type Request struct {
 
 // requestLog keeps the last requests.
 type requestLog struct {
-	limit int
+	limit int // Options.RequestLimit
 
 	mu   sync.Mutex // guards list and the requests in it
-	list []*Request
+	list []*Request // oldest first; only the last limit are shown
 }
 
 // recordRequest records a new request and returns a function that records its

@@ -1,8 +1,9 @@
 package harktest
 
-import (
-	"github.com/gocampus/hark/harktest/internal/object"
-)
+import "github.com/gocampus/hark/harktest/internal/object"
+
+// This file contains the faults that affect the whole server. For those of
+// single requests, see Fault.
 
 // Compact forgets all past versions. A list or watch from one of them gets 410.
 // Open watches go on.
@@ -19,7 +20,8 @@ type RestartOptions struct {
 	// Renumber gives all objects new versions, beginning after StartVersion, as
 	// after restoring a backup. It implies Forget. Versions become lower than before
 	// unless StartVersion, at most 1<<62, is high.
-	Renumber     bool
+	Renumber bool
+	// StartVersion is used only with Renumber.
 	StartVersion uint64
 }
 
@@ -34,7 +36,7 @@ func (s *Server) Restart(o RestartOptions) {
 	case o.Renumber:
 		s.store.SimulateRestore(o.StartVersion, copyForNewVersion)
 	case o.Forget:
-		s.store.Compact(0)
+		s.Compact()
 	}
 	s.conns.closeAll()
 }
@@ -48,7 +50,9 @@ func copyForNewVersion(v *object.Version) *object.Version { return object.New(v.
 // within Options.Setup.
 func (s *Server) GoDown() (up func() error) {
 	s.mu.Lock()
-	listener, accepted, addr := s.listener, s.accepted, s.addr
+	listener := s.listener
+	accepted := s.accepted
+	addr := s.addr
 	s.mu.Unlock()
 	if listener == nil {
 		panic("harktest: GoDown: the server is not up yet")

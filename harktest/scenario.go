@@ -55,14 +55,14 @@ type Scenario struct {
 	// for the controller to finish its work. 0 means 1 minute.
 	Settle time.Duration
 	// JobDuration is how long the pod of a Job runs until it succeeds. 0 means 25
-	// s. For Jobs that keep running, set some hours.
+	// seconds. For Jobs that keep running, set it to a few hours.
 	JobDuration time.Duration
 
-	// Ignore has objects and fields that may differ, as a report names them:
+	// Ignore lists objects and fields that may differ, as a report names them:
 	// "configmaps/default/history", or "sites.example.com/* status.restarts". *
 	// stands for any text, and a field includes those below it.
 	Ignore []string
-	// Accept has known defects, as a report gives them: one symptom under one
+	// Accept lists known defects, as a report names them: one symptom under one
 	// family of faults, such as "missing secrets/default/tls after a crash". They
 	// are logged, and do not fail the test. * stands for any text.
 	Accept []string
@@ -79,25 +79,34 @@ type Step struct {
 
 // CreateStep returns a step that creates a copy of an object.
 func CreateStep(object Object) Step {
-	return Step{"create " + nameOf(object), func(ctx context.Context, s *Server) error {
-		return s.Create(ctx, copyOf(object))
-	}}
+	return Step{
+		Name: "create " + nameOf(object),
+		Do: func(ctx context.Context, s *Server) error {
+			return s.Create(ctx, copyOf(object))
+		},
+	}
 }
 
 // ChangeStep returns a step that changes the newest version of an object, as
 // Server.Change does.
 func ChangeStep[T Object](name string, object T, change func(T)) Step {
-	return Step{name, func(ctx context.Context, s *Server) error {
-		newest := copyOf(object)
-		return s.Change(ctx, newest, func() { change(newest) })
-	}}
+	return Step{
+		Name: name,
+		Do: func(ctx context.Context, s *Server) error {
+			newest := copyOf(object)
+			return s.Change(ctx, newest, func() { change(newest) })
+		},
+	}
 }
 
 // DeleteStep returns a step that deletes an object.
 func DeleteStep(object Object) Step {
-	return Step{"delete " + nameOf(object), func(ctx context.Context, s *Server) error {
-		return s.Delete(ctx, copyOf(object))
-	}}
+	return Step{
+		Name: "delete " + nameOf(object),
+		Do: func(ctx context.Context, s *Server) error {
+			return s.Delete(ctx, copyOf(object))
+		},
+	}
 }
 
 func copyOf[T Object](object T) T { return object.DeepCopyObject().(T) }
@@ -120,8 +129,10 @@ func (s *Scenario) validate() error {
 	case slices.ContainsFunc(s.Steps, func(step Step) bool { return step.Do == nil }):
 		return errors.New("a step of Scenario.Steps has no Do")
 	}
-	return errors.Join(validateNonNegative("Scenario.Settle", s.Settle),
-		validateNonNegative("Scenario.JobDuration", s.JobDuration))
+	return errors.Join(
+		validateNonNegative("Scenario.Settle", s.Settle),
+		validateNonNegative("Scenario.JobDuration", s.JobDuration),
+	)
 }
 
 // describeStep names a step in a report. Steps count from 1, and 0 is the start

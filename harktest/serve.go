@@ -12,7 +12,11 @@ import (
 	"github.com/gocampus/hark/harktest/internal/httpapi"
 )
 
-func (s *Server) newHTTP() *http.Server {
+// This file connects a Server to net/http. The API itself is implemented by
+// package httpapi.
+
+// newHTTPServer returns the HTTP server for s, which does not listen yet.
+func (s *Server) newHTTPServer() *http.Server {
 	protocols := &http.Protocols{}
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
@@ -80,7 +84,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	s.handler.ServeHTTP(w, r)
 }
 
-// listenAndServe opens the listener and serves it.
+// listenAndServe opens a listener, and serves it in a new goroutine. It is
+// called at the start, and again after each GoDown. It returns net.ErrClosed
+// after Close.
 func (s *Server) listenAndServe(addr string) error {
 	listener, err := s.newListener(addr)
 	if err != nil {

@@ -24,27 +24,34 @@ import (
 // Server is a Kubernetes API server in memory. Its methods are safe for
 // concurrent use.
 type Server struct {
-	documents *documentCache // nil outside of Check
-	options   Options
+	options Options // with their defaults
+
+	// A request passes through these layers, from top to bottom. Methods such as
+	// Create call the service directly.
+	http    *http.Server
+	handler *httpapi.Handler             // routes and encodings
+	service *service.Service             // the semantics of the verbs
+	store   *mvcc.Store[*object.Version] // the objects and their history
+
+	// These are set before the server listens.
 	kinds     *kind.Registry
-	store     *mvcc.Store[*object.Version]
-	service   *service.Service
-	handler   *httpapi.Handler
 	faults    *fault.Set
-	http      *http.Server
-	tls       *certificate // nil for plain HTTP
+	tls       *certificate       // nil for plain HTTP
+	documents *documentCache     // nil outside of Check
+	endStory  context.CancelFunc // stops the simulation of Options.Story
 
-	endStory context.CancelFunc
-
+	// These have their own locks.
 	requests requestLog
 	conns    connections
 
-	mu       sync.Mutex // guards the fields below
-	listener net.Listener
-	accepted chan struct{} // closed when conns has all connections of listener
-	addr     string
-	closed   bool
-	serving  sync.WaitGroup // one for each listener and each request
+	// serving counts what Close waits for: listeners, requests and the simulation.
+	serving sync.WaitGroup
+
+	mu       sync.Mutex    // guards the fields below
+	listener net.Listener  // nil during Options.Setup; replaced after GoDown
+	accepted chan struct{} // closed when listener accepts no more connections
+	addr     string        // of listener
+	closed   bool          // set by Close; no request or listener is added afterwards
 }
 
 // New starts a server. Call Close to stop it. New fails if an option is invalid,
@@ -57,24 +64,52 @@ func newServer(o Options, hooks service.Options) (*Server, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
-	o = o.withDefaults()
 
-	s := &Server{
-		options: o,
-		kinds:   kind.NewRegistry(),
-		store:   mvcc.New[*object.Version](mvcc.Options{Start: o.StartVersion, History: o.History}),
-		faults:  &fault.Set{},
-	}
-	s.requests.limit = o.RequestLimit
-	hooks.TrackFields = o.TrackManagedFields
-	s.service = service.New(s.kinds, s.store, hooks)
-	namespaces := []string{"default", "kube-node-lease", "kube-public", "kube-system"}
-	if err := s.service.CreateNamespaces(namespaces...); err != nil {
+	s := &Server{options: o.withDefaults()}
+	if err := s.initService(hooks); err != nil {
 		return nil, fmt.Errorf("harktest: %w", err)
 	}
+	if err := s.initHTTP(); err != nil {
+		return nil, fmt.Errorf("harktest: %w", err)
+	}
+	storyCtx, endStory := context.WithCancel(context.Background())
+	s.endStory = endStory
 
+	// Setup comes before listening, so that no client sees a partial state.
+	if o.Setup != nil {
+		if err := o.Setup(s); err != nil {
+			return nil, err
+		}
+	}
+
+	if err := s.listenAndServe(s.options.Addr); err != nil {
+		return nil, fmt.Errorf("harktest: %w", err)
+	}
+	s.startStory(storyCtx)
+	return s, nil
+}
+
+// initService creates the store and the service, with the namespaces that every
+// cluster has.
+func (s *Server) initService(hooks service.Options) error {
+	o := s.options
+	s.kinds = kind.NewRegistry()
+	s.store = mvcc.New[*object.Version](mvcc.Options{Start: o.StartVersion, History: o.History})
+
+	hooks.TrackFields = o.TrackManagedFields
+	s.service = service.New(s.kinds, s.store, hooks)
+	return s.service.CreateNamespaces("default", "kube-node-lease", "kube-public", "kube-system")
+}
+
+// initHTTP creates the layers above the service.
+func (s *Server) initHTTP() error {
+	o := s.options
+	s.faults = &fault.Set{}
+	s.requests.limit = o.RequestLimit
 	s.handler = httpapi.New(s.service, httpapi.Options{
-		BookmarkInterval: o.BookmarkInterval, WatchTimeout: o.WatchTimeout, WatchLag: o.WatchBuffer,
+		BookmarkInterval:      o.BookmarkInterval,
+		WatchTimeout:          o.WatchTimeout,
+		WatchLag:              o.WatchBuffer,
 		NoCompression:         o.NoCompression,
 		NoStreamingLists:      o.NoStreamingLists,
 		NoAggregatedDiscovery: o.NoAggregatedDiscovery,
@@ -85,27 +120,14 @@ func newServer(o Options, hooks service.Options) (*Server, error) {
 	})
 
 	if o.TLS {
-		var err error
-		s.tls, err = newCertificate()
+		cert, err := newCertificate()
 		if err != nil {
-			return nil, fmt.Errorf("harktest: certificate: %w", err)
+			return fmt.Errorf("certificate: %w", err)
 		}
+		s.tls = cert
 	}
-	s.http = s.newHTTP()
-
-	story, endStory := context.WithCancel(context.Background())
-	s.endStory = endStory
-	if o.Setup != nil {
-		if err := o.Setup(s); err != nil {
-			return nil, err
-		}
-	}
-
-	if err := s.listenAndServe(o.Addr); err != nil {
-		return nil, fmt.Errorf("harktest: %w", err)
-	}
-	s.startStory(story)
-	return s, nil
+	s.http = s.newHTTPServer()
+	return nil
 }
 
 // startStory runs Options.Story until the server is closed.
@@ -170,17 +192,18 @@ func versionInfo(gitVersion string) version.Info {
 	}
 }
 
-// Close closes the port and all connections, lifts all faults, and returns when
-// all requests have ended. Further calls have no effect.
+// Close closes the port and all connections, and returns when all requests have
+// ended, including those that a fault holds up. Further calls have no effect.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
 	accepted := s.accepted
 	s.mu.Unlock()
 
+	s.endStory()
+
 	// Stop accepting before the connections are broken, so that none is missed.
 	// Closing fails harmlessly if the listener is already closed.
-	s.endStory()
 	_ = s.http.Close()
 	if accepted != nil {
 		<-accepted

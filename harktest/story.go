@@ -12,8 +12,9 @@ import (
 	"github.com/gocampus/hark/harktest/internal/story"
 )
 
-// StoryOptions configures the simulated cluster. The zero value works. Numbers and
-// times must not be negative.
+// StoryOptions configures the story: a simulation of the nodes and built-in
+// controllers of a cluster, which [Server.RunStory] describes. The zero value
+// works. Numbers and times must not be negative.
 type StoryOptions struct {
 	// Nodes is the number of nodes: node-1, node-2 and so on. Default 1.
 	Nodes int
@@ -34,8 +35,11 @@ type StoryOptions struct {
 	BeforeReaction func(ctx context.Context, resource schema.GroupVersionResource,
 		object metav1.Object)
 
-	// Check sets these: see story.Options.
-	isUnroutable   bool
+	// Only Check sets the following fields.
+
+	// isUnroutable gives pods and nodes addresses that reach no real host.
+	isUnroutable bool
+	// namespaceDelay is the time until a deleted namespace is emptied.
 	namespaceDelay time.Duration
 }
 

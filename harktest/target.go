@@ -16,6 +16,10 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// This file finds the target of an object that a test passes to a method such
+// as Server.Get: its kind, namespace and name. A client would put these into
+// the URL.
+
 // resolveTarget returns the kind and key of an object. The default namespace is
 // "default".
 func (s *Server) resolveTarget(obj Object) (service.Target, error) {
@@ -43,7 +47,7 @@ func (s *Server) resolveTargetUnprefixed(obj Object) (service.Target, error) {
 
 // kindOf returns the kind of an object, if the server stores it.
 func (s *Server) kindOf(obj Object) (*kind.Kind, error) {
-	if v := reflect.ValueOf(obj); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
+	if isNil(obj) {
 		return nil, errors.New("the object is nil")
 	}
 
@@ -64,11 +68,21 @@ func (s *Server) kindOf(obj Object) (*kind.Kind, error) {
 	return k, nil
 }
 
+// isNil reports whether obj is nil or holds a nil pointer.
+func isNil(obj Object) bool {
+	if obj == nil {
+		return true
+	}
+	v := reflect.ValueOf(obj)
+	return v.Kind() == reflect.Pointer && v.IsNil()
+}
+
 // customKindNamed returns the custom kind of a name, or nil unless exactly one
 // group and version serves it.
 func (s *Server) customKindNamed(name string) *kind.Kind {
 	named := slices.DeleteFunc(s.kinds.All(), func(k *kind.Kind) bool {
-		return !k.Custom || k.Unserved || k.GVK.Kind != name
+		isServedCustom := k.Custom && !k.Unserved
+		return !isServedCustom || k.GVK.Kind != name
 	})
 	if len(named) != 1 {
 		return nil

@@ -13,16 +13,19 @@ import (
 	"time"
 )
 
-// certificate is the server's certificate and the CA that clients trust.
+// certificate is the certificate of a server with Options.TLS. It is
+// self-signed, so it is also the certificate authority that clients must trust.
 type certificate struct {
-	authority []byte // what clients trust, in PEM
-	pair      tls.Certificate
+	authority []byte          // what clients trust, in PEM
+	pair      tls.Certificate // what the server presents, with its private key
 }
 
-// validity allows for clock differences and long tests.
+// validity is how long a certificate is valid both before and after its
+// creation. It allows for clock differences and long tests.
 const validity = 24 * time.Hour
 
-// newCertificate returns a new self-signed certificate.
+// newCertificate returns a new certificate for the loopback addresses and for
+// the host name of an in-memory server.
 func newCertificate() (*certificate, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -53,6 +56,7 @@ func newCertificate() (*certificate, error) {
 	}, nil
 }
 
+// serverConfig returns a configuration that presents c, and prefers HTTP/2.
 func (c *certificate) serverConfig() *tls.Config {
 	return &tls.Config{
 		Certificates: []tls.Certificate{c.pair},

@@ -14,181 +14,195 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// The times of a run, which are all virtual.
-const (
-	// restartDelay is how long a crashed process stays down. It is the kubelet's
-	// first backoff.
-	restartDelay = 10 * time.Second
-	// watchDelay is how far a late watch lags behind.
-	watchDelay = 3 * time.Second
-	// watchOutage is how long a broken watch stays broken.
-	watchOutage = 20 * time.Second
-	// clockOffset keeps the ends of steps away from full minutes, at which a
-	// controller with a schedule is at work. A bubble begins at midnight.
-	clockOffset = 23 * time.Second
-	// defaultJobDuration outlasts each fault, so the controller sees every Job
-	// running, as it would in a cluster.
-	defaultJobDuration = watchOutage + 5*time.Second
-	// namespaceDelay is how long Kubernetes leaves a deleted namespace alone, so
-	// that all caches see it terminating.
-	namespaceDelay = 5 * time.Second
-	// stepLimit ends a step that waits for something.
-	stepLimit = 10 * time.Minute
-	// clusterLag is the time that the simulated cluster takes for each change. So
-	// a cache has a change before its effects. It is odd, so that the cluster
-	// rarely acts at the same instant as the controller.
-	clusterLag = 101 * time.Microsecond
-)
+// A trial is one run of a scenario under Check, with at most one fault. It
+// starts a server and the controller, performs the steps, and records all that
+// happens. It runs in a testing/synctest bubble, so waiting costs no real time.
+//
+// Step 0 is the start of the controller, and the steps of the scenario count
+// from 1. The trial injects the faults that concern a whole step; those of
+// single requests are left to the process.
+type trial struct {
+	// These are the input, and never change.
+	trialOptions
+	scenario  *Scenario
+	documents *documentCache
+
+	// These are set by play before the controller starts.
+	server *Server
+	ctx    context.Context // ends with the run
+	began  time.Time
+	// writing is a semaphore that lets the controller's writes pass one at a time.
+	// Waiting for a mutex would stop the clock.
+	writing chan struct{}
+	// runaway is closed when isRunaway is set.
+	runaway chan struct{}
+
+	// mu guards the fields below. Once play has returned, the results may be read
+	// without it.
+	mu sync.Mutex
+	trialProgress
+	trialResults
+}
 
 // trialOptions say how a scenario is played.
 type trialOptions struct {
+	// plan is the fault to inject, if any.
 	plan plan
+	// variant shifts the clock and the resourceVersions, which reveals the fields
+	// that are derived from them.
+	variant int
+	// skipsLatency leaves out most of the latency of requests: see simulateLatency.
+	skipsLatency bool
+
 	// lastStep is the step with which the run ends.
 	lastStep int
 	// patience is the extra time that the controller gets after lastStep.
 	patience time.Duration
-	// startsLate keeps the controller down until the last step is done. Steps that
-	// need it then fail, which is ignored.
+	// maxChanges ends the run as a hot loop if the controller makes more changes;
+	// 0 means no limit.
+	maxChanges int
+
+	// startsLate keeps the controller down until the last step. Steps that need it
+	// then fail, which is ignored.
 	startsLate bool
 	// restartsAtEnd restarts the controller after the last step, and then waits
 	// for Scenario.Settle once more.
 	restartsAtEnd bool
-	// maxChanges ends the run as a hot loop if the controller makes more; 0 means
-	// no limit.
-	maxChanges int
-	// variant shifts the clock and the resourceVersions, which reveals the fields
-	// that are derived from them.
-	variant int
-	// skipsLatency leaves out the latency of requests: see trial.pause.
-	skipsLatency bool
-	// conflictsByVersion leaves the annotation out of a conflict, because a
-	// controller may rightly pass it on to children.
+
+	// A conflict is normally caused by adding an annotation. conflictsByVersion
+	// changes only the resourceVersion instead, because a controller may rightly
+	// pass the annotation on to children.
 	conflictsByVersion bool
-	// annotatesAll gives each new object the annotation of a conflict.
+	// annotatesAll adds that annotation to every new object.
 	annotatesAll bool
 }
 
-// trial is one run of a scenario. It lives in a bubble. Its results may be read
-// when play has returned.
-type trial struct {
-	trialOptions
-	scenario  *Scenario
-	documents *documentCache
-	server    *Server
-	ctx       context.Context // ends with the run
-	began     time.Time
-	// writing lets the controller's writes pass one at a time. Waiting for a mutex
-	// would stop the clock.
-	writing chan struct{}
-	// runaway is closed when the controller has sent maxBurst requests without a
-	// pause, or has exceeded maxChanges.
-	runaway chan struct{}
-
-	// mu guards the fields below while the run is in progress.
-	mu   sync.Mutex
-	step int
-	// stepped has a channel for each step that has begun. It is closed when the
-	// step has returned.
-	stepped map[int]chan struct{}
-	inStep  bool     // a Step.Do is running
-	process *process // nil while the controller is down
-
+// trialProgress is the working state of a trial.
+type trialProgress struct {
+	step   int  // the current one
+	inStep bool // a Step.Do is running
+	// stepDone holds a channel for each step that has begun. It is closed when the
+	// step returns.
+	stepDone map[int]chan struct{}
 	// isOver is set when the results are complete. What the controller does while
 	// it shuts down is not recorded.
 	isOver bool
 
-	// counts has the number of requests in this step, and firstSent the time at
-	// which each was first sent since the last change of any object. In their
-	// keys, nth is 0.
+	process *process // nil while the controller is down
+	changes int      // the number of changes that the controller has made
+	burst   burst
+
+	// counts holds how often each request was sent in this step, and firstSent
+	// when it was first sent since the last change of any object. In their keys,
+	// nth is 0.
 	counts    map[requestID]int
 	firstSent map[requestID]time.Time
-	burst     burst
 
-	// outage is nil until the watches break, and is closed when they work again.
-	outage chan struct{}
-	// watches has the watches that the plan may break.
+	// watches holds the watches that the plan may break.
 	watches map[*openWatch]bool
-
-	// changes counts the controller's changes.
-	changes int
-	// isGone has the objects that were removed.
-	isGone map[types.UID]bool
-
-	// These are the results.
-	history  history.Run
-	requests []sentRequest
-	errors   []controllerError
-	watched  map[string]bool // by resource
-	// faultAt is when the fault was injected, if hasFault is set.
-	faultAt  time.Duration
-	hasFault bool
-	// restartedAt is set by restartsAtEnd.
-	restartedAt time.Duration
-	// failure is set if a step, Setup or Outside has failed, and exit if the
-	// controller has returned an error.
-	failure, exit error
-	// problems has the panics and the violations of the invariant, each name once.
-	problems  []problem
-	isRunaway bool
+	// outage is nil until these break, and is closed when they work again.
+	outage chan struct{}
 }
 
-// play runs the scenario. Call it in a bubble.
+// trialResults is what a trial records. Its times count from trial.began.
+type trialResults struct {
+	history  history.Run
+	requests []sentRequest
+	watched  map[string]bool    // the resources that the controller watched
+	isGone   map[types.UID]bool // the objects that were removed
+
+	hasFault    bool          // the fault of the plan was injected
+	faultAt     time.Duration // when that first happened
+	restartedAt time.Duration // see trialOptions.restartsAtEnd
+
+	failure   error // from a step, Scenario.Setup or Scenario.Outside
+	exit      error // from Scenario.Controller
+	errors    []controllerError
+	problems  []problem // panics and violations of the invariant
+	isRunaway bool      // the run was stopped as a hot loop
+}
+
+// These times are virtual, like all times of a trial.
+const (
+	// clockOffset keeps the ends of steps away from full minutes, at which a
+	// controller with a schedule is at work. A bubble begins at midnight.
+	clockOffset = 23 * time.Second
+	// stepLimit is the timeout of a Step.Do.
+	stepLimit = 10 * time.Minute
+)
+
+// play runs the scenario. It must be called in a bubble.
 func (r *trial) play() {
 	time.Sleep(clockOffset + time.Duration(r.variant)*time.Second)
 
 	ctx, cancel := context.WithCancel(context.Background())
+	r.init(ctx)
+	if err := r.startServer(); err != nil {
+		r.failure = fmt.Errorf("Scenario.Setup: %w", err)
+		cancel()
+		return
+	}
+	defer r.shutDown(cancel)
+
+	if r.scenario.Others != nil {
+		go r.scenario.Others(service.WithAuthor(ctx, service.Others), r.server)
+	}
+	if r.plan.fault == lateWatch {
+		// This fault lasts for the whole run.
+		r.recordFault()
+	}
+	if !r.startsLate {
+		r.startProcess()
+	}
+
+	for step := range r.lastStep + 1 {
+		if ok := r.playStep(step); !ok {
+			break
+		}
+	}
+
+	if r.restartsAtEnd {
+		r.restartAndSettle()
+	}
+}
+
+// init prepares the state of the run. The channels must be made in the bubble,
+// or waiting for them would stop its clock.
+func (r *trial) init(ctx context.Context) {
 	r.ctx = ctx
 	r.began = time.Now()
 	r.writing = make(chan struct{}, 1)
 	r.runaway = make(chan struct{})
-	r.stepped = map[int]chan struct{}{}
+
+	r.stepDone = map[int]chan struct{}{}
 	r.watches = map[*openWatch]bool{}
 	r.isGone = map[types.UID]bool{}
 	r.watched = map[string]bool{}
 	r.firstSent = map[requestID]time.Time{}
 	r.counts = map[requestID]int{}
 	r.history.Checkpoints = map[int]history.Checkpoint{}
+}
 
-	if err := r.startServer(); err != nil {
-		r.failure = fmt.Errorf("Scenario.Setup: %w", err)
-		cancel()
-		return
-	}
+// restartAndSettle restarts the controller, and gives it the time of one step.
+func (r *trial) restartAndSettle() {
+	r.killProcess()
+	time.Sleep(restartDelay)
 
-	defer func() {
-		r.mu.Lock()
-		r.isOver = true
-		r.mu.Unlock()
-		cancel()
+	r.restartedAt = time.Since(r.began)
+	r.startProcess()
+	r.wait(r.scenario.Settle)
+}
 
-		// Give the controller time to stop while the server is still up.
-		time.Sleep(time.Minute)
-		r.server.Close()
-	}()
+// shutDown stops the recording, the controller and the server, in this order.
+func (r *trial) shutDown(cancel context.CancelFunc) {
+	r.mu.Lock()
+	r.isOver = true
+	r.mu.Unlock()
+	cancel()
 
-	if r.scenario.Others != nil {
-		go r.scenario.Others(service.WithAuthor(ctx, service.Others), r.server)
-	}
-	if r.plan.fault == lateWatch {
-		r.noteFault()
-	}
-	if !r.startsLate {
-		r.startProcess()
-	}
-
-	for step := 0; step <= r.lastStep; step++ {
-		if !r.playStep(step) {
-			break
-		}
-	}
-
-	if r.restartsAtEnd {
-		r.killProcess()
-		time.Sleep(restartDelay)
-		r.restartedAt = time.Since(r.began)
-		r.startProcess()
-		r.wait(r.scenario.Settle)
-	}
+	// Give the controller time to stop while the server is still up.
+	time.Sleep(time.Minute)
+	r.server.Close()
 }
 
 // playStep does a step with its faults, and waits for the controller. It returns
@@ -232,7 +246,7 @@ func (r *trial) injectBefore(step int) {
 	p := r.plan
 	isDown := p.fault == downForOneStep || p.fault == downForTwoSteps
 	if isDown && step == p.step {
-		r.noteFault()
+		r.recordFault()
 		r.killProcess()
 	}
 
@@ -240,19 +254,21 @@ func (r *trial) injectBefore(step int) {
 	if p.fault == downForTwoSteps {
 		lastMissed++
 	}
-	startsInStep := isDown && step == lastMissed || r.startsLate && step == r.lastStep
-	if startsInStep {
+	endsDowntime := isDown && step == lastMissed
+	isLateStart := r.startsLate && step == r.lastStep
+	if endsDowntime || isLateStart {
 		time.AfterFunc(restartDelay, r.startProcess)
 	}
 
 	if p.fault == brokenWatch && step == p.step {
-		r.noteFault()
+		r.recordFault()
 		r.breakWatches()
 	}
 }
 
-// settle gives the controller the time of a step, and returns the index of the
-// first change in the last quarter of that.
+// settle lets the controller work for the given time. It returns the index of
+// the first change in the last quarter of that time, by which the controller
+// should have come to rest.
 func (r *trial) settle(wait time.Duration) (lastQuarter int) {
 	r.wait(wait * 3 / 4)
 	r.mu.Lock()
@@ -281,63 +297,80 @@ func (r *trial) hasRunAway() bool {
 func (r *trial) beginStep(step int) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if done := r.stepped[step]; done != nil {
+	if done := r.stepDone[step]; done != nil {
 		return done
 	}
 
 	done := make(chan struct{})
-	r.stepped[step] = done
+	r.stepDone[step] = done
 	r.inStep = true
 
 	go func() {
 		defer close(done)
-		ctx, cancel := context.WithTimeout(r.ctx, stepLimit)
-		defer cancel()
-
-		// If Do calls runtime.Goexit, err keeps this value, and only deferred
-		// functions run.
-		err := errors.New("it has ended its goroutine, as t.Fatal does: return an error instead")
-		defer func() {
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.inStep = false
-			if err != nil && !r.isOver && !r.startsLate {
-				r.failure = fmt.Errorf("%s: %w", r.scenario.describeStep(step), err)
-			}
-		}()
-		err = r.scenario.Steps[step-1].Do(ctx, r.server)
+		r.doStep(step)
 	}()
 	return done
 }
 
+// doStep calls the Do function of a step, and records its failure.
+func (r *trial) doStep(step int) {
+	ctx, cancel := context.WithTimeout(r.ctx, stepLimit)
+	defer cancel()
+
+	// If Do calls runtime.Goexit, err keeps this value, and only deferred
+	// functions run.
+	err := errors.New("it has ended its goroutine, as t.Fatal does: return an error instead")
+	defer func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.inStep = false
+		mayFail := r.isOver || r.startsLate
+		if err != nil && !mayFail {
+			r.failure = fmt.Errorf("%s: %w", r.scenario.describeStep(step), err)
+		}
+	}()
+	err = r.scenario.Steps[step-1].Do(ctx, r.server)
+}
+
 // addCheckpoint records the end of a step, with the state outside of the cluster.
 func (r *trial) addCheckpoint(step, lastQuarter int) {
-	end := history.Checkpoint{LastQuarter: lastQuarter}
-	var err error
-	if r.scenario.Outside != nil {
-		var encoded []byte
-		if encoded, err = json.Marshal(r.scenario.Outside()); err == nil {
-			// A state of null becomes an empty map, because nil would mean that the
-			// scenario has no such state.
-			end.Outside = map[string]any{}
-			if string(encoded) != "null" {
-				end.Outside = nil
-				err = json.Unmarshal(encoded, &end.Outside)
-			}
-		}
-	}
+	outside, err := r.outsideState()
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
 		r.failure = fmt.Errorf("the result of Scenario.Outside: %w", err)
 	}
-	end.Changes = len(r.history.Changes)
-	r.history.Checkpoints[step] = end
+	r.history.Checkpoints[step] = history.Checkpoint{
+		Changes:     len(r.history.Changes),
+		LastQuarter: lastQuarter,
+		Outside:     outside,
+	}
 }
 
-// noteFault records the time at which the plan's fault was first injected.
-func (r *trial) noteFault() {
+// outsideState returns the result of Scenario.Outside as decoded JSON, or nil
+// if the scenario has no such function.
+func (r *trial) outsideState() (any, error) {
+	if r.scenario.Outside == nil {
+		return nil, nil
+	}
+
+	encoded, err := json.Marshal(r.scenario.Outside())
+	if err != nil {
+		return nil, err
+	}
+	if string(encoded) == "null" {
+		// The state is empty, but must still be compared.
+		return map[string]any{}, nil
+	}
+
+	var state any
+	err = json.Unmarshal(encoded, &state)
+	return state, err
+}
+
+// recordFault records the time at which the plan's fault was first injected.
+func (r *trial) recordFault() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.hasFault {

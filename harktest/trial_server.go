@@ -17,13 +17,36 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// This file sets up the server of a trial, which is one run under Check. Hooks
+// in that server let the trial record every change, and adjust some writes.
+
+// The timing of the simulated cluster, in virtual time.
+const (
+	// defaultJobDuration outlasts a broken watch or a restart, so the controller
+	// sees every Job running, as it would in a cluster.
+	defaultJobDuration = watchOutage + 5*time.Second
+	// namespaceDelay is how long Kubernetes leaves a deleted namespace alone, so
+	// that all caches see it terminating.
+	namespaceDelay = 5 * time.Second
+	// clusterLag is the time that the cluster takes to react to a change, so that
+	// a cache sees the change before its effects. It is not a round number, so the
+	// cluster rarely acts at the same instant as the controller.
+	clusterLag = 101 * time.Microsecond
+)
+
+// versionsPerVariant is how far trialOptions.variant shifts the resourceVersions.
+const versionsPerVariant = 1000
+
 // startServer starts the server of the run, with a simulated cluster.
 func (r *trial) startServer() (err error) {
 	lag := func(context.Context, schema.GroupVersionResource, metav1.Object) {
 		time.Sleep(clusterLag)
 	}
 	options := Options{
-		InMemory: true, NoCompression: true, StartVersion: uint64(r.variant) * 1000, Setup: r.setUp,
+		InMemory:      true,
+		NoCompression: true,
+		StartVersion:  uint64(r.variant) * versionsPerVariant,
+		Setup:         r.setUp,
 		Story: &StoryOptions{
 			BeforeReaction: lag,
 			JobDuration:    r.scenario.JobDuration,
@@ -33,12 +56,14 @@ func (r *trial) startServer() (err error) {
 	}
 	r.server, err = newServer(options, service.Options{
 		BeforeStore:  r.admit,
-		OnChange:     r.noteChange,
+		OnChange:     r.recordChange,
 		BeforeDelete: r.choosePropagation,
 	})
 	return err
 }
 
+// setUp calls Scenario.Setup on a server that shares its parsed documents with
+// the other trials.
 func (r *trial) setUp(s *Server) error {
 	s.documents = r.documents
 	if r.scenario.Setup == nil {
@@ -56,39 +81,46 @@ func (r *trial) admit(next, old runtime.Object) {
 	}
 }
 
-// assignClusterIP gives a Service an address that is reserved for documentation.
-// It follows from the name, so it is the same in each run. An update without an
-// address keeps the old one.
+// assignClusterIP fills in the address of next if it is a Service. An update
+// without an address keeps the old one.
 func assignClusterIP(next, old runtime.Object) {
-	s, isService := next.(*corev1.Service)
+	svc, isService := next.(*corev1.Service)
 	if !isService {
 		return
 	}
-	if s.Spec.Type == corev1.ServiceTypeExternalName {
-		s.Spec.ClusterIP = ""
-		s.Spec.ClusterIPs = nil
-		s.Spec.IPFamilies = nil
+	if svc.Spec.Type == corev1.ServiceTypeExternalName {
+		svc.Spec.ClusterIP = ""
+		svc.Spec.ClusterIPs = nil
+		svc.Spec.IPFamilies = nil
 		return
 	}
 
 	if before, isUpdate := old.(*corev1.Service); isUpdate {
-		s.Spec.ClusterIP = cmp.Or(s.Spec.ClusterIP, before.Spec.ClusterIP)
+		svc.Spec.ClusterIP = cmp.Or(svc.Spec.ClusterIP, before.Spec.ClusterIP)
 	}
-	if s.Spec.ClusterIP == "" {
-		s.Spec.ClusterIP = fmt.Sprintf("198.51.100.%d",
-			crc32.ChecksumIEEE([]byte(s.Namespace+"/"+s.Name))%254+1)
+	if svc.Spec.ClusterIP == "" {
+		svc.Spec.ClusterIP = clusterIPOf(svc)
 	}
 
-	if len(s.Spec.ClusterIPs) == 0 {
-		s.Spec.ClusterIPs = []string{s.Spec.ClusterIP}
+	if len(svc.Spec.ClusterIPs) == 0 {
+		svc.Spec.ClusterIPs = []string{svc.Spec.ClusterIP}
 	}
-	if len(s.Spec.IPFamilies) == 0 {
-		s.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
+	if len(svc.Spec.IPFamilies) == 0 {
+		svc.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
 	}
 }
 
-// noteChange adds a change to the history. It is the hook service.Options.OnChange.
-func (r *trial) noteChange(t service.Target, old, next *object.Version) {
+// clusterIPOf returns an address in 198.51.100.0/24, which is reserved for
+// documentation. It depends only on the namespace and name, so it is the same in
+// every run.
+func clusterIPOf(svc *corev1.Service) string {
+	const hosts = 254 // from .1 to .254
+	hash := crc32.ChecksumIEEE([]byte(svc.Namespace + "/" + svc.Name))
+	return fmt.Sprintf("198.51.100.%d", hash%hosts+1)
+}
+
+// recordChange adds a change to the history. It is the hook service.Options.OnChange.
+func (r *trial) recordChange(t service.Target, old, next *object.Version) {
 	resource := t.Kind.StorageName()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -96,7 +128,9 @@ func (r *trial) noteChange(t service.Target, old, next *object.Version) {
 		return
 	}
 
+	// A request that is repeated after a change does not count as polling.
 	clear(r.firstSent)
+
 	if t.Author == service.Controller {
 		r.changes++
 	}
@@ -116,16 +150,16 @@ func (r *trial) noteChange(t service.Target, old, next *object.Version) {
 	})
 }
 
-// isBookkeeping reports whether a resource gets no faults and is not compared:
-// it depends on times and on chance.
+// isBookkeeping reports whether a resource holds Events or Leases. These depend
+// on timing and chance, so they get no faults and are not compared.
 func isBookkeeping(resource string) bool {
 	return resource == "events" || resource == "events.events.k8s.io" ||
 		resource == "leases.coordination.k8s.io"
 }
 
-// choosePropagation injects the fault foreground into the user's deletions,
-// unless they ask for another policy than the default. It is the hook
-// service.Options.BeforeDelete.
+// choosePropagation turns a step's deletion into a foreground deletion if the
+// plan calls for that, unless the step asks for a policy other than the
+// default. It is the hook service.Options.BeforeDelete.
 func (r *trial) choosePropagation(t service.Target, o *metav1.DeleteOptions) {
 	if r.plan.fault != foreground || t.Author != service.User {
 		return
@@ -135,10 +169,15 @@ func (r *trial) choosePropagation(t service.Target, o *metav1.DeleteOptions) {
 	isOfThePlan := r.inStep && r.step == r.plan.step
 	r.mu.Unlock()
 
-	isDefault := o.PropagationPolicy == nil ||
-		*o.PropagationPolicy == metav1.DeletePropagationBackground
-	if isOfThePlan && isDefault && o.OrphanDependents == nil { //nolint:staticcheck // the server still accepts it
+	if isOfThePlan && hasDefaultPropagation(o) {
 		o.PropagationPolicy = new(metav1.DeletePropagationForeground)
-		r.noteFault()
+		r.recordFault()
 	}
+}
+
+func hasDefaultPropagation(o *metav1.DeleteOptions) bool {
+	if o.OrphanDependents != nil { //nolint:staticcheck // the server still accepts it
+		return false
+	}
+	return o.PropagationPolicy == nil || *o.PropagationPolicy == metav1.DeletePropagationBackground
 }
