@@ -1,7 +1,6 @@
 package logs
 
 import (
-	"context"
 	"log/slog"
 	"slices"
 	"strings"
@@ -47,22 +46,6 @@ func AllBusy(log *slog.Logger, runs []Run) {
 		return
 	}
 	log.Info("all workers are busy, and none has finished; if the work is not that slow, the stacks show where it hangs")
-}
-
-type failureReportKey struct{}
-
-// WithFailureReport returns a context for a controller's Run. The controller
-// calls report for each failed reconcile, whichever logger it has. It is for
-// harktest.Check.
-func WithFailureReport(ctx context.Context, report func(error)) context.Context {
-	return context.WithValue(ctx, failureReportKey{}, report)
-}
-
-// ReportFailure calls the function of WithFailureReport, if ctx has one.
-func ReportFailure(ctx context.Context, err error) {
-	if report, ok := ctx.Value(failureReportKey{}).(func(error)); ok {
-		report(err)
-	}
 }
 
 // StuckHint says what to do about a reconcile or other work that does not return.
