@@ -14,53 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
-	"github.com/gocampus/hark/cmd/hark/internal/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
-
-// grant is a permission that the manifest gives to the pods.
-type grant struct {
-	verbs       []string
-	subresource string
-	targets     []selection.Target
-	// found holds the resolved targets. It is set by resolveGrants.
-	found []selection.ResolvedTarget
-}
-
-var knownVerbs = strings.Fields(
-	"get list watch create update patch delete deletecollection bind escalate impersonate use")
-
-// commonSubresources are refused as names, because RBAC rules write them in the
-// same way: pods/log.
-var commonSubresources = strings.Fields("status scale finalizers log exec eviction portforward")
-
-// parseGrant reads VERB,…=TYPE[/NAME][:n=NS,…][:sub=SUBRESOURCE].
-func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
-	verbs, arg, _ := strings.Cut(value, "=")
-	arg, subresource, hasSubresource := strings.Cut(arg, ":sub=")
-	g.verbs = strings.Split(verbs, ",")
-	g.subresource = subresource
-	g.targets, err = selection.ParseTargets([]string{arg})
-
-	// An RBAC rule cannot have a selector.
-	hasSelector := strings.Contains(arg, ":l=") || strings.Contains(arg, ":f=")
-	hasBadSubresource := hasSubresource && len(validation.IsDNS1123Label(subresource)) > 0
-	hasUnknownVerb := slices.ContainsFunc(g.verbs, func(verb string) bool {
-		return !slices.Contains(knownVerbs, verb)
-	})
-	isInvalid := hasSelector || hasBadSubresource || hasUnknownVerb
-	if err != nil || isInvalid {
-		return g, errors.New(env.Say(text.BadAllow,
-			"value", value, "verbs", strings.Join(knownVerbs, ",")))
-	}
-
-	for _, t := range g.targets {
-		if !hasSubresource && slices.Contains(commonSubresources, t.Name) {
-			return g, errors.New(env.Say(text.SubresourceAsName, "value", value, "name", t.Name))
-		}
-	}
-	return g, nil
-}
 
 // maxScriptBytes limits the total size of the scripts. "kubectl apply" copies an
 // object to an annotation of at most 256 KiB, and escapes need room too.
