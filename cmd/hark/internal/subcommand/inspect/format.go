@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,10 +13,22 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
+// This file formats the values and tables that the pages of "hark inspect" are
+// made of. In a table, "-" means that there is no value, and "?" that the
+// program cannot know it.
+
 // alignColumns aligns the cells of rows, two spaces apart. The last column is
 // not padded.
 func alignColumns(rows [][]string) []string {
 	return text.Columns(rows, "  ")
+}
+
+// appendSection appends an empty line and section, unless section is empty.
+func appendSection(lines, section []string) []string {
+	if len(section) == 0 {
+		return lines
+	}
+	return slices.Concat(lines, []string{""}, section)
 }
 
 // formatAge formats the time between two moments, or returns "-" if since is zero.
@@ -38,11 +51,15 @@ func formatDuration(d time.Duration) string {
 	return duration.HumanDuration(d)
 }
 
+// formatSeconds formats a duration of package dashapi, which is in seconds.
 func formatSeconds(s float64) string {
 	return formatDuration(time.Duration(s * float64(time.Second)))
 }
 
-// ifKnown returns a cell, or a question mark.
+// formatClock formats t as a time of day in the local zone.
+func formatClock(t time.Time) string { return t.Local().Format(cmdutil.ClockFormat) }
+
+// ifKnown returns cell if its value is known, and "?" otherwise.
 func ifKnown(isKnown bool, cell string) string {
 	if !isKnown {
 		return "?"
@@ -50,7 +67,8 @@ func ifKnown(isKnown bool, cell string) string {
 	return cell
 }
 
-// describeNext says when a key is queued, or returns "".
+// describeNext says how long it takes until a key is queued again, or that it
+// waits for the rate limit of retries. It returns "" if no run is planned.
 func describeNext(env *cmdutil.Env, k *dashapi.Key, now time.Time) string {
 	switch {
 	case k.Limited:
@@ -69,6 +87,8 @@ func describeWait(env *cmdutil.Env, k *dashapi.Key) string {
 	return env.Say(text.DashAbout, "age", formatSeconds(k.Wait))
 }
 
+// describeLoop describes a key that runs again and again: its runs per minute
+// and, unless they are "", a field that keeps changing and its writer.
 func describeLoop(env *cmdutil.Env, runs int, field, writer string) string {
 	rate := env.Say(text.LoopRate, "runs", fmt.Sprint(runs))
 	if field == "" {
@@ -89,6 +109,7 @@ func formatStack(heading, stack string) []string {
 	return lines
 }
 
+// headerRow returns the translated headings of a table.
 func headerRow(env *cmdutil.Env, heads ...text.Message) []string {
 	var row []string
 	for _, m := range heads {
@@ -97,7 +118,8 @@ func headerRow(env *cmdutil.Env, heads ...text.Message) []string {
 	return row
 }
 
-// translateState translates a code. It returns unknown codes unchanged.
+// translateState translates a code of package dashapi, such as a state or an
+// outcome. It returns unknown codes unchanged.
 func translateState(env *cmdutil.Env, code string) string {
 	if m, ok := text.DashState(code); ok {
 		return env.Say(m)
@@ -105,8 +127,8 @@ func translateState(env *cmdutil.Env, code string) string {
 	return code
 }
 
-// describeInformerState translates the state of an informer, and adds that its
-// cache is stale.
+// describeInformerState translates the state of an informer. If the cache is
+// stale and the state does not say so, it adds that.
 func describeInformerState(env *cmdutil.Env, state string, isStale bool) string {
 	if !isStale || state == "stale" {
 		return translateState(env, state)
@@ -114,13 +136,14 @@ func describeInformerState(env *cmdutil.Env, state string, isStale bool) string 
 	return env.Say(text.DashStale, "state", translateState(env, state))
 }
 
-// formatBytes writes a size as the page does: 12 KiB, 14.1 MiB.
+// formatBytes formats a size as the dashboard's web page does: 12 KiB, 14.1 MiB.
 func formatBytes(bytes int) string {
+	const KiB, MiB = 1 << 10, 1 << 20
 	switch {
 	case bytes == 0: // also if the program does not show its informers
 		return "-"
-	case bytes < 1<<20:
-		return fmt.Sprintf("%d KiB", (bytes+1023)>>10)
+	case bytes < MiB:
+		return fmt.Sprintf("%d KiB", (bytes+KiB-1)/KiB) // rounded up
 	}
-	return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20))
+	return fmt.Sprintf("%.1f MiB", float64(bytes)/MiB)
 }

@@ -1,4 +1,8 @@
-// Package inspect implements "hark inspect", which prints a dashboard.
+// Package inspect implements "hark inspect", which prints the dashboard of a
+// running program as text.
+//
+// The command fetches the JSON documents of package dashapi, and prints one of
+// two pages: the overview (overview.go), or the details of one key (key.go).
 package inspect
 
 import (
@@ -34,9 +38,9 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 			return err
 		}
 		if len(args) > 2 {
-			return cmdutil.UsageError(
-				env.Say(text.TooMany, "command", cmd.CommandPath(), "value", strings.Join(args[2:], " ")),
-				env.TryHelp(cmd))
+			extra := strings.Join(args[2:], " ")
+			problem := env.Say(text.TooMany, "command", cmd.CommandPath(), "value", extra)
+			return cmdutil.UsageError(problem, env.TryHelp(cmd))
 		}
 
 		reader, err := newDashReader(env, cmd, args)
@@ -44,17 +48,17 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 			return err
 		}
 		if len(args) == 2 {
-			return reader.inspectKey(cmd.Context(), args[1], *format)
+			return reader.printKey(cmd.Context(), args[1], *format)
 		}
 		return reader.printOverview(cmd.Context(), *format)
 	}
 	return cmd
 }
 
-// dashReader reads a dashboard.
+// dashReader fetches and prints the documents of one dashboard.
 type dashReader struct {
 	env    *cmdutil.Env
-	base   *url.URL
+	base   *url.URL // ends with a slash, so that a path can be appended
 	client *http.Client
 }
 
@@ -71,20 +75,26 @@ func newDashReader(env *cmdutil.Env, cmd *cobra.Command, args []string) (*dashRe
 		addr = "http://" + addr
 	}
 	base, err := url.Parse(addr)
-	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
+	if err != nil || !isHTTP(base) {
 		return nil, cmdutil.UsageError(
 			env.Say(text.BadDashURL, "addr", args[0]),
 			env.Say(text.TryDashGiven, "command", cmd.CommandPath()))
 	}
 
+	// The address that the dashboard printed may include a token.
 	base.Fragment = ""
-	base.RawQuery = "" // the printed address may have a token
+	base.RawQuery = ""
 	base.Path = strings.TrimSuffix(base.Path, "/") + "/"
 	return &dashReader{
 		env:    env,
 		base:   base,
 		client: &http.Client{Timeout: connect.DefaultTimeout},
 	}, nil
+}
+
+// isHTTP reports whether u is an HTTP or HTTPS URL with a host.
+func isHTTP(u *url.URL) bool {
+	return u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 }
 
 // fetchJSON requests a path and decodes the response into document. It also
@@ -97,20 +107,22 @@ func (r *dashReader) fetchJSON(
 		return nil, err
 	}
 
-	defer r.env.SayIfSlow(text.WaitingForAnswer, "server", r.base.Host)()
-	answer, err := r.client.Do(request)
+	stopWaiting := r.env.SayIfSlow(text.WaitingForAnswer, "server", r.base.Host)
+	defer stopWaiting()
+
+	response, err := r.client.Do(request)
 	if err != nil {
 		return nil, r.unreachableError(ctx, err)
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 
 	// A dashboard reports even its errors as JSON, so any other response is
 	// taken to come from a different kind of server.
 	var raw json.RawMessage
-	if json.NewDecoder(answer.Body).Decode(&raw) != nil {
+	if json.NewDecoder(response.Body).Decode(&raw) != nil {
 		return nil, r.noDashboardError()
 	}
-	if answer.StatusCode != http.StatusOK {
+	if response.StatusCode != http.StatusOK {
 		var refusal struct{ Error string }
 		if json.Unmarshal(raw, &refusal) != nil || refusal.Error == "" {
 			return nil, r.noDashboardError()
@@ -123,6 +135,8 @@ func (r *dashReader) fetchJSON(
 	return raw, nil
 }
 
+// unreachableError explains why a request got no response. If ctx has ended,
+// the dashboard is not at fault, and the result is the error of ctx.
 func (r *dashReader) unreachableError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -135,19 +149,18 @@ func (r *dashReader) unreachableError(ctx context.Context, err error) error {
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		reason = connect.ErrNoAnswer.Error()
 	}
-	return cmdutil.NewFailure(
-		r.env.Say(text.NoDashThere, "addr", r.base.Host, "reason", reason),
-		r.env.Say(text.TryDashRuns),
-		err)
+	problem := r.env.Say(text.NoDashThere, "addr", r.base.Host, "reason", reason)
+	return cmdutil.NewFailure(problem, r.env.Say(text.TryDashRuns), err)
 }
 
+// noDashboardError says that the server at the address is not a dashboard.
 func (r *dashReader) noDashboardError() error {
-	return cmdutil.NewFailure(
-		r.env.Say(text.NoDashboard, "addr", r.base.Host),
-		r.env.Say(text.TryDashRuns),
-		nil)
+	problem := r.env.Say(text.NoDashboard, "addr", r.base.Host)
+	return cmdutil.NewFailure(problem, r.env.Say(text.TryDashRuns), nil)
 }
 
+// fetchStatus returns the document of the overview, both decoded and raw. It
+// fails if the document has an unknown schema.
 func (r *dashReader) fetchStatus(ctx context.Context) (*dashapi.Status, json.RawMessage, error) {
 	var status dashapi.Status
 	raw, err := r.fetchJSON(ctx, "api/state", &status)
@@ -167,16 +180,16 @@ func (r *dashReader) printOverview(ctx context.Context, format string) error {
 		return cmdutil.WriteJSON(r.env.Stdout, raw)
 	}
 
-	lines, err := r.overviewPage(ctx)
+	lines, err := r.fetchOverview(ctx)
 	if err != nil {
 		return err
 	}
 	return printLines(r.env, lines)
 }
 
-// overviewPage returns the lines of the overview, with the first failing keys
+// fetchOverview returns the lines of the overview, with the first failing keys
 // and the stacks of the reconciles that occupy all workers.
-func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
+func (r *dashReader) fetchOverview(ctx context.Context) ([]string, error) {
 	status, _, err := r.fetchStatus(ctx)
 	if err != nil {
 		return nil, err
@@ -188,6 +201,12 @@ func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	lines := formatOverview(r.env, status, failing.Keys)
+	return append(lines, r.fetchStacks(ctx, status)...), nil
+}
+
+// fetchStacks returns the stacks of the running reconciles that the problems
+// and notices in status name, each below a heading.
+func (r *dashReader) fetchStacks(ctx context.Context, status *dashapi.Status) (lines []string) {
 	for _, a := range slices.Concat(status.Attention, status.Notices) {
 		for _, id := range a.Running {
 			var key dashapi.KeyDetails
@@ -197,7 +216,7 @@ func (r *dashReader) overviewPage(ctx context.Context) ([]string, error) {
 			}
 		}
 	}
-	return lines, nil
+	return lines
 }
 
 // printLines writes lines without the characters that control a terminal.
@@ -209,47 +228,22 @@ func printLines(env *cmdutil.Env, lines []string) error {
 	return err
 }
 
-// inspectKey prints the details of a key. The argument is
+// printKey prints the details of a key. The argument is
 // CONTROLLER/NAMESPACE/NAME, or a part of it that matches only one key.
-func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
-	id := key
-
+func (r *dashReader) printKey(ctx context.Context, key, format string) error {
 	// The object may be newer than the dashboard's snapshot, so the first
 	// request asks for a fresh one.
-	query := "?fresh=true"
-	if strings.Count(key, "/") < 2 {
-		var list dashapi.KeyList
-		search := "&limit=500&sort=key&q=" + url.QueryEscape(strings.ToLower(key))
-		if _, err := r.fetchJSON(ctx, "api/keys"+query+search, &list); err != nil {
+	path := "api/keys/" + escapePath(key) + "?fresh=true"
+	if isPartial := strings.Count(key, "/") < 2; isPartial {
+		id, err := r.findKey(ctx, key)
+		if err != nil {
 			return err
 		}
-		query = ""
-		var alike []string
-		for _, k := range list.Keys {
-			if strings.HasSuffix(k.ID, "/"+key) {
-				alike = append(alike, k.ID)
-			}
-		}
-
-		switch len(alike) {
-		case 0:
-			try := ""
-			if list.Next != "" { // it may be on a later page
-				try = r.env.Say(text.TryFullKey)
-			}
-			return cmdutil.NewFailure(r.explainUnknownKey(ctx, key), try, nil)
-		case 1:
-			id = alike[0]
-		default:
-			return cmdutil.NewFailure(
-				r.env.Say(text.ManyKeys, "key", key),
-				strings.Join(alike[:min(len(alike), 5)], ", "),
-				nil)
-		}
+		path = "api/keys/" + escapePath(id) // findKey refreshed the snapshot
 	}
 
 	var details dashapi.KeyDetails
-	raw, err := r.fetchJSON(ctx, "api/keys/"+(&url.URL{Path: id}).EscapedPath()+query, &details)
+	raw, err := r.fetchJSON(ctx, path, &details)
 	if err != nil {
 		return err
 	}
@@ -257,11 +251,48 @@ func (r *dashReader) inspectKey(ctx context.Context, key, format string) error {
 		return cmdutil.WriteJSON(r.env.Stdout, raw)
 	}
 
-	again, err := r.describeNextRun(ctx, &details)
+	nextRun, err := r.describeNextRun(ctx, &details)
 	if err != nil {
 		return err
 	}
-	return printLines(r.env, formatKeyDetails(r.env, &details, again))
+	return printLines(r.env, formatKeyDetails(r.env, &details, nextRun))
+}
+
+// maxSuggestions is the number of keys that the error for an ambiguous argument
+// lists.
+const maxSuggestions = 5
+
+// findKey returns the full ID for NAME or NAMESPACE/NAME. It fails unless
+// exactly one key matches.
+func (r *dashReader) findKey(ctx context.Context, key string) (id string, err error) {
+	// A page of 500 keys is the largest that a dashboard serves.
+	path := "api/keys?fresh=true&limit=500&sort=key&q=" + url.QueryEscape(strings.ToLower(key))
+	var list dashapi.KeyList
+	if _, err := r.fetchJSON(ctx, path, &list); err != nil {
+		return "", err
+	}
+
+	// The search also finds the text in the middle of names, and in errors.
+	var matches []string
+	for _, k := range list.Keys {
+		if strings.HasSuffix(k.ID, "/"+key) {
+			matches = append(matches, k.ID)
+		}
+	}
+
+	switch len(matches) {
+	case 0:
+		advice := ""
+		if list.Next != "" { // the key may be on a later page
+			advice = r.env.Say(text.TryFullKey)
+		}
+		return "", cmdutil.NewFailure(r.explainUnknownKey(ctx, key), advice, nil)
+	case 1:
+		return matches[0], nil
+	default:
+		suggestions := strings.Join(matches[:min(len(matches), maxSuggestions)], ", ")
+		return "", cmdutil.NewFailure(r.env.Say(text.ManyKeys, "key", key), suggestions, nil)
+	}
 }
 
 // explainUnknownKey says that a key is not known, and names the first thing that
@@ -273,6 +304,8 @@ func (r *dashReader) explainUnknownKey(ctx context.Context, key string) string {
 		return unknown
 	}
 
+	// The dashboard may miss an object if an informer has a problem, or if a
+	// controller is not observed or not running.
 	hiding := []string{"unobserved", "not-elected", "starting", "stopped"}
 	for _, a := range slices.Concat(status.Attention, status.Notices) {
 		if a.Informer == "" && !slices.Contains(hiding, a.Code) {
@@ -287,7 +320,8 @@ func (r *dashReader) explainUnknownKey(ctx context.Context, key string) string {
 	return unknown
 }
 
-// describeNextRun says when a parked key runs again. It returns "" for other keys.
+// describeNextRun says how to retry a parked key, which is one that failed for
+// good. It returns "" for other keys.
 func (r *dashReader) describeNextRun(ctx context.Context, k *dashapi.KeyDetails) (string, error) {
 	if k.State != "parked" {
 		return "", nil
@@ -296,6 +330,9 @@ func (r *dashReader) describeNextRun(ctx context.Context, k *dashapi.KeyDetails)
 	if err != nil || len(status.Actions) == 0 {
 		return r.env.Say(text.AgainIfChanged), err
 	}
-	return r.env.Say(text.AgainByHand,
-		"url", r.base.String()+"#/keys/"+(&url.URL{Path: k.ID}).EscapedPath()), nil
+	return r.env.Say(text.AgainByHand, "url", r.base.String()+"#/keys/"+escapePath(k.ID)), nil
 }
+
+// escapePath escapes a key's ID for a URL. Unlike url.PathEscape, it keeps the
+// slashes.
+func escapePath(id string) string { return (&url.URL{Path: id}).EscapedPath() }

@@ -12,133 +12,25 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// formatKeyDetails writes the details of a key. again says when a parked one
-// runs again.
-func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []string {
-	state := k.State
-	lacksObject := k.Kind != "" && k.Object == nil
-	if state == "done" && lacksObject && len(k.Runs) > 0 {
-		state = cmp.Or(k.Runs[0].Absence, "not found")
-	}
-	if k.Stuck {
-		state = "stuck"
-	}
-	head := []string{k.ID, k.Kind, translateState(env, state), formatAge(k.Since, k.Time)}
-	if state == "done" && k.Terminating {
-		// Leave out the age, because Since is the end of the last run and not
-		// the time of the deletion.
-		head = []string{k.ID, k.Kind, translateState(env, "terminating")}
-	}
-	lines := []string{strings.Join(head, "  ")}
-
-	// A table of facts follows the heading. Empty values are left out.
-	facts := [][]string{}
-	fact := func(name text.Message, value string) {
-		if value != "" {
-			facts = append(facts, []string{env.Say(name), cmdutil.OneLine(value)})
-		}
-	}
-
-	if k.Terminating && k.Object != nil {
-		fact(text.HeadDeleting, describeFinalizers(env, k.Object.Finalizers))
-	}
-	if k.Changed {
-		fact(text.HeadChanged, env.Say(text.DashChanged))
-	}
-	if k.FrequentRuns > 0 {
-		fact(text.HeadRecentRuns, fmt.Sprint(k.FrequentRuns))
-	}
-	fact(text.HeadHolder, k.Holder)
-	fact(text.HeadError, k.Error)
-	if k.Tries > 0 {
-		fact(text.HeadTries, fmt.Sprint(k.Tries))
-	}
-	if k.Limited {
-		fact(text.HeadWaitsFor, env.Say(text.DashLimited))
-	} else {
-		fact(text.HeadNext, describeNext(env, &k.Key, k.Time))
-	}
-	fact(text.HeadAgain, again)
-	if k.State == "queued" && k.Cause != nil {
-		fact(text.HeadWhy, describeCause(env, k.Cause))
-	}
-	fact(text.HeadClass, translateState(env, k.Class))
-	fact(text.HeadLane, k.Lane)
-	fact(text.HeadWait, describeWait(env, &k.Key))
-	if k.Ahead > 0 {
-		fact(text.HeadAhead, fmt.Sprint(k.Ahead))
-	}
-	fact(text.HeadWaitsFor, strings.Join(k.WaitsFor, ", "))
-	for _, stale := range k.Stale {
-		fact(text.HeadStale, stale.Informer+" "+formatAge(stale.Since, k.Time))
-	}
-
-	if k.Dropped != nil {
-		fact(text.HeadDropped, env.Say(text.DashDropped,
-			"count", fmt.Sprint(k.Dropped.Count), "age", formatAge(k.Dropped.Last, k.Time)))
-		for _, c := range k.Dropped.Unreconciled {
-			fact(text.HeadNoRun,
-				c.Time.Local().Format(cmdutil.ClockFormat)+" "+describeCause(env, &c))
-		}
-	}
-	for _, child := range k.UnwatchedChildren {
-		key := watch.Key{Namespace: child.Namespace, Name: child.Name}
-		fact(text.HeadUnwatched, env.Say(text.DashUnwatched,
-			"child", child.Kind+" "+key.String(),
-			"age", formatAge(child.Written, k.Time),
-			"selectors", strings.Join(child.Selectors, " "+env.Say(text.DashOr)+" ")))
-	}
+// formatKeyDetails returns the lines that "hark inspect ADDR KEY" prints: a
+// title, a table of facts, a stack if there is one, the last runs, and the
+// object. nextRun says how to retry a key that failed for good, or is "".
+func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, nextRun string) []string {
+	facts := factTable{env: env}
+	facts.addState(k)
+	facts.addNextRun(k, nextRun)
+	facts.addMissedChanges(k)
 	if k.Loop != nil {
-		fact(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
+		facts.add(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
 	}
+	facts.addReads(k)
 
-	for _, read := range k.Reads {
-		described := describeRead(env, &read)
-		if read.Empty {
-			m := text.DashIsMissing
-			if read.List {
-				m = text.DashIsEmpty
-			}
-			described = env.Say(m, "read", described)
-		}
-		fact(text.HeadReads, described)
-	}
-	if k.MoreReads > 0 {
-		fact(text.HeadReads, env.Say(text.DashMoreReads, "count", fmt.Sprint(k.MoreReads)))
-	}
-
-	lines = append(lines, alignColumns(facts)...)
+	lines := []string{formatKeyTitle(env, k)}
+	lines = append(lines, alignColumns(facts.rows)...)
 	if k.Stack != "" {
 		lines = append(lines, formatStack(env.Say(text.HeadStack), k.Stack)...)
 	}
-
-	// The page ends with the remembered runs and the object itself.
-	rows := [][]string{headerRow(env,
-		text.HeadTime, text.HeadTry, text.HeadResult, text.HeadWaited, text.HeadRan,
-		text.HeadWhy)}
-	for _, r := range k.Runs {
-		if r.Gap > 0 {
-			rows = append(rows, []string{env.Say(text.DashGap, "runs", fmt.Sprint(r.Gap))})
-			continue
-		}
-		waited := formatSeconds(r.Waited)
-		if r.WaitUnknown {
-			waited = "?"
-		}
-
-		why := make([]string, 0, len(r.Causes))
-		for _, c := range r.Causes {
-			why = append(why, describeCause(env, &c))
-		}
-		rows = append(rows, []string{
-			r.Ended.Local().Format(cmdutil.ClockFormat), fmt.Sprint(r.Try),
-			translateState(env, r.Outcome), waited, formatSeconds(r.Duration),
-			strings.Join(why, "; "),
-		})
-	}
-	if len(rows) > 1 {
-		lines = append(append(lines, ""), alignColumns(rows)...)
-	}
+	lines = appendSection(lines, formatRuns(env, k.Runs))
 
 	if k.Object != nil {
 		lines = append(lines, "")
@@ -147,6 +39,165 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, again string) []s
 		}
 	}
 	return lines
+}
+
+// formatKeyTitle returns the first line: the key, its kind, its state, and the
+// age of that state.
+func formatKeyTitle(env *cmdutil.Env, k *dashapi.KeyDetails) string {
+	state := displayedState(k)
+	if state == "done" && k.Terminating {
+		// Leave out the age, because Since is the end of the last run and not
+		// the time of the deletion.
+		return strings.Join([]string{k.ID, k.Kind, translateState(env, "terminating")}, "  ")
+	}
+	age := formatAge(k.Since, k.Time)
+	return strings.Join([]string{k.ID, k.Kind, translateState(env, state), age}, "  ")
+}
+
+// displayedState returns the state of a key, or a more specific word if its run
+// is stuck or its object is gone.
+func displayedState(k *dashapi.KeyDetails) string {
+	hasFinished := k.State == "done" && len(k.Runs) > 0
+	isGone := k.Kind != "" && k.Object == nil // a key without a kind never has an object
+	switch {
+	case k.Stuck:
+		return "stuck"
+	case hasFinished && isGone:
+		return cmp.Or(k.Runs[0].Absence, "not found")
+	}
+	return k.State
+}
+
+// factTable collects what is known about a key, as rows of a name and a value.
+type factTable struct {
+	env  *cmdutil.Env
+	rows [][]string
+}
+
+// add adds a row, unless value is empty.
+func (t *factTable) add(name text.Message, value string) {
+	if value != "" {
+		t.rows = append(t.rows, []string{t.env.Say(name), cmdutil.OneLine(value)})
+	}
+}
+
+// addState adds the state of the object, and how the recent runs went.
+func (t *factTable) addState(k *dashapi.KeyDetails) {
+	if k.Terminating && k.Object != nil {
+		t.add(text.HeadDeleting, describeFinalizers(t.env, k.Object.Finalizers))
+	}
+	if k.Changed {
+		t.add(text.HeadChanged, t.env.Say(text.DashChanged))
+	}
+	if k.FrequentRuns > 0 {
+		t.add(text.HeadRecentRuns, fmt.Sprint(k.FrequentRuns))
+	}
+	t.add(text.HeadHolder, k.Holder)
+	t.add(text.HeadError, k.Error)
+	if k.Tries > 0 {
+		t.add(text.HeadTries, fmt.Sprint(k.Tries))
+	}
+}
+
+// addNextRun adds when and why the key runs next, and what it waits for.
+func (t *factTable) addNextRun(k *dashapi.KeyDetails, nextRun string) {
+	if k.Limited {
+		t.add(text.HeadWaitsFor, t.env.Say(text.DashLimited))
+	} else {
+		t.add(text.HeadNext, describeNext(t.env, &k.Key, k.Time))
+	}
+	t.add(text.HeadAgain, nextRun)
+	if k.State == "queued" && k.Cause != nil {
+		t.add(text.HeadWhy, describeCause(t.env, k.Cause))
+	}
+
+	// Its place in the queue.
+	t.add(text.HeadClass, translateState(t.env, k.Class))
+	t.add(text.HeadLane, k.Lane)
+	t.add(text.HeadWait, describeWait(t.env, &k.Key))
+	if k.Ahead > 0 {
+		t.add(text.HeadAhead, fmt.Sprint(k.Ahead))
+	}
+
+	// The caches that are not synced, or not current.
+	t.add(text.HeadWaitsFor, strings.Join(k.WaitsFor, ", "))
+	for _, stale := range k.Stale {
+		t.add(text.HeadStale, stale.Informer+" "+formatAge(stale.Since, k.Time))
+	}
+}
+
+// addMissedChanges adds the reasons why a change may not have led to a run: a
+// filter dropped it, or the controller does not watch the object.
+func (t *factTable) addMissedChanges(k *dashapi.KeyDetails) {
+	if k.Dropped != nil {
+		t.add(text.HeadDropped, t.env.Say(text.DashDropped,
+			"count", fmt.Sprint(k.Dropped.Count), "age", formatAge(k.Dropped.Last, k.Time)))
+		for _, c := range k.Dropped.Unreconciled {
+			t.add(text.HeadNoRun, formatClock(c.Time)+" "+describeCause(t.env, &c))
+		}
+	}
+
+	for _, child := range k.UnwatchedChildren {
+		key := watch.Key{Namespace: child.Namespace, Name: child.Name}
+		t.add(text.HeadUnwatched, t.env.Say(text.DashUnwatched,
+			"child", child.Kind+" "+key.String(),
+			"age", formatAge(child.Written, k.Time),
+			"selectors", strings.Join(child.Selectors, " "+t.env.Say(text.DashOr)+" ")))
+	}
+}
+
+// addReads adds the objects and lists that the key depends on.
+func (t *factTable) addReads(k *dashapi.KeyDetails) {
+	for _, read := range k.Reads {
+		described := describeRead(t.env, &read)
+		if read.Empty {
+			message := text.DashIsMissing
+			if read.List {
+				message = text.DashIsEmpty
+			}
+			described = t.env.Say(message, "read", described)
+		}
+		t.add(text.HeadReads, described)
+	}
+	if k.MoreReads > 0 {
+		t.add(text.HeadReads, t.env.Say(text.DashMoreReads, "count", fmt.Sprint(k.MoreReads)))
+	}
+}
+
+// formatRuns returns the table of a key's last runs, or nil if there are none.
+func formatRuns(env *cmdutil.Env, runs []dashapi.Run) []string {
+	if len(runs) == 0 {
+		return nil
+	}
+
+	rows := [][]string{headerRow(env,
+		text.HeadTime, text.HeadTry, text.HeadResult,
+		text.HeadWaited, text.HeadRan, text.HeadWhy)}
+	for _, run := range runs {
+		rows = append(rows, runRow(env, &run))
+	}
+	return alignColumns(rows)
+}
+
+// runRow returns the row for a run, or for a gap of runs that the dashboard
+// does not remember.
+func runRow(env *cmdutil.Env, run *dashapi.Run) []string {
+	if run.Gap > 0 {
+		return []string{env.Say(text.DashGap, "runs", fmt.Sprint(run.Gap))}
+	}
+
+	var causes []string
+	for _, c := range run.Causes {
+		causes = append(causes, describeCause(env, &c))
+	}
+	return []string{
+		formatClock(run.Ended),
+		fmt.Sprint(run.Try),
+		translateState(env, run.Outcome),
+		ifKnown(!run.WaitUnknown, formatSeconds(run.Waited)),
+		formatSeconds(run.Duration),
+		strings.Join(causes, "; "),
+	}
 }
 
 // describeFinalizers says which finalizers a deletion waits for.
@@ -158,28 +209,22 @@ func describeFinalizers(env *cmdutil.Env, finalizers []string) string {
 		"count", fmt.Sprint(len(finalizers)), "finalizers", strings.Join(finalizers, ", "))
 }
 
+// describeRead names the object or the list that a reconcile read.
 func describeRead(env *cmdutil.Env, r *dashapi.Read) string {
 	if !r.List {
 		return r.Kind + " " + watch.Key{Namespace: r.Namespace, Name: r.Name}.String()
 	}
 
-	m := text.DashListIn
+	message := text.DashListIn
 	if r.Namespace == "" {
-		m = text.DashListOfAll
+		message = text.DashListOfAll
 	}
-	list := env.Say(m, "kind", r.Kind, "namespace", r.Namespace)
+	list := env.Say(message, "kind", r.Kind, "namespace", r.Namespace)
 	if r.Selector == "" {
 		return list
 	}
 	return list + env.Lang.Colon() + r.Selector
 }
-
-// Limits of a line: the number of changed fields, and the bytes of the values
-// of one.
-const (
-	maxDiff   = 3
-	maxValues = 80
-)
 
 // describeCause describes in one line why a key ran.
 func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
@@ -193,6 +238,7 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 		return why
 	}
 
+	// The cause is a change of an object.
 	parts := []string{c.Kind + " " + c.Name, translateState(env, c.Event)}
 	if c.Read {
 		parts = []string{env.Say(text.DashRead, "change", strings.Join(parts, " "))}
@@ -203,18 +249,30 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 	if c.By != "" {
 		parts = append(parts, "("+c.By+")")
 	}
-
-	for i, d := range c.Diff {
-		if i == maxDiff {
-			parts = append(parts, "…")
-			break
-		}
-		if len(d.Old)+len(d.New) > maxValues {
-			parts = append(parts, d.Path)
-			continue
-		}
-		parts = append(parts,
-			d.Path+": "+cmp.Or(string(d.Old), "-")+" → "+cmp.Or(string(d.New), "-"))
-	}
+	parts = append(parts, describeDiff(c.Diff)...)
 	return strings.Join(parts, " ")
+}
+
+// These limits keep the description of a change short enough for one line.
+const (
+	maxDiffFields = 3  // further fields are replaced by "…"
+	maxValueBytes = 80 // of the old and new value together; longer ones are omitted
+)
+
+// describeDiff returns a text such as "spec.replicas: 1 → 2" for each of the
+// first changed fields.
+func describeDiff(diff []dashapi.FieldChange) (parts []string) {
+	for i, change := range diff {
+		switch {
+		case i == maxDiffFields:
+			return append(parts, "…")
+		case len(change.Old)+len(change.New) > maxValueBytes:
+			parts = append(parts, change.Path)
+		default:
+			before := cmp.Or(string(change.Old), "-")
+			after := cmp.Or(string(change.New), "-")
+			parts = append(parts, change.Path+": "+before+" → "+after)
+		}
+	}
+	return parts
 }

@@ -5,78 +5,121 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
-// formatOverview returns the lines of the overview: the problems, followed by
-// tables of the controllers, informers, Lease moves, load and failing keys.
-func formatOverview(env *cmdutil.Env, st *dashapi.Status, failing []dashapi.Key) []string {
-	head := []string{st.Program, env.Say(text.DashUp, "age", formatAge(st.Started, st.Time))}
-	if st.Server != "" {
-		head = append(head, env.Say(text.DashServer, "version", st.Server))
+// formatOverview returns the lines that "hark inspect ADDR" prints. failing
+// holds the keys to list at the end.
+//
+// The page consists of sections with an empty line between them. Each has a
+// function of its own, which returns nil if there is nothing to show.
+func formatOverview(env *cmdutil.Env, status *dashapi.Status, failing []dashapi.Key) []string {
+	sections := [][]string{
+		formatProblems(env, status),
+		formatControllers(env, status),
+		formatInformers(env, status),
+		formatMoves(env, status.Moves),
+		formatLoad(env, &status.Load, status.Controllers),
+		formatFailingKeys(env, failing, status.Time),
 	}
-	lines := []string{
-		strings.Join(append(head, st.Time.Local().Format(cmdutil.ClockFormat)), "  "), "",
+
+	lines := []string{formatTitle(env, status)}
+	for _, section := range sections {
+		lines = appendSection(lines, section)
 	}
-	lines = append(append(lines, formatProblems(env, st)...), "")
+	return lines
+}
+
+// formatTitle returns the first line: the program, its uptime, the version of
+// the API server, and the time.
+func formatTitle(env *cmdutil.Env, status *dashapi.Status) string {
+	uptime := formatAge(status.Started, status.Time)
+	head := []string{status.Program, env.Say(text.DashUp, "age", uptime)}
+	if status.Server != "" {
+		head = append(head, env.Say(text.DashServer, "version", status.Server))
+	}
+	head = append(head, formatClock(status.Time))
+	return strings.Join(head, "  ")
+}
+
+// formatControllers returns the table of controllers, with its footnotes.
+func formatControllers(env *cmdutil.Env, status *dashapi.Status) []string {
+	if len(status.Controllers) == 0 {
+		return nil
+	}
 
 	rows := [][]string{headerRow(env,
 		text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest,
 		text.HeadRunning, text.HeadFailing, text.HeadParked, text.HeadScheduled,
 		text.HeadRuns, text.HeadHandled)}
-	for _, c := range st.Controllers {
+	for _, c := range status.Controllers {
 		rows = append(rows, []string{
-			c.Name, translateState(env, c.State), fmt.Sprint(c.Keys.Queued),
-			ifKnown(!c.LengthOnly, formatAge(c.OldestQueued, st.Time)),
+			c.Name,
+			translateState(env, c.State),
+			fmt.Sprint(c.Keys.Queued),
+			ifKnown(!c.LengthOnly, formatAge(c.OldestQueued, status.Time)),
 			fmt.Sprintf("%d/%s", c.Keys.Running, ifKnown(c.Workers > 0, fmt.Sprint(c.Workers))),
-			fmt.Sprint(c.Keys.Failing), fmt.Sprint(c.Keys.Parked), fmt.Sprint(c.Keys.Scheduled),
+			fmt.Sprint(c.Keys.Failing),
+			fmt.Sprint(c.Keys.Parked),
+			fmt.Sprint(c.Keys.Scheduled),
 			fmt.Sprintf("%.1f", c.PerSecond.Runs),
-			ifKnown(!c.ForeignQueue, formatAge(c.LastHandled, st.Time)),
+			ifKnown(!c.ForeignQueue, formatAge(c.LastHandled, status.Time)),
 		})
 	}
-	if len(st.Controllers) > 0 {
-		lines = slices.Concat(lines,
-			alignColumns(rows), formatLimits(env, st.Controllers), []string{""})
+	return append(alignColumns(rows), formatFootnotes(env, status.Controllers)...)
+}
+
+// formatInformers returns the table of informers.
+func formatInformers(env *cmdutil.Env, status *dashapi.Status) []string {
+	if len(status.Informers) == 0 {
+		return nil
 	}
 
-	rows = [][]string{headerRow(env,
+	rows := [][]string{headerRow(env,
 		text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadCached,
 		text.HeadEvents, text.HeadLast, text.HeadScope)}
-	for _, i := range st.Informers {
+	for _, informer := range status.Informers {
 		rows = append(rows, []string{
-			i.ID, describeInformerState(env, i.State, i.Stale), formatAge(i.Since, st.Time),
-			fmt.Sprint(i.Objects), formatBytes(i.Bytes),
-			fmt.Sprintf("%.1f", i.EventsPerSecond), formatAge(i.LastEvent, st.Time), i.Scope,
+			informer.ID,
+			describeInformerState(env, informer.State, informer.Stale),
+			formatAge(informer.Since, status.Time),
+			fmt.Sprint(informer.Objects),
+			formatBytes(informer.Bytes),
+			fmt.Sprintf("%.1f", informer.EventsPerSecond),
+			formatAge(informer.LastEvent, status.Time),
+			informer.Scope,
 		})
 	}
-	if len(st.Informers) > 0 {
-		lines = append(append(lines, alignColumns(rows)...), "")
-	}
+	return alignColumns(rows)
+}
 
-	lines = append(lines, formatMoves(env, st.Moves)...)
-	lines = append(lines, formatLoad(env, &st.Load, st.Controllers)...)
+// formatFailingKeys returns a table of keys with their last errors.
+func formatFailingKeys(env *cmdutil.Env, failing []dashapi.Key, now time.Time) []string {
 	if len(failing) == 0 {
-		return lines[:len(lines)-1] // without the last empty line
+		return nil
 	}
 
-	rows = [][]string{headerRow(env,
-		text.HeadKey, text.HeadState, text.HeadSince, text.HeadTries, text.HeadNext,
-		text.HeadError)}
+	rows := [][]string{headerRow(env,
+		text.HeadKey, text.HeadState, text.HeadSince,
+		text.HeadTries, text.HeadNext, text.HeadError)}
 	for _, k := range failing {
-		next := cmp.Or(describeNext(env, &k, st.Time), describeWait(env, &k), "-")
+		next := cmp.Or(describeNext(env, &k, now), describeWait(env, &k), "-")
 		rows = append(rows, []string{
-			k.ID, translateState(env, k.State), formatAge(k.Since, st.Time),
+			k.ID, translateState(env, k.State), formatAge(k.Since, now),
 			fmt.Sprint(k.Tries), next, cmdutil.OneLine(k.Error),
 		})
 	}
-	return append(lines, alignColumns(rows)...)
+	return alignColumns(rows)
 }
 
-// formatLimits says what the table of controllers lacks, and what would show it.
-func formatLimits(env *cmdutil.Env, controllers []dashapi.Controller) (lines []string) {
+// formatFootnotes says what the table of controllers cannot show. That concerns
+// controllers whose queue is not Hark's (ForeignQueue), and above all those
+// whose queue reveals nothing but its length (LengthOnly).
+func formatFootnotes(env *cmdutil.Env, controllers []dashapi.Controller) (lines []string) {
 	var lengthOnly []string
 	for _, c := range controllers {
 		if n := c.Keys.Unreconciled; n > 0 {
@@ -99,28 +142,31 @@ func formatLimits(env *cmdutil.Env, controllers []dashapi.Controller) (lines []s
 	return lines
 }
 
-// formatMoves says when and why the Leases have got new holders.
+// formatMoves returns a table of when and why Leases changed their holders.
 func formatMoves(env *cmdutil.Env, moves []dashapi.Move) []string {
 	if len(moves) == 0 {
 		return nil
 	}
+
 	rows := [][]string{headerRow(env,
 		text.HeadTime, text.HeadLease, text.HeadFrom, text.HeadTo, text.HeadWhy)}
 	for _, m := range moves {
 		rows = append(rows, []string{
-			m.Time.Local().Format(cmdutil.ClockFormat), m.Lease, cmp.Or(m.From, "-"), m.To,
+			formatClock(m.Time), m.Lease, cmp.Or(m.From, "-"), m.To,
 			translateState(env, "move."+m.Reason),
 		})
 	}
-	return append(alignColumns(rows), "")
+	return alignColumns(rows)
 }
 
-// formatLoad says who causes the load. An empty line follows each table.
+// formatLoad returns the tables of the namespaces and the writers that cause
+// the most load.
 func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Controller) []string {
 	if len(load.Namespaces) == 0 {
 		return nil
 	}
 
+	// The number of queued keys is incomplete if any queue hides its keys.
 	isLengthOnly := func(c dashapi.Controller) bool { return c.LengthOnly }
 	knowsWorkers := len(controllers) > 0
 	knowsQueues := knowsWorkers && !slices.ContainsFunc(controllers, isLengthOnly)
@@ -141,12 +187,16 @@ func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Cont
 	}
 
 	lines := append([]string{env.Say(text.DashLoad)}, alignColumns(rows)...)
-	lines = append(lines, "")
+	return appendSection(lines, formatWriters(env, load))
+}
+
+// formatWriters returns the table of the field managers with the most changes.
+func formatWriters(env *cmdutil.Env, load *dashapi.Load) []string {
 	if len(load.Writers) == 0 {
-		return lines
+		return nil
 	}
 
-	rows = [][]string{headerRow(env, text.HeadWriter, text.HeadChanges)}
+	rows := [][]string{headerRow(env, text.HeadWriter, text.HeadChanges)}
 	for _, w := range load.Writers {
 		rows = append(rows, []string{
 			cmp.Or(cmdutil.OneLine(w.Name), env.Say(text.DashNoWriter)),
@@ -156,9 +206,10 @@ func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Cont
 	if load.OtherChanges > 0 {
 		rows = append(rows, []string{env.Say(text.DashOthers), fmt.Sprint(load.OtherChanges)})
 	}
-	lines = append(lines, alignColumns(rows)...)
+
+	lines := alignColumns(rows)
 	if load.Sampled {
 		lines = append(lines, env.Say(text.DashSampled))
 	}
-	return append(lines, "")
+	return lines
 }

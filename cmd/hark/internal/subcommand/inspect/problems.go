@@ -4,82 +4,92 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
-// formatProblems says what needs attention, and which other processes work.
-func formatProblems(env *cmdutil.Env, st *dashapi.Status) []string {
+// formatProblems returns the first section of the overview. It lists the
+// problems, marked with "!", and then the notices, marked with "-". If there
+// are neither, it says so. A last line names the other working replicas.
+func formatProblems(env *cmdutil.Env, status *dashapi.Status) []string {
 	var rows [][]string
-	for i, a := range slices.Concat(st.Attention, st.Notices) {
-		mark := "! "
-		if i >= len(st.Attention) {
-			mark = "- "
-		}
-		problem := describeProblem(env, &a)
-		if a.More > 0 {
-			more := text.AttentionMore
-			if a.Error != "" {
-				more = text.AttentionOtherErrors
-			}
-			problem = env.Say(more, "problem", problem, "keys", fmt.Sprint(a.More))
-		}
-		rows = append(rows, []string{
-			mark + problem, formatAge(a.Since, st.Time), describeReason(env, &a),
-		})
+	for _, problem := range status.Attention {
+		rows = append(rows, problemRow(env, "! ", &problem, status.Time))
 	}
-
-	// Choose the line to print if there is nothing to report. It must not vouch
-	// for other replicas, or for caches that are still being filled.
-	var others []string
-	calm := text.DashStandsBy
-	for _, c := range st.Controllers {
-		others = append(others, c.Others...)
-		if c.State != "standby" {
-			calm = text.DashWellHere
-		}
-	}
-	if len(others) == 0 {
-		calm = text.DashAllWell
-	}
-	isFirstList := func(i dashapi.Informer) bool { return i.State == "listing" && !i.Synced }
-	if slices.ContainsFunc(st.Informers, isFirstList) {
-		calm = text.DashListing
+	for _, notice := range status.Notices {
+		rows = append(rows, problemRow(env, "- ", &notice, status.Time))
 	}
 
 	lines := alignColumns(rows)
 	if len(lines) == 0 {
-		lines = append(lines, env.Say(calm))
-		if calm == text.DashAllWell || calm == text.DashWellHere {
-			lines = append(lines, describeChecks(env, st))
-		}
+		lines = formatAllClear(env, status)
 	}
-
-	if len(others) > 0 {
-		slices.Sort(others)
-		lines = append(lines,
-			env.Say(text.DashOthersWork, "others", strings.Join(slices.Compact(others), ", ")))
+	if others := otherReplicas(status); len(others) > 0 {
+		lines = append(lines, env.Say(text.DashOthersWork, "others", strings.Join(others, ", ")))
 	}
 	return lines
 }
 
+// problemRow returns the headline, age and details of a problem or a notice.
+func problemRow(env *cmdutil.Env, mark string, a *dashapi.Attention, now time.Time) []string {
+	headline := describeProblem(env, a)
+	if a.More > 0 {
+		more := text.AttentionMore
+		if a.Error != "" {
+			more = text.AttentionOtherErrors
+		}
+		headline = env.Say(more, "problem", headline, "keys", fmt.Sprint(a.More))
+	}
+	return []string{mark + headline, formatAge(a.Since, now), describeReason(env, a)}
+}
+
+// formatAllClear returns the lines to print if there is nothing to report. They
+// must not vouch for caches that are still being filled, or for other replicas.
+func formatAllClear(env *cmdutil.Env, status *dashapi.Status) []string {
+	isInFirstList := func(i dashapi.Informer) bool { return i.State == "listing" && !i.Synced }
+	isActive := func(c dashapi.Controller) bool { return c.State != "standby" }
+
+	switch {
+	case slices.ContainsFunc(status.Informers, isInFirstList):
+		return []string{env.Say(text.DashListing)}
+	case len(otherReplicas(status)) == 0:
+		return []string{env.Say(text.DashAllWell), describeChecks(env, status)}
+	case slices.ContainsFunc(status.Controllers, isActive):
+		return []string{env.Say(text.DashWellHere), describeChecks(env, status)}
+	}
+	return []string{env.Say(text.DashStandsBy)}
+}
+
+// otherReplicas returns the sorted names of the other processes that work for
+// any of the controllers.
+func otherReplicas(status *dashapi.Status) []string {
+	var others []string
+	for _, c := range status.Controllers {
+		others = append(others, c.Others...)
+	}
+	slices.Sort(others)
+	return slices.Compact(others)
+}
+
 // describeChecks says what was checked to conclude that all is well.
-func describeChecks(env *cmdutil.Env, st *dashapi.Status) string {
+func describeChecks(env *cmdutil.Env, status *dashapi.Status) string {
 	runs := env.Say(text.DashCheckedRuns)
-	if len(st.Controllers) == 0 {
+	if len(status.Controllers) == 0 {
 		runs = env.Say(text.DashNoControllers)
 	}
-	if len(st.Informers) == 0 {
+	if len(status.Informers) == 0 {
 		return runs
 	}
 	return env.Say(text.DashCheckedWatches) + " " + runs
 }
 
-// problems are the codes of problems that need a user's attention. Other codes are
-// states of informers.
-var problems = map[string]text.Message{
+// headlines holds the text for each dashapi.Attention.Code. A code that is not
+// listed here is the state of a failing informer.
+var headlines = map[string]text.Message{
+	// Problems.
 	"parked":         text.AttentionParked,
 	"retrying":       text.AttentionRetrying,
 	"panic":          text.AttentionPanic,
@@ -92,6 +102,8 @@ var problems = map[string]text.Message{
 	"fight":          text.AttentionFight,
 	"all-stuck":      text.AttentionAllStuck,
 	"lease-unusable": text.AttentionUnusable,
+
+	// Notices.
 	"stopped":        text.NoticeStopped,
 	"unobserved":     text.NoticeUnobserved,
 	"starting":       text.NoticeStarting,
@@ -107,8 +119,9 @@ var problems = map[string]text.Message{
 	"frequent":       text.NoticeFrequent,
 }
 
-// problemsOfOne are the texts for a problem of a single key.
-var problemsOfOne = map[string]text.Message{
+// headlinesOfOneKey takes precedence over headlines if only one key is
+// affected.
+var headlinesOfOneKey = map[string]text.Message{
 	"parked":         text.OneParked,
 	"retrying":       text.OneRetrying,
 	"panic":          text.OnePanic,
@@ -123,29 +136,38 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 			"informer", informer, "count", fmt.Sprint(a.MoreInformers))
 	}
 
-	m, ok := problems[a.Code]
-	switch {
-	case !ok && len(a.Controllers) == 0:
+	// For a failing informer that affects no controller, its state says it all.
+	if _, hasHeadline := headlines[a.Code]; !hasHeadline && len(a.Controllers) == 0 {
 		return informer + env.Lang.Colon() + translateState(env, a.Code)
-	case a.Stale && a.Keys > 0:
-		m = text.AttentionStale
-	case !ok:
-		m = text.AttentionInformer
-	}
-	if one, ok := problemsOfOne[a.Code]; ok && a.Key != "" {
-		m = one
 	}
 
+	// Each headline uses only some of these values.
 	leases := strings.Join(a.Leases, ", ")
-	line := env.Say(m,
+	line := env.Say(headlineFor(a),
 		"keys", fmt.Sprint(a.Keys), "controllers", strings.Join(a.Controllers, ", "),
 		"key", a.Key, "leases", leases,
 		"informer", informer, "state", describeInformerState(env, a.Code, a.Stale),
 		"object", a.Object, "left", formatSeconds(a.Left), "runs", fmt.Sprint(a.Runs))
-	if a.Informer != "" && leases != "" { // one outage causes both
+
+	// The outage that stops an informer may also leave Leases without a leader.
+	if a.Informer != "" && leases != "" {
 		return env.Say(text.DashAndNoLeader, "problem", line, "leases", leases)
 	}
 	return line
+}
+
+// headlineFor returns the most specific text for a problem or a notice.
+func headlineFor(a *dashapi.Attention) text.Message {
+	if headline, ok := headlinesOfOneKey[a.Code]; ok && a.Key != "" {
+		return headline
+	}
+	if a.Stale && a.Keys > 0 {
+		return text.AttentionStale
+	}
+	if headline, ok := headlines[a.Code]; ok {
+		return headline
+	}
+	return text.AttentionInformer
 }
 
 // describeReason returns the details of a problem or a notice, or "".
