@@ -2,14 +2,11 @@ package manifest
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
@@ -18,33 +15,80 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// manifestBuilder makes the objects of a manifest.
+// manifestBuilder builds the objects that "hark manifest" prints. It is filled
+// in two steps: first from the command line, and then with what only the
+// cluster knows. After that, yamlDocuments returns the result.
 type manifestBuilder struct {
 	*options
+
+	// These fields are parsed from the options.
+	grants   []grant           // resolveGrants completes them, and adds those of hark
+	scripts  map[string]string // contents by file name
+	settings containerSettings
+	dashPort int // 0 without a dashboard
+
+	// namespace is where the pods run. printManifest sets it after connecting.
 	namespace string
-	labels    map[string]string
-	grants    []grant
-	scripts   map[string]string // contents by file name
-	settings  containerSettings
-	dashPort  int // 0 without a dashboard
 }
 
-// yamlDocuments returns the objects as YAML.
-func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte, error) {
-	// The rules for all namespaces and for selected ones become ClusterRoles.
-	// The others become a Role in their namespace.
-	rights := b.rbacRules()
-	everywhere := rights[metav1.NamespaceAll]
-	delete(rights, metav1.NamespaceAll)
-	selected := rights[selectedNamespaces]
-	delete(rights, selectedNamespaces)
+// newManifestBuilder parses the options and reads the scripts. program is the
+// user's command with its arguments.
+func newManifestBuilder(env *cmdutil.Env, o *options, program []string) (*manifestBuilder, error) {
+	b := &manifestBuilder{options: o, grants: make([]grant, len(o.allow))}
 
-	objects := []runtime.Object{
-		&corev1.ServiceAccount{
-			TypeMeta:   typeMeta("v1", "ServiceAccount"),
-			ObjectMeta: b.objectMeta(),
-		},
+	var err error
+	for i, value := range o.allow {
+		b.grants[i], err = parseGrant(env, value)
+		if err != nil {
+			return nil, err
+		}
 	}
+	b.scripts, err = readScripts(env, o.scriptPaths, program)
+	if err != nil {
+		return nil, err
+	}
+	b.settings, err = o.container.parse(env)
+	if err != nil {
+		return nil, err
+	}
+	b.dashPort, err = parseDashPort(env, o.run.Dash.Addr)
+	if err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// yamlDocuments returns the manifest: a comment with advice, followed by the
+// objects. args is the command line of hark in the pods.
+func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte, error) {
+	rules := b.rbacRules()
+
+	comment := env.Say(text.ManifestRights)
+	if len(rules.selected) > 0 {
+		comment += "\n" + env.Say(text.ManifestSelected,
+			"role", b.selectedRoleName(), "account", b.namespace+":"+b.name)
+	}
+	comment += "\n" + b.accessAdvice(env)
+	out := []byte("# " + strings.ReplaceAll(comment, "\n", "\n# ") + "\n")
+
+	for _, object := range b.objects(rules, args) {
+		document, err := marshalObject(object)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, "---\n"...)
+		out = append(out, document...)
+	}
+	return out, nil
+}
+
+// objects returns the objects of the manifest. The Deployment comes last, after
+// everything that its pods use.
+func (b *manifestBuilder) objects(rules ruleSet, args []string) []runtime.Object {
+	objects := []runtime.Object{&corev1.ServiceAccount{
+		TypeMeta:   typeMeta("v1", "ServiceAccount"),
+		ObjectMeta: b.objectMeta(),
+	}}
 	for _, name := range b.leaseNames() {
 		lease := &coordinationv1.Lease{
 			TypeMeta:   typeMeta("coordination.k8s.io/v1", "Lease"),
@@ -53,88 +97,25 @@ func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 		lease.Name = name
 		objects = append(objects, lease)
 	}
-
-	const rbac = "rbac.authorization.k8s.io/v1"
-	account := []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: b.namespace, Name: b.name}}
-	// Outside the pods' namespace, a name must include that namespace to be
-	// unique.
-	fullName := "hark:" + b.namespace + ":" + b.name
-	for _, namespace := range slices.Sorted(maps.Keys(rights)) {
-		meta := b.objectMeta()
-		if namespace != b.namespace {
-			meta.Namespace = namespace
-			meta.Name = fullName
-		}
-		objects = append(objects,
-			&rbacv1.Role{
-				TypeMeta:   typeMeta(rbac, "Role"),
-				ObjectMeta: meta,
-				Rules:      rights[namespace],
-			},
-			&rbacv1.RoleBinding{
-				TypeMeta:   typeMeta(rbac, "RoleBinding"),
-				ObjectMeta: meta,
-				Subjects:   account,
-				RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: meta.Name},
-			})
-	}
-
-	addClusterRole := func(name string, rules []rbacv1.PolicyRule) {
-		meta := metav1.ObjectMeta{Name: name, Labels: b.labels}
-		objects = append(objects,
-			&rbacv1.ClusterRole{
-				TypeMeta:   typeMeta(rbac, "ClusterRole"),
-				ObjectMeta: meta,
-				Rules:      rules,
-			},
-			&rbacv1.ClusterRoleBinding{
-				TypeMeta:   typeMeta(rbac, "ClusterRoleBinding"),
-				ObjectMeta: meta,
-				Subjects:   account,
-				RoleRef: rbacv1.RoleRef{
-					APIGroup: rbacv1.GroupName,
-					Kind:     "ClusterRole",
-					Name:     meta.Name,
-				},
-			})
-	}
-	if len(everywhere) > 0 {
-		addClusterRole(fullName, everywhere)
-	}
-	comment := env.Say(text.ManifestRights)
-	if len(selected) > 0 {
-		role := fullName + ":selected"
-		addClusterRole(role, selected)
-		comment += "\n" + env.Say(text.ManifestSelected,
-			"role", role, "account", b.namespace+":"+b.name)
-	}
-	comment += "\n" + b.accessAdvice(env)
+	objects = append(objects, b.rbacObjects(rules)...)
 
 	deployment := b.deploymentObject(args)
 	if len(b.scripts) > 0 {
-		objects = append(objects, b.mountScripts(&deployment.Spec.Template))
+		scripts := b.scriptsConfigMap()
+		mountScripts(&deployment.Spec.Template, scripts)
+		objects = append(objects, scripts)
 	}
-	objects = append(objects, b.disruptionBudget(), deployment)
+	return append(objects, b.disruptionBudget(), deployment)
+}
 
-	out := []byte("# " + strings.ReplaceAll(comment, "\n", "\n# ") + "\n")
-	for _, object := range objects {
-		content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
-		if err != nil {
-			return nil, err
-		}
-		delete(content, "status")
-		document, err := yaml.Marshal(withoutEmpty(content))
-		if err != nil {
-			return nil, err
-		}
-		out = append(append(out, "---\n"...), document...)
-	}
-	return out, nil
+// labels returns the labels of all objects. They also select the pods.
+func (b *manifestBuilder) labels() map[string]string {
+	return map[string]string{"app.kubernetes.io/name": b.name}
 }
 
 // objectMeta returns the metadata of an object with the deployment's name.
 func (b *manifestBuilder) objectMeta() metav1.ObjectMeta {
-	return metav1.ObjectMeta{Namespace: b.namespace, Name: b.name, Labels: b.labels}
+	return metav1.ObjectMeta{Namespace: b.namespace, Name: b.name, Labels: b.labels()}
 }
 
 func typeMeta(apiVersion, kind string) metav1.TypeMeta {
@@ -166,38 +147,44 @@ func (b *manifestBuilder) accessAdvice(env *cmdutil.Env) string {
 	kubectl := "kubectl -n " + b.namespace
 	leader := kubectl + " get lease " + b.name +
 		" -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1"
-	return fmt.Sprintf(
-		"%s\n  %s port-forward \"$(%s)\" %s\n%s",
-		env.Say(text.ManifestForward),
-		kubectl,
-		leader,
-		ports,
-		addresses)
+	forward := fmt.Sprintf(`%s port-forward "$(%s)" %s`, kubectl, leader, ports)
+	return env.Say(text.ManifestForward) + "\n  " + forward + "\n" + addresses
 }
 
-// withoutEmpty removes the empty fields that typed objects write.
-func withoutEmpty(content map[string]any) map[string]any {
+// marshalObject returns an object as YAML, without its status and empty fields.
+func marshalObject(object runtime.Object) ([]byte, error) {
+	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
+	if err != nil {
+		return nil, err
+	}
+	delete(content, "status")
+	removeEmptyFields(content)
+	return yaml.Marshal(content)
+}
+
+// removeEmptyFields removes, at any depth, the nulls and empty objects that the
+// Go types of the API produce for unset fields.
+func removeEmptyFields(content map[string]any) {
 	for name, value := range content {
 		if name == "emptyDir" {
-			// Although it is empty, this field gives a volume its type.
+			// Although it is empty, this field determines the type of a volume.
 			continue
 		}
 
-		fields, isObject := value.(map[string]any)
-		if isObject {
-			fields = withoutEmpty(fields)
-		}
-		if value == nil || isObject && len(fields) == 0 {
+		switch value := value.(type) {
+		case nil:
 			delete(content, name)
-		}
-
-		if items, ok := value.([]any); ok {
-			for _, item := range items {
+		case map[string]any:
+			removeEmptyFields(value)
+			if len(value) == 0 {
+				delete(content, name)
+			}
+		case []any:
+			for _, item := range value {
 				if fields, ok := item.(map[string]any); ok {
-					withoutEmpty(fields)
+					removeEmptyFields(fields)
 				}
 			}
 		}
 	}
-	return content
 }

@@ -16,16 +16,26 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// tempDir is the writable directory of the pod.
-const tempDir = "/tmp"
+// Directories that every pod has.
+const (
+	// tempDir is the one to which the program can write.
+	tempDir = "/tmp"
+	// serviceAccountDir is where Kubernetes mounts the pod's credentials.
+	serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
+)
 
-// containerFlags give the program variables, files and resources. Their names
-// are those of "kubectl set env" and "kubectl set resources". kubectl has no
-// flag for a volume.
+// containerFlags are the flags of "hark manifest" that provide the user's
+// program with variables, files and resources. Except for --mount, their names
+// are those of "kubectl set env" and "kubectl set resources".
 type containerFlags struct {
-	variables, sources, mounts, requests, limits []string
+	variables []string // --env
+	sources   []string // --from
+	mounts    []string // --mount
+	requests  []string // --requests
+	limits    []string // --limits
 }
 
+// add defines the flags on cmd.
 func (f *containerFlags) add(env *cmdutil.Env, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.variables, "env", "e", nil, env.Pick(
@@ -111,41 +121,52 @@ func parseVariables(env *cmdutil.Env, pairs []string) ([]corev1.EnvVar, error) {
 
 // dataObject is a Secret or a ConfigMap in the namespace of the pods.
 type dataObject struct {
-	corev1.LocalObjectReference
+	name     string
 	isSecret bool
 }
 
-// parseDataObject reads secret/NAME or configmap/NAME.
-func parseDataObject(value string) (o dataObject, ok bool) {
+// parseDataObject parses secret/NAME or configmap/NAME.
+func parseDataObject(value string) (object dataObject, ok bool) {
 	kind, name, _ := strings.Cut(value, "/")
-	o.Name = name
+	if len(validation.IsDNS1123Subdomain(name)) > 0 {
+		return dataObject{}, false
+	}
+
 	switch strings.ToLower(kind) {
 	case "secret", "secrets":
-		o.isSecret = true
+		return dataObject{name: name, isSecret: true}, true
 	case "configmap", "configmaps", "cm":
-	default:
-		return o, false
+		return dataObject{name: name}, true
 	}
-	return o, len(validation.IsDNS1123Subdomain(name)) == 0
+	return dataObject{}, false
 }
 
-// parseSources reads the values of --from.
+// envSource returns a source with a variable for each key of the object.
+func (o dataObject) envSource() corev1.EnvFromSource {
+	ref := corev1.LocalObjectReference{Name: o.name}
+	if o.isSecret {
+		return corev1.EnvFromSource{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: ref}}
+	}
+	return corev1.EnvFromSource{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: ref}}
+}
+
+// volumeSource returns a source with a file for each key of the object.
+func (o dataObject) volumeSource() corev1.VolumeSource {
+	if o.isSecret {
+		return corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: o.name}}
+	}
+	ref := corev1.LocalObjectReference{Name: o.name}
+	return corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: ref}}
+}
+
+// parseSources parses the values of --from.
 func parseSources(env *cmdutil.Env, values []string) (sources []corev1.EnvFromSource, err error) {
 	for _, value := range values {
-		switch o, ok := parseDataObject(value); {
-		case !ok:
+		object, ok := parseDataObject(value)
+		if !ok {
 			return nil, errors.New(env.Say(text.BadFrom, "value", value))
-		case o.isSecret:
-			sources = append(sources, corev1.EnvFromSource{
-				SecretRef: &corev1.SecretEnvSource{LocalObjectReference: o.LocalObjectReference},
-			})
-		default:
-			sources = append(sources, corev1.EnvFromSource{
-				ConfigMapRef: &corev1.ConfigMapEnvSource{
-					LocalObjectReference: o.LocalObjectReference,
-				},
-			})
 		}
+		sources = append(sources, object.envSource())
 	}
 	return sources, nil
 }
@@ -155,10 +176,10 @@ func parseSources(env *cmdutil.Env, values []string) (sources []corev1.EnvFromSo
 func parseMounts(
 	env *cmdutil.Env, values []string,
 ) (volumes []corev1.Volume, mounts []corev1.VolumeMount, err error) {
-	taken := []string{tempDir, scriptsDir, "/var/run/secrets/kubernetes.io/serviceaccount"}
+	taken := []string{tempDir, scriptsDir, serviceAccountDir}
 	for i, value := range values {
-		object, dir, _ := strings.Cut(value, "=")
-		o, ok := parseDataObject(object)
+		source, dir, _ := strings.Cut(value, "=")
+		object, ok := parseDataObject(source)
 		if !ok || !path.IsAbs(dir) {
 			return nil, nil, errors.New(env.Say(text.BadMount, "value", value))
 		}
@@ -171,20 +192,9 @@ func parseMounts(
 		}
 		taken = append(taken, dir)
 
-		volume := corev1.Volume{Name: fmt.Sprint("mount-", i)}
-		if o.isSecret {
-			volume.Secret = &corev1.SecretVolumeSource{SecretName: o.Name}
-		} else {
-			volume.ConfigMap = &corev1.ConfigMapVolumeSource{
-				LocalObjectReference: o.LocalObjectReference,
-			}
-		}
-		volumes = append(volumes, volume)
-		mounts = append(mounts, corev1.VolumeMount{
-			Name:      volume.Name,
-			MountPath: dir,
-			ReadOnly:  true,
-		})
+		name := fmt.Sprint("mount-", i)
+		volumes = append(volumes, corev1.Volume{Name: name, VolumeSource: object.volumeSource()})
+		mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: dir, ReadOnly: true})
 	}
 	return volumes, mounts, nil
 }
@@ -232,13 +242,14 @@ func parseResources(
 	return r, nil
 }
 
+// knownResources are the names that --requests and --limits accept.
 var knownResources = []corev1.ResourceName{
 	corev1.ResourceCPU,
 	corev1.ResourceMemory,
 	corev1.ResourceEphemeralStorage,
 }
 
-// parseResourceList reads the pairs NAME=AMOUNT of a flag.
+// parseResourceList parses the pairs NAME=AMOUNT of a flag.
 func parseResourceList(env *cmdutil.Env, flag string, pairs []string) (corev1.ResourceList, error) {
 	list := corev1.ResourceList{}
 	for _, pair := range pairs {

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,21 +17,69 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 )
 
-// releaseTime is the time that a pod gets after --grace, to kill its runs and
-// release its Leases.
-const releaseTime = 15 * time.Second
+// This file builds the Deployment that "hark manifest" prints, including the
+// command line of "hark run" in its pods.
+
+// Fixed settings of the pods.
+const (
+	// releaseTime is the time that a pod gets after --grace, to kill the
+	// programs that still run and to release its Leases.
+	releaseTime = 15 * time.Second
+
+	// nonRootUser is the ID of the user that runs hark, whatever the image says.
+	nonRootUser = 65532
+)
 
 // deploymentObject returns the Deployment whose pods run hark with args.
 func (b *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
-	selector := &metav1.LabelSelector{MatchLabels: b.labels}
-	probe := func(path string) *corev1.Probe {
-		return &corev1.Probe{
-			ProbeHandler: corev1.ProbeHandler{
-				HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromString("health")},
+	return &appsv1.Deployment{
+		TypeMeta:   typeMeta("apps/v1", "Deployment"),
+		ObjectMeta: b.objectMeta(),
+		Spec: appsv1.DeploymentSpec{
+			Replicas: &b.replicas,
+			Selector: b.podSelector(),
+			// A rollout stops an old pod only when a new one is ready.
+			Strategy: appsv1.DeploymentStrategy{
+				Type: appsv1.RollingUpdateDeploymentStrategyType,
+				RollingUpdate: &appsv1.RollingUpdateDeployment{
+					MaxUnavailable: new(intstr.FromInt32(0)),
+				},
 			},
-		}
+			Template: corev1.PodTemplateSpec{
+				ObjectMeta: metav1.ObjectMeta{Labels: b.labels()},
+				Spec:       b.podSpec(args),
+			},
+		},
 	}
-	container := corev1.Container{
+}
+
+func (b *manifestBuilder) podSelector() *metav1.LabelSelector {
+	return &metav1.LabelSelector{MatchLabels: b.labels()}
+}
+
+// podSpec returns the spec of the pods. They prefer different nodes, but can
+// also share one.
+func (b *manifestBuilder) podSpec(args []string) corev1.PodSpec {
+	grace := b.run.Program.Grace + releaseTime
+	graceSeconds := int64((grace + time.Second - 1) / time.Second) // rounded up
+
+	return corev1.PodSpec{
+		ServiceAccountName:            b.name,
+		TerminationGracePeriodSeconds: &graceSeconds,
+		TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{
+			MaxSkew:           1,
+			TopologyKey:       corev1.LabelHostname,
+			WhenUnsatisfiable: corev1.ScheduleAnyway,
+			LabelSelector:     b.podSelector(),
+		}},
+		Containers: []corev1.Container{b.harkContainer(args)},
+		Volumes:    b.settings.volumes,
+	}
+}
+
+// harkContainer returns the only container of the pods.
+func (b *manifestBuilder) harkContainer(args []string) corev1.Container {
+	return corev1.Container{
 		Name:         "hark",
 		Image:        b.image,
 		Command:      []string{"hark"},
@@ -42,7 +91,7 @@ func (b *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 		// These settings satisfy the Pod Security Standard "restricted".
 		SecurityContext: &corev1.SecurityContext{
 			RunAsNonRoot:             new(true),
-			RunAsUser:                new(int64(65532)),
+			RunAsUser:                new(int64(nonRootUser)),
 			AllowPrivilegeEscalation: new(false),
 			ReadOnlyRootFilesystem:   new(true),
 			Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
@@ -51,112 +100,101 @@ func (b *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 			},
 		},
 		Ports:          []corev1.ContainerPort{{Name: "health", ContainerPort: b.healthPort()}},
-		LivenessProbe:  probe("/healthz"),
-		ReadinessProbe: probe("/readyz"),
+		LivenessProbe:  httpProbe("/healthz"),
+		ReadinessProbe: httpProbe("/readyz"),
 	}
+}
 
-	// The grace period is rounded up to whole seconds.
-	grace := (b.run.Program.Grace + releaseTime + time.Second - 1) / time.Second
-	return &appsv1.Deployment{
-		TypeMeta:   typeMeta("apps/v1", "Deployment"),
-		ObjectMeta: b.objectMeta(),
-		Spec: appsv1.DeploymentSpec{
-			Replicas: &b.replicas,
-			Selector: selector,
-			Strategy: appsv1.DeploymentStrategy{
-				Type: appsv1.RollingUpdateDeploymentStrategyType,
-				RollingUpdate: &appsv1.RollingUpdateDeployment{
-					MaxUnavailable: new(intstr.FromInt32(0)),
-				},
-			},
-			Template: corev1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: b.labels},
-				Spec: corev1.PodSpec{
-					ServiceAccountName:            b.name,
-					TerminationGracePeriodSeconds: new(int64(grace)),
-					TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{
-						MaxSkew:           1,
-						TopologyKey:       corev1.LabelHostname,
-						WhenUnsatisfiable: corev1.ScheduleAnyway,
-						LabelSelector:     selector,
-					}},
-					Containers: []corev1.Container{container},
-					Volumes:    b.settings.volumes,
-				},
-			},
+func httpProbe(path string) *corev1.Probe {
+	return &corev1.Probe{
+		ProbeHandler: corev1.ProbeHandler{
+			HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromString("health")},
 		},
 	}
 }
 
-// disruptionBudget allows the nodes to be drained one pod at a time.
+// disruptionBudget returns a budget that lets a drain evict one pod at a time.
 func (b *manifestBuilder) disruptionBudget() *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
 		TypeMeta:   typeMeta("policy/v1", "PodDisruptionBudget"),
 		ObjectMeta: b.objectMeta(),
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MaxUnavailable: new(intstr.FromInt32(1)),
-			Selector:       &metav1.LabelSelector{MatchLabels: b.labels},
+			Selector:       b.podSelector(),
 		},
 	}
 }
 
-// healthPort returns the port for the probes. It differs from the dashboard's
-// port.
-func (f *options) healthPort() int32 {
-	if strings.HasSuffix(f.run.Dash.Addr, ":8080") {
+// healthPort returns the port for probes and metrics. It is 8080, unless the
+// dashboard uses that port.
+func (o *options) healthPort() int32 {
+	if strings.HasSuffix(o.run.Dash.Addr, ":8080") {
 		return 8081
 	}
 	return 8080
 }
 
-// podArguments returns the command line of "hark" in the pod.
-func (f *options) podArguments(cmd *cobra.Command, types, program []string) []string {
+// podArguments returns the command line of hark in the pod: the types to watch,
+// the flags that the user set on cmd, those that every pod needs, and the
+// user's program.
+func (o *options) podArguments(cmd *cobra.Command, types, program []string) []string {
 	args := append([]string{"run"}, types...)
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		// Leave out the flags that only shape the manifest, and those of the
-		// connection, because the pod uses its ServiceAccount.
-		switch flag.Name {
-		case "namespace", "name", "image", "replicas", "allow", "script", "env", "from",
-			"mount", "requests", "limits":
+		if !isPassedOn(flag) {
 			return
 		}
-		if flag.Annotations[connect.FlagAnnotation] != nil {
-			return
-		}
-
-		values := []string{flag.Value.String()}
-		if list, ok := flag.Value.(pflag.SliceValue); ok {
-			values = list.GetSlice()
-			// The values of a stringArray may contain commas, so it is repeated
-			// instead of joined.
-			if flag.Value.Type() != "stringArray" {
-				values = []string{strings.Join(values, ",")}
-			}
-		}
-		for _, value := range values {
+		for _, value := range flagValues(flag) {
 			args = append(args, "--"+flag.Name+"="+value)
 		}
 	})
 
 	// A single namespace needs no flag, because it is the pod's own.
-	if namespaces := f.run.Selection.Connection.Namespaces; len(namespaces) > 1 {
+	if namespaces := o.run.Selection.Connection.Namespaces; len(namespaces) > 1 {
 		args = append(args, "--namespace="+strings.Join(namespaces, ","))
 	}
 	if !cmd.Flags().Changed("dash") {
 		args = append(args, "--dash="+defaultDashAddr)
 	}
 
-	args = append(
-		args,
-		"--leader-elect",
-		"--leader-elect-resource-name="+f.name,
-		fmt.Sprintf("--health=:%d", f.healthPort()),
-		"--")
+	args = append(args, "--leader-elect", "--leader-elect-resource-name="+o.name)
+	args = append(args, fmt.Sprintf("--health=:%d", o.healthPort()))
+	args = append(args, "--")
 	args = append(args, program...)
+
 	for i, arg := range args {
 		args[i] = escapeReferences(arg)
 	}
 	return args
+}
+
+// manifestOnlyFlags are the flags that only shape the manifest.
+var manifestOnlyFlags = []string{
+	"name", "image", "replicas", "allow", "script", "env", "from", "mount", "requests", "limits",
+}
+
+// isPassedOn reports whether the pod gets a flag as the user set it.
+func isPassedOn(flag *pflag.Flag) bool {
+	switch {
+	case flag.Name == "namespace":
+		return false // podArguments adds it if necessary
+	case flag.Annotations[connect.FlagAnnotation] != nil:
+		return false // the pod connects with its ServiceAccount
+	}
+	return !slices.Contains(manifestOnlyFlags, flag.Name)
+}
+
+// flagValues returns a value for each time that a flag must appear on a command
+// line to reproduce its setting.
+func flagValues(flag *pflag.Flag) []string {
+	list, isList := flag.Value.(pflag.SliceValue)
+	switch {
+	case !isList:
+		return []string{flag.Value.String()}
+	case flag.Value.Type() == "stringArray":
+		// Its values may contain commas, so they cannot be joined.
+		return list.GetSlice()
+	}
+	return []string{strings.Join(list.GetSlice(), ",")}
 }
 
 // escapeReferences keeps Kubernetes from replacing $(NAME) and $$ in an argument

@@ -1,4 +1,8 @@
-// Package manifest implements "hark manifest".
+// Package manifest implements "hark manifest", which prints the YAML that runs
+// a command line of "hark run" in a cluster: a Deployment with leader election,
+// and the RBAC objects for its permissions.
+//
+// The command only reads from the cluster. The user applies the output.
 package manifest
 
 import (
@@ -22,24 +26,30 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// options are the flags of "hark manifest" in addition to those of "hark
-// run".
+// options holds the flags of "hark manifest".
 type options struct {
-	run                *run.Options
-	name, image        string
-	replicas           int32
-	allow, scriptPaths []string
-	container          containerFlags
+	// run holds the flags of "hark run", most of which are passed on to the pod.
+	run *run.Options
+
+	// The other flags only shape the manifest.
+	name        string   // --name; printManifest sets the default
+	image       string   // --image
+	replicas    int32    // --replicas
+	allow       []string // --allow
+	scriptPaths []string // --script
+	container   containerFlags
 }
 
-// notInPod are flags of "hark run" that make no sense in a Deployment, or that the
-// manifest sets.
+// notInPod lists the flags of "hark run" that this command does not accept.
 var notInPod = []string{
+	// These make no sense in a Deployment.
 	"once", "for", "dry-run", "state", "retry-parked", "wait", "no-wait",
+	// The manifest sets these itself, or needs their defaults.
 	"health", "leader-elect", "leader-elect-resource-name", "leader-elect-resource-namespace",
 }
 
-// defaultDashAddr can be reached by "kubectl port-forward", and not from other pods.
+// defaultDashAddr is where a pod serves its dashboard. It can be reached by
+// "kubectl port-forward", but not from other pods.
 const defaultDashAddr = "127.0.0.1:8088"
 
 // NewCommand returns the command "hark manifest".
@@ -53,34 +63,30 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		DisableFlagsInUseLine: true,
 	}
 
+	o := &options{}
+	o.addRunFlags(env, cmd)
+	o.addOwnFlags(env, cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return printManifest(env, cmd, o, args)
+	}
+	return cmd
+}
+
+// addRunFlags adds to cmd the flags of "hark run" that suit a pod.
+func (o *options) addRunFlags(env *cmdutil.Env, cmd *cobra.Command) {
 	// A flag cannot be removed from a command, so those of "hark run" are
 	// defined on a scratch command, and only the suitable ones are taken over.
-	all := &cobra.Command{}
-	f := &options{run: run.AddFlags(env, all)}
-	all.Flags().VisitAll(func(flag *pflag.Flag) {
+	scratch := &cobra.Command{}
+	o.run = run.AddFlags(env, scratch)
+	scratch.Flags().VisitAll(func(flag *pflag.Flag) {
 		if !slices.Contains(notInPod, flag.Name) {
 			cmd.Flags().AddFlag(flag)
 		}
 	})
-
-	cmd.Flags().StringVar(&f.name, "name", "", env.Pick(
-		"`Name` of all objects; by default that of CMD and the first type",
-		"所有对象的`名字`；默认由 CMD 和第一个资源类型组成"))
-	cmd.Flags().StringVar(&f.image, "image", "", env.Pick(
-		"`Image` that contains hark and CMD",
-		"含有 hark 和 CMD 的`镜像`"))
-	cmd.Flags().Int32Var(&f.replicas, "replicas", 2, env.Pick("`Number` of pods", "Pod 的`数量`"))
-	cmd.Flags().StringArrayVar(&f.allow, "allow", nil, env.Pick(
-		"Give CMD a permission, `VERBS=TYPE`, such as get,patch=deploy; can be repeated",
-		"授予 CMD 权限：`VERBS=TYPE`，如 get,patch=deploy；可重复指定"))
-	cmd.Flags().StringArrayVar(&f.scriptPaths, "script", nil, env.Pick(
-		"Ship this `file` in a ConfigMap, into the working directory of CMD; can be repeated",
-		"通过 ConfigMap 把此`文件`放入 CMD 的工作目录；可重复指定"))
-	cmdutil.CompletePaths(cmd, "script")
-	f.container.add(env, cmd)
+	cmd.ValidArgsFunction = scratch.ValidArgsFunction
 
 	// Two of the inherited flags mean something else for a pod.
-	f.run.Dash.Addr = defaultDashAddr
+	o.run.Dash.Addr = defaultDashAddr
 	cmd.Flags().Lookup("dash").DefValue = defaultDashAddr
 	cmd.Flags().Lookup("dash").Usage = env.Pick(
 		"Serve the dashboard at this `address` in each pod; off serves none",
@@ -88,75 +94,46 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 	cmd.Flags().Lookup("namespace").Usage = env.Pick(
 		"`Namespaces` to watch; the pods run in the alphabetically first. By default that of the context",
 		"要监听的`命名空间`，Pod 部署在按字母排序的第一个里；默认用 context 中的")
+}
 
-	cmd.ValidArgsFunction = all.ValidArgsFunction
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return printManifest(env, cmd, f, args)
-	}
-	return cmd
+// addOwnFlags adds to cmd the flags that "hark run" lacks. Each must also be
+// listed in manifestOnlyFlags, or it would be passed on to the pod.
+func (o *options) addOwnFlags(env *cmdutil.Env, cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.name, "name", "", env.Pick(
+		"`Name` of all objects; by default that of CMD and the first type",
+		"所有对象的`名字`；默认由 CMD 和第一个资源类型组成"))
+	cmd.Flags().StringVar(&o.image, "image", "", env.Pick(
+		"`Image` that contains hark and CMD",
+		"含有 hark 和 CMD 的`镜像`"))
+	cmd.Flags().Int32Var(&o.replicas, "replicas", 2, env.Pick("`Number` of pods", "Pod 的`数量`"))
+	cmd.Flags().StringArrayVar(&o.allow, "allow", nil, env.Pick(
+		"Give CMD a permission, `VERBS=TYPE`, such as get,patch=deploy; can be repeated",
+		"授予 CMD 权限：`VERBS=TYPE`，如 get,patch=deploy；可重复指定"))
+	cmd.Flags().StringArrayVar(&o.scriptPaths, "script", nil, env.Pick(
+		"Ship this `file` in a ConfigMap, into the working directory of CMD; can be repeated",
+		"通过 ConfigMap 把此`文件`放入 CMD 的工作目录；可重复指定"))
+	cmdutil.CompletePaths(cmd, "script")
+	o.container.add(env, cmd)
 }
 
 // printManifest prints the objects that run a program in the cluster.
-func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []string) error {
-	// Check the command line as "hark run" does, so that a mistake shows now and
-	// not when the pod starts.
-	f.run.Replicas.Elect = true
-	f.run.Selection.NoWait = true
-	f.run.Selection.NamespaceIsHome = true
-	targets, program, err := f.run.ParseArgs(env, cmd, args)
+func printManifest(env *cmdutil.Env, cmd *cobra.Command, o *options, args []string) error {
+	// Check the command line before connecting to the cluster.
+	targets, program, err := o.parseRunArgs(env, cmd, args)
 	if err != nil {
 		return err
 	}
-	if _, err := f.run.Program.EngineOptions(cmd); err != nil {
-		return cmdutil.AsUsageError(env, cmd, err)
-	}
-	command := hook.Command{Path: program[0], Args: program[1:]}
-	if err := runner.CheckPlaceholders(env, cmd, f.run.Program, command); err != nil {
+	if err := o.checkOwnFlags(env, cmd, program); err != nil {
 		return err
 	}
-
-	if f.image == "" {
-		return cmdutil.UsageError(env.Say(text.NoImage), env.TryHelp(cmd))
-	}
-	if f.replicas < 1 {
-		return cmdutil.UsageError(
-			fmt.Sprintf("--replicas must be at least 1, not %d", f.replicas), env.TryHelp(cmd))
-	}
-
-	// Without --name, the objects are named after the program.
-	base, named := command.ProgramName()
-	job := run.Slug(strings.TrimSuffix(base, filepath.Ext(base)))
-	if f.name == "" && (!named || job == "") {
-		return cmdutil.UsageError(env.Say(text.NoName, "program", base), env.TryHelp(cmd))
-	}
-	if wrong := validation.IsDNS1123Label(f.name); f.name != "" && len(wrong) > 0 {
-		return cmdutil.UsageError(
-			fmt.Sprintf("--name %q: %s", f.name, strings.Join(wrong, ", ")), env.TryHelp(cmd))
-	}
-
-	m := manifestBuilder{options: f, grants: make([]grant, len(f.allow))}
-	for i, value := range f.allow {
-		m.grants[i], err = parseGrant(env, value)
-		if err != nil {
-			return cmdutil.AsUsageError(env, cmd, err)
-		}
-	}
-	m.scripts, err = readScripts(env, f.scriptPaths, program)
-	if err != nil {
-		return cmdutil.AsUsageError(env, cmd, err)
-	}
-	m.settings, err = f.container.parse(env)
-	if err != nil {
-		return cmdutil.AsUsageError(env, cmd, err)
-	}
-	m.dashPort, err = parseDashPort(env, f.run.Dash.Addr)
+	builder, err := newManifestBuilder(env, o, program)
 	if err != nil {
 		return cmdutil.AsUsageError(env, cmd, err)
 	}
 
 	// RBAC rules need the group and resource of each type, which the server
 	// knows.
-	cluster, err := selection.Connect(env, f.run.Selection, targets)
+	cluster, err := selection.Connect(env, o.run.Selection, targets)
 	if err != nil {
 		return err
 	}
@@ -165,18 +142,17 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 	if err != nil {
 		return err
 	}
-	if err := m.resolveGrants(cmd.Context(), env, cluster, primary); err != nil {
+	if err := builder.resolveGrants(cmd.Context(), env, cluster, primary); err != nil {
 		return err
 	}
 
-	if f.name == "" {
-		name := job + "-" + primary[0].Kind.GVR.Resource
-		f.name = strings.TrimRight(name[:min(len(name), validation.DNS1123LabelMaxLength)], "-")
+	if o.name == "" {
+		o.name = defaultName(program, primary[0].Kind.GVR.Resource)
 	}
-	m.namespace = cluster.DefaultNamespace
-	m.labels = map[string]string{"app.kubernetes.io/name": f.name}
+	builder.namespace = cluster.DefaultNamespace
 
-	documents, err := m.yamlDocuments(env, f.podArguments(cmd, args[:cmd.ArgsLenAtDash()], program))
+	types := args[:cmd.ArgsLenAtDash()]
+	documents, err := builder.yamlDocuments(env, o.podArguments(cmd, types, program))
 	if err != nil {
 		return err
 	}
@@ -184,10 +160,79 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, f *options, args []stri
 		return err
 	}
 
-	// The YAML has the same advice, but nobody reads a comment that is piped to
-	// kubectl.
-	env.Log(m.accessAdvice(env))
+	// The YAML contains the same advice, but nobody reads a comment that is
+	// piped to kubectl.
+	env.Log(builder.accessAdvice(env))
 	return nil
+}
+
+// parseRunArgs parses and checks the command line as "hark run" does, so that a
+// mistake shows now and not when the pod starts. It returns the types to watch,
+// and the program with its arguments.
+func (o *options) parseRunArgs(
+	env *cmdutil.Env, cmd *cobra.Command, args []string,
+) (targets []selection.Target, program []string, err error) {
+	o.run.Replicas.Elect = true            // the pods always elect a leader
+	o.run.Selection.NoWait = true          // a missing type is an error
+	o.run.Selection.NamespaceIsHome = true // --namespace also says where the pods run
+
+	targets, program, err = o.run.ParseArgs(env, cmd, args)
+	if err != nil {
+		return nil, nil, err
+	}
+	if _, err := o.run.Program.EngineOptions(cmd); err != nil {
+		return nil, nil, cmdutil.AsUsageError(env, cmd, err)
+	}
+	if err := runner.CheckPlaceholders(env, cmd, o.run.Program, commandOf(program)); err != nil {
+		return nil, nil, err
+	}
+	return targets, program, nil
+}
+
+// checkOwnFlags checks --image, --replicas and --name.
+func (o *options) checkOwnFlags(env *cmdutil.Env, cmd *cobra.Command, program []string) error {
+	usageError := func(problem string) error {
+		return cmdutil.UsageError(problem, env.TryHelp(cmd))
+	}
+	if o.image == "" {
+		return usageError(env.Say(text.NoImage))
+	}
+	if o.replicas < 1 {
+		return usageError(fmt.Sprintf("--replicas must be at least 1, not %d", o.replicas))
+	}
+
+	// Without --name, the objects are named after the program.
+	if o.name == "" {
+		file, isNamed := commandOf(program).ProgramName()
+		if !isNamed || slugOf(file) == "" {
+			return usageError(env.Say(text.NoName, "program", file))
+		}
+		return nil
+	}
+	if problems := validation.IsDNS1123Label(o.name); len(problems) > 0 {
+		return usageError(fmt.Sprintf("--name %q: %s", o.name, strings.Join(problems, ", ")))
+	}
+	return nil
+}
+
+// defaultName returns the default of --name, such as "notify-pods" for the
+// program ./notify.sh and the resource pods.
+func defaultName(program []string, resource string) string {
+	file, _ := commandOf(program).ProgramName()
+	name := slugOf(file) + "-" + resource
+
+	// A DNS label has a limited length, and must not end with a dash.
+	name = name[:min(len(name), validation.DNS1123LabelMaxLength)]
+	return strings.TrimRight(name, "-")
+}
+
+// slugOf converts a file name, without its extension, for use in an object name.
+func slugOf(file string) string {
+	return run.Slug(strings.TrimSuffix(file, filepath.Ext(file)))
+}
+
+func commandOf(program []string) hook.Command {
+	return hook.Command{Path: program[0], Args: program[1:]}
 }
 
 // parseDashPort returns the port of --dash, or 0 if the dashboard is off.

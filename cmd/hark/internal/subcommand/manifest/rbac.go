@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -19,23 +22,34 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 )
 
-// grant is a permission that the manifest gives to the pods.
+// grant is a permission that the manifest gives to the pods, because the user
+// asked for it with --allow or because hark needs it.
+//
+// For example, parseGrant turns "get,patch=deploy" into a grant. resolveGrants
+// learns from the server that this means deployments in the group apps.
+// rbacRules converts it to a rule, and rbacObjects puts that into a Role.
 type grant struct {
 	verbs       []string
-	subresource string
-	targets     []selection.Target
-	// found holds the resolved targets. It is set by resolveGrants.
-	found []selection.ResolvedTarget
+	subresource string // "" for the resource itself
+
+	// targets are the types and names as the user wrote them. They are nil in
+	// the grants for hark.
+	targets []selection.Target
+	// resolved holds their resources and namespaces. resolveGrants sets it.
+	resolved []selection.ResolvedTarget
 }
 
+// knownVerbs are the verbs that --allow accepts.
 var knownVerbs = strings.Fields(
 	"get list watch create update patch delete deletecollection bind escalate impersonate use")
 
-// commonSubresources are refused as names, because RBAC rules write them in the
-// same way: pods/log.
+// commonSubresources are refused as object names. A user who writes pods/log,
+// as in an RBAC rule, means the subresource and not a pod named "log".
 var commonSubresources = strings.Fields("status scale finalizers log exec eviction portforward")
 
-// parseGrant reads VERB,…=TYPE[/NAME][:n=NS,…][:sub=SUBRESOURCE].
+// parseGrant parses a value of --allow, which has the form
+//
+//	VERB,…=TYPE[/NAME][:n=NS,…][:sub=SUBRESOURCE]
 func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
 	verbs, arg, _ := strings.Cut(value, "=")
 	arg, subresource, hasSubresource := strings.Cut(arg, ":sub=")
@@ -63,53 +77,109 @@ func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
 	return g, nil
 }
 
-// resolveGrants looks up the targets of --allow, and adds a grant for all that
-// hark watches.
+// resolveGrants looks up the targets of --allow, and adds the grants that hark
+// needs for its watches and its finalizer. primary holds the types for whose
+// objects the program runs.
 func (b *manifestBuilder) resolveGrants(
 	ctx context.Context, env *cmdutil.Env, cluster *selection.Cluster,
 	primary []selection.ResolvedTarget,
-) (err error) {
-	watched := slices.Clone(primary)
-	for _, r := range b.run.Related() {
-		related, err := b.run.RelatedCluster(cluster, r, primary).ResolveTargets(ctx)
-		err = cmp.Or(err, run.CheckScopes(env, r.Relation, primary, related))
-		if err != nil {
-			return err
-		}
-		watched = append(watched, related...)
-	}
-
-	if err := cluster.CheckSelectorIsUsed(watched); err != nil {
+) error {
+	watched, err := b.resolveWatched(ctx, env, cluster, primary)
+	if err != nil {
 		return err
-	}
-	if cluster.Scope.BySelector {
-		watched = append(watched, selection.ResolvedTarget{Kind: listwatch.NamespaceKind})
 	}
 
 	// The program may use kinds that cannot be watched.
 	b.run.Selection.ListOnly = true
 	for i, g := range b.grants {
-		b.grants[i].found, err = cluster.WithTargets(g.targets).ResolveTargets(ctx)
+		b.grants[i].resolved, err = cluster.WithTargets(g.targets).ResolveTargets(ctx)
 		if err != nil {
 			return err
 		}
 	}
 
-	b.grants = slices.Insert(b.grants, 0, grant{verbs: []string{"list", "watch"}, found: watched})
+	forInformers := grant{verbs: []string{"list", "watch"}, resolved: watched}
+	b.grants = slices.Insert(b.grants, 0, forInformers)
 	if b.run.Finalizer != "" {
-		b.grants = append(b.grants, grant{verbs: []string{"patch"}, found: primary})
+		b.grants = append(b.grants, grant{verbs: []string{"patch"}, resolved: primary})
 	}
 	return nil
 }
 
-// selectedNamespaces stands for the namespaces of --namespace-selector in the
-// result of rbacRules. It is no valid name.
-const selectedNamespaces = "*"
+// resolveWatched returns everything that hark watches in the pod: the primary
+// types, those of --related, and the Namespaces for --namespace-selector.
+func (b *manifestBuilder) resolveWatched(
+	ctx context.Context, env *cmdutil.Env, cluster *selection.Cluster,
+	primary []selection.ResolvedTarget,
+) ([]selection.ResolvedTarget, error) {
+	watched := slices.Clone(primary)
+	for _, r := range b.run.Related() {
+		related, err := b.run.RelatedCluster(cluster, r, primary).ResolveTargets(ctx)
+		err = cmp.Or(err, run.CheckScopes(env, r.Relation, primary, related))
+		if err != nil {
+			return nil, err
+		}
+		watched = append(watched, related...)
+	}
 
-// rbacRules returns the smallest set of RBAC rules by namespace; "" is the cluster.
-func (b *manifestBuilder) rbacRules() map[string][]rbacv1.PolicyRule {
-	rules := map[string][]rbacv1.PolicyRule{}
-	rules[b.namespace] = []rbacv1.PolicyRule{{
+	if err := cluster.CheckSelectorIsUsed(watched); err != nil {
+		return nil, err
+	}
+	if cluster.Scope.BySelector {
+		watched = append(watched, selection.ResolvedTarget{Kind: listwatch.NamespaceKind})
+	}
+	return watched, nil
+}
+
+// ruleSet holds RBAC rules, grouped by where they apply.
+type ruleSet struct {
+	byNamespace map[string][]rbacv1.PolicyRule
+	clusterWide []rbacv1.PolicyRule
+	selected    []rbacv1.PolicyRule // for the namespaces of --namespace-selector
+}
+
+// rbacRules returns the rules for leader election and for the resolved grants.
+func (b *manifestBuilder) rbacRules() ruleSet {
+	rules := ruleSet{byNamespace: map[string][]rbacv1.PolicyRule{}}
+	rules.add(b.namespace, b.leaseRules()...)
+
+	for _, g := range b.grants {
+		for _, target := range g.resolved {
+			if target.Scope.BySelector {
+				rules.selected = append(rules.selected, g.ruleFor(target))
+			} else {
+				rules.add(target.Namespace, g.ruleFor(target))
+			}
+		}
+	}
+	return rules
+}
+
+// add adds rules for one namespace or, if that is "", for the whole cluster.
+func (s *ruleSet) add(namespace string, rules ...rbacv1.PolicyRule) {
+	if namespace == metav1.NamespaceAll {
+		s.clusterWide = append(s.clusterWide, rules...)
+		return
+	}
+	s.byNamespace[namespace] = append(s.byNamespace[namespace], rules...)
+}
+
+// ruleFor returns the rule for one of the grant's resolved targets.
+func (g grant) ruleFor(t selection.ResolvedTarget) rbacv1.PolicyRule {
+	rule := rbacv1.PolicyRule{
+		APIGroups: []string{t.Kind.GVR.Group},
+		Resources: []string{path.Join(t.Kind.GVR.Resource, g.subresource)},
+		Verbs:     g.verbs,
+	}
+	if t.Target.Name != "" {
+		rule.ResourceNames = []string{t.Target.Name}
+	}
+	return rule
+}
+
+// leaseRules returns the rules that leader election needs.
+func (b *manifestBuilder) leaseRules() []rbacv1.PolicyRule {
+	return []rbacv1.PolicyRule{{
 		APIGroups:     []string{coordinationv1.GroupName},
 		Resources:     []string{"leases"},
 		ResourceNames: b.leaseNames(),
@@ -121,23 +191,75 @@ func (b *manifestBuilder) rbacRules() map[string][]rbacv1.PolicyRule {
 		Resources: []string{"leases"},
 		Verbs:     []string{"create"},
 	}}
-
-	for _, g := range b.grants {
-		for _, f := range g.found {
-			rule := rbacv1.PolicyRule{
-				APIGroups: []string{f.Kind.GVR.Group},
-				Resources: []string{path.Join(f.Kind.GVR.Resource, g.subresource)},
-				Verbs:     g.verbs,
-			}
-			if f.Target.Name != "" {
-				rule.ResourceNames = []string{f.Target.Name}
-			}
-			namespace := f.Namespace
-			if f.Scope.BySelector {
-				namespace = selectedNamespaces
-			}
-			rules[namespace] = append(rules[namespace], rule)
-		}
-	}
-	return rules
 }
+
+// rbacObjects returns the roles for rules, each followed by its binding.
+func (b *manifestBuilder) rbacObjects(rules ruleSet) (objects []runtime.Object) {
+	for _, namespace := range slices.Sorted(maps.Keys(rules.byNamespace)) {
+		objects = append(objects, b.boundRole(namespace, rules.byNamespace[namespace])...)
+	}
+	if len(rules.clusterWide) > 0 {
+		objects = append(objects, b.boundClusterRole(b.qualifiedName(), rules.clusterWide)...)
+	}
+
+	// RBAC cannot select namespaces by label, so these rules apply everywhere.
+	// They get a ClusterRole of their own, which the user can bind more narrowly.
+	if len(rules.selected) > 0 {
+		objects = append(objects, b.boundClusterRole(b.selectedRoleName(), rules.selected)...)
+	}
+	return objects
+}
+
+const rbacAPIVersion = "rbac.authorization.k8s.io/v1"
+
+// boundRole returns a Role, and its binding to the pods' ServiceAccount.
+func (b *manifestBuilder) boundRole(namespace string, rules []rbacv1.PolicyRule) []runtime.Object {
+	meta := b.objectMeta()
+	if namespace != b.namespace {
+		meta.Namespace = namespace
+		meta.Name = b.qualifiedName()
+	}
+
+	role := &rbacv1.Role{
+		TypeMeta:   typeMeta(rbacAPIVersion, "Role"),
+		ObjectMeta: meta,
+		Rules:      rules,
+	}
+	binding := &rbacv1.RoleBinding{
+		TypeMeta:   typeMeta(rbacAPIVersion, "RoleBinding"),
+		ObjectMeta: meta,
+		Subjects:   b.subjects(),
+		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: role.Kind, Name: role.Name},
+	}
+	return []runtime.Object{role, binding}
+}
+
+// boundClusterRole is like boundRole for a ClusterRole.
+func (b *manifestBuilder) boundClusterRole(
+	name string, rules []rbacv1.PolicyRule,
+) []runtime.Object {
+	meta := metav1.ObjectMeta{Name: name, Labels: b.labels()}
+	role := &rbacv1.ClusterRole{
+		TypeMeta:   typeMeta(rbacAPIVersion, "ClusterRole"),
+		ObjectMeta: meta,
+		Rules:      rules,
+	}
+	binding := &rbacv1.ClusterRoleBinding{
+		TypeMeta:   typeMeta(rbacAPIVersion, "ClusterRoleBinding"),
+		ObjectMeta: meta,
+		Subjects:   b.subjects(),
+		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: role.Kind, Name: role.Name},
+	}
+	return []runtime.Object{role, binding}
+}
+
+func (b *manifestBuilder) subjects() []rbacv1.Subject {
+	return []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: b.namespace, Name: b.name}}
+}
+
+// qualifiedName returns the name for objects outside the pods' namespace. It
+// must include that namespace to be unique.
+func (b *manifestBuilder) qualifiedName() string { return "hark:" + b.namespace + ":" + b.name }
+
+// selectedRoleName returns the name of the ClusterRole for ruleSet.selected.
+func (b *manifestBuilder) selectedRoleName() string { return b.qualifiedName() + ":selected" }

@@ -17,11 +17,20 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
+// This file implements --script, which ships local files to the pods in a
+// ConfigMap, so that the user need not build an image for each change. The
+// ConfigMap is mounted as the working directory of the program.
+
+// scriptsDir is where the pod mounts the scripts.
+const scriptsDir = "/scripts"
+
 // maxScriptBytes limits the total size of the scripts. "kubectl apply" copies an
 // object to an annotation of at most 256 KiB, and escapes need room too.
 const maxScriptBytes = 128 << 10
 
-// readScripts returns the contents of files by their base names.
+// readScripts returns the contents of the files at paths, by their base names.
+// It fails if they do not fit into a ConfigMap, or if program, the user's
+// command line, could not use them in the pod.
 func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, error) {
 	scripts := map[string]string{}
 	size := 0
@@ -37,18 +46,12 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 		name := filepath.Base(path)
 		_, taken := scripts[name]
 		size += len(content)
-
-		// In the pod, a script is ./NAME. Its local path does not exist there, and a
-		// program without a directory would be looked up in PATH.
-		isLocalPath := func(word string) bool {
-			return filepath.Clean(word) == filepath.Clean(path) && filepath.Clean(word) != name
-		}
 		switch {
 		case taken || len(validation.IsConfigMapKey(name)) > 0:
 			return nil, errors.New(env.Say(text.BadScriptName, "file", path))
 		case size > maxScriptBytes || !utf8.Valid(content):
 			return nil, errors.New(env.Say(text.BadScriptContent, "file", path))
-		case program[0] == name || slices.ContainsFunc(program, isLocalPath):
+		case usesWrongPath(program, path):
 			return nil, errors.New(env.Say(text.BadScriptPath, "file", name))
 		}
 		scripts[name] = string(content)
@@ -56,47 +59,67 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 	return scripts, checkProgram(env, scripts, program[0])
 }
 
+// usesWrongPath reports whether a command line refers to the script at localPath
+// in a way that fails in the pod, where the script is ./NAME.
+func usesWrongPath(program []string, localPath string) bool {
+	name := filepath.Base(localPath)
+	if program[0] == name {
+		return true // it would be looked up in PATH
+	}
+
+	// The script's local directory does not exist in the pod.
+	return slices.ContainsFunc(program, func(word string) bool {
+		word = filepath.Clean(word)
+		return word == filepath.Clean(localPath) && word != name
+	})
+}
+
 // checkProgram rejects a program in the directory of the scripts that a pod
 // could not start.
 func checkProgram(env *cmdutil.Env, scripts map[string]string, program string) error {
-	name, relative := strings.CutPrefix(program, "./")
+	name, isRelative := strings.CutPrefix(program, "./")
+	if len(scripts) == 0 || !isRelative {
+		return nil // the program is assumed to come from the image
+	}
+
+	// The kernel needs "#!" in the first two bytes, and does not take a carriage
+	// return for the end of that line.
 	content, shipped := scripts[name]
-	switch first, _, _ := strings.Cut(content, "\n"); {
-	case len(scripts) == 0 || !relative:
+	firstLine, _, _ := strings.Cut(content, "\n")
+	switch {
 	case !shipped:
 		return errors.New(env.Say(text.ScriptNotShipped, "file", program))
-	case strings.HasPrefix(first, "\ufeff"):
+	case strings.HasPrefix(firstLine, "\ufeff"):
 		return errors.New(env.Say(text.ByteOrderMark, "file", program))
-	case !strings.HasPrefix(first, "#!"):
+	case !strings.HasPrefix(firstLine, "#!"):
 		return errors.New(env.Say(text.NoInterpreter, "file", program))
-	case strings.HasSuffix(first, "\r"):
+	case strings.HasSuffix(firstLine, "\r"):
 		return errors.New(env.Say(text.WindowsLineEnds, "file", program))
 	}
 	return nil
 }
 
-// scriptsDir is where the pod mounts the files of --script.
-const scriptsDir = "/scripts"
-
-// mountScripts makes the scripts the working directory of the pods, and returns
-// their ConfigMap.
-func (b *manifestBuilder) mountScripts(pod *corev1.PodTemplateSpec) *corev1.ConfigMap {
+// scriptsConfigMap returns the ConfigMap that holds the scripts.
+func (b *manifestBuilder) scriptsConfigMap() *corev1.ConfigMap {
 	scripts := &corev1.ConfigMap{
 		TypeMeta:   typeMeta("v1", "ConfigMap"),
 		ObjectMeta: b.objectMeta(),
 		Data:       b.scripts,
 	}
 	scripts.Name += "-scripts"
+	return scripts
+}
 
+// mountScripts changes pod so that the scripts are its working directory.
+func mountScripts(pod *corev1.PodTemplateSpec, scripts *corev1.ConfigMap) {
 	// The checksum is part of the template, so a changed script starts a
-	// rollout.
-	pod.Annotations = map[string]string{
-		"checksum/scripts": fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", b.scripts))),
-	}
+	// rollout. It is stable, because fmt prints a map in the order of its keys.
+	checksum := sha256.Sum256(fmt.Appendf(nil, "%q", scripts.Data))
+	pod.Annotations = map[string]string{"checksum/scripts": fmt.Sprintf("%x", checksum)}
 
 	source := &corev1.ConfigMapVolumeSource{
 		LocalObjectReference: corev1.LocalObjectReference{Name: scripts.Name},
-		DefaultMode:          new(int32(0o555)),
+		DefaultMode:          new(int32(0o555)), // readable and executable
 	}
 	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
 		Name:         "scripts",
@@ -109,5 +132,4 @@ func (b *manifestBuilder) mountScripts(pod *corev1.PodTemplateSpec) *corev1.Conf
 		Name:      "scripts",
 		MountPath: scriptsDir,
 	})
-	return scripts
 }
