@@ -9,10 +9,14 @@ import (
 	"fmt"
 )
 
-// Marker replaces values by marks. A mark is REDACTED/ followed by seven
-// characters, which is valid base64. It changes when the value changes, and reveals
-// nothing else: equal values in other fields or objects have different marks, and a
-// random key prevents checking a guess. A Marker is safe for concurrent use.
+// Marker redacts Secrets for the dashboard, so that a reader can see that a
+// value changed without learning the value.
+//
+// It replaces each value by a mark: "REDACTED/" followed by seven characters of
+// a keyed hash, which is valid base64. Equal values in other fields or objects
+// have different marks, and the random key prevents checking a guess.
+//
+// A Marker is safe for concurrent use.
 type Marker struct{ key [32]byte }
 
 // NewMarker returns a Marker with a random key.
@@ -22,7 +26,7 @@ func NewMarker() *Marker {
 	return m
 }
 
-// Secret replaces the values of a Secret, as the function Secret does.
+// Secret is like the function Secret, but uses marks in place of Mask.
 func (m *Marker) Secret(secret map[string]any) {
 	maskSecret(secret, encodedAndDecodedValues(secret), m.replacerFor(secret))
 }
@@ -48,6 +52,7 @@ func (m *Marker) markFor(uid, place string, value any) string {
 	_, _ = hash.Write(content)                           // never fails
 
 	// A mark is as long as MaskChanged, which is how isMask recognizes it.
-	mark := base64.StdEncoding.EncodeToString(hash.Sum(nil))
-	return Mask + "/" + mark[:len(MaskChanged)-len(Mask)-1]
+	const prefix = Mask + "/"
+	digest := base64.StdEncoding.EncodeToString(hash.Sum(nil))
+	return prefix + digest[:len(MaskChanged)-len(prefix)]
 }

@@ -10,20 +10,23 @@ import (
 	"unicode/utf8"
 )
 
-// patterns is the set of texts to search for. The time of a search does not
-// depend on their number.
+// patterns is the set of strings that would reveal a Secret if they were
+// printed. patternsOf builds it, and maskMatches searches a text for it. The
+// strings are indexed by their first bytes, so a search need not try them all.
 //
-// For example, the value "token=hunter22" adds itself and its part "hunter22" as
-// pieces. The latter sets bit 8 of lengths["hunter"]. A search looks up the six
-// bytes at each position of a text in lengths. In "bad hunter22!" it finds
-// "hunter", so it looks up eight bytes in pieces, and gives "bad REDACTED!".
+// For example, the value "token=hunter22" adds itself and its part "hunter22"
+// as pieces. The latter sets bit 8 of lengths["hunter"]. A search looks up the
+// six bytes at each position of a text in lengths. In "bad hunter22!" it finds
+// "hunter", so it looks up eight bytes in pieces, and returns "bad REDACTED!".
 type patterns struct {
-	// pieces have shortestLeak to pieceSize bytes.
+	// pieces holds the strings, each of shortestLeak to pieceSize bytes.
 	pieces map[string]bool
 	// lengths has an entry for the first shortestLeak bytes of each piece. Bit n
 	// is set if such a piece has n bytes.
 	lengths map[string]uint64
-	// split has the texts whose parts were added.
+
+	// split holds the values whose parts were already added. Like splitBudget,
+	// it is used only while patternsOf runs.
 	split map[string]bool
 	// splitBudget is the number of bytes that may still be split for the current
 	// value.
@@ -38,9 +41,9 @@ const (
 	// splitsPerByte limits how often the bytes of a value are split. Parts have
 	// parts, as in a=b=c=d.
 	splitsPerByte = 16
-	// lookupsPerByte limits the search of a text. A text with all kinds of
-	// escapes needs 31.
-	lookupsPerByte = 40
+	// maxShortValue is the length in bytes up to which a value is also added in
+	// other encodings, and a line is examined for a setting or a password.
+	maxShortValue = 4 << 10
 )
 
 // patternsOf returns the patterns for the values, their parts, and the encodings
@@ -55,7 +58,7 @@ func patternsOf(values []string) *patterns {
 	for _, value := range values {
 		p.splitBudget = splitsPerByte * len(value)
 		p.addWithParts(value)
-		if raw := []byte(value); len(raw) <= 4<<10 {
+		if raw := []byte(value); len(raw) <= maxShortValue {
 			p.add(base64.RawStdEncoding.EncodeToString(raw))
 			p.add(base64.RawURLEncoding.EncodeToString(raw))
 			p.add(hex.EncodeToString(raw))
@@ -69,7 +72,8 @@ func patternsOf(values []string) *patterns {
 func decimalBytes(raw []byte) string {
 	var text []byte
 	for _, b := range raw {
-		text = append(strconv.AppendInt(text, int64(b), 10), ' ')
+		text = strconv.AppendInt(text, int64(b), 10)
+		text = append(text, ' ')
 	}
 	return strings.TrimSpace(string(text))
 }
@@ -132,13 +136,19 @@ func (p *patterns) addWithParts(value string) {
 		return
 	}
 
-	// A single line may be a setting, or contain a URL with a password.
-	p.add(value)
+	p.addLine(value)
+}
+
+// addLine adds a single line, and the value of a setting or the password of a
+// URL in it.
+func (p *patterns) addLine(line string) {
+	p.add(line)
+	if len(line) > maxShortValue {
+		return // its pieces are enough
+	}
+
 	for _, part := range [...]*regexp.Regexp{setting, urlPassword} {
-		if len(value) > 4<<10 {
-			break // its pieces are enough
-		}
-		if match := part.FindStringSubmatch(value); match != nil {
+		if match := part.FindStringSubmatch(line); match != nil {
 			p.addWithParts(match[1])
 		}
 	}

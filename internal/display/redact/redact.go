@@ -1,4 +1,8 @@
-// Package redact replaces secret values in objects before they are printed.
+// Package redact hides the values of Secrets before they are printed.
+//
+// Secret, Pair and Marker replace the values in a Secret itself. They take the
+// object as decoded JSON, and change it in place. Text hides the values where
+// they leaked into other text, such as an error message.
 package redact
 
 import (
@@ -14,13 +18,17 @@ const (
 	Mask = "REDACTED"
 	// MaskChanged replaces a value that differs from the older version.
 	MaskChanged = "REDACTED/CHANGED"
-	// Withheld replaces a whole text.
+	// Withheld replaces a text that is too expensive to search.
 	Withheld = "(text withheld: searching it for the values of Secrets would take too long)"
 )
 
-// isMask reports whether a value was already replaced.
+// valueFields are the fields in which a Secret holds its values.
+var valueFields = [...]string{"data", "stringData"}
+
+// isMask reports whether value is Mask, MaskChanged or the mark of a Marker.
 func isMask(value string) bool {
-	return value == Mask || strings.HasPrefix(value, Mask+"/") && len(value) == len(MaskChanged)
+	hasFormOfMark := strings.HasPrefix(value, Mask+"/") && len(value) == len(MaskChanged)
+	return value == Mask || hasFormOfMark
 }
 
 // Applies reports whether a kind is the Secret of the core group.
@@ -48,8 +56,8 @@ func Pair(old, new map[string]any) {
 // annotations, and name is the key in it.
 type replacer func(field, name string, value any) any
 
-// maskReplacer returns a replacement by Mask, or by MaskChanged for values that
-// differ from older.
+// maskReplacer returns a replacer that uses MaskChanged for a value that
+// differs from the one in older, and Mask for all others. older may be nil.
 func maskReplacer(older map[string]any) replacer {
 	return func(field, name string, value any) any {
 		before, had := valueOf(older, field, name)
@@ -75,10 +83,21 @@ func valueOf(object map[string]any, field, name string) (any, bool) {
 	return value, had
 }
 
-// maskSecret replaces the values of a Secret, and leaks in its labels and
-// annotations.
+// maskSecret replaces the values of a Secret, and the labels and annotations
+// that may contain one of the values in leaks.
 func maskSecret(secret map[string]any, leaks []string, replace replacer) {
-	for _, field := range [...]string{"data", "stringData"} {
+	maskValues(secret, replace)
+
+	// Build the patterns only on demand, because many Secrets have no label or
+	// annotation to search.
+	search := sync.OnceValue(func() *patterns { return patternsOf(leaks) })
+	maskAnnotations(secret, search, replace)
+	maskLabels(secret, search)
+}
+
+// maskValues replaces the values in data and stringData.
+func maskValues(secret map[string]any, replace replacer) {
+	for _, field := range valueFields {
 		values, ok := secret[field].(map[string]any)
 		if !ok && secret[field] != nil {
 			// The field is malformed, but may still hold a secret.
@@ -91,24 +110,19 @@ func maskSecret(secret map[string]any, leaks []string, replace replacer) {
 			}
 		}
 	}
+}
 
-	search := lazyPatterns(leaks)
-	maskAnnotations(secret, search, replace)
-
+// maskLabels replaces the labels that may contain one of leaks.
+func maskLabels(secret map[string]any, leaks func() *patterns) {
 	metadata, _ := secret["metadata"].(map[string]any)
 	labels, _ := metadata["labels"].(map[string]any)
 	for name, value := range labels {
-		if written, _ := value.(string); search().maskMatches(written) != written {
+		if written, _ := value.(string); leaks().mayOccurIn(written) {
 			// The other replacements contain a slash, which is not valid in a
 			// label value.
 			labels[name] = Mask
 		}
 	}
-}
-
-// lazyPatterns delays patternsOf, because many objects have no text to search.
-func lazyPatterns(values []string) func() *patterns {
-	return sync.OnceValue(func() *patterns { return patternsOf(values) })
 }
 
 // maskAnnotations replaces the annotations that may contain one of leaks.
@@ -126,7 +140,8 @@ func maskAnnotations(object map[string]any, leaks func() *patterns, replace repl
 // texts. Shorter values, such as "yes", occur in any text.
 const shortestLeak = 6
 
-// encodedAndDecodedValues returns the Secret's values, encoded and decoded.
+// encodedAndDecodedValues returns the values of a Secret that are worth
+// searching for, both as they are written and decoded from base64.
 func encodedAndDecodedValues(secret map[string]any) []string {
 	var out []string
 	keep := func(value string) {
@@ -135,8 +150,8 @@ func encodedAndDecodedValues(secret map[string]any) []string {
 		}
 	}
 
-	for _, name := range [...]string{"data", "stringData"} {
-		values, _ := secret[name].(map[string]any)
+	for _, field := range valueFields {
+		values, _ := secret[field].(map[string]any)
 		for _, value := range values {
 			written, _ := value.(string)
 			if isMask(written) {
@@ -171,5 +186,5 @@ func mayContainSecret(name string, value any, leaks func() *patterns) bool {
 			return true
 		}
 	}
-	return leaks().maskMatches(written) != written
+	return leaks().mayOccurIn(written)
 }

@@ -10,27 +10,54 @@ import (
 	"strings"
 )
 
-// maskMatches puts one Mask in the place of matches that overlap or touch. If
-// the search is too expensive, it withholds the text.
+// This file searches a text for the values of Secrets, even if they are
+// escaped. It decodes the escapes, and remembers where each byte came from.
+//
+// For example, the value "open sesame" does not occur in "pw=open%20sesame&x".
+// It does occur at [3:14] of the decoded text "pw=open sesame&x". These bytes
+// came from [3:16] of the original, so the result is "pw=REDACTED&x".
+
+// Limits of the search of one text.
+const (
+	// escapeLevels is how deeply escapes may be nested. A URL inside JSON has
+	// two levels.
+	escapeLevels = 2
+	// lookupsPerByte limits the map lookups for each byte of the text. With
+	// five schemes and two levels, up to 1 + 5 + 25 versions of the text are
+	// searched, each with about one lookup per byte.
+	lookupsPerByte = 40
+)
+
+// mayOccurIn reports whether text contains one of the patterns, or is too
+// expensive to search.
+func (p *patterns) mayOccurIn(text string) bool { return p.maskMatches(text) != text }
+
+// maskMatches returns text with the matches replaced by Mask. If the search is
+// too expensive, it withholds the text.
 func (p *patterns) maskMatches(text string) string {
 	if len(p.pieces) == 0 {
 		return text
 	}
 
-	plain := unescapedText{text, make([]int, len(text)+1)}
-	for i := range plain.origin {
-		plain.origin[i] = i
+	original := unescapedText{text: text, origin: make([]int, len(text)+1)}
+	for i := range original.origin {
+		original.origin[i] = i
 	}
 
-	// Escapes may be nested, as for a URL inside JSON.
-	const escapeLevels = 2
-	hidden := make([]bool, len(text))
-	s := textSearch{patterns: p, hidden: hidden, budget: lookupsPerByte * len(text)}
-	s.markMatches(plain, escapeLevels)
-	if s.budget < 0 {
+	search := textSearch{
+		patterns: p,
+		hidden:   make([]bool, len(text)),
+		budget:   lookupsPerByte * len(text),
+	}
+	search.markMatches(original, escapeLevels)
+	if search.budget < 0 {
 		return withhold(text)
 	}
+	return maskHidden(text, search.hidden)
+}
 
+// maskHidden returns text with one Mask for each run of hidden bytes.
+func maskHidden(text string, hidden []bool) string {
 	var out strings.Builder
 	for i := range len(text) {
 		if !hidden[i] {
@@ -42,24 +69,28 @@ func (p *patterns) maskMatches(text string) string {
 	return out.String()
 }
 
-// textSearch is the search of one text.
+// textSearch is the state of one call of maskMatches.
 type textSearch struct {
 	*patterns
-	hidden []bool // for each byte of the text
-	budget int    // the look-ups that are left; below 0 the search is given up
+	// hidden[i] is set if byte i of the original text belongs to a match.
+	hidden []bool
+	// budget is the number of lookups that are left. If it is negative, the
+	// search gave up, and hidden may be incomplete.
+	budget int
 }
 
-// markMatches finds the matches in d, and marks the bytes of the original text
-// that they come from. It then decodes up to depth levels of escapes, and
+// markMatches finds the matches in input, and marks the bytes of the original
+// text that they come from. It then decodes up to depth levels of escapes, and
 // searches those results too.
-func (s *textSearch) markMatches(d unescapedText, depth int) {
+func (s *textSearch) markMatches(input unescapedText, depth int) {
 	marked := 0 // the end of the marked original bytes
-	for start := 0; start+shortestLeak <= len(d.text); start++ {
+	for start := 0; start+shortestLeak <= len(input.text); start++ {
 		if s.budget < 0 {
 			return
 		}
-		end := d.origin[start+s.longestPiece(d.text[start:])]
-		for i := max(marked, d.origin[start]); i < end; i++ {
+		length := s.matchPrefix(input.text[start:])
+		end := input.origin[start+length]
+		for i := max(marked, input.origin[start]); i < end; i++ {
 			s.hidden[i] = true
 		}
 		marked = max(marked, end)
@@ -68,17 +99,20 @@ func (s *textSearch) markMatches(d unescapedText, depth int) {
 	if depth == 0 {
 		return
 	}
-	for _, e := range escapings {
-		if next := e.decode(d); next.text != d.text {
+	for _, scheme := range escapeSchemes {
+		if next := scheme.decode(input); next.text != input.text {
 			s.markMatches(next, depth-1)
 		}
 	}
 }
 
-// longestPiece returns the length of the longest piece with which text begins, or 0.
-func (s *textSearch) longestPiece(text string) int {
+// matchPrefix returns the length of the longest pattern with which text begins,
+// or 0. It charges its lookups to the budget.
+func (s *textSearch) matchPrefix(text string) int {
 	s.budget--
 	lengths := s.lengths[text[:shortestLeak]]
+
+	// Each bit stands for a length that is worth trying. Take the highest first.
 	for lengths != 0 {
 		length := bits.Len64(lengths) - 1
 		lengths &^= 1 << length
@@ -104,49 +138,55 @@ type unescapedText struct {
 // characters they escape, so the search decodes the text instead of encoding the
 // values.
 type escapeScheme struct {
-	escape   *regexp.Regexp
-	unescape func(string) string
+	escape   *regexp.Regexp      // matches one escape
+	unescape func(string) string // decodes such a match
 }
 
-var escapings = [...]escapeScheme{
+var escapeSchemes = [...]escapeScheme{
 	// Strings of Go and JSON. A surrogate pair counts as one escape.
 	{
-		regexp.MustCompile(`\\(u[dD][89abAB]\w\w\\u\w{4}|u\w{4}|U\w{8}|x\w\w|[0-7]{3}|.)`),
-		unescapeBackslash,
+		escape:   regexp.MustCompile(`\\(u[dD][89abAB]\w\w\\u\w{4}|u\w{4}|U\w{8}|x\w\w|[0-7]{3}|.)`),
+		unescape: unescapeBackslash,
 	},
 
 	// URLs. A plus stands for itself in a path, and for a space in a query.
-	{regexp.MustCompile(`%[[:xdigit:]]{2}`), unescapeURL},
-	{regexp.MustCompile(`%[[:xdigit:]]{2}|\+`), unescapeURL},
+	{escape: regexp.MustCompile(`%[[:xdigit:]]{2}`), unescape: unescapeURL},
+	{escape: regexp.MustCompile(`%[[:xdigit:]]{2}|\+`), unescape: unescapeURL},
 
 	// HTML entities.
-	{regexp.MustCompile(`&#?\w+;`), html.UnescapeString},
+	{escape: regexp.MustCompile(`&#?\w+;`), unescape: html.UnescapeString},
 
 	// A single quote within single quotes, as in a shell or YAML.
-	{regexp.MustCompile(`'\\''|'"'"'|''`), func(string) string { return "'" }},
+	{escape: regexp.MustCompile(`'\\''|'"'"'|''`), unescape: func(string) string { return "'" }},
 }
 
-// decode returns d with all escapes of this scheme decoded.
-func (e escapeScheme) decode(d unescapedText) unescapedText {
-	matches := e.escape.FindAllStringIndex(d.text, -1)
+// decode returns input with all escapes of this scheme decoded.
+func (e escapeScheme) decode(input unescapedText) unescapedText {
+	matches := e.escape.FindAllStringIndex(input.text, -1)
 	if matches == nil {
-		return d
+		return input
 	}
 
 	var text strings.Builder
-	origin := make([]int, 0, len(d.origin))
-	end := 0
+	origin := make([]int, 0, len(input.origin))
+	done := 0 // input.text[:done] is decoded
 	for _, match := range matches {
-		text.WriteString(d.text[end:match[0]] + e.unescape(d.text[match[0]:match[1]]))
-		origin = append(origin, d.origin[end:match[0]]...)
+		start := match[0]
+		end := match[1]
+		text.WriteString(input.text[done:start])
+		origin = append(origin, input.origin[done:start]...)
 
 		// All bytes that an escape stands for have their origin at its start.
+		text.WriteString(e.unescape(input.text[start:end]))
 		for len(origin) < text.Len() {
-			origin = append(origin, d.origin[match[0]])
+			origin = append(origin, input.origin[start])
 		}
-		end = match[1]
+		done = end
 	}
-	return unescapedText{text.String() + d.text[end:], append(origin, d.origin[end:]...)}
+
+	text.WriteString(input.text[done:])
+	origin = append(origin, input.origin[done:]...)
+	return unescapedText{text: text.String(), origin: origin}
 }
 
 // unescapeBackslash decodes an escape of Go or JSON. From any other escape, it

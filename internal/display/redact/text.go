@@ -5,11 +5,15 @@ import (
 	"sync"
 )
 
-// Text replaces the values of Secrets in a text. The search is a best effort. It
-// finds values of at least six bytes and their parts: lines, strings in JSON,
-// values of settings, and passwords in URLs. They may be escaped for Go, JSON,
-// URLs, HTML or a shell. Call Text before a text is cut. A text that is too
-// expensive to search is replaced by Withheld.
+// Text returns text with the values of the secrets replaced by Mask. A text
+// that is too expensive to search is replaced by Withheld.
+//
+// The search is a best effort. It finds values of at least six bytes, and their
+// parts: lines, strings in JSON, values of settings, and passwords in URLs.
+// They may be escaped for Go, JSON, URLs, HTML or a shell.
+//
+// Call Text before truncating a text, because the remainder of a value that was
+// cut may not be recognized.
 func Text(text string, secrets ...map[string]any) string { return TextFunc(secrets...)(text) }
 
 // TextFunc returns a function like Text for several texts. It prepares the
@@ -34,13 +38,14 @@ func TextFunc(secrets ...map[string]any) func(text string) string {
 	}
 }
 
-// maxValueBytes bounds the values that TextFunc prepares a search for, as they
-// are written in JSON.
+// maxValueBytes limits the cost of preparing a search. If sizeOfValues exceeds
+// it, TextFunc withholds texts instead of searching them.
 const maxValueBytes = 512 << 10
 
+// sizeOfValues returns the total length of the values, without decoding them.
 func sizeOfValues(secrets []map[string]any) (size int) {
 	for _, secret := range secrets {
-		for _, field := range [...]string{"data", "stringData"} {
+		for _, field := range valueFields {
 			values, _ := secret[field].(map[string]any)
 			for _, value := range values {
 				written, _ := value.(string)
@@ -57,14 +62,19 @@ func withhold(text string) string {
 	if len(text) < shortestLeak {
 		return text
 	}
-	return Withheld + text[len(strings.TrimSuffix(text, "\n")):]
+	if strings.HasSuffix(text, "\n") {
+		return Withheld + "\n"
+	}
+	return Withheld
 }
 
-// Error is an error whose text has no values of Secrets. The first call of Text
-// may take milliseconds.
+// Error wraps an error whose message may contain the values of Secrets.
 type Error struct {
+	// Cause is the original error. Its message is not redacted.
 	Cause error
-	Text  func() string
+	// Text returns the redacted message. It is a function so that the search,
+	// which may take milliseconds, runs only if somebody reads the message.
+	Text func() string
 }
 
 func (e *Error) Error() string { return e.Text() }
