@@ -35,7 +35,7 @@ const (
 	Removed
 )
 
-// ignoredPaths has the fields that Compare leaves out, because every write
+// ignoredPaths holds the fields that Compare leaves out, because every write
 // changes them.
 var ignoredPaths = map[string]bool{
 	"metadata.managedFields":   true,
@@ -46,16 +46,19 @@ var ignoredPaths = map[string]bool{
 // limit, one long name would be copied into the path of every field below it.
 const maxPath = 512
 
-// Compare returns the changes from old to new, ordered by path segments. It ignores
-// metadata.managedFields and metadata.resourceVersion. An added or removed field is
-// one change, together with everything in it. So is a field with a very long path.
+// Compare returns the changes from old to new. The fields of an object are in
+// the order of their names. An added or removed field is one change, together
+// with everything in it, and so is a field with a very long path. Compare
+// ignores metadata.managedFields and metadata.resourceVersion.
 func Compare(old, new map[string]any) []Change {
 	var c comparison
 	c.compareObjects("", old, new)
 	return c.changes
 }
 
-// comparison collects changes on a walk through two trees.
+// comparison collects changes on a walk through two versions of an object. Its
+// methods take the path of the values that they compare, which is "" at the
+// root.
 type comparison struct{ changes []Change }
 
 // compareValues descends into two objects or two lists, and compares anything
@@ -81,13 +84,15 @@ func (c *comparison) compareValues(path string, old, new any) {
 	c.compareWhole(path, old, new)
 }
 
-// compareWhole adds one change if the values differ.
+// compareWhole records one change if the values differ.
 func (c *comparison) compareWhole(path string, old, new any) {
 	if !reflect.DeepEqual(old, new) {
-		c.addChange(path, old, new)
+		c.recordChanged(path, old, new)
 	}
 }
 
+// compareObjects compares the fields of two objects, in the order of their
+// names.
 func (c *comparison) compareObjects(path string, old, new map[string]any) {
 	names := slices.Collect(maps.Keys(old))
 	for name := range new {
@@ -98,28 +103,31 @@ func (c *comparison) compareObjects(path string, old, new map[string]any) {
 	slices.Sort(names)
 
 	for _, name := range names {
-		at := appendField(path, name)
-		if ignoredPaths[at] {
+		fieldPath := appendField(path, name)
+		if ignoredPaths[fieldPath] {
 			continue
 		}
 		before, inOld := old[name]
 		after, inNew := new[name]
-		c.compareOptional(at, before, inOld, after, inNew)
+		switch {
+		case !inOld:
+			c.recordAdded(fieldPath, after)
+		case !inNew:
+			c.recordRemoved(fieldPath, before)
+		default:
+			c.compareValues(fieldPath, before, after)
+		}
 	}
 }
 
-// compareOptional compares a field that is in one of the versions or in both.
-func (c *comparison) compareOptional(path string, old any, inOld bool, new any, inNew bool) {
-	switch {
-	case !inOld:
-		c.changes = append(c.changes, Change{Path: path, Op: Added, New: new})
-	case !inNew:
-		c.changes = append(c.changes, Change{Path: path, Op: Removed, Old: old})
-	default:
-		c.compareValues(path, old, new)
-	}
-}
-
-func (c *comparison) addChange(path string, old, new any) {
+func (c *comparison) recordChanged(path string, old, new any) {
 	c.changes = append(c.changes, Change{Path: path, Op: Changed, Old: old, New: new})
+}
+
+func (c *comparison) recordAdded(path string, new any) {
+	c.changes = append(c.changes, Change{Path: path, Op: Added, New: new})
+}
+
+func (c *comparison) recordRemoved(path string, old any) {
+	c.changes = append(c.changes, Change{Path: path, Op: Removed, Old: old})
 }

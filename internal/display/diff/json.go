@@ -5,16 +5,18 @@ import (
 	"encoding/json"
 )
 
-// MarshalJSON writes {"path":…,"old":…,"new":…}. It omits a value that does not
-// exist, because null would be a value.
+// MarshalJSON encodes a change as {"path":…,"old":…,"new":…}. An added field
+// has no "old", and a removed one has no "new". That differs from null, which
+// is a value that a field can have.
 func (c Change) MarshalJSON() ([]byte, error) {
-	type sides struct {
+	// With pointers, omitempty drops a missing value but keeps a null.
+	type document struct {
 		Path string `json:"path"`
 		Old  *any   `json:"old,omitempty"`
 		New  *any   `json:"new,omitempty"`
 	}
 
-	out := sides{Path: c.Path}
+	out := document{Path: c.Path}
 	if c.Op != Added {
 		out.Old = &c.Old
 	}

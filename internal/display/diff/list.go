@@ -5,6 +5,10 @@ import (
 	"strconv"
 )
 
+// This file compares lists. Where possible, it matches their elements by a
+// field such as the name, because by position a single insertion would seem to
+// change all the elements after it.
+
 // mergeKeys are the fields that identify an element of a list in the APIs of
 // Kubernetes. They come from x-kubernetes-list-map-keys and patchMergeKey in its
 // schemas. The first suitable field is used: every element must have it, and no
@@ -27,46 +31,58 @@ func (c *comparison) compareLists(path string, old, new []any) {
 		c.compareKeyedLists(path, name, old, new)
 		return
 	}
+	c.compareByPosition(path, old, new)
+}
+
+// compareByPosition compares the elements that have the same index.
+func (c *comparison) compareByPosition(path string, old, new []any) {
 	for i := range max(len(old), len(new)) {
-		before, inOld := elementAt(old, i)
-		after, inNew := elementAt(new, i)
-		c.compareOptional(path+"["+strconv.Itoa(i)+"]", before, inOld, after, inNew)
+		elementPath := path + "[" + strconv.Itoa(i) + "]"
+		switch {
+		case i >= len(old):
+			c.recordAdded(elementPath, new[i])
+		case i >= len(new):
+			c.recordRemoved(elementPath, old[i])
+		default:
+			c.compareValues(elementPath, old[i], new[i])
+		}
 	}
 }
 
 // compareKeyedLists compares two lists whose elements are identified by the
 // field name. It reports changed and removed elements, then added ones, and then
-// a changed order. From the containers a, b, c to c, b, d, that gives:
+// a changed order. From the containers a, b, c to c, b, d, it reports:
 //
 //	containers[name=a]    removed
 //	containers[name=d]    added
 //	containers[*].name    changed from [a b c] to [c b d]
 func (c *comparison) compareKeyedLists(path, name string, old, new []any) {
-	const present, absent = true, false
 	before := indexByKey(old, name)
 	after := indexByKey(new, name)
 
-	var keptOld, keptNew []any
+	var oldOrder []any
 	for _, id := range keyValues(old, name) {
-		element, kept := after[id]
-		c.compareOptional(path+elementSelector(name, id), before[id], present, element, kept)
-		if kept {
-			keptOld = append(keptOld, id)
-		}
-	}
-
-	for _, id := range keyValues(new, name) {
-		if _, kept := before[id]; kept {
-			keptNew = append(keptNew, id)
+		if _, inBoth := after[id]; !inBoth {
+			c.recordRemoved(path+elementSelector(name, id), before[id])
 			continue
 		}
-		c.compareOptional(path+elementSelector(name, id), nil, absent, after[id], present)
+		c.compareValues(path+elementSelector(name, id), before[id], after[id])
+		oldOrder = append(oldOrder, id)
+	}
+
+	var newOrder []any
+	for _, id := range keyValues(new, name) {
+		if _, inBoth := before[id]; !inBoth {
+			c.recordAdded(path+elementSelector(name, id), after[id])
+			continue
+		}
+		newOrder = append(newOrder, id)
 	}
 
 	// Only the elements in both lists count, so that adding or removing one is
 	// not also reported as a new order.
-	if !slices.Equal(keptOld, keptNew) {
-		c.addChange(path+"[*]."+name, keyValues(old, name), keyValues(new, name))
+	if !slices.Equal(oldOrder, newOrder) {
+		c.recordChanged(path+"[*]."+name, keyValues(old, name), keyValues(new, name))
 	}
 }
 
@@ -117,17 +133,11 @@ func keyValues(list []any, name string) []any {
 	return out
 }
 
+// indexByKey returns the elements of a list by their identifying values.
 func indexByKey(list []any, name string) map[any]any {
 	out := make(map[any]any, len(list))
 	for _, element := range list {
 		out[element.(map[string]any)[name]] = element
 	}
 	return out
-}
-
-func elementAt(list []any, i int) (any, bool) {
-	if i >= len(list) {
-		return nil, false
-	}
-	return list[i], true
 }

@@ -5,10 +5,14 @@ import (
 	"strings"
 )
 
-// Managed returns the paths of the fields in an entry of managedFields. fieldsV1
-// is the JSON of its set:
-// https://kubernetes.io/docs/reference/using-api/server-side-apply/. An element
-// of a list that has several keys, or none, is returned as the whole list.
+// Managed returns the paths of the fields that an entry of managedFields owns,
+// in the syntax of Change.Path. The dashboard uses them to find out who made a
+// change. A list element that is not identified by exactly one key is returned
+// as the path of the whole list.
+//
+// fieldsV1 is the JSON of the entry's field set. If it is malformed, Managed
+// returns nil. For its format, see
+// https://kubernetes.io/docs/reference/using-api/server-side-apply/.
 func Managed(fieldsV1 []byte) []string {
 	var fields map[string]any
 	if json.Unmarshal(fieldsV1, &fields) != nil {
@@ -22,7 +26,7 @@ func Managed(fieldsV1 []byte) []string {
 //
 //	{"f:conditions": {"k:{\"type\":\"Ready\"}": {"f:reason": {}}}}
 //
-// below the path status gives status.conditions[type=Ready].reason.
+// below the path status yields status.conditions[type=Ready].reason.
 func appendManagedPaths(paths []string, path string, fields map[string]any) []string {
 	if len(fields) == 0 || len(path) > maxPath {
 		return append(paths, path)
@@ -30,30 +34,33 @@ func appendManagedPaths(paths []string, path string, fields map[string]any) []st
 
 	for name, value := range fields {
 		below, _ := value.(map[string]any)
-		at := path
-		if f, ok := strings.CutPrefix(name, "f:"); ok {
-			at = appendField(path, f)
-		} else if s := managedElementSelector(name); s != "" {
-			at += s
+		if field, isField := strings.CutPrefix(name, "f:"); isField {
+			paths = appendManagedPaths(paths, appendField(path, field), below)
+		} else if selector := managedElementSelector(name); selector != "" {
+			paths = appendManagedPaths(paths, path+selector, below)
 		} else {
 			// The path ends here. "." is the field itself, and other names, such
 			// as "v:…", are elements of a list that a path cannot select.
-			below = nil
+			paths = append(paths, path)
 		}
-		paths = appendManagedPaths(paths, at, below)
 	}
 	return paths
 }
 
-// managedElementSelector returns the selector of an element of a list that has
-// one key, such as k:{"type":"Ready"}, or "".
-func managedElementSelector(name string) string {
-	var keys map[string]any
-	text, ok := strings.CutPrefix(name, "k:")
-	if ok && json.Unmarshal([]byte(text), &keys) == nil && len(keys) == 1 {
-		for key, id := range keys {
-			return elementSelector(key, id)
-		}
+// managedElementSelector converts a name such as k:{"type":"Ready"} to
+// [type=Ready]. It returns "" unless name is a list element with exactly one key.
+func managedElementSelector(name string) (selector string) {
+	text, hasKeys := strings.CutPrefix(name, "k:")
+	if !hasKeys {
+		return ""
 	}
-	return ""
+	var keys map[string]any
+	if err := json.Unmarshal([]byte(text), &keys); err != nil || len(keys) != 1 {
+		return ""
+	}
+
+	for key, id := range keys {
+		selector = elementSelector(key, id)
+	}
+	return selector
 }

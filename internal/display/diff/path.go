@@ -6,8 +6,13 @@ import (
 	"strings"
 )
 
-// appendField appends the field name to path: ".name", or ["name"] if the name needs
-// quotes.
+// This file builds the paths that Compare and Managed return, such as
+//
+//	spec.containers[name=web].image
+//	metadata.labels["app.kubernetes.io/name"]
+
+// appendField returns the path of a field of the object at path. It appends
+// .name, or ["name"] if the name needs quotes.
 func appendField(path, name string) string {
 	if !isPlainName(name) {
 		return path + "[" + strconv.Quote(name) + "]"
@@ -23,7 +28,7 @@ func appendField(path, name string) string {
 func elementSelector(name string, id any) string {
 	value := fmt.Sprint(id)
 
-	// Between brackets a dot is no separator, so [ip=10.0.0.1] needs no quotes.
+	// Between brackets a dot is not a separator, so [ip=10.0.0.1] needs no quotes.
 	if !isPlainName(strings.ReplaceAll(value, ".", "_")) {
 		if _, isText := id.(string); isText {
 			value = strconv.Quote(value)
