@@ -1,5 +1,5 @@
-// Package podstatus returns the columns READY, STATUS and RESTARTS of "kubectl
-// get pods".
+// Package podstatus computes the columns READY, STATUS and RESTARTS of "kubectl
+// get pods". The tool prints them, and harktest serves them in its tables.
 package podstatus
 
 import (
@@ -9,39 +9,43 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Summary has the columns READY, STATUS and RESTARTS.
+// Summary holds the columns of one pod.
 type Summary struct {
 	// Ready is how many of Containers are ready. Sidecars count, other init
 	// containers do not.
 	Ready, Containers int
-	Status            string
-	Restarts          int
+	// Status is the phase of the pod or something more specific, such as
+	// "Init:0/2" or "CrashLoopBackOff".
+	Status string
+	// Restarts is the sum over the init containers until the pod is
+	// initialized, and then over the sidecars and regular containers.
+	Restarts int
 }
 
 // Of summarizes a pod.
-func Of(p *corev1.Pod) Summary {
+func Of(pod *corev1.Pod) Summary {
 	// The status starts as the phase. Each later step may override it with
 	// something more specific.
-	s := Summary{Containers: len(p.Spec.Containers), Status: string(p.Status.Phase)}
-	if p.Status.Reason != "" {
-		s.Status = p.Status.Reason
+	s := Summary{Containers: len(pod.Spec.Containers), Status: string(pod.Status.Phase)}
+	if pod.Status.Reason != "" {
+		s.Status = pod.Status.Reason
 	}
-	scheduled := findCondition(p, corev1.PodScheduled)
+	scheduled := findCondition(pod, corev1.PodScheduled)
 	if scheduled.Reason == corev1.PodReasonSchedulingGated {
 		s.Status = scheduled.Reason
 	}
 
-	initialized := s.addInitContainers(p)
-	if initialized || findCondition(p, corev1.PodInitialized).Status == corev1.ConditionTrue {
-		s.addContainers(p)
+	initialized := s.addInitContainers(pod)
+	if initialized || isConditionTrue(pod, corev1.PodInitialized) {
+		s.addContainers(pod)
 	}
 
 	// A pod that has finished keeps its status while it is deleted.
-	if p.DeletionTimestamp != nil {
+	if pod.DeletionTimestamp != nil {
 		switch {
-		case p.Status.Reason == "NodeLost":
+		case pod.Status.Reason == "NodeLost":
 			s.Status = "Unknown"
-		case p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed:
+		case pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed:
 			s.Status = "Terminating"
 		}
 	}
@@ -51,27 +55,24 @@ func Of(p *corev1.Pod) Summary {
 // addInitContainers adds the init containers to the summary, up to the first one
 // that the pod still waits for. It returns true if there is none. Once the pod
 // is initialized, only the restarts of sidecars count.
-func (s *Summary) addInitContainers(p *corev1.Pod) (initialized bool) {
-	sidecars := map[string]bool{}
-	for _, c := range p.Spec.InitContainers {
-		if c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways {
-			sidecars[c.Name] = true
-			s.Containers++
-		}
-	}
+func (s *Summary) addInitContainers(pod *corev1.Pod) (initialized bool) {
+	sidecars := sidecarNames(pod)
+	s.Containers += len(sidecars)
 
-	all, ofSidecars := 0, 0
-	for i, c := range p.Status.InitContainerStatuses {
-		all += int(c.RestartCount)
-		if sidecars[c.Name] {
-			ofSidecars += int(c.RestartCount)
+	var allRestarts, sidecarRestarts int
+	for i, c := range pod.Status.InitContainerStatuses {
+		isSidecar := slices.Contains(sidecars, c.Name)
+		allRestarts += int(c.RestartCount)
+		if isSidecar {
+			sidecarRestarts += int(c.RestartCount)
 		}
 
 		// The pod moves on when an init container succeeds, or a sidecar starts.
+		hasStarted := c.Started != nil && *c.Started
 		switch {
 		case c.State.Terminated != nil && c.State.Terminated.ExitCode == 0:
 			continue
-		case sidecars[c.Name] && c.Started != nil && *c.Started:
+		case isSidecar && hasStarted:
 			if c.Ready {
 				s.Ready++
 			}
@@ -79,26 +80,37 @@ func (s *Summary) addInitContainers(p *corev1.Pod) (initialized bool) {
 		}
 
 		// The pod is waiting for this container.
-		s.Status = fmt.Sprintf("Init:%d/%d", i, len(p.Spec.InitContainers))
+		s.Status = fmt.Sprintf("Init:%d/%d", i, len(pod.Spec.InitContainers))
 		if reason := Reason(c.State); reason != "" && reason != "PodInitializing" {
 			s.Status = "Init:" + reason
 		}
-		s.Restarts = all
-		if findCondition(p, corev1.PodInitialized).Status == corev1.ConditionTrue {
-			s.Restarts = ofSidecars
+		s.Restarts = allRestarts
+		if isConditionTrue(pod, corev1.PodInitialized) {
+			s.Restarts = sidecarRestarts
 		}
 		return false
 	}
 
-	s.Restarts = ofSidecars
+	s.Restarts = sidecarRestarts
 	return true
+}
+
+// sidecarNames returns the init containers that keep running beside the regular
+// containers.
+func sidecarNames(pod *corev1.Pod) (names []string) {
+	for _, c := range pod.Spec.InitContainers {
+		if c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // addContainers adds the regular containers to the summary. It goes backwards,
 // so that the first one with a reason for not running determines the status.
-func (s *Summary) addContainers(p *corev1.Pod) {
+func (s *Summary) addContainers(pod *corev1.Pod) {
 	running := false
-	for _, c := range slices.Backward(p.Status.ContainerStatuses) {
+	for _, c := range slices.Backward(pod.Status.ContainerStatuses) {
 		s.Restarts += int(c.RestartCount)
 		if reason := Reason(c.State); reason != "" {
 			s.Status = reason
@@ -111,14 +123,15 @@ func (s *Summary) addContainers(p *corev1.Pod) {
 	// One completed container does not complete a pod in which another still runs.
 	if s.Status == "Completed" && running {
 		s.Status = "NotReady"
-		if findCondition(p, corev1.PodReady).Status == corev1.ConditionTrue {
+		if isConditionTrue(pod, corev1.PodReady) {
 			s.Status = "Running"
 		}
 	}
 }
 
-// Reason says why a container does not run, such as CrashLoopBackOff, OOMKilled or
-// ExitCode:1; "" when it runs or no reason is known.
+// Reason returns why a container is not running, such as CrashLoopBackOff,
+// OOMKilled or ExitCode:1. It returns "" if it is running or no reason is
+// known.
 func Reason(state corev1.ContainerState) string {
 	switch {
 	case state.Waiting != nil:
@@ -133,9 +146,13 @@ func Reason(state corev1.ContainerState) string {
 	return fmt.Sprintf("ExitCode:%d", state.Terminated.ExitCode)
 }
 
+func isConditionTrue(pod *corev1.Pod, kind corev1.PodConditionType) bool {
+	return findCondition(pod, kind).Status == corev1.ConditionTrue
+}
+
 // findCondition returns the condition of the type, or the zero one.
-func findCondition(p *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
-	for _, c := range p.Status.Conditions {
+func findCondition(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
+	for _, c := range pod.Status.Conditions {
 		if c.Type == kind {
 			return c
 		}
