@@ -13,18 +13,29 @@
 // an unknown key also has a "code": not-synced, not-watched, or not-known while
 // its informer fails.
 //
-// api/keys takes the parameters state (several with commas; also "failing" and
-// "missing-object": see KeyCounts), controller, namespace, kind, q (text in the
-// name or the last error), sort (urgency, age, tries, duration, next or key),
-// desc, limit (50, at most 500) and after (KeyList.Next of the page before).
-// With q the list also has deleted objects whose runs are remembered.
+// A key names the object that a controller reconciles, and a run is one
+// reconcile of a key.
+//
+// api/keys takes these parameters:
+//
+//	state        states, separated by commas; also "failing" and
+//	             "missing-object": see KeyCounts
+//	controller   only the keys of this controller
+//	namespace    only the keys in this namespace
+//	kind         only the keys of this kind
+//	q            text in the name or the last error; the search includes
+//	             deleted objects whose runs are remembered
+//	sort         urgency, age, tries, duration, next or key
+//	desc         reverses the order
+//	limit        the size of a page: 50 by default, at most 500
+//	after        KeyList.Next of the previous page
 //
 // The states of keys may be some seconds old if there are many. With the
 // parameter fresh=true, api/keys and api/keys/ID read them again.
 //
-// api/requeue runs keys before all others. It needs dash.Options.Actions,
-// the header "Authorization: Bearer TOKEN" with
-// Dashboard.Token, and "Content-Type: application/json".
+// api/requeue runs keys before all others. It needs dash.Options.Actions, the
+// header "Authorization: Bearer TOKEN" with Dashboard.Token, and "Content-Type:
+// application/json".
 package dashapi
 
 import "time"
@@ -41,17 +52,20 @@ type Status struct {
 	Started time.Time `json:"started"`
 	// Server is the version of the API server; "" if it is not known.
 	Server string `json:"server,omitempty"`
-	// Actions that the dashboard allows: "requeue" or none.
+	// Actions lists what the dashboard allows: "requeue" or nothing.
 	Actions []string `json:"actions"`
+
 	// Attention lists the problems, the worst first. One cause has one entry.
 	Attention []Attention `json:"attention"`
 	// Notices describe what need not be a problem, but rules out an all-clear.
 	// All is well only if both lists are empty.
 	Notices []Attention `json:"notices,omitempty"`
+
 	// Moves are the last five changes of a Lease's holder, the newest first. If
 	// there are more, those that only create or balance shards are dropped
 	// first.
-	Moves       []Move       `json:"moves,omitempty"`
+	Moves []Move `json:"moves,omitempty"`
+
 	Informers   []Informer   `json:"informers"`
 	Controllers []Controller `json:"controllers"`
 	Load        Load         `json:"load"`
@@ -59,7 +73,8 @@ type Status struct {
 	Runs []Run `json:"runs"`
 }
 
-// Move is a replicas.Move.
+// Move records that a Lease changed its holder. From is "" if no former holder
+// is known, and Reason is a replicas.MoveReason, such as "Expired".
 type Move struct {
 	Time   time.Time `json:"time"`
 	Lease  string    `json:"lease"`
@@ -71,7 +86,7 @@ type Move struct {
 // Load says who causes the load of the whole program.
 type Load struct {
 	// Namespaces are those with the largest share of any figure, the largest
-	// first. Others has the sums of the rest.
+	// first. Others holds the sums of the rest.
 	Namespaces []NamespaceLoad `json:"namespaces,omitempty"`
 	Others     NamespaceLoad   `json:"others,omitzero"`
 	// Writers are the field managers with the most changes in about the last
@@ -97,34 +112,41 @@ type NamespaceLoad struct {
 	Bytes int `json:"bytes"`
 }
 
-// WriterLoad has the changes of a field manager. The Name "" stands for changes
+// WriterLoad counts the changes of a field manager. The Name "" stands for changes
 // whose writer is not known, such as deletions.
 type WriterLoad struct {
 	Name    string `json:"name"`
 	Changes int    `json:"changes"`
 }
 
-// Attention is a problem that a person should look at.
+// Attention is a problem that a person should look at, or a notice. Its Code
+// determines which of the other fields are set.
 type Attention struct {
 	// Code says what is wrong:
 	//
-	//   - with an informer: forbidden, unauthorized, missing, throttled, unreachable, silent,
-	//     server-error, undecodable, stale
-	//   - with a Lease: no-worker, or lease-unusable if another process works but this one could not take over
+	//   - with an informer: forbidden, unauthorized, missing, throttled,
+	//     unreachable, silent, server-error, undecodable, stale
+	//   - with a Lease: no-worker, or lease-unusable if another process works
+	//     but this one could not take over
 	//   - with a controller: all-stuck, behind, overrun
 	//   - with failing keys: panic, parked, retrying
-	//   - with keys that have waited for a cache or the server for some seconds: waiting
-	//   - with one key: stuck, loop, fight
+	//   - with keys that have waited some seconds for a cache or the server:
+	//     waiting
+	//   - with one key: stuck, loop (its own writes keep triggering it), fight
+	//     (another writer keeps undoing its change)
 	//
-	// The codes of notices are stopped, starting, not-elected, taking-over,
-	// all-busy, slow, looping, catching-up, backlog and missing-object. Further
-	// ones are unobserved, frequent for a key with very many Runs in the last
-	// minute, and changing, which is looping without knowing whose writes they
-	// are.
+	// The codes of notices are:
+	//
+	//   - stopped, starting, not-elected, taking-over, unobserved
+	//   - all-busy, slow, catching-up, backlog, missing-object
+	//   - looping, or changing if it is not known whose writes cause the runs
+	//   - frequent, for a key with very many Runs in the last minute
 	Code string `json:"code"`
-	// Unobserved has the first controllers of the notice unobserved, those with
-	// the most failures first. Keys then counts all of them.
+
+	// Unobserved lists some of the controllers for the code "unobserved", those
+	// with the most failures first. Keys then counts all of them.
 	Unobserved []Unobserved `json:"unobserved,omitempty"`
+
 	// Informer is the first one with the problem. MoreInformers counts the
 	// others that cannot reach the server for the same reason.
 	Informer      string   `json:"informer,omitempty"`
@@ -136,28 +158,33 @@ type Attention struct {
 	// Stale is set if the informer is stale, and its readers wait. Keys then
 	// counts the waiting keys of its controllers.
 	Stale bool `json:"stale,omitempty"`
+
 	// Leases and Reason are set for a problem with a Lease, and for
-	// taking-over. The problem of an informer has Leases if its cause also
-	// keeps all processes from working with these.
+	// "taking-over". The problem of an informer also has Leases if the same
+	// cause leaves them without a leader.
 	Leases []string `json:"leases,omitempty"`
 	Reason string   `json:"reason,omitempty"`
+
 	// Error is an example. The errors of the other failing Keys differ from it
 	// only in names and ids.
 	Error string    `json:"error,omitempty"`
 	Since time.Time `json:"since,omitzero"`
-	// PerSecond is set for behind and catching-up. It has the rates that this
-	// verdict rests on. Left is the time that catching-up takes at these rates.
+
+	// PerSecond holds the rates that led to the code "behind" or "catching-up".
+	// Left is the time that it takes to catch up at these rates.
 	PerSecond *Rates  `json:"perSecond,omitempty"`
 	Left      float64 `json:"left,omitempty"`
-	// Running has the first keys of all-stuck and all-busy. Keys then counts
-	// all of them.
+
+	// Running lists the first running keys for "all-stuck" and "all-busy". Keys
+	// then counts all of them.
 	Running []string `json:"running,omitempty"`
-	// Object is an example for missing-object, and what a fight is about:
-	// "Secret shop/db".
+	// Object names one of the objects for "missing-object", or the object of a
+	// fight, such as "Secret shop/db".
 	Object string `json:"object,omitempty"`
-	// Key is set if only one key fails or lacks an object, and for slow, stuck,
-	// loop, looping and fight. Only a few of these are listed. The last one has
-	// the number of the rest as More.
+
+	// Key is set if only one key fails or lacks an object, and for "slow",
+	// "stuck", "loop", "looping" and "fight". Only a few such entries are
+	// listed. In the last one, More counts those that were left out.
 	Key  string `json:"key,omitempty"`
 	More int    `json:"more,omitempty"`
 	// Field, By and Runs are those of a Loop. In a fight, By is the other writer.
@@ -166,7 +193,8 @@ type Attention struct {
 	Runs  int    `json:"runs,omitempty"`
 }
 
-// Unobserved is an observe.Unobserved.
+// Unobserved is a controller of which only the numbers of runs and failures are
+// known.
 type Unobserved struct {
 	Name     string `json:"name"`
 	Runs     int    `json:"runs"`
@@ -186,23 +214,28 @@ type Informer struct {
 	// for whole objects.
 	Content string `json:"content,omitempty"`
 	Version string `json:"version"`
-	// State is watching, listing or stopped, or a problem: forbidden,
-	// unauthorized, missing, optional, throttled, unreachable, silent,
-	// server-error or undecodable. Optional is a missing kind that may be
-	// missing. Silent means that the server does not answer in time. It is
-	// stale if Stale is set and no other problem is known.
+
+	// State is watching, listing or stopped, or one of these problems:
+	// forbidden, unauthorized, missing, throttled, unreachable, server-error,
+	// undecodable, optional (the kind is missing, which is allowed), silent
+	// (the server does not answer in time), or stale (Stale is set, and no
+	// other problem is known).
 	State string `json:"state"`
+	// Phase is the name of a watch.Phase.
 	Phase string `json:"phase"`
-	// Stale is that of watch.Status. Readers then wait, unless AllowStale is set.
+	// Stale is set if the cache may be far behind the server. Readers then
+	// wait, unless AllowStale is set.
 	Stale      bool `json:"stale,omitempty"`
 	AllowStale bool `json:"allowStale,omitempty"`
 	// Since is when State began.
-	Since    time.Time `json:"since,omitzero"`
-	Synced   bool      `json:"synced"`
-	Reason   *Reason   `json:"reason,omitempty"`
-	Failures int       `json:"failures,omitempty"`
+	Since  time.Time `json:"since,omitzero"`
+	Synced bool      `json:"synced"`
+
+	Reason   *Reason `json:"reason,omitempty"`
+	Failures int     `json:"failures,omitempty"`
 	// Retry is when the next try is due.
-	Retry           time.Time `json:"retry,omitzero"`
+	Retry time.Time `json:"retry,omitzero"`
+
 	LastEvent       time.Time `json:"lastEvent,omitzero"`
 	ResourceVersion string    `json:"resourceVersion,omitempty"`
 	Objects         int       `json:"objects"`
@@ -219,7 +252,8 @@ type Reason struct {
 	Message string `json:"message"`
 }
 
-// InformerCounts are counts since the informer started.
+// InformerCounts holds the totals since the informer started. watch.Counts
+// describes each.
 type InformerCounts struct {
 	Lists          uint64 `json:"lists"`
 	Watches        uint64 `json:"watches"`
@@ -231,8 +265,8 @@ type InformerCounts struct {
 	Timeouts       uint64 `json:"timeouts"`
 }
 
-// Handler is the state of an event handler. The handlers of an
-// Informer have Controller, those of a Controller have Informer.
+// Handler is the state of an event handler, which connects an informer to a
+// controller. It is listed under both, and names the other one.
 type Handler struct {
 	Informer   string `json:"informer,omitempty"`
 	Controller string `json:"controller,omitempty"`
@@ -250,57 +284,74 @@ type Controller struct {
 	Kind string `json:"kind"`
 	// ObjectKind is the kind of its objects: "Deployment".
 	ObjectKind string `json:"objectKind"`
-	// State is not-started, idle, keeping-up, backlog, catching-up, behind,
-	// all-busy, all-stuck or stopped. With a backlog a key has waited for over
-	// 10 s, and the trend is not known yet. If this process works with none of
-	// its Leases, it is standby, or no-worker if no other process is known to
-	// work either. It is also standby, without Leases, while it waits for an
-	// election that Hark does not run.
+
+	// State is not-started, idle, keeping-up, catching-up, behind, all-busy,
+	// all-stuck, stopped, or one of these:
+	//
+	//   - backlog: a key has waited for over 10 s, and no trend is known yet.
+	//   - standby: this process leads for none of its Leases, or waits for an
+	//     election that Hark does not run. In the latter case, Leases is empty.
+	//   - no-worker: neither this process nor any other is known to lead.
 	//
 	// With LengthOnly, working replaces keeping-up, and no trend is known. A
 	// backlog then means that the last two samples have found keys in the queue,
 	// and that no worker is free or more keys are queued than running.
 	State string `json:"state"`
-	// ForeignQueue and LengthOnly are those of observe.Status.
+	// ForeignQueue is set if the queue and the workers are not Hark's, so that
+	// less is known about them.
 	ForeignQueue bool `json:"foreignQueue,omitempty"`
-	LengthOnly   bool `json:"lengthOnly,omitempty"`
-	// Identity is the name of this process in the Leases. Others are the other
-	// processes that work. All documents know only the runs and failures of
-	// this process.
+	// LengthOnly is set if such a queue reveals only its length, and not its
+	// keys.
+	LengthOnly bool `json:"lengthOnly,omitempty"`
+
+	// Identity is the name of this process in the Leases, and Others names the
+	// other working processes. Their runs and failures appear in no document.
 	Identity string   `json:"identity,omitempty"`
 	Leases   []Lease  `json:"leases,omitempty"`
 	Others   []string `json:"others,omitempty"`
-	// WaitsFor has the informers whose first list the controller waits for.
+
+	// WaitsFor lists the informers whose first list the controller waits for.
 	WaitsFor []string `json:"waitsFor,omitempty"`
 	// Manager is the field manager of the program's writes.
-	Manager      string    `json:"manager,omitempty"`
-	Handlers     []Handler `json:"handlers"`
+	Manager  string    `json:"manager,omitempty"`
+	Handlers []Handler `json:"handlers"`
+
 	Keys         KeyCounts `json:"keys"`
 	OldestQueued time.Time `json:"oldestQueued,omitzero"`
 	Workers      int       `json:"workers"`
-	// AllBusySince is that of observe.Status.
+	// AllBusySince is set if all workers are busy and none has finished for 30
+	// s.
 	AllBusySince time.Time `json:"allBusySince,omitzero"`
 	// LastHandled is the end of the last successful run that a change led to. It is
 	// not known with a ForeignQueue.
-	LastHandled time.Time        `json:"lastHandled,omitzero"`
-	PerSecond   Rates            `json:"perSecond"`
-	History     History          `json:"history"`
-	Counts      ControllerCounts `json:"counts"`
+	LastHandled time.Time `json:"lastHandled,omitzero"`
+
+	PerSecond Rates            `json:"perSecond"`
+	History   History          `json:"history"`
+	Counts    ControllerCounts `json:"counts"`
 }
 
-// Lease is a replicas.LeaseStatus.
+// Lease is the state of one Lease of a leader election.
 type Lease struct {
-	Lease   string    `json:"lease"`
-	Holder  string    `json:"holder,omitempty"`
-	Since   time.Time `json:"since,omitzero"`
+	Lease  string    `json:"lease"`
+	Holder string    `json:"holder,omitempty"`
+	Since  time.Time `json:"since,omitzero"`
+
+	// Working is set while this process is the leader, and Vacant while there
+	// is none. Changed is when either of them last changed.
 	Working bool      `json:"working"`
 	Vacant  bool      `json:"vacant,omitempty"`
 	Changed time.Time `json:"changed,omitzero"`
-	Reason  string    `json:"reason,omitempty"`
-	Message string    `json:"message,omitempty"`
+
+	// Reason says in one word what is wrong, if anything, and Message explains
+	// it.
+	Reason  string `json:"reason,omitempty"`
+	Message string `json:"message,omitempty"`
 }
 
-// KeyCounts are numbers of keys by state.
+// KeyCounts holds the number of keys in each state: see Key.State. With
+// Controller.LengthOnly, Queued is the length of the queue, and overlaps with
+// the other states.
 type KeyCounts struct {
 	Running   int `json:"running"`
 	Queued    int `json:"queued"`
@@ -311,10 +362,11 @@ type KeyCounts struct {
 	Done      int `json:"done,omitempty"`
 	Skipped   int `json:"skipped,omitempty"`
 	Elsewhere int `json:"elsewhere,omitempty"`
-	// With Controller.LengthOnly, Queued is the length of the queue, and overlaps
-	// with the other states.
+
+	// These two states occur only with Controller.ForeignQueue.
 	Unreconciled int `json:"unreconciled,omitempty"`
 	Outdated     int `json:"outdated,omitempty"`
+
 	// Failing is not a state. It counts the keys that have failed since their
 	// last success and are not parked. They may be retrying, queued or running.
 	Failing int `json:"failing,omitempty"`
@@ -323,7 +375,7 @@ type KeyCounts struct {
 	MissingObject int `json:"missing-object,omitempty"`
 }
 
-// ControllerCounts are counts since the controller was made.
+// ControllerCounts holds the totals since the controller was created.
 type ControllerCounts struct {
 	Queued   uint64 `json:"queued"`
 	Runs     uint64 `json:"runs"`
@@ -358,8 +410,8 @@ type Requeued struct {
 	Left     []LeftKey `json:"left,omitempty"`
 }
 
-// LeftKey is a key that was not requeued: running, queued (and urgent already),
-// elsewhere or unknown.
+// LeftKey is a key that was not requeued. Why is running, queued (and already
+// urgent), elsewhere or unknown.
 type LeftKey struct {
 	Key string `json:"key"`
 	Why string `json:"why"`
