@@ -7,12 +7,20 @@ import (
 	"strings"
 )
 
-// copyFunc sets a zero part of a view from the same part of an object. The two
-// may then share memory.
-type copyFunc func(view, object reflect.Value)
+// This file walks the type of a view and the Go type of its kind side by side,
+// to make a Plan. Each plan method takes the two types at one place. It checks
+// that they fit, adds what the view needs to the mask, and returns a function
+// that copies the value.
+//
+// These functions nest as the types do. For spec.containers[].image of a pod,
+// that of planSlice loops over the containers, and calls that of planStruct to
+// copy the image of each. So fields are matched once, and not for every object.
 
-// planValue checks the type that a view has at a place against that of the kind. It
-// adds what the view needs to the mask, and returns the function that copies it.
+// copyFunc sets dst, a zero part of a view, from src, the same part of a decoded
+// object. The two may then share memory.
+type copyFunc func(dst, src reflect.Value)
+
+// planValue plans a value of any type.
 func (p *Plan) planValue(view, kind reflect.Type, at place) (copyFunc, error) {
 	switch {
 	case view == kind:
@@ -21,6 +29,8 @@ func (p *Plan) planValue(view, kind reflect.Type, at place) (copyFunc, error) {
 	case kind.Kind() == reflect.Pointer:
 		return p.planPointer(view, kind, at)
 	case decodesItself(view), decodesItself(kind):
+		// A copy between different types would bypass the custom decoder, and
+		// might not yield what JSON does.
 		return nil, wrongTypeError(view, kind, at)
 	case view.Kind() == reflect.Struct && kind.Kind() == reflect.Map:
 		return p.planEntries(view, kind, at)
@@ -34,7 +44,7 @@ func (p *Plan) planValue(view, kind reflect.Type, at place) (copyFunc, error) {
 		return p.planMap(view, kind, at)
 	case kind.ConvertibleTo(view): // such as a string for a corev1.PodPhase
 		p.keep(at)
-		return func(v, object reflect.Value) { v.Set(object.Convert(view)) }, nil
+		return func(dst, src reflect.Value) { dst.Set(src.Convert(view)) }, nil
 	}
 	return nil, wrongTypeError(view, kind, at)
 }
@@ -43,32 +53,44 @@ func (p *Plan) planValue(view, kind reflect.Type, at place) (copyFunc, error) {
 // missing value becomes the zero value.
 func (p *Plan) planPointer(view, kind reflect.Type, at place) (copyFunc, error) {
 	copyValue, err := p.planValue(withoutPointer(view), kind.Elem(), at)
-	return func(v, object reflect.Value) {
-		if object.IsNil() {
+	if err != nil {
+		return nil, err
+	}
+
+	return func(dst, src reflect.Value) {
+		if src.IsNil() {
 			return
 		}
 		if view.Kind() == reflect.Pointer {
-			v.Set(reflect.New(view.Elem()))
-			v = v.Elem()
+			dst.Set(reflect.New(view.Elem()))
+			dst = dst.Elem()
 		}
-		copyValue(v, object.Elem())
-	}, err
+		copyValue(dst, src.Elem())
+	}, nil
 }
 
+// planSlice plans a list whose elements have another type in the view. They
+// have the same place as the list, because the paths of a mask contain no
+// indexes.
 func (p *Plan) planSlice(view, kind reflect.Type, at place) (copyFunc, error) {
 	copyElement, err := p.planValue(view.Elem(), kind.Elem(), at)
-	return func(v, object reflect.Value) {
-		if object.Len() == 0 {
+	if err != nil {
+		return nil, err
+	}
+
+	return func(dst, src reflect.Value) {
+		if src.Len() == 0 {
 			return
 		}
-		v.Grow(object.Len())
-		v.SetLen(object.Len())
-		for i := range object.Len() {
-			copyElement(v.Index(i), object.Index(i))
+		dst.Grow(src.Len())
+		dst.SetLen(src.Len())
+		for i := range src.Len() {
+			copyElement(dst.Index(i), src.Index(i))
 		}
-	}, err
+	}, nil
 }
 
+// planMap plans a map that has another type in the view.
 func (p *Plan) planMap(view, kind reflect.Type, at place) (copyFunc, error) {
 	if view.Key().Kind() != kind.Key().Kind() {
 		return nil, wrongTypeError(view, kind, at)
@@ -79,17 +101,21 @@ func (p *Plan) planMap(view, kind reflect.Type, at place) (copyFunc, error) {
 	at.isKept = true
 
 	copyElement, err := p.planValue(view.Elem(), kind.Elem(), at)
-	return func(v, object reflect.Value) {
-		if object.Len() == 0 {
+	if err != nil {
+		return nil, err
+	}
+
+	return func(dst, src reflect.Value) {
+		if src.Len() == 0 {
 			return
 		}
-		v.Set(reflect.MakeMapWithSize(view, object.Len()))
-		for key, element := range object.Seq2() {
+		dst.Set(reflect.MakeMapWithSize(view, src.Len()))
+		for key, element := range src.Seq2() {
 			copied := reflect.New(view.Elem()).Elem()
 			copyElement(copied, element)
-			v.SetMapIndex(key.Convert(view.Key()), copied)
+			dst.SetMapIndex(key.Convert(view.Key()), copied)
 		}
-	}, err
+	}, nil
 }
 
 // planEntries plans a struct that picks some entries of a map, such as two labels.
@@ -113,9 +139,9 @@ func (p *Plan) planEntries(view, kind reflect.Type, at place) (copyFunc, error) 
 			return nil, err
 		}
 		key := reflect.ValueOf(f.name).Convert(kind.Key())
-		copies = append(copies, func(v, object reflect.Value) {
-			if value := object.MapIndex(key); value.IsValid() {
-				copyValue(v.FieldByIndex(f.index), value)
+		copies = append(copies, func(dst, src reflect.Value) {
+			if value := src.MapIndex(key); value.IsValid() {
+				copyValue(dst.FieldByIndex(f.index), value)
 			}
 		})
 	}
@@ -147,39 +173,50 @@ func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
 		if !exists {
 			return nil, unknownNameError(at, f.name, namesOf(kindFields))
 		}
-		if slices.Contains(source.options, "string") {
-			return nil, fmt.Errorf(
-				"%s has the JSON option string in the kind, which a view does not support",
-				at.inside(source))
-		}
-
-		// Equal types are usually assigned as a whole, but reflect can copy an
-		// unexported embedded struct only field by field.
-		planField := p.planValue
-		cannotBeAssigned := f.isUnexported || source.isUnexported
-		if cannotBeAssigned && f.typ == source.typ && f.typ.Kind() == reflect.Struct {
-			planField = p.planStruct
-		}
-		copyValue, err := planField(f.typ, source.typ, at.inside(source))
+		copyField, err := p.planField(f, source, at.inside(source))
 		if err != nil {
 			return nil, err
 		}
-
-		copies = append(copies, func(v, object reflect.Value) {
-			// An error means that an embedded pointer is nil. The field then
-			// stays zero.
-			if value, err := object.FieldByIndexErr(source.index); err == nil {
-				copyValue(v.FieldByIndex(f.index), value)
-			}
-		})
+		copies = append(copies, copyField)
 	}
 	return copyAll(copies), nil
 }
 
+// planField plans one field of a struct. The function that it returns takes the
+// structs that contain the two fields.
+func (p *Plan) planField(view, kind field, at place) (copyFunc, error) {
+	if slices.Contains(kind.options, "string") {
+		return nil, fmt.Errorf(
+			"%s has the JSON option string in the kind, which a view does not support", at)
+	}
+
+	// Equal types are usually assigned as a whole, but reflect can copy an
+	// unexported embedded struct only field by field.
+	plan := p.planValue
+	isSameStruct := view.typ == kind.typ && view.typ.Kind() == reflect.Struct
+	isUnexported := view.isUnexported || kind.isUnexported
+	if isSameStruct && isUnexported {
+		plan = p.planStruct
+	}
+	copyValue, err := plan(view.typ, kind.typ, at)
+	if err != nil {
+		return nil, err
+	}
+
+	return func(dst, src reflect.Value) {
+		// An error means that an embedded pointer is nil. The field then stays
+		// zero.
+		if value, err := src.FieldByIndexErr(kind.index); err == nil {
+			copyValue(dst.FieldByIndex(view.index), value)
+		}
+	}, nil
+}
+
+// copyAll returns a function that calls each of copies.
 func copyAll(copies []copyFunc) copyFunc {
-	return func(v, object reflect.Value) {
+	return func(dst, src reflect.Value) {
 		for _, copyField := range copies {
-			copyField(v, object)
+			copyField(dst, src)
 		}
 	}
 }
@@ -188,7 +225,9 @@ func wrongTypeError(view, kind reflect.Type, at place) error {
 	return fmt.Errorf("%s has the type %s, but the view has %s", at, kind, view)
 }
 
-// unknownNameError says that an object has no field of a name, and which it has.
+// unknownNameError returns the error for a field of the view that the kind
+// lacks. It suggests a known name that differs only in case, or else lists them
+// all.
 func unknownNameError(at place, name string, known []string) error {
 	path := at.inside(field{name: name})
 	for _, other := range known {

@@ -13,17 +13,29 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// field is a member of a struct in JSON. It may belong to an embedded struct.
+// field is a field of a struct as encoding/json sees it. The fields of a view
+// are matched with those of its kind in this form.
+//
+// As in JSON, the fields of an embedded struct count as fields of the outer one,
+// unless a tag names the embedded struct. So corev1.Pod has the fields kind and
+// apiVersion from its TypeMeta, but a single field metadata for its ObjectMeta.
 type field struct {
-	name    string
+	name    string   // in JSON
+	options []string // the rest of its JSON tag, such as "omitempty"
 	typ     reflect.Type
-	index   []int              // for FieldByIndex
-	numbers []protowire.Number // one for each index; 0 if there is none
-	options []string           // of its JSON tag
-	// isBehindPointer is set if it belongs to an embedded pointer.
+
+	// index leads from the outer struct through the embedded ones to the field,
+	// as for reflect.Value.FieldByIndex.
+	index []int
+	// numbers holds the protobuf field number for each step of index, or 0 if
+	// that step has none.
+	numbers []protowire.Number
+
+	// isBehindPointer is set if index leads through an embedded pointer, or ends
+	// at an unexported one.
 	isBehindPointer bool
-	// isUnexported is set for an embedded struct with a JSON name. Only its
-	// fields can be set.
+	// isUnexported is set for an unexported embedded struct with a JSON name.
+	// Package reflect can set its fields, but not the struct as a whole.
 	isUnexported bool
 }
 
@@ -57,13 +69,16 @@ func appendFields(fields []field, t reflect.Type, outer field, around []reflect.
 		isEmbeddedStruct := member.Anonymous && withoutPointer(member.Type).Kind() == reflect.Struct
 		switch {
 		case member.Tag.Get("json") == "-":
+			// JSON skips the field.
 		case isEmbeddedStruct && f.name == "":
+			// Its fields count as fields of t.
 			f.isBehindPointer = f.isBehindPointer || member.Type.Kind() == reflect.Pointer
 			fields = appendFields(fields, withoutPointer(member.Type), f, append(around, t))
 		case member.IsExported():
 			f.name = cmp.Or(f.name, member.Name)
 			fields = append(fields, f)
 		case isEmbeddedStruct:
+			// JSON fills a named embedded struct even if it is unexported.
 			f.isUnexported = true
 			f.isBehindPointer = f.isBehindPointer || member.Type.Kind() == reflect.Pointer
 			fields = append(fields, f)
@@ -107,8 +122,8 @@ func checkedFieldsOf(t reflect.Type) ([]field, error) {
 	return fields, nil
 }
 
-// viewFieldsOf is like checkedFieldsOf. It also refuses the fields that JSON and
-// protobuf would fill in different ways.
+// viewFieldsOf is like checkedFieldsOf, for a struct that a copyFunc must fill.
+// It also refuses fields in embedded pointers, which only JSON would allocate.
 func viewFieldsOf(t reflect.Type) ([]field, error) {
 	fields, err := checkedFieldsOf(t)
 	for _, f := range fields {
@@ -145,11 +160,14 @@ func decodesItself(t reflect.Type) bool {
 		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// contains reports whether a value of t may have a part of the type wanted. seen
-// has the types that were visited.
+// contains reports whether a value of t may contain a value of the type wanted.
+// It adds the types that it visits to seen, because t may be recursive.
 func contains(t, wanted reflect.Type, seen map[reflect.Type]bool) bool {
-	if t == wanted || seen[t] {
-		return t == wanted
+	if t == wanted {
+		return true
+	}
+	if seen[t] {
+		return false
 	}
 	seen[t] = true
 

@@ -16,8 +16,8 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// Plan says how the fields of a view are found in the objects of its kind. It is
-// safe for concurrent use.
+// Plan says how to fill a view, a struct with only some fields of a kind, from
+// an encoded object. It is safe for concurrent use once New has returned.
 //
 // A plan is made by walking the view's type and the kind's type side by side,
 // and matching their fields by JSON name. For a view of a pod with only
@@ -36,15 +36,23 @@ type Plan struct {
 	// the fields then.
 	NeedsSchema bool
 
-	viewType, kindType reflect.Type
-	mask               *wire.Mask
-	hasQuantity        bool
-	copy               copyFunc // nil with NeedsSchema
+	viewType reflect.Type // the user's struct
+	kindType reflect.Type // the K of its kube.View[K]
+
+	// mask selects the bytes of an object that the view needs.
+	mask *wire.Mask
+	// copy fills a view from a value of kindType. It is nil with NeedsSchema.
+	copy copyFunc
+	// hasQuantity is set if the view contains a resource.Quantity, which needs
+	// care when views are compared: see withQuantity.
+	hasQuantity bool
+
 	// zeroObjects holds pointers to zero values of kindType. Decode reuses them,
 	// because a type such as corev1.Pod is larger than most views.
 	zeroObjects sync.Pool
 }
 
+// protobufDecoder is implemented by the types with generated protobuf code.
 type protobufDecoder interface{ Unmarshal([]byte) error }
 
 var errNoProtobuf = errors.New("this view cannot be decoded from protobuf; set SourceOptions.JSON")
@@ -59,14 +67,20 @@ func New(viewType reflect.Type) (*Plan, error) {
 }
 
 func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
-	// MetadataOnly and ReadsProtobuf hold until the walk finds a field against
-	// them.
-	p := &Plan{viewType: viewType, kindType: kindType, mask: wire.NewMask(), MetadataOnly: true}
-	p.zeroObjects.New = func() any { return reflect.New(kindType).Interface() }
-	_, p.ReadsProtobuf = reflect.New(kindType).Interface().(protobufDecoder)
-	p.NeedsSchema = kindType == reflect.TypeFor[unstructured.Unstructured]()
+	_, hasDecoder := reflect.New(kindType).Interface().(protobufDecoder)
 	quantity := reflect.TypeFor[resource.Quantity]()
-	p.hasQuantity = contains(viewType, quantity, map[reflect.Type]bool{})
+	p := &Plan{
+		// The walk clears these two if it finds a field that contradicts them.
+		ReadsProtobuf: hasDecoder,
+		MetadataOnly:  true,
+
+		NeedsSchema: kindType == reflect.TypeFor[unstructured.Unstructured](),
+		viewType:    viewType,
+		kindType:    kindType,
+		mask:        wire.NewMask(),
+		hasQuantity: contains(viewType, quantity, map[reflect.Type]bool{}),
+		zeroObjects: sync.Pool{New: func() any { return reflect.New(kindType).Interface() }},
+	}
 
 	if err := p.planRoot(); err != nil {
 		return nil, fmt.Errorf("view %s of %s: %w", viewType, kindType, err)
@@ -76,19 +90,8 @@ func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
 
 // planRoot checks the two types as a whole, and then plans the view's fields.
 func (p *Plan) planRoot() error {
-	if p.kindType.Kind() != reflect.Struct {
-		return errors.New("the argument of kube.View must be a struct, such as corev1.Pod")
-	}
-	if KindType(p.kindType) != nil {
-		return errors.New("the argument of kube.View is a view itself: " +
-			"use the type of a kind, such as corev1.Pod")
-	}
-	if decodesItself(p.viewType) {
-		return errors.New("a view must not have its own UnmarshalJSON")
-	}
-	if decodesItself(p.kindType) && !p.NeedsSchema {
-		return errors.New("a view would skip the UnmarshalJSON of the kind; " +
-			"kube.View[unstructured.Unstructured] reads what the server sends")
+	if err := p.checkRootTypes(); err != nil {
+		return err
 	}
 
 	fields, err := viewFieldsOf(p.viewType)
@@ -111,8 +114,28 @@ func (p *Plan) planRoot() error {
 	return err
 }
 
-// planWithoutType keeps the fields of a view whose kind has no Go type. It can
-// check only the metadata.
+// checkRootTypes rejects the types that cannot be a view or its kind, whatever
+// their fields are.
+func (p *Plan) checkRootTypes() error {
+	if p.kindType.Kind() != reflect.Struct {
+		return errors.New("the argument of kube.View must be a struct, such as corev1.Pod")
+	}
+	if KindType(p.kindType) != nil {
+		return errors.New("the argument of kube.View is a view itself: " +
+			"use the type of a kind, such as corev1.Pod")
+	}
+	if decodesItself(p.viewType) {
+		return errors.New("a view must not have its own UnmarshalJSON")
+	}
+	if decodesItself(p.kindType) && !p.NeedsSchema {
+		return errors.New("a view would skip the UnmarshalJSON of the kind; " +
+			"kube.View[unstructured.Unstructured] reads what the server sends")
+	}
+	return nil
+}
+
+// planWithoutType adds the fields of a view to the mask if its kind has no Go
+// type. It can check only the metadata, which is the same for all kinds.
 func (p *Plan) planWithoutType(fields []field) error {
 	for _, f := range fields {
 		at := place{}.inside(field{name: f.name})
@@ -154,11 +177,14 @@ func (p *Plan) keepUnchecked(t reflect.Type, at place) error {
 	return nil
 }
 
+// keepUncheckedFields is keepUnchecked for a struct.
 func (p *Plan) keepUncheckedFields(t reflect.Type, at place) error {
 	fields, err := checkedFieldsOf(t)
 	if err != nil {
 		return err
 	}
+
+	// An empty struct still shows whether the value exists, or how many there are.
 	if len(fields) == 0 {
 		p.keep(at)
 	}
@@ -170,14 +196,17 @@ func (p *Plan) keepUncheckedFields(t reflect.Type, at place) error {
 	return nil
 }
 
-// Keeps reports whether masked objects have all of a field, such as "spec.nodeName".
+// Keeps reports whether the mask keeps the whole field at a path such as
+// "spec.nodeName".
 func (p *Plan) Keeps(path string) bool { return p.mask.KeepsJSON(strings.Split(path, ".")...) }
 
-// place is a value inside an object.
+// place is the position of a value inside an object, during a walk over the
+// type of a view. The zero place is the object itself. Places are passed by
+// value and share their slices, so an append must copy them.
 type place struct {
 	names   []string           // its path in JSON
 	numbers []protowire.Number // its path in protobuf; 0 is a field without a number
-	types   []reflect.Type     // the structs of the view around it
+	types   []reflect.Type     // the view's types around it, to detect recursion
 	// isKept is set inside a value that the mask already keeps as a whole.
 	isKept bool
 }
@@ -191,7 +220,8 @@ func (at place) inside(f field) place {
 
 func (at place) String() string { return strings.Join(at.names, ".") }
 
-// keep adds a whole value to the mask.
+// keep adds a whole value to the mask. If the value has no path in protobuf, it
+// clears ReadsProtobuf, so that the view is read from JSON.
 func (p *Plan) keep(at place) {
 	if at.isKept {
 		return

@@ -14,6 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
+// This file checks a view against the OpenAPI schema of its kind. That is
+// needed for kinds without a Go type, where a misspelled field of the view
+// would otherwise just stay zero. Whatever the schema leaves open is accepted.
+
 // Document is the part of a server's OpenAPI v3 document that says which fields
 // its kinds have.
 type Document struct {
@@ -24,17 +28,24 @@ type Document struct {
 
 // schema is the part of an OpenAPI schema that describes a value's type and fields.
 type schema struct {
-	Type          string                    `json:"type"`
-	Format        string                    `json:"format"`
-	OneOf         []*schema                 `json:"oneOf"`
-	IsIntOrString bool                      `json:"x-kubernetes-int-or-string"`
-	Ref           string                    `json:"$ref"`
-	AllOf         []*schema                 `json:"allOf"`
-	Properties    map[string]*schema        `json:"properties"`
-	Items         *schema                   `json:"items"`
-	Additional    json.RawMessage           `json:"additionalProperties"` // a schema or a boolean
-	IsOpen        bool                      `json:"x-kubernetes-preserve-unknown-fields"`
-	Kinds         []metav1.GroupVersionKind `json:"x-kubernetes-group-version-kind"`
+	// Kinds lists the kinds whose objects this schema describes as a whole.
+	Kinds []metav1.GroupVersionKind `json:"x-kubernetes-group-version-kind"`
+
+	// A schema may refer to another one: see resolve.
+	Ref   string    `json:"$ref"`
+	AllOf []*schema `json:"allOf"`
+
+	// The type of the value: see types.
+	Type          string    `json:"type"`
+	Format        string    `json:"format"`
+	OneOf         []*schema `json:"oneOf"`
+	IsIntOrString bool      `json:"x-kubernetes-int-or-string"`
+
+	// The contents of an array or an object.
+	Items      *schema            `json:"items"`
+	Properties map[string]*schema `json:"properties"`
+	Additional json.RawMessage    `json:"additionalProperties"` // a schema or a boolean
+	IsOpen     bool               `json:"x-kubernetes-preserve-unknown-fields"`
 }
 
 // CheckSchema returns an error if the view has a field that the schema of a kind
@@ -55,8 +66,12 @@ func (p *Plan) CheckSchema(d *Document, kind metav1.GroupVersionKind) (isChecked
 
 // resolve follows a reference. It returns nil for a schema that the document lacks.
 func (d *Document) resolve(s *schema) *schema {
+	if s == nil {
+		return nil
+	}
+
 	// A reference may be wrapped in an allOf with one element.
-	if s != nil && s.Type == "" && len(s.AllOf) == 1 {
+	if s.Type == "" && len(s.AllOf) == 1 {
 		s = s.AllOf[0]
 	}
 	if s != nil && s.Ref != "" {
@@ -192,6 +207,7 @@ func canStore(t reflect.Type, openAPIType, format string) bool {
 		return t.Kind() == reflect.Slice || t.Kind() == reflect.Array
 	case "string":
 		if t.Kind() == reflect.Slice {
+			// JSON fills a []byte from base64, which is the format "byte".
 			return t.Elem().Kind() == reflect.Uint8 && format == "byte"
 		}
 		return t.Kind() == reflect.String
@@ -207,9 +223,11 @@ func canStore(t reflect.Type, openAPIType, format string) bool {
 	case "number":
 		return reflect.Zero(t).CanFloat()
 	}
-	return true
+	return true // an unknown type cannot be checked
 }
 
+// bitsOfFormat holds the size of each integer format. Without a known format,
+// an integer of any size is accepted.
 var bitsOfFormat = map[string]int{"int32": 32, "int64": 64}
 
 func isInteger(t reflect.Type) bool { return reflect.Zero(t).CanInt() || reflect.Zero(t).CanUint() }

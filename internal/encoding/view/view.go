@@ -1,7 +1,9 @@
-// Package view decodes a few fields of an object into a small struct that the
-// user has defined: see kube.View, and contributing/decisions/0030-views.md.
+// Package view decodes a few fields of an object into a view, which is a small
+// struct that the user defines. A cache of views need not keep the other
+// fields. See kube.View, and contributing/decisions/0030-views.md.
 //
-// Protobuf takes three steps:
+// New makes a Plan for each type of view. The plan first masks an object, which
+// removes the bytes of unused fields. Protobuf takes three steps in all:
 //
 //	the bytes of the server ── wire.Mask ──────────▶ a few bytes
 //	a few bytes ────────────── generated decoder ──▶ the type of the kind
@@ -19,11 +21,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Marker is embedded by kube.View. It adds no method that users can call.
+// Marker marks a struct as a view of the kind K. kube.View embeds it. It adds
+// no method that users can call.
 type Marker[K any] struct{}
 
 func (Marker[K]) kindType() reflect.Type { return reflect.TypeFor[K]() }
 
+// marked is implemented by every type that embeds a Marker.
 type marked interface{ kindType() reflect.Type }
 
 // Is reports whether a value points to a view.
@@ -42,6 +46,7 @@ func KindType(t reflect.Type) reflect.Type {
 
 	for f := range t.Fields() {
 		member := withoutPointer(f.Type)
+		// A named field counts only if it is empty, as kube.View is.
 		mayMark := f.Anonymous || member.Size() == 0
 		if mayMark && Is(reflect.New(member).Interface()) {
 			// Descend to the Marker itself. Calling the promoted method could go
@@ -56,9 +61,10 @@ func KindType(t reflect.Type) reflect.Type {
 	return nil
 }
 
-// Apply returns the part of an object that the view needs, with the decoded
-// view: see Kept. The result shares no memory with the object. If the bytes are
-// malformed or have wrong types, it has no view, and Decode tells why.
+// Apply returns a masked copy of an object with the decoded view attached,
+// which Kept retrieves. The result shares no memory with the object. If the
+// bytes are malformed or have wrong types, no view is attached, and Decode
+// returns the reason.
 func (p *Plan) Apply(object *wire.Object) *wire.Object {
 	masked, err := object.Masked(p.mask)
 	if err != nil {
@@ -70,10 +76,10 @@ func (p *Plan) Apply(object *wire.Object) *wire.Object {
 		return masked
 	}
 
-	masked.SetView(value)
 	if p.hasQuantity {
-		masked.SetView(withQuantity{value, p})
+		value = withQuantity{Value: value, plan: p}
 	}
+	masked.SetView(value)
 	return masked
 }
 
@@ -119,8 +125,8 @@ func (p *Plan) Decode(object *wire.Object, into any) error {
 	return nil
 }
 
-// Kept returns the shared view that Apply has given an object, or nil. object
-// may be nil.
+// Kept returns the view that Apply attached to an object. All readers share it.
+// The result is nil if object is nil, or has no view of type T.
 func Kept[T any](object *watch.Object) *T {
 	kept, _ := KeptValue(object).(*T)
 	return kept
