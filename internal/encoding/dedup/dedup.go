@@ -1,6 +1,9 @@
-// Package dedup lets two read-only values share the memory of their equal parts.
-// It has no table, so a part is freed with the last value that uses it. See
-// contributing/decisions/0030-views.md.
+// Package dedup lets two read-only values share the memory of their equal
+// parts. The store uses it for the decoded views of similar objects, such as
+// the pods of one ReplicaSet.
+//
+// It keeps no table of interned values, so a part is freed with the last value
+// that uses it. See contributing/decisions/0030-views.md.
 package dedup
 
 import (
@@ -30,6 +33,7 @@ const maxDepth = 16
 // resource.Quantity writes to such a field when it is printed.
 func Share(value, similar any) any { return sharedCopy(value, similar, 0) }
 
+// sharedCopy is Share for values that are nested depth levels deep.
 func sharedCopy(value, similar any, depth int) any {
 	if value == nil || reflect.TypeOf(value) != reflect.TypeOf(similar) {
 		return value
@@ -75,7 +79,9 @@ func share(part, similar reflect.Value, depth int) {
 		}
 	case reflect.Interface:
 		if !part.IsNil() {
-			part.Set(reflect.ValueOf(sharedCopy(part.Interface(), similar.Interface(), depth+1)))
+			// The value in an interface cannot be changed in place.
+			shared := sharedCopy(part.Interface(), similar.Interface(), depth+1)
+			part.Set(reflect.ValueOf(shared))
 		}
 	}
 }
@@ -89,6 +95,7 @@ func shareSlice(part, similar reflect.Value, depth int) {
 		return
 	}
 
+	// The elements may still have equal parts, unless they are plain bytes.
 	common := min(part.Len(), similar.Len())
 	if common == 0 || part.Type().Elem().Kind() == reflect.Uint8 {
 		return
@@ -103,7 +110,8 @@ func shareSlice(part, similar reflect.Value, depth int) {
 	part.Set(copied)
 }
 
-// equal reports whether one value can stand for another of the same type.
+// equal reports whether one value can stand for another of the same type. When
+// in doubt it returns false, which costs only memory.
 func equal(a, b reflect.Value, depth int) bool {
 	if depth > maxDepth {
 		return false
@@ -126,7 +134,7 @@ func equal(a, b reflect.Value, depth int) bool {
 	case reflect.Float32, reflect.Float64:
 		return math.Float64bits(a.Float()) == math.Float64bits(b.Float()) // 0 is not -0
 	case reflect.Func:
-		return false
+		return false // functions cannot be compared
 	}
 	return a.Equal(b)
 }
@@ -146,6 +154,7 @@ func equalFields(a, b reflect.Value, depth int) bool {
 	return true
 }
 
+// equalElements compares two slices or arrays.
 func equalElements(a, b reflect.Value, depth int) bool {
 	if a.Len() != b.Len() {
 		return false
@@ -164,6 +173,7 @@ func equalElements(a, b reflect.Value, depth int) bool {
 	return true
 }
 
+// equalEntries compares two maps.
 func equalEntries(a, b reflect.Value, depth int) bool {
 	if a.Len() != b.Len() {
 		return false
