@@ -1,9 +1,11 @@
 // Package placement decides which watch stores each part of an informer's
-// scope, and when readers may use it. A part is a namespace, a shard, or
-// everything that the source selects.
+// scope, and when readers may use it. The scope is what the informer caches at
+// the moment, and may change while it runs. A part of it is a namespace, a
+// shard (the objects that belong to one Lease), or all selected objects.
 //
-// It is a state machine without I/O, clock, lock or goroutine. Each input
-// returns the effects that the informer carries out. testdata has scenarios.
+// The package is a state machine without I/O, clock, lock or goroutine. Each
+// input returns the effects that the informer must carry out. Machine shows an
+// example, and the scenarios in testdata show more.
 //
 // The invariant: a part is readable only if one watch has stored a complete
 // list of it, and every event since. For an optional kind, the answer that it
@@ -34,7 +36,7 @@
 // Leaving the scope makes a Ready part Leaving, and drops any other one at once.
 //
 // Readable means complete, not current. Whether a watch is stale, or lacks a
-// write of this process, is no state of a part. The informer checks that for
+// write of this process, is not tracked here. The informer checks that for
 // each read: see Informer.BeginRead.
 //
 // # Watches

@@ -7,8 +7,12 @@ import (
 	"time"
 )
 
-// Machine is the state of one informer's parts and watches. Methods that return
-// no effects change nothing, and may run concurrently with each other.
+// Machine assigns the parts of one informer's scope, such as namespaces, to
+// watches. The informer reports what happens by calling the inputs, which are
+// the methods that return effects, and then carries these effects out.
+//
+// The inputs and ShareAlways need exclusive access. The other exported methods
+// change nothing, and may run concurrently with each other.
 //
 // For example, a namespace enters the scope of a synced informer, gets a watch
 // of its own, and later leaves again:
@@ -21,18 +25,23 @@ import (
 //	Release    Absent     Hide, Drop, Stop
 type Machine struct {
 	sharing Sharing
-	parts   map[string]*Part // all that are not Absent
+
+	// parts holds every part that is not Absent. The watch of each is in watches.
+	parts map[string]*Part
+	// watches holds each watch from its effect Start until its Stop.
 	watches map[string]*watch
-	leaving map[string]bool // the parts in that state
+	// leaving is the set of the parts in that state, across all watches.
+	leaving map[string]bool
 
 	// isSynced is set once, and not before the first Update.
 	isSynced bool
-
-	// sharedRefused is when the shared watch was last forbidden.
+	// sharedRefused is when the shared watch was last forbidden, or zero.
 	sharedRefused time.Time
-
+	// lastSerial is the highest Part.Serial so far.
 	lastSerial uint64
-	effects    []Effect // of the running input
+
+	// effects collects the result of the current input. It is nil between inputs.
+	effects []Effect
 }
 
 // New returns a machine whose scope is not known before the first Update.
@@ -70,7 +79,7 @@ func (m *Machine) Pending() (names []string) {
 	return names
 }
 
-// IsPending reports whether Pending has a part.
+// IsPending reports whether Pending includes the named part.
 func (m *Machine) IsPending(name string) bool {
 	p := m.parts[name]
 	return p != nil && !p.State.IsReadable() && m.watches[p.Watch].failure == NoFailure
@@ -105,7 +114,7 @@ func (m *Machine) WantsList(watch string) bool {
 	case waiting == 0, w.phase != watching:
 		return false
 	case w.name != Shared, m.sharing == Always:
-		return true
+		return true // only namespaces can join, and only the shared watch
 	}
 
 	// These parts could join one by one, but for many of them a single list is
@@ -113,53 +122,86 @@ func (m *Machine) WantsList(watch string) bool {
 	return waiting > maxJoins && waiting*maxJoins > w.count(Ready)
 }
 
-// Update handles a change of the scope. A part that is in left and in entered
-// has left and returned.
+// Update handles a change of the scope. A part that is in both left and entered
+// first left, and then returned.
 func (m *Machine) Update(left, entered []string, now time.Time) []Effect {
+	// changed collects the watches that may now have to list, join or stop.
 	changed := map[*watch]bool{}
 	for _, name := range left {
-		if p := m.parts[name]; p != nil {
-			p.mustMove = false
-			m.leave(name, changed)
-		}
+		m.leave(name, changed)
 	}
 
 	var added []string
 	for _, name := range entered {
-		switch p := m.parts[name]; {
-		case p == nil:
+		switch m.Part(name).State {
+		case Absent:
 			added = append(added, name)
-		case p.State != Leaving:
-			// The part is in the scope already.
-		case m.isRefusedShared(m.watches[p.Watch]):
-			// It cannot stay on a forbidden watch. Release gives it its own.
-			p.mustMove = true
-		default:
-			// It has returned before it was dropped, so its objects are still
-			// complete.
-			m.open(m.watches[p.Watch], name)
-			changed[m.watches[p.Watch]] = true // WantsList may have become false
+		case Leaving:
+			m.reenter(name, changed)
 		}
 	}
-
-	shares := m.shouldShare(len(added), now)
-	if m.sharing == Always && m.watches[Shared] == nil {
-		m.start(Shared)
-	}
-	for _, name := range added {
-		if shares {
-			shared := m.place(name, Shared)
-			changed[shared] = true
-		} else {
-			m.place(name, name)
-		}
-	}
+	m.placeNewParts(added, now, changed)
 
 	// The watches are sorted to make the order of the effects deterministic.
 	for _, w := range slices.SortedFunc(maps.Keys(changed), compareWatches) {
 		m.settle(w)
 	}
 	return m.finish()
+}
+
+// leave handles a part that left the scope. If the part is dropped at once, its
+// watch is added to changed.
+func (m *Machine) leave(name string, changed map[*watch]bool) {
+	p := m.parts[name]
+	if p == nil {
+		return
+	}
+	p.mustMove = false
+
+	w := m.watches[p.Watch]
+	switch p.State {
+	case Leaving:
+		// Release will drop it.
+	case Ready:
+		m.close(w, name)
+	default:
+		m.drop(w, name)
+		changed[w] = true
+	}
+}
+
+// reenter handles a Leaving part that returned to the scope. If the part becomes
+// Ready, its watch is added to changed.
+func (m *Machine) reenter(name string, changed map[*watch]bool) {
+	p := m.parts[name]
+	w := m.watches[p.Watch]
+	if m.isRefusedShared(w) {
+		// It cannot stay on a forbidden watch. Release gives it its own.
+		p.mustMove = true
+		return
+	}
+
+	// It was not dropped yet, so its objects are still complete.
+	m.open(w, name)
+	changed[w] = true // WantsList may have become false
+}
+
+// placeNewParts gives each of some Absent parts a watch. If that is the shared
+// watch, it is added to changed.
+func (m *Machine) placeNewParts(names []string, now time.Time, changed map[*watch]bool) {
+	shares := m.shouldShare(len(names), now)
+	if m.sharing == Always && m.watches[Shared] == nil {
+		m.start(Shared) // even without a part
+	}
+
+	for _, name := range names {
+		if shares {
+			shared := m.place(name, Shared)
+			changed[shared] = true
+		} else {
+			m.placeOnOwnWatch(name)
+		}
+	}
 }
 
 func compareWatches(a, b *watch) int { return cmp.Compare(a.name, b.name) }
@@ -174,7 +216,7 @@ func (m *Machine) Release(name string) []Effect {
 	w := m.watches[p.Watch]
 	m.drop(w, name)
 	if p.mustMove {
-		m.place(name, name)
+		m.placeOnOwnWatch(name)
 	}
 	m.stopIfIdle(w)
 	return m.finish()
@@ -192,6 +234,7 @@ func (m *Machine) ListBegan(watch string, isRecent bool) []Effect {
 
 	switch {
 	case !isRecent:
+		// The parts keep waiting.
 	case !m.isSynced && !w.hasListed:
 		m.setState(w, Initial, w.names(Waiting)...)
 	default:
@@ -231,27 +274,33 @@ func (m *Machine) ListFailed(watch string, failure Failure, now time.Time) []Eff
 
 	// While no part is readable, the whole server may be down, so only a refusal
 	// is a reason to go on without this watch.
-	counts := failure == Forbidden || w.name != Shared && m.hasReadableParts()
-	if counts {
-		w.failure = max(w.failure, failure)
+	failsAlone := w.name != Shared && m.isAnyPartReadable()
+	if failure == Forbidden || failsAlone {
+		w.failure = max(w.failure, failure) // Forbidden outranks Failing
 	}
 
-	// Each part needs a watch of its own now. A readable part cannot move,
-	// because two watches have no common order of events, so it leaves first.
 	if m.isRefusedShared(w) {
 		m.sharedRefused = now
-		for _, name := range w.names(Ready) {
-			m.parts[name].mustMove = true
-			m.close(w, name)
-		}
-		m.moveToOwnWatches(w, w.names(unreadable...)...)
-		m.stopIfIdle(w)
+		m.abandonShared(w)
 	}
 	return m.finish()
 }
 
-// JoinEnded handles the list of a part that is Joining. After a success the
-// store has its objects.
+// abandonShared begins to move all parts from the forbidden shared watch to
+// watches of their own.
+func (m *Machine) abandonShared(shared *watch) {
+	// A readable part cannot move, because two watches have no common order of
+	// events. It leaves first, and Release places it again.
+	for _, name := range shared.names(Ready) {
+		m.parts[name].mustMove = true
+		m.close(shared, name)
+	}
+	m.moveToOwnWatches(shared, shared.names(unreadable...)...)
+	m.stopIfIdle(shared)
+}
+
+// JoinEnded handles the end of the list of a part that is Joining. isListed
+// says that the list succeeded, and that the store holds its objects.
 func (m *Machine) JoinEnded(name string, isListed bool) []Effect {
 	w := m.watches[Shared]
 	if isListed {
@@ -294,26 +343,14 @@ func (m *Machine) place(name, watch string) *watch {
 	return w
 }
 
+// placeOnOwnWatch places a namespace on the watch that is named after it.
+func (m *Machine) placeOnOwnWatch(namespace string) { m.place(namespace, namespace) }
+
 func (m *Machine) start(name string) *watch {
 	w := &watch{name: name}
 	m.watches[name] = w
 	m.emit(Start, w)
 	return w
-}
-
-// leave handles a part that has left the scope. If the part is dropped at once,
-// its watch is added to changed.
-func (m *Machine) leave(name string, changed map[*watch]bool) {
-	p := m.parts[name]
-	w := m.watches[p.Watch]
-	switch p.State {
-	case Leaving:
-	case Ready:
-		m.close(w, name)
-	default:
-		m.drop(w, name)
-		changed[w] = true
-	}
 }
 
 // close makes a Ready part Leaving.
@@ -337,7 +374,7 @@ func (m *Machine) drop(w *watch, name string) {
 func (m *Machine) moveToOwnWatches(shared *watch, names ...string) {
 	for _, name := range names {
 		m.drop(shared, name)
-		m.place(name, name)
+		m.placeOnOwnWatch(name)
 	}
 }
 
@@ -416,7 +453,7 @@ func (m *Machine) setState(w *watch, state State, names ...string) {
 }
 
 func (m *Machine) emit(kind EffectKind, w *watch, parts ...string) {
-	m.effects = append(m.effects, Effect{kind, w.name, parts})
+	m.effects = append(m.effects, Effect{Kind: kind, Watch: w.name, Parts: parts})
 }
 
 // finish updates isSynced and returns the collected effects. Each input calls
@@ -441,10 +478,10 @@ func (m *Machine) hasEndedFirstLists() bool {
 			return false
 		}
 	}
-	return len(m.parts) == 0 || m.hasReadableParts()
+	return len(m.parts) == 0 || m.isAnyPartReadable()
 }
 
-func (m *Machine) hasReadableParts() bool {
+func (m *Machine) isAnyPartReadable() bool {
 	for _, w := range m.watches {
 		if w.count(readable...) > 0 {
 			return true

@@ -6,19 +6,29 @@ import (
 	"time"
 )
 
+// This file defines the states and effects of a Machine. The machine assigns
+// each part of what an informer caches, such as a namespace, to a watch: either
+// one of its own, or the shared watch of all namespaces.
+
 // State is the state of a part. The package comment describes each.
 type State uint8
 
 // The states of a part.
 const (
-	Absent State = iota
-	Waiting
-	Initial
-	Listing
-	Joining
-	Ready
-	Leaving
+	Absent  State = iota // not in the scope
+	Waiting              // for a list; its events are ignored
+	Initial              // in the informer's first lists; handlers get its objects
+	Listing              // in a later list; its objects are stored but hidden
+	Joining              // listed alone, to join the running shared watch
+	Ready                // readable
+	Leaving              // readable only for the reads and reconciles that have begun
 	numStates
+)
+
+// Every state but Absent is in exactly one of these groups.
+var (
+	unreadable = []State{Waiting, Initial, Listing, Joining}
+	readable   = []State{Ready, Leaving}
 )
 
 // IsStored reports whether the watch puts the part's objects into its store.
@@ -27,7 +37,7 @@ func (s State) IsStored() bool { return s == Listing || s.IsVisible() }
 // IsVisible reports whether the handlers get the part's objects.
 func (s State) IsVisible() bool { return s == Initial || s.IsReadable() }
 
-// IsReadable reports whether the store has all objects of the part.
+// IsReadable reports whether the store holds all objects of the part.
 func (s State) IsReadable() bool { return s == Ready || s == Leaving }
 
 // Sharing says which parts are on the shared watch.
@@ -41,8 +51,8 @@ const (
 	// shared watch for further ones.
 	WhenMany
 
-	// Always is for parts that no request can select. The shared watch then also
-	// runs without a part.
+	// Always puts all parts on the shared watch, which then runs even without a
+	// part. It is for parts that no request can select, such as shards.
 	Always
 )
 
@@ -51,9 +61,9 @@ const (
 const Shared = ""
 
 const (
-	// MaxOwnWatches is the number of watches per namespace beyond which WhenMany
-	// tries the shared one. It is more than 1, because the shared watch also
-	// receives the objects of all namespaces outside the scope.
+	// MaxOwnWatches is the number of single-namespace watches beyond which
+	// WhenMany tries the shared one. It is more than 1, because the shared watch
+	// also receives the objects of all namespaces outside the scope.
 	MaxOwnWatches = 16
 
 	// maxJoins is the number of namespaces that may be Joining at once. If more
@@ -110,12 +120,13 @@ const (
 // watch is the state of one watch. It has at least one part, unless Sharing is
 // Always.
 type watch struct {
-	name      string
+	name      string // a namespace, or Shared
 	phase     phase
 	failure   Failure
-	hasListed bool // its phase has been watching or suspended
+	hasListed bool // set for good when it first leaves inList
 
-	// parts has the name of each part of the watch under its state.
+	// parts[s] is the set of the watch's parts that are in state s. Only
+	// Machine.setState changes it.
 	parts [numStates]map[string]bool
 }
 
@@ -136,11 +147,6 @@ func (w *watch) names(states ...State) (names []string) {
 	slices.Sort(names)
 	return names
 }
-
-var (
-	unreadable = []State{Waiting, Initial, Listing, Joining}
-	readable   = []State{Ready, Leaving}
-)
 
 // EffectKind is the type of an Effect.
 type EffectKind uint8
@@ -166,7 +172,7 @@ const (
 	Open
 
 	// Close announces that the parts are Leaving. Release must follow for each,
-	// unless it returns before.
+	// unless it enters the scope again first.
 	Close
 
 	// Hide tells the handlers that the stored objects of the parts are gone. Drop
