@@ -1,4 +1,5 @@
-// Package renew lets a client use new credentials when its kubeconfig has changed.
+// Package renew lets a running client pick up new credentials from its
+// kubeconfig, so that a program need not restart when the user logs in again.
 package renew
 
 import (
@@ -15,35 +16,41 @@ import (
 	"github.com/gocampus/hark/internal/writes"
 )
 
-// pause is the least time between two calls of load.
-const pause = time.Second
+// minLoadInterval is the least time between two calls of load. Without it,
+// every refused request would read the kubeconfig.
+const minLoadInterval = time.Second
 
 // Credentials changes config so that its requests call load when the server
-// answers 401 Unauthorized, or has a certificate that config does not trust. If
-// load returns other credentials for the same server, requests use these from
-// then on. A failed request is repeated if it has no body. Requests with
-// another Authorization header are not changed. load must not call Credentials.
+// answers 401 Unauthorized, or presents a certificate that config does not
+// trust. If load returns other credentials for the same server, requests use
+// these from then on, and the failed request is repeated unless it has a body.
+//
+// Requests whose Authorization header is not that of config are left alone.
+// load must not call Credentials.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
-	first := rest.CopyConfig(config)
+	original := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
 		return &renewingTransport{
-			load:  load,
-			base:  base,
-			first: authorizationHeader(first),
-			login: &authenticatedTransport{config: first, transport: base},
+			load:           load,
+			base:           base,
+			originalHeader: authorizationHeader(original),
+			current:        &authenticatedTransport{config: original, transport: base},
 		}
 	})
 }
 
-// renewingTransport sends requests with the newest credentials.
+// renewingTransport sends requests with the newest credentials. It lies below
+// client-go's authentication, which keeps setting the original header.
 type renewingTransport struct {
-	load  func() (*rest.Config, error)
-	base  http.RoundTripper
-	first string // the Authorization header of config
+	load           func() (*rest.Config, error)
+	base           http.RoundTripper // the transport of the original config
+	originalHeader string            // the Authorization header of the original config
 
-	mu     sync.Mutex // guards the fields below, and is held during load
-	login  *authenticatedTransport
-	loaded time.Time
+	// mu guards the fields below. It is held during load, so that requests that
+	// fail together share one renewal.
+	mu       sync.Mutex
+	current  *authenticatedTransport // never nil; uses base until the first renewal
+	lastLoad time.Time               // when load was last called, even if it failed
 }
 
 // authenticatedTransport is a configuration and a transport with its
@@ -56,7 +63,7 @@ type authenticatedTransport struct {
 // RoundTrip implements http.RoundTripper.
 func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	// A request with other credentials is not ours to renew.
-	if r.Header.Get("Authorization") != t.first {
+	if r.Header.Get("Authorization") != t.originalHeader {
 		return t.base.RoundTrip(r)
 	}
 
@@ -90,51 +97,58 @@ func isAuthOrCertFailure(response *http.Response, err error) bool {
 	return response.StatusCode == http.StatusUnauthorized
 }
 
-// send sends a request with the credentials of l.
-func (t *renewingTransport) send(l *authenticatedTransport, r *http.Request) (*http.Response, error) {
-	if l.transport != t.base {
+// send sends a request with the credentials of via.
+func (t *renewingTransport) send(
+	via *authenticatedTransport, r *http.Request,
+) (*http.Response, error) {
+	if via.transport != t.base {
 		// Remove the old header, or the new transport would not set its own.
 		r = r.Clone(r.Context())
 		r.Header.Del("Authorization")
 	}
-	return l.transport.RoundTrip(r)
+	return via.transport.RoundTrip(r)
 }
 
 func (t *renewingTransport) currentTransport() *authenticatedTransport {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.login
+	return t.current
 }
 
-// renew returns a new transport after one was refused, or the same one if there
-// is no other.
+// renew tries to replace a transport whose credentials the server rejected, and
+// returns the one to use from now on. Without new credentials, it returns its
+// argument.
 func (t *renewingTransport) renew(refused *authenticatedTransport) *authenticatedTransport {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	// Another request may have renewed the credentials already, or just tried to.
-	if t.login != refused || time.Since(t.loaded) < pause {
-		return t.login
+	if t.current != refused || time.Since(t.lastLoad) < minLoadInterval {
+		return t.current
 	}
 
-	t.loaded = time.Now()
+	t.lastLoad = time.Now()
 	config, err := t.load()
-	if err != nil || config.Host != refused.config.Host || sameCredentials(config, refused.config) {
-		// The error of load is dropped, because the caller gets the server's refusal.
+	if err != nil {
+		// The error is dropped, because the caller gets the server's refusal.
+		return refused
+	}
+	isForOtherServer := config.Host != refused.config.Host
+	if isForOtherServer || sameCredentials(config, refused.config) {
 		return refused
 	}
 
 	if next, err := t.transportFor(config); err == nil {
-		t.login = &authenticatedTransport{config: config, transport: next}
+		t.current = &authenticatedTransport{config: config, transport: next}
 	}
-	return t.login
+	return t.current
 }
 
 // transportFor returns the transport for a configuration. It keeps the
-// connections if only a token or password is new.
+// connections if only a token or password is new. t.mu must be held.
 func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper, error) {
 	keepsConnections := config.ExecProvider == nil &&
-		reflect.DeepEqual(config.TLSClientConfig, t.login.config.TLSClientConfig)
+		reflect.DeepEqual(config.TLSClientConfig, t.current.config.TLSClientConfig)
 	if keepsConnections {
 		return rest.HTTPWrappersForConfig(config, t.base)
 	}
@@ -143,10 +157,14 @@ func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper
 	if err != nil {
 		return nil, err
 	}
-	// The new connections bypass base, which tells the caches of the writes.
+
+	// base passes the responses to writes on to the caches. The new connections
+	// bypass it, so they need the same wrapper.
 	return writes.WrapLike(t.base, fresh), nil
 }
 
+// sameCredentials reports whether a and b have the same token or password, TLS
+// settings and credential plugin.
 func sameCredentials(a, b *rest.Config) bool {
 	return authorizationHeader(a) == authorizationHeader(b) &&
 		a.BearerTokenFile == b.BearerTokenFile &&
@@ -171,7 +189,8 @@ func authorizationHeader(c *rest.Config) string {
 // WrappedRoundTripper lets client-go find the connections' settings.
 func (t *renewingTransport) WrappedRoundTripper() http.RoundTripper { return t.base }
 
-// CloseIdleConnections closes the idle connections of all credentials.
+// CloseIdleConnections closes the idle connections of the original transport
+// and of the current one.
 func (t *renewingTransport) CloseIdleConnections() {
 	utilnet.CloseIdleConnectionsFor(t.base)
 	utilnet.CloseIdleConnectionsFor(t.currentTransport().transport)
