@@ -7,23 +7,26 @@ import (
 	"time"
 )
 
-// Run is the work of a busy worker.
+// This file holds the log messages about workers that make no progress, so that
+// all packages that detect them use the same words.
+
+// Run describes the call that a busy worker is in, such as a reconcile.
 type Run struct {
-	Key     string
+	Key     string // the item of the workqueue
 	Started time.Time
-	IsStuck bool
-	Stack   string
+	IsStuck bool   // the call seems to hang, rather than just being slow
+	Stack   string // of the worker's goroutine
 }
 
-// The limits of the line of AllBusy.
+// These limits keep the message of AllBusy short if there are many workers.
 const (
 	maxBusyKeys   = 10
 	maxBusyStacks = 3
 )
 
 // AllBusy logs that no worker has finished for some time. runs must not be
-// empty, and has the oldest first. The line is an error only if all runs are
-// stuck, because the work may just be slow.
+// empty, and must be ordered from oldest to newest. The message is an error
+// only if all runs are stuck, because otherwise the work may just be slow.
 func AllBusy(log *slog.Logger, runs []Run) {
 	var keys, stacks []string
 	allStuck := true
@@ -37,16 +40,23 @@ func AllBusy(log *slog.Logger, runs []Run) {
 		allStuck = allStuck && run.IsStuck
 	}
 
-	log = log.With("workers", len(runs),
-		"for", time.Since(runs[len(runs)-1].Started).Round(time.Second),
-		"keys", strings.Join(keys, ", "), "stacks", strings.Join(stacks, "\n"))
+	// All workers have been busy since the newest run started.
+	newest := runs[len(runs)-1]
+	log = log.With(
+		"workers", len(runs),
+		"for", time.Since(newest.Started).Round(time.Second),
+		"keys", strings.Join(keys, ", "),
+		"stacks", strings.Join(stacks, "\n"))
 
 	if allStuck {
-		log.Error("all workers wait for a mutex, and none has finished; look for a deadlock in the stacks")
+		log.Error("all workers wait for a mutex, and none has finished; " +
+			"look for a deadlock in the stacks")
 		return
 	}
-	log.Info("all workers are busy, and none has finished; if the work is not that slow, the stacks show where it hangs")
+	log.Info("all workers are busy, and none has finished; " +
+		"if the work is not that slow, the stacks show where it hangs")
 }
 
 // StuckHint says what to do about a reconcile or other work that does not return.
-const StuckHint = "restart the process to free the worker; the stack shows the lock or the call without a context that blocks it"
+const StuckHint = "restart the process to free the worker; " +
+	"the stack shows the lock or the call without a context that blocks it"

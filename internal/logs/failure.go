@@ -4,16 +4,18 @@ import (
 	"context"
 )
 
+// failureReportKey is the context key for the function of WithFailureReport.
 type failureReportKey struct{}
 
 // WithFailureReport returns a context for a controller's Run. The controller
-// calls report for each failed reconcile, whichever logger it has. It is for
-// harktest.Check.
+// then calls report for each failed reconcile. This lets harktest.Check see the
+// failures even if the controller under test has a logger of its own.
 func WithFailureReport(ctx context.Context, report func(error)) context.Context {
 	return context.WithValue(ctx, failureReportKey{}, report)
 }
 
-// ReportFailure calls the function of WithFailureReport, if ctx has one.
+// ReportFailure passes err to the function that WithFailureReport stored in
+// ctx. It does nothing if there is none.
 func ReportFailure(ctx context.Context, err error) {
 	if report, ok := ctx.Value(failureReportKey{}).(func(error)); ok {
 		report(err)

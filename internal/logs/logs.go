@@ -1,5 +1,5 @@
-// Package logs joins Hark's slog loggers to logr, which client-go and
-// controller-runtime use.
+// Package logs connects Hark's slog loggers to logr, which client-go and
+// controller-runtime use. It also holds the messages that several packages log.
 package logs
 
 import (
@@ -41,6 +41,7 @@ func FromContext(ctx context.Context) *slog.Logger {
 		return nil
 	}
 
+	// A logr logger that only wraps a slog.Handler is unwrapped again.
 	if _, wrapsHandler := logger.GetSink().(logr.Underlier); wrapsHandler {
 		return slog.New(logr.ToSlogHandler(logger))
 	}
@@ -56,7 +57,8 @@ func NewContext(ctx context.Context, logger *slog.Logger) context.Context {
 	return logr.NewContextWithSlogLogger(ctx, logger)
 }
 
-// handler passes records to a logr logger.
+// handler is a slog.Handler that passes records to a logr logger. Unlike that
+// of logr.ToSlogHandler, it logs warnings about failures as errors.
 type handler struct {
 	logger logr.Logger
 	group  string // the names of the open groups, each with a dot
@@ -67,23 +69,25 @@ func (h handler) Enabled(_ context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn || h.logger.V(-int(level)).Enabled()
 }
 
-// callDepth is the number of calls from the line that logs to Handle.
+// callDepth is the number of frames between Handle and the code that logs. logr
+// skips them, so that it reports the file and line of that code.
 const callDepth = 3
 
 // Handle implements slog.Handler. A warning is an error if it has the attribute
 // "error" or "reason".
 func (h handler) Handle(_ context.Context, r slog.Record) error {
 	attrs := slices.Collect(r.Attrs)
-	at := slices.IndexFunc(attrs, func(a slog.Attr) bool {
+	errorIndex := slices.IndexFunc(attrs, func(a slog.Attr) bool {
 		return a.Key == "error" || a.Key == "reason"
 	})
 
 	logger := h.logger.WithCallDepth(callDepth)
 	switch {
-	case r.Level >= slog.LevelWarn && at >= 0:
+	case r.Level >= slog.LevelWarn && errorIndex >= 0:
 		// logr takes the error as an argument of its own.
-		err := errorOf(attrs[at].Value)
-		logger.Error(err, r.Message, h.keysAndValues(slices.Delete(attrs, at, at+1))...)
+		err := errorOf(attrs[errorIndex].Value)
+		attrs = slices.Delete(attrs, errorIndex, errorIndex+1)
+		logger.Error(err, r.Message, h.keysAndValues(attrs)...)
 	case r.Level >= slog.LevelError:
 		logger.Error(nil, r.Message, h.keysAndValues(attrs)...)
 	default:
@@ -92,6 +96,7 @@ func (h handler) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
+// errorOf returns the error that value holds, or else one with its text.
 func errorOf(value slog.Value) error {
 	if err, isError := value.Any().(error); isError {
 		return err
@@ -120,7 +125,8 @@ func (h handler) keysAndValues(attrs []slog.Attr) []any {
 	for _, a := range attrs {
 		value := a.Value.Resolve()
 		if value.Kind() == slog.KindGroup {
-			all = append(all, h.WithGroup(a.Key).(handler).keysAndValues(value.Group())...)
+			inGroup := h.WithGroup(a.Key).(handler)
+			all = append(all, inGroup.keysAndValues(value.Group())...)
 			continue
 		}
 		all = append(all, h.group+a.Key, value.Any())
