@@ -1,4 +1,5 @@
-// Package chans has the operations on signal channels that never block.
+// Package chans provides non-blocking operations on channels that carry only a
+// signal.
 package chans
 
 // IsClosed reports whether c is closed. It is only for channels on which nothing
@@ -12,7 +13,8 @@ func IsClosed(c <-chan struct{}) bool {
 	}
 }
 
-// TrySignal sends a value, unless the channel is full.
+// TrySignal sends on c, unless that would block. With a buffer of one, any
+// number of calls leave a single wake-up for the receiver.
 func TrySignal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
