@@ -1,4 +1,5 @@
-// Package probes answers the probes of a Pod.
+// Package probes serves the liveness and readiness probes of a pod, for both
+// hark.Manager and "hark run".
 package probes
 
 import (
@@ -6,8 +7,9 @@ import (
 	"net/http"
 )
 
-// Handler always answers /healthz with 200. It answers /readyz with 503 and a
-// reason whenever unready returns one.
+// Handler returns a handler for /healthz and /readyz. /healthz always answers
+// 200. /readyz calls unready, and answers 503 with the reason that it returns,
+// or 200 if that is "". unready must be safe for concurrent use.
 func Handler(unready func() (reason string)) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
