@@ -1,4 +1,4 @@
-// Package sleep waits for a time or the end of a context.
+// Package sleep provides a time.Sleep that a context can interrupt.
 package sleep
 
 import (
@@ -6,7 +6,9 @@ import (
 	"time"
 )
 
-// For waits for d. It returns nil, or the cause of ctx if that has ended.
+// For waits until d has passed, and returns nil. If ctx ends first, it returns
+// context.Cause(ctx). A context that has already ended is reported even if d is
+// not positive.
 func For(ctx context.Context, d time.Duration) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
