@@ -50,30 +50,37 @@ func (o BuildOptions) BinDir() (string, error) {
 	return filepath.Join(root, localCacheKey()), nil
 }
 
-// Build builds etcd and kube-apiserver if they are missing, and returns their directory. One
-// process builds at a time. Build fails if the go command fails or ctx ends; finished binaries stay.
+// Build builds etcd and kube-apiserver if they are missing, and returns their
+// directory. One process builds at a time. Build fails if the go command fails
+// or ctx ends; finished binaries stay.
 func Build(ctx context.Context, o BuildOptions) (dir string, err error) {
 	return build(ctx, o, serverBinaries)
 }
 
+// build is like Build, for any set of binaries.
 func build(ctx context.Context, o BuildOptions, wanted []binary) (string, error) {
 	dir, err := o.BinDir()
 	if err != nil || len(missingBinaries(dir, wanted)) == 0 {
 		return dir, err
 	}
+
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", fmt.Errorf("cluster: cache directory: %w", err)
 	}
 	o.Progress = cmp.Or(o.Progress, io.Writer(os.Stderr))
 	fmt.Fprintln(o.Progress, "cluster: the first build takes about 10 minutes on 2 cores:", dir)
+
 	lock := flock.New(filepath.Join(dir, "lock"))
 	if _, err := lock.TryLockContext(ctx, 100*time.Millisecond); err != nil {
 		return "", fmt.Errorf("cluster: waiting for the build lock: %w", err)
 	}
 	defer lock.Close()
-	for _, target := range missingBinaries(dir, wanted) { // another process may have built some meanwhile
+
+	// Look again, because another process may have built some while we waited.
+	for _, target := range missingBinaries(dir, wanted) {
 		if err := o.buildBinary(ctx, dir, target); err != nil {
-			return "", fmt.Errorf("cluster: building %s: %w", target.name, cmp.Or(context.Cause(ctx), err))
+			cause := cmp.Or(context.Cause(ctx), err)
+			return "", fmt.Errorf("cluster: building %s: %w", target.name, cause)
 		}
 	}
 	return dir, nil
@@ -88,46 +95,65 @@ func missingBinaries(dir string, wanted []binary) []binary {
 }
 
 // buildBinary builds a binary in a temporary directory and moves it into dir.
+// The caller holds the build lock.
 func (o BuildOptions) buildBinary(ctx context.Context, dir string, target binary) error {
 	work := filepath.Join(dir, "work")
 	defer os.RemoveAll(work)
-	if err := errors.Join(os.RemoveAll(work), os.Mkdir(work, 0o755), writeRecipe(target.recipe, work)); err != nil {
+
+	// A build that was killed may have left the directory behind.
+	err := errors.Join(os.RemoveAll(work), os.Mkdir(work, 0o755), writeRecipe(target.recipe, work))
+	if err != nil {
 		return err
 	}
+
 	out := filepath.Join(work, "out")
 	if err := o.goCommand(ctx, work, target.buildArgs(out)...).Run(); err != nil {
 		return err
 	}
+
+	// The rename comes last, because a binary in dir counts as complete.
 	if target.name == kwokBinary.name {
-		module, err := o.goCommand(ctx, work, "list", "-m", "-f={{.Dir}}", kwokModule).Output()
-		if err != nil {
-			return err
-		}
-		stages, err := readKwokStages(filepath.Join(strings.TrimSpace(string(module)), "kustomize", "stage"))
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(dir, stagesFile), stages, 0o644); err != nil {
+		if err := o.writeKwokStages(ctx, work, dir); err != nil {
 			return err
 		}
 	}
 	return os.Rename(out, filepath.Join(dir, target.name))
 }
 
-// goCommand overrides the user's settings that would change the binaries.
+// writeKwokStages creates stagesFile in dir, from the version of kwok that the
+// module in work requires.
+func (o BuildOptions) writeKwokStages(ctx context.Context, work, dir string) error {
+	output, err := o.goCommand(ctx, work, "list", "-m", "-f={{.Dir}}", kwokModule).Output()
+	if err != nil {
+		return err
+	}
+	moduleDir := strings.TrimSpace(string(output))
+
+	stages, err := readKwokStages(filepath.Join(moduleDir, "kustomize", "stage"))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, stagesFile), stages, 0o644)
+}
+
+// goCommand returns a go command that runs in dir.
 func (o BuildOptions) goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, cmp.Or(o.Go, "go"), args...)
 	cmd.Dir = dir
 	cmd.Stderr = o.Progress
+
+	// An interrupt, unlike a kill, lets go remove its temporary files.
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 5 * time.Second
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it removes its temporary files
+
+	// Override those settings of the user that would change the binaries.
 	cmd.Env = append(cmd.Environ(), "GOFLAGS=-mod=readonly", "GOWORK=off", "GO111MODULE=on",
 		"GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)
 	return cmd
 }
 
-// readKwokStages reads the stages without delays: nodes are ready and pods run as soon
-// as kwok sees them.
+// readKwokStages returns kwok's "fast" stages as one YAML stream. With them,
+// nodes are ready and pods run as soon as kwok sees them.
 func readKwokStages(dir string) ([]byte, error) {
 	pods, err := filepath.Glob(filepath.Join(dir, "pod", "fast", "pod-*.yaml"))
 	if err != nil {
@@ -137,6 +163,7 @@ func readKwokStages(dir string) ([]byte, error) {
 		filepath.Join(dir, "node", "fast", "node-initialize.yaml"),
 		filepath.Join(dir, "node", "heartbeat-with-lease", "node-heartbeat-with-lease.yaml"),
 	}, pods...)
+
 	var joined []byte
 	for _, name := range files {
 		data, err := os.ReadFile(name)

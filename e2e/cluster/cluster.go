@@ -19,32 +19,58 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
 
-// timeout limits each step of a start or stop, without the build.
-const timeout = 2 * time.Minute
+const (
+	// timeout limits each step of starting or stopping, but not the build.
+	timeout = 2 * time.Minute
 
-// Options configures a Cluster. The zero value gives etcd and kube-apiserver alone.
+	// logTailBytes is how much of the log the error of a failed start quotes.
+	logTailBytes = 8192
+)
+
+// Options configures a Cluster. With the zero value, only etcd and
+// kube-apiserver run.
 type Options struct {
 	// Build configures the build of missing binaries.
 	Build BuildOptions
-	// Servers is a directory with another kube-apiserver and etcd. Nothing is built for them.
+	// Servers is a directory with another kube-apiserver and etcd. Nothing is
+	// built for them.
 	Servers string
-	// Nodes is the number of kwok nodes. With nodes, the scheduler and the controllers run too.
+	// Nodes is the number of kwok nodes. With nodes, the scheduler and the
+	// controllers run too.
 	Nodes int
-	// APIServerArgs override the flags of kube-apiserver. Each has the form --name=value.
+	// APIServerArgs override the flags of kube-apiserver. Each has the form
+	// --name=value.
 	APIServerArgs []string
+}
+
+// binaries returns the programs that must be built for these options.
+func (o Options) binaries() []binary {
+	switch {
+	case o.Nodes > 0:
+		return allBinaries
+	case o.Servers != "":
+		return nil
+	}
+	return serverBinaries
 }
 
 // Cluster is a running control plane. Its methods are not safe for concurrent use.
 type Cluster struct {
-	plane       envtest.ControlPlane
-	dir         string   // certificates, kubeconfig and log
-	log         *os.File // of all servers
-	admin       *rest.Config
-	client      *kubernetes.Clientset
-	controllers []*exec.Cmd
+	// The processes.
+	plane       envtest.ControlPlane // etcd and kube-apiserver
+	controllers []*exec.Cmd          // all others; empty without nodes
+
+	// Their files.
+	dir string   // holds the certificates, the kubeconfig and the log
+	log *os.File // shared by all processes
+
+	// The administrator's access.
+	admin  *rest.Config
+	client *kubernetes.Clientset
 }
 
-// Start is New for a test, which fails after an error. The cluster ends with the test.
+// Start is like New, but fails the test on an error, and closes the cluster
+// when the test ends.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	c, err := New(t.Context(), o)
@@ -59,19 +85,15 @@ func Start(t testing.TB, o Options) *Cluster {
 	return c
 }
 
-// New builds the missing binaries, and starts a control plane. It returns when the API server is
-// ready and the nodes accept pods. The error of a failed start has the end of the servers' log.
+// New builds the missing binaries, and starts a control plane. It returns when
+// the API server is ready and the nodes accept pods. If the start fails, the
+// error quotes the end of the servers' log.
 func New(ctx context.Context, o Options) (*Cluster, error) {
-	wanted := serverBinaries
-	if o.Nodes > 0 {
-		wanted = allBinaries
-	} else if o.Servers != "" {
-		wanted = nil
-	}
-	bin, err := build(ctx, o.Build, wanted)
+	bin, err := build(ctx, o.Build, o.binaries())
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Cluster{}
 	c.dir, err = os.MkdirTemp("", "hark-cluster-")
 	if err != nil {
@@ -81,78 +103,113 @@ func New(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(c.dir))
 	}
-	if err = c.startServers(ctx, cmp.Or(o.Servers, bin), o.APIServerArgs); err == nil && o.Nodes > 0 {
-		err = c.startControllersAndNodes(ctx, bin, o.Nodes)
-	}
-	if err != nil {
+
+	if err := c.start(ctx, bin, o); err != nil {
 		log, _ := os.ReadFile(c.LogPath())
-		return nil, errors.Join(fmt.Errorf("cluster: %w\n%s", err, log[max(0, len(log)-8192):]), c.Close())
+		tail := log[max(0, len(log)-logTailBytes):]
+		return nil, errors.Join(fmt.Errorf("cluster: %w\n%s", err, tail), c.Close())
 	}
 	return c, nil
 }
 
-func (c *Cluster) startServers(ctx context.Context, bin string, args []string) error {
+// start starts all processes. bin is the directory of the built programs.
+func (c *Cluster) start(ctx context.Context, bin string, o Options) error {
+	if err := c.startServers(cmp.Or(o.Servers, bin), o.APIServerArgs); err != nil {
+		return err
+	}
+	if err := c.connectAsAdmin(ctx); err != nil {
+		return err
+	}
+	if o.Nodes > 0 {
+		return c.startControllersAndNodes(ctx, bin, o.Nodes)
+	}
+	return nil
+}
+
+// startServers starts etcd and kube-apiserver from the directory bin.
+func (c *Cluster) startServers(bin string, args []string) error {
 	c.plane.Etcd = &envtest.Etcd{
-		Path: filepath.Join(bin, etcdBinary.name), Err: c.log, StartTimeout: timeout, StopTimeout: timeout,
+		Path:         filepath.Join(bin, etcdBinary.name),
+		Err:          c.log,
+		StartTimeout: timeout,
+		StopTimeout:  timeout,
 	}
 	c.plane.APIServer = &envtest.APIServer{
-		Path: filepath.Join(bin, apiserverBinary.name), Err: c.log, StartTimeout: timeout, StopTimeout: timeout,
-		CertDir: c.dir, // a restart keeps the certificates
+		Path:         filepath.Join(bin, apiserverBinary.name),
+		Err:          c.log,
+		StartTimeout: timeout,
+		StopTimeout:  timeout,
+		CertDir:      c.dir, // so that a restart keeps the certificates
 	}
+
+	// The first two flags let the server run on a machine without a route.
 	flags := c.plane.APIServer.Configure().
-		Set("advertise-address", "127.0.0.1").Set("endpoint-reconciler-type", "none"). // needs no route
+		Set("advertise-address", "127.0.0.1").
+		Set("endpoint-reconciler-type", "none").
 		Set("shutdown-watch-termination-grace-period", "2s")
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 		flags.Set(name, value)
 	}
-	if err := c.plane.Start(); err != nil {
-		return err
-	}
+	return c.plane.Start()
+}
+
+// connectAsAdmin creates the administrator's client and kubeconfig file, and
+// waits until the API server is ready.
+func (c *Cluster) connectAsAdmin(ctx context.Context) error {
 	kubeconfig, err := c.Kubeconfig("admin", "system:masters")
 	if err != nil {
 		return err
 	}
+
 	c.admin, err = clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
 		return err
 	}
-	c.admin.QPS = -1
+	c.admin.QPS = -1 // no rate limit
 	c.admin.Host = strings.TrimSuffix(c.admin.Host, "/")
+
 	c.client, err = kubernetes.NewForConfig(c.admin)
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.WriteFile(c.KubeconfigPath(), kubeconfig, 0o600), poll(ctx, c.checkReady))
+
+	writeErr := os.WriteFile(c.KubeconfigPath(), kubeconfig, 0o600)
+	return errors.Join(writeErr, poll(ctx, c.checkReady))
 }
 
+// checkReady returns an error unless the API server is ready and has created
+// the default namespace.
 func (c *Cluster) checkReady(ctx context.Context) error {
 	return errors.Join(
 		c.client.RESTClient().Get().AbsPath("/readyz").Do(ctx).Error(),
 		c.client.RESTClient().Get().AbsPath("/api/v1/namespaces/default").Do(ctx).Error())
 }
 
-// poll calls check until it returns nil.
+// poll calls check until it returns nil. If the timeout passes or ctx ends
+// first, the error includes the last result of check.
 func poll(ctx context.Context, check func(context.Context) error) error {
 	var last error
-	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
+	passes := func(ctx context.Context) (bool, error) {
 		last = check(ctx)
 		return last == nil, nil
-	})
+	}
+	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, passes)
 	return errors.Join(err, last)
 }
 
 // Config returns a new configuration for the administrator, without rate limits.
 func (c *Cluster) Config() *rest.Config { return rest.CopyConfig(c.admin) }
 
-// KubeconfigPath returns the administrator's kubeconfig file, which exists until Close.
+// KubeconfigPath returns the administrator's kubeconfig file, which exists
+// until Close.
 func (c *Cluster) KubeconfigPath() string { return filepath.Join(c.dir, "kubeconfig") }
 
 // LogPath returns the log file of the servers, which exists until Close.
 func (c *Cluster) LogPath() string { return filepath.Join(c.dir, "log") }
 
-// Kubeconfig returns a kubeconfig for a user, to whom RBAC applies. It fails if no certificate can
-// be issued.
+// Kubeconfig returns a kubeconfig for a user, to whom RBAC applies. It fails if
+// no certificate can be issued.
 func (c *Cluster) Kubeconfig(name string, groups ...string) ([]byte, error) {
 	user, err := c.plane.AddUser(envtest.User{Name: name, Groups: groups}, &rest.Config{})
 	if err != nil {
@@ -161,8 +218,9 @@ func (c *Cluster) Kubeconfig(name string, groups ...string) ([]byte, error) {
 	return user.KubeConfig()
 }
 
-// RestartAPIServer restarts the API server with the same port, store and certificates. Watches from
-// older versions then get 410 Gone. It fails if the server does not become ready.
+// RestartAPIServer restarts the API server with the same port, store and
+// certificates. Watches from older versions then get 410 Gone. It fails if the
+// server does not become ready.
 func (c *Cluster) RestartAPIServer(ctx context.Context) error {
 	if err := c.plane.APIServer.Stop(); err != nil {
 		return err

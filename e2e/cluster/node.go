@@ -11,15 +11,41 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// startControllersAndNodes starts the controllers, creates the nodes and waits until they accept pods. kwok makes
-// them ready, and the controllers remove the taint of a new node.
+// startControllersAndNodes starts the controllers, creates the nodes and waits
+// until they accept pods. kwok makes them ready, and the controllers remove the
+// taint of a new node.
 func (c *Cluster) startControllersAndNodes(ctx context.Context, bin string, count int) error {
-	for name, args := range map[string][]string{
-		managerBinary.name:   {"--leader-elect=false", "--secure-port=0", "--kube-api-qps=500", "--kube-api-burst=500"},
+	if err := c.startControllers(bin); err != nil {
+		return err
+	}
+
+	nodes := c.client.CoreV1().Nodes()
+	for i := range count {
+		if _, err := nodes.Create(ctx, newNode(i), metav1.CreateOptions{}); err != nil {
+			return fmt.Errorf("node: %w", err)
+		}
+	}
+	return poll(ctx, c.checkNodes)
+}
+
+// startControllers starts the controller manager, the scheduler and kwok from
+// the directory bin. They run until Close.
+func (c *Cluster) startControllers(bin string) error {
+	argsByProgram := map[string][]string{
+		managerBinary.name: {
+			"--leader-elect=false", "--secure-port=0",
+			"--kube-api-qps=500", "--kube-api-burst=500",
+		},
 		schedulerBinary.name: {"--leader-elect=false", "--secure-port=0"},
-		kwokBinary.name:      {"--manage-all-nodes=true", "--node-lease-duration-seconds=40", "--config=" + filepath.Join(bin, stagesFile)},
-	} {
-		cmd := exec.Command(filepath.Join(bin, name), append(args, "--kubeconfig="+c.KubeconfigPath())...)
+		kwokBinary.name: {
+			"--manage-all-nodes=true", "--node-lease-duration-seconds=40",
+			"--config=" + filepath.Join(bin, stagesFile),
+		},
+	}
+
+	for name, args := range argsByProgram {
+		args = append(args, "--kubeconfig="+c.KubeconfigPath())
+		cmd := exec.Command(filepath.Join(bin, name), args...)
 		cmd.Env = []string{"HOME=" + c.dir}
 		cmd.Stderr = c.log
 		if err := cmd.Start(); err != nil {
@@ -27,29 +53,27 @@ func (c *Cluster) startControllersAndNodes(ctx context.Context, bin string, coun
 		}
 		c.controllers = append(c.controllers, cmd)
 	}
-	for i := range count {
-		if _, err := c.client.CoreV1().Nodes().Create(ctx, newNode(i), metav1.CreateOptions{}); err != nil {
-			return fmt.Errorf("node: %w", err)
-		}
+	return nil
+}
+
+// checkNodes returns an error unless all nodes accept pods.
+func (c *Cluster) checkNodes(ctx context.Context) error {
+	nodes, err := c.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
 	}
-	return poll(ctx, func(ctx context.Context) error {
-		nodes, err := c.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-		if err != nil {
+	for i := range nodes.Items {
+		if err := checkNodeSchedulable(&nodes.Items[i]); err != nil {
 			return err
 		}
-		for i := range nodes.Items {
-			if err := checkNodeSchedulable(&nodes.Items[i]); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // newNode returns the i-th node in the form that kwok expects.
 func newNode(i int) *corev1.Node {
 	name := fmt.Sprintf("node-%d", i)
-	room := corev1.ResourceList{
+	capacity := corev1.ResourceList{
 		corev1.ResourceCPU:    resource.MustParse("32"),
 		corev1.ResourceMemory: resource.MustParse("256Gi"),
 		corev1.ResourcePods:   resource.MustParse("110"),
@@ -59,10 +83,12 @@ func newNode(i int) *corev1.Node {
 			Name:        name,
 			Annotations: map[string]string{"kwok.x-k8s.io/node": "fake"},
 			Labels: map[string]string{
-				corev1.LabelHostname: name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: "amd64",
+				corev1.LabelHostname:   name,
+				corev1.LabelOSStable:   "linux",
+				corev1.LabelArchStable: "amd64",
 			},
 		},
-		Status: corev1.NodeStatus{Allocatable: room, Capacity: room},
+		Status: corev1.NodeStatus{Allocatable: capacity, Capacity: capacity},
 	}
 }
 

@@ -1,4 +1,5 @@
-// Command hark-cluster builds and runs a real control plane on this machine. See package cluster.
+// Command hark-cluster builds and runs a real control plane on this machine.
+// See package cluster.
 package main
 
 import (
@@ -21,40 +22,55 @@ var errUsage = errors.New(`usage:
                        run a control plane until Ctrl+C; the flags are kube-apiserver's`)
 
 func main() {
-	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx, _ := signal.NotifyContext(context.Background(),
+		os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
+// run runs the subcommand that args name.
 func run(ctx context.Context, args []string, out io.Writer) error {
-	dir, err := "", errUsage
-	switch {
-	case len(args) > 0 && args[0] == "up":
+	if len(args) > 0 && args[0] == "up" {
 		return runCluster(ctx, args[1:], out)
-	case len(args) != 1:
-	case args[0] == "build":
+	}
+	if len(args) != 1 {
+		return errUsage
+	}
+
+	var dir string
+	var err error
+	switch args[0] {
+	case "build":
 		dir, err = cluster.Build(ctx, cluster.BuildOptions{})
-	case args[0] == "path":
+	case "path":
 		dir, err = cluster.BuildOptions{}.BinDir()
+	default:
+		return errUsage
 	}
-	if err == nil {
-		_, err = fmt.Fprintln(out, dir)
+	if err != nil {
+		return err
 	}
+
+	_, err = fmt.Fprintln(out, dir)
 	return err
 }
 
+// runCluster runs a control plane until ctx ends. It writes only a shell
+// command to out, which points kubectl at the cluster.
 func runCluster(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("up", flag.ExitOnError)
 	nodes := flags.Int("nodes", 1, "kwok nodes; with 0, only etcd and kube-apiserver run")
 	_ = flags.Parse(args) // exits after an error
+
 	c, err := cluster.New(ctx, cluster.Options{Nodes: *nodes, APIServerArgs: flags.Args()})
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "export KUBECONFIG=%q\n", c.KubeconfigPath())
 	fmt.Fprintf(os.Stderr, "The control plane is ready. Its log is %s. Ctrl+C ends it.\n", c.LogPath())
+
 	<-ctx.Done()
 	return c.Close()
 }
