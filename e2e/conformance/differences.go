@@ -16,35 +16,25 @@ type difference struct {
 	reason    string
 }
 
-// parseDifferences parses the file of differences: comment lines with the reason,
-// then "scenarios: pattern", then "lines: regular expression".
+// parseDifferences parses testdata/differences.txt. Blank lines separate its
+// blocks, which look like this:
+//
+//	# The reason.
+//	scenarios: pattern
+//	lines: regular expression
 func parseDifferences(text string) ([]*difference, error) {
 	var all []*difference
 	for block := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
-		d := &difference{}
-		for line := range strings.Lines(block) {
-			field, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-			switch field {
-			case "#":
-				d.reason += value + " "
-			case "scenarios:":
-				d.scenarios = value
-			case "lines:":
-				expression, err := regexp.Compile(value)
-				if err != nil {
-					return nil, err
-				}
-				d.lines = expression
-			default:
-				return nil, fmt.Errorf("%q does not begin with #, scenarios: or lines:", line)
-			}
+		d, err := parseDifference(block)
+		if err != nil {
+			return nil, err
 		}
-		switch _, err := path.Match(d.scenarios, ""); {
-		case err != nil:
-			return nil, fmt.Errorf("%s: %w", d.scenarios, err)
-		case d.lines == nil && d.scenarios == "":
+		if d.lines == nil && d.scenarios == "" {
 			continue // a comment on the file
-		case d.lines == nil || d.scenarios == "" || d.reason == "":
+		}
+
+		isComplete := d.lines != nil && d.scenarios != "" && d.reason != ""
+		if !isComplete {
 			return nil, fmt.Errorf("the reason, \"scenarios:\" or \"lines:\" is missing in\n%s", block)
 		}
 		all = append(all, d)
@@ -52,10 +42,38 @@ func parseDifferences(text string) ([]*difference, error) {
 	return all, nil
 }
 
+// parseDifference parses one block. Fields that the block lacks stay empty.
+func parseDifference(block string) (*difference, error) {
+	d := &difference{}
+	for line := range strings.Lines(block) {
+		field, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		switch field {
+		case "#":
+			d.reason += value + " "
+		case "scenarios:":
+			d.scenarios = value
+		case "lines:":
+			expression, err := regexp.Compile(value)
+			if err != nil {
+				return nil, err
+			}
+			d.lines = expression
+		default:
+			return nil, fmt.Errorf("%q does not begin with #, scenarios: or lines:", line)
+		}
+	}
+
+	// Match fails only if the pattern is malformed.
+	if _, err := path.Match(d.scenarios, ""); err != nil {
+		return nil, fmt.Errorf("%s: %w", d.scenarios, err)
+	}
+	return d, nil
+}
+
 // differencesOf returns the accepted differences of a scenario.
 func differencesOf(all []*difference, scenario string) []*difference {
 	return slices.DeleteFunc(slices.Clone(all), func(d *difference) bool {
-		matches, _ := path.Match(d.scenarios, scenario) // parseDifferences has tried the pattern
+		matches, _ := path.Match(d.scenarios, scenario) // parseDifference checked the pattern
 		return !matches
 	})
 }

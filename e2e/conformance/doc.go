@@ -1,8 +1,8 @@
 // Package conformance compares harktest with a real kube-apiserver.
 //
-// The scenarios in testdata are requests that are sent to both servers. The test
-// fails if the transcripts of the responses differ. The accepted differences are in
-// testdata/differences.txt, with their reasons.
+// The scenarios in testdata are requests that are sent to both servers. The
+// test fails if the transcripts of the responses differ. The accepted
+// differences are in testdata/differences.txt, with their reasons.
 //
 // Another test sends random sequences of writes, with several field managers.
 // HARK_SEED and -sequences choose them.
@@ -28,9 +28,9 @@
 //	COMPACT                                       removes all old versions from the server
 //	$ command                                     a shell command, such as kubectl
 //
-// The next lines are "+ Header: value", then the body or standard input. A line "let
-// name = path" stores a field of the response as {name} for later steps. These
-// variables exist from the start:
+// The next lines are "+ Header: value", then the body or standard input. A line
+// "let name = path" stores a field of the response as {name} for later steps.
+// These variables exist from the start:
 //
 //	{ns}              a namespace for the scenario
 //	{core}, {apps}    its paths in the groups "" and apps/v1

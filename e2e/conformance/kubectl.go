@@ -9,6 +9,9 @@ import (
 	"k8s.io/kubectl/pkg/cmd/util"
 )
 
+// The test binary doubles as the kubectl that scenarios call: their PATH
+// contains a link to it under that name.
+
 // isKubectl reports whether this process was started under the name kubectl; see
 // linkKubectl.
 func isKubectl() bool { return filepath.Base(os.Args[0]) == "kubectl" }

@@ -10,32 +10,47 @@ import (
 	"strings"
 )
 
-// normalizer removes the differences between any two servers. It first reads the
-// whole transcript to rank its versions, and then rewrites it.
+// normalizer replaces the values that differ between any two servers, such as
+// times and UIDs, with placeholders.
+//
+// A resourceVersion becomes its rank, so that the order is still compared. If
+// the objects of a transcript have the versions 9 and 107, these become "v1"
+// and "v2", and the version 106 of a list becomes "v1 or later". So the
+// normalizer reads the whole transcript before it rewrites any of it.
 type normalizer struct {
-	names    *strings.Replacer // for namespaces and groups of this scenario
-	versions []uint64          // of objects, ascending and each once
-	uids     map[string]string
+	names    *strings.Replacer // for the namespaces and groups of this scenario
+	versions []uint64          // of all objects, ascending and without duplicates
+	uids     map[string]string // the placeholders of the UIDs seen so far
 }
 
+// Patterns for any text, including the server's error messages.
 var (
 	uidText    = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`)
 	timeText   = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)
-	versionIn  = regexp.MustCompile(`resource version: \d+( \(\d+\))?|, current: \d+`)
-	digits     = regexp.MustCompile(`\d+`)
-	versionOf  = regexp.MustCompile(`(the ResourceVersion in (?:the precondition|record) )\(\d+\)`)
-	elapsed    = regexp.MustCompile(`^(\d+[smhd])+$`)
-	age        = regexp.MustCompile(`(?m)(\s)(?:\d+[smhd])+(\s|$)`)
-	columns    = regexp.MustCompile(` {2,}`)
-	lineEnd    = regexp.MustCompile(`(?m) +$`)
-	versionKey = regexp.MustCompile(`(resourceVersion: ")\d+`)
-	goType     = regexp.MustCompile(`(into Go value of type )(?:struct \{.*\}|[\w.\[\]*]+(?: \{\})?)`)
-	dumped     = regexp.MustCompile(`(\\?"resourceVersion\\?":\\?")\d+`)
 	storageKey = regexp.MustCompile(`Key: /\S+,`)
-	retryTime  = regexp.MustCompile(`retry after [0-9.]+s`)
+	goType     = regexp.MustCompile(`(into Go value of type )(?:struct \{.*\}|[\w.\[\]*]+(?: \{\})?)`)
+	digits     = regexp.MustCompile(`\d+`)
 )
 
-// normalize rewrites a transcript. replace holds pairs of a name and its value.
+// Patterns for a resourceVersion within a text.
+var (
+	versionInError    = regexp.MustCompile(`resource version: \d+( \(\d+\))?|, current: \d+`)
+	versionInConflict = regexp.MustCompile(`(the ResourceVersion in (?:the precondition|record) )\(\d+\)`)
+	versionInJSON     = regexp.MustCompile(`(\\?"resourceVersion\\?":\\?")\d+`)
+	versionInYAML     = regexp.MustCompile(`(resourceVersion: ")\d+`)
+)
+
+// Patterns for tables and the output of commands.
+var (
+	ageCell       = regexp.MustCompile(`^(\d+[smhd])+$`)
+	ageColumn     = regexp.MustCompile(`(?m)(\s)(?:\d+[smhd])+(\s|$)`)
+	columnGap     = regexp.MustCompile(` {2,}`)
+	trailingSpace = regexp.MustCompile(`(?m) +$`)
+	retryTime     = regexp.MustCompile(`retry after [0-9.]+s`)
+)
+
+// normalize rewrites a transcript in place. replace holds pairs of a text and
+// its placeholder.
 func (t *transcript) normalize(replace []string) {
 	n := &normalizer{names: strings.NewReplacer(replace...), uids: map[string]string{}}
 	for _, a := range t.answers {
@@ -45,10 +60,11 @@ func (t *transcript) normalize(replace []string) {
 	}
 	slices.Sort(n.versions)
 	n.versions = slices.Compact(n.versions)
+
 	for i := range t.answers {
 		a := &t.answers[i]
 		for j, doc := range a.docs {
-			a.docs[j] = n.normalizeValue(doc, "", "")
+			a.docs[j] = n.normalizeValue(doc, "")
 		}
 		a.text = n.normalizeOutput(a.text)
 		for j, h := range a.headers {
@@ -57,9 +73,9 @@ func (t *transcript) normalize(replace []string) {
 	}
 }
 
-// collectVersions finds the versions of the objects in a document.
-func (n *normalizer) collectVersions(at any) {
-	switch x := at.(type) {
+// collectVersions adds the versions of the objects in a document to n.versions.
+func (n *normalizer) collectVersions(doc any) {
+	switch x := doc.(type) {
 	case []any:
 		for _, item := range x {
 			n.collectVersions(item)
@@ -75,9 +91,9 @@ func (n *normalizer) collectVersions(at any) {
 	}
 }
 
-// isListOrBookmark reports whether the version in a document is a point in the server's
-// history, as in lists and bookmarks, and not the version of an object. Writes of
-// other clients change such versions.
+// isListOrBookmark reports whether the version in a document is a point in the
+// server's history, as in lists and bookmarks, and not the version of an
+// object. Writes of other clients change such versions.
 func isListOrBookmark(object map[string]any) bool {
 	meta, _ := object["metadata"].(map[string]any)
 	return meta["uid"] == nil
@@ -89,74 +105,78 @@ func parseVersion(v any) (uint64, bool) {
 	return n, err == nil && n > 0
 }
 
-// normalizeValue rewrites a value. key is the name of its field, and parent is the field
-// that contains the surrounding object.
-func (n *normalizer) normalizeValue(at any, key, parent string) any {
-	switch x := at.(type) {
+// normalizeValue rewrites a JSON value, and returns the result. key is the name
+// of the field that holds the value, or that holds its list.
+func (n *normalizer) normalizeValue(value any, key string) any {
+	switch x := value.(type) {
 	case []any:
+		// The server sorts these by time, which differs between runs.
 		if key == "managedFields" {
-			slices.SortStableFunc(x, sortByManager)
+			slices.SortStableFunc(x, compareManagers)
 		}
 		for i, item := range x {
-			x[i] = n.normalizeValue(item, key, parent)
+			x[i] = n.normalizeValue(item, key)
 		}
 	case map[string]any:
-		return n.normalizeObject(x, key)
+		n.normalizeObject(x)
 	case string:
 		return n.normalizeField(x, key)
 	}
-	return at
+	return value
 }
 
-func (n *normalizer) normalizeObject(x map[string]any, parent string) any {
-	mark := isListOrBookmark(x)
-	prefix, _ := x["generateName"].(string)
-	for _, key := range slices.Sorted(maps.Keys(x)) { // sorted: uids are numbered as they appear
-		value := x[key]
-		name, _ := value.(string)
+// normalizeObject rewrites a JSON object in place.
+func (n *normalizer) normalizeObject(object map[string]any) {
+	prefix, _ := object["generateName"].(string)
+	name, _ := object["name"].(string)
+	isGenerated := prefix != "" && name != prefix && strings.HasPrefix(name, prefix)
+
+	// The order must be fixed, because UIDs are numbered as they appear.
+	for _, key := range slices.Sorted(maps.Keys(object)) {
+		value := object[key]
 		switch {
 		case uidText.MatchString(key): // as in managedFields
-			delete(x, key)
-			x[n.normalizeText(key)] = n.normalizeValue(value, "", parent)
+			delete(object, key)
+			object[n.normalizeText(key)] = n.normalizeValue(value, "")
 		case key == "metadata":
-			x[key] = n.normalizeMetadata(value, mark)
-		case key == "name" && prefix != "" && name != prefix && strings.HasPrefix(name, prefix):
-			x[key] = n.normalizeText(prefix) + "RANDOM"
+			n.normalizeMetadata(object)
+		case key == "name" && isGenerated:
+			object[key] = n.normalizeText(prefix) + "RANDOM"
 		default:
-			x[key] = n.normalizeValue(value, key, parent)
+			object[key] = n.normalizeValue(value, key)
 		}
 	}
-	return x
 }
 
-// normalizeMetadata rewrites the metadata of an object, or of a list or bookmark if mark is
-// true.
-func (n *normalizer) normalizeMetadata(value any, mark bool) any {
-	meta, ok := value.(map[string]any)
+// normalizeMetadata rewrites the metadata of an object, a list or a bookmark.
+func (n *normalizer) normalizeMetadata(object map[string]any) {
+	meta, ok := object["metadata"].(map[string]any)
 	if !ok {
-		return value
+		return
 	}
-	if v, ok := parseVersion(meta["resourceVersion"]); ok {
-		i, found := slices.BinarySearch(n.versions, v)
+
+	if version, ok := parseVersion(meta["resourceVersion"]); ok {
+		older, found := slices.BinarySearch(n.versions, version)
 		switch {
-		case !mark:
-			meta["resourceVersion"] = fmt.Sprintf("v%d", i+1)
+		case !isListOrBookmark(object):
+			meta["resourceVersion"] = fmt.Sprintf("v%d", older+1)
 		case found:
-			meta["resourceVersion"] = fmt.Sprintf("v%d or later", i+1)
+			meta["resourceVersion"] = fmt.Sprintf("v%d or later", older+1)
 		default:
-			meta["resourceVersion"] = fmt.Sprintf("v%d or later", i)
+			meta["resourceVersion"] = fmt.Sprintf("v%d or later", older)
 		}
 	}
-	return n.normalizeObject(meta, "metadata")
+	n.normalizeObject(meta)
 }
 
+// normalizeField rewrites the string in the field with the given key.
 func (n *normalizer) normalizeField(text, key string) string {
 	switch {
 	case key == "serverAddress":
 		return "ADDRESS"
 	case key == "continue" && text != "":
 		return "TOKEN"
-	case key == "cells" && elapsed.MatchString(text):
+	case key == "cells" && ageCell.MatchString(text):
 		return "AGE"
 	}
 	return n.normalizeText(text)
@@ -166,11 +186,14 @@ func (n *normalizer) normalizeField(text, key string) string {
 func (n *normalizer) normalizeText(s string) string {
 	s = n.names.Replace(s)
 	s = timeText.ReplaceAllString(s, "TIME")
-	s = versionIn.ReplaceAllStringFunc(s, func(said string) string { return digits.ReplaceAllString(said, "VERSION") })
+	s = versionInError.ReplaceAllStringFunc(s, func(match string) string {
+		return digits.ReplaceAllString(match, "VERSION")
+	})
 	s = storageKey.ReplaceAllString(s, "Key: KEY,")
 	s = goType.ReplaceAllString(s, "${1}TYPE")
-	s = dumped.ReplaceAllString(s, "${1}VERSION")
-	s = versionOf.ReplaceAllString(s, "${1}(VERSION)")
+	s = versionInJSON.ReplaceAllString(s, "${1}VERSION")
+	s = versionInConflict.ReplaceAllString(s, "${1}(VERSION)")
+
 	return uidText.ReplaceAllStringFunc(s, func(uid string) string {
 		if n.uids[uid] == "" {
 			n.uids[uid] = fmt.Sprintf("uid-%d", len(n.uids)+1)
@@ -179,20 +202,19 @@ func (n *normalizer) normalizeText(s string) string {
 	})
 }
 
-// normalizeOutput rewrites the output of a command. The width of its columns depends on
-// their content.
+// normalizeOutput rewrites the output of a command. It also evens out the gaps
+// between columns, whose widths depend on the values that it replaces.
 func (n *normalizer) normalizeOutput(s string) string {
 	s = n.normalizeText(s)
-	s = versionKey.ReplaceAllString(s, "${1}VERSION")
-	s = age.ReplaceAllString(s, "${1}AGE${2}")
-	s = lineEnd.ReplaceAllString(s, "")
+	s = versionInYAML.ReplaceAllString(s, "${1}VERSION")
+	s = ageColumn.ReplaceAllString(s, "${1}AGE${2}")
+	s = trailingSpace.ReplaceAllString(s, "")
 	s = retryTime.ReplaceAllString(s, "retry after TIME")
-	return columns.ReplaceAllString(s, "  ")
+	return columnGap.ReplaceAllString(s, "  ")
 }
 
-// sortByManager sorts entries of managedFields by manager, because the server sorts
-// them by time.
-func sortByManager(a, b any) int {
+// compareManagers orders two entries of managedFields, regardless of their times.
+func compareManagers(a, b any) int {
 	x, _ := a.(map[string]any)
 	y, _ := b.(map[string]any)
 	for _, key := range []string{"manager", "operation", "apiVersion", "subresource"} {

@@ -25,23 +25,27 @@ const userAgent = "conformance/1.0"
 type server struct {
 	url        string
 	client     *http.Client
-	kubeconfig string // a file
-	compact    func(context.Context) error
+	kubeconfig string                      // the path of a file
+	compact    func(context.Context) error // removes all old versions
 }
 
-// player plays one scenario against one server.
+// player plays one scenario against one server: it runs the steps in order, and
+// records the answers in a transcript.
 type player struct {
-	server  *server
+	server *server
+	home   string // the directory in which commands run
+	bin    string // a directory with kubectl
+
+	// What steps leave behind for later ones, by name.
 	vars    map[string]string
-	home    string // the directory in which commands run
-	bin     string // a directory with kubectl
 	watches map[string]*watch
 }
 
+// variable matches the use of a variable, such as {ns}.
 var variable = regexp.MustCompile(`\{[a-z][a-z0-9]*\}`)
 
-// expandVariables replaces the variables of a text. Other words in braces stay, because
-// bodies contain them too.
+// expandVariables replaces the variables of a text. Other words in braces stay,
+// because bodies contain them too.
 func (p *player) expandVariables(text string) string {
 	return variable.ReplaceAllStringFunc(text, func(name string) string {
 		if value, ok := p.vars[name[1:len(name)-1]]; ok {
@@ -51,13 +55,15 @@ func (p *player) expandVariables(text string) string {
 	})
 }
 
-// play runs the steps. It returns an error if a step gets no response.
+// play runs the steps. If a step gets no response, or the response lacks a
+// field that a "let" names, it returns an error and the transcript so far.
 func (p *player) play(ctx context.Context, steps []step) (*transcript, error) {
 	defer func() {
 		for _, w := range p.watches {
 			w.close()
 		}
 	}()
+
 	t := &transcript{}
 	for i := range steps {
 		s := &steps[i]
@@ -68,20 +74,23 @@ func (p *player) play(ctx context.Context, steps []step) (*transcript, error) {
 		a.step = s.String()
 		a.line = s.line
 		t.answers = append(t.answers, *a)
-		for _, l := range s.lets {
-			value, err := a.field(l.path)
+
+		for _, binding := range s.lets {
+			value, err := a.field(binding.path)
 			if err != nil {
-				return t, fmt.Errorf("line %d: %s: let %s: %w", s.line, s, l.name, err)
+				return t, fmt.Errorf("line %d: %s: let %s: %w", s.line, s, binding.name, err)
 			}
-			p.vars[l.name] = value
+			p.vars[binding.name] = value
 		}
 	}
 	return t, nil
 }
 
 func (p *player) runStep(ctx context.Context, s *step) (*answer, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("no response within %v", stepTimeout))
+	timedOut := fmt.Errorf("no response within %v", stepTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, timedOut)
 	defer cancel()
+
 	switch s.verb {
 	case "WATCH":
 		return p.openWatch(s)
@@ -94,6 +103,11 @@ func (p *player) runStep(ctx context.Context, s *step) (*answer, error) {
 	case "$":
 		return p.runCommand(ctx, s)
 	}
+	return p.runRequest(ctx, s)
+}
+
+// runRequest runs a step whose verb is an HTTP method.
+func (p *player) runRequest(ctx context.Context, s *step) (*answer, error) {
 	response, err := p.send(ctx, s.verb, s.target, s)
 	if err != nil {
 		return nil, err
@@ -109,6 +123,7 @@ func (p *player) runStep(ctx context.Context, s *step) (*answer, error) {
 // comparedHeaders are the response headers that clients use.
 var comparedHeaders = []string{"Content-Type", "Warning", "Retry-After", "Allow"}
 
+// newAnswer returns the parts of a response that are compared.
 func newAnswer(response *http.Response, body []byte) (*answer, error) {
 	a := &answer{status: response.Status}
 	for _, name := range comparedHeaders {
@@ -116,6 +131,7 @@ func newAnswer(response *http.Response, body []byte) (*answer, error) {
 			a.headers = append(a.headers, name+": "+value)
 		}
 	}
+
 	body, err := toJSON(response.Header.Get("Content-Type"), body)
 	if err != nil {
 		return nil, err
@@ -130,6 +146,7 @@ func (p *player) send(ctx context.Context, method, path string, s *step) (*http.
 	if unknown := variable.FindString(path); unknown != "" {
 		return nil, fmt.Errorf("%s is not defined", unknown)
 	}
+
 	header := http.Header{"User-Agent": {userAgent}}
 	if s.body != "" {
 		header.Set("Content-Type", "application/json")
@@ -141,6 +158,7 @@ func (p *player) send(ctx context.Context, method, path string, s *step) (*http.
 	if err != nil {
 		return nil, err
 	}
+
 	request, err := http.NewRequestWithContext(ctx, method, p.server.url+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -152,13 +170,19 @@ func (p *player) send(ctx context.Context, method, path string, s *step) (*http.
 // runCommand runs a command and returns its output and exit status.
 func (p *player) runCommand(ctx context.Context, s *step) (*answer, error) {
 	cmd := exec.CommandContext(ctx, "sh", "-c", p.expandVariables(s.target))
-	cmd.Env = append(os.Environ(), "HOME="+p.home, "KUBECONFIG="+p.server.kubeconfig, "PATH="+p.bin+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(),
+		"HOME="+p.home,
+		"KUBECONFIG="+p.server.kubeconfig,
+		"PATH="+p.bin+":"+os.Getenv("PATH"),
+	)
 	cmd.Dir = p.home
 	cmd.Stdin = strings.NewReader(p.expandVariables(s.body))
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("%w: %s", context.Cause(ctx), out)
 	}
+
+	// A command may fail, as long as it fails with both servers.
 	a := &answer{status: "exit 0"}
 	if err != nil {
 		a.status = err.Error()

@@ -13,6 +13,9 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
+// Scenarios and transcripts are always in JSON. If a step uses protobuf, the
+// player converts its request and its response with the functions below.
+
 const protobufType = "application/vnd.kubernetes.protobuf"
 
 // fromJSON converts the JSON of a scenario to the content type of the request.
@@ -20,6 +23,7 @@ func fromJSON(contentType string, body []byte) ([]byte, error) {
 	if !strings.HasPrefix(contentType, protobufType) {
 		return body, nil
 	}
+
 	object, _, err := scheme.Codecs.UniversalDeserializer().Decode(body, nil, nil)
 	if err != nil {
 		return nil, err
@@ -48,29 +52,48 @@ func objectToJSON(data []byte) ([]byte, error) {
 	return json.Marshal(object)
 }
 
-// eventsToJSON decodes the frames of a watch. Each frame is a length in four bytes
-// and a metav1.WatchEvent.
+// eventsToJSON converts the body of a watch to a sequence of JSON documents.
 func eventsToJSON(body []byte) ([]byte, error) {
 	var all []byte
 	for len(body) > 0 {
-		if len(body) < 4 || int(binary.BigEndian.Uint32(body)) > len(body)-4 {
+		frame, rest, ok := cutFrame(body)
+		if !ok {
 			return nil, fmt.Errorf("the watch ends within a frame")
 		}
-		frame := body[4 : 4+binary.BigEndian.Uint32(body)]
-		body = body[4+len(frame):]
-		var event metav1.WatchEvent
-		if err := event.Unmarshal(frame); err != nil {
-			return nil, err
-		}
-		object, err := objectToJSON(event.Object.Raw)
+		event, err := eventToJSON(frame)
 		if err != nil {
 			return nil, err
 		}
-		line, err := json.Marshal(map[string]any{"type": event.Type, "object": json.RawMessage(object)})
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, line...)
+		all = append(all, event...)
+		body = rest
 	}
 	return all, nil
+}
+
+// cutFrame splits the body of a watch after its first frame, and drops the
+// length that precedes the frame. ok is false if the frame is incomplete.
+func cutFrame(body []byte) (frame, rest []byte, ok bool) {
+	const lengthBytes = 4
+	if len(body) < lengthBytes {
+		return nil, nil, false
+	}
+
+	length := int(binary.BigEndian.Uint32(body))
+	body = body[lengthBytes:]
+	if length > len(body) {
+		return nil, nil, false
+	}
+	return body[:length], body[length:], true
+}
+
+func eventToJSON(frame []byte) ([]byte, error) {
+	var event metav1.WatchEvent
+	if err := event.Unmarshal(frame); err != nil {
+		return nil, err
+	}
+	object, err := objectToJSON(event.Object.Raw)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(map[string]any{"type": event.Type, "object": json.RawMessage(object)})
 }

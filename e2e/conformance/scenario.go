@@ -7,7 +7,16 @@ import (
 	"strings"
 )
 
-// scenario is a named list of steps.
+// scenario is a named list of steps, which is played against both servers. The
+// package comment describes the format of its file. For example:
+//
+//	=== create
+//	POST {core}/configmaps
+//	+ Accept: application/json
+//	{"metadata": {"generateName": "a-"}}
+//	let name = metadata/name
+//
+//	GET {core}/configmaps/{name}
 type scenario struct {
 	name  string
 	steps []step
@@ -15,12 +24,12 @@ type scenario struct {
 
 // step is one request or command of a scenario.
 type step struct {
-	verb    string // GET, WATCH, READ, "$", …
-	target  string // a path, a command, or the name of a watch and its count
-	headers [][2]string
+	verb    string      // GET, WATCH, READ, "$", …
+	target  string      // a path, a command, or the name of a watch and its count
+	headers [][2]string // pairs of name and value
 	body    string
 	lets    []variableBinding
-	line    int // in its file, 1 the first
+	line    int // in its file, counted from 1
 }
 
 // variableBinding stores a field of a step's answer in a variable.
@@ -30,14 +39,17 @@ type variableBinding struct {
 }
 
 var (
-	verbs   = []string{"GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS", "WATCH", "READ", "CLOSE", "COMPACT", "$"}
+	verbs = []string{
+		"GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS",
+		"WATCH", "READ", "CLOSE", "COMPACT", "$",
+	}
 	letLine = regexp.MustCompile(`^let ([a-z][a-z0-9]*) = (\S+)$`)
 )
 
 // parseScenarios reads a scenario file.
 func parseScenarios(text string) ([]scenario, error) {
 	var all []scenario
-	open := false // whether the line belongs to a step
+	inStep := false // whether the next line continues a step
 	for i, line := range strings.Split(text, "\n") {
 		name, begins := strings.CutPrefix(line, "=== ")
 		switch {
@@ -46,24 +58,25 @@ func parseScenarios(text string) ([]scenario, error) {
 				return nil, fmt.Errorf("line %d: the file already has a scenario of that name", i+1)
 			}
 			all = append(all, scenario{name: name})
-			open = false
+			inStep = false
 		case strings.TrimSpace(line) == "":
-			open = false
+			inStep = false
 		case strings.HasPrefix(line, "#"):
+			// A comment does not end a step.
 		case len(all) == 0:
 			return nil, fmt.Errorf("line %d: a scenario must begin with \"=== name\"", i+1)
-		case !open:
+		case !inStep:
 			s, err := parseStep(line)
 			if err != nil {
 				return nil, fmt.Errorf("line %d: %w", i+1, err)
 			}
 			s.line = i + 1
-			open = true
+			inStep = true
 			last := &all[len(all)-1]
 			last.steps = append(last.steps, s)
 		default:
 			last := &all[len(all)-1]
-			last.steps[len(last.steps)-1].parseLine(line)
+			last.steps[len(last.steps)-1].addLine(line)
 		}
 	}
 	return all, nil
@@ -75,8 +88,10 @@ func parseStep(line string) (step, error) {
 	if !slices.Contains(verbs, verb) {
 		return step{}, fmt.Errorf("unknown verb %q; want one of %s", verb, strings.Join(verbs, ", "))
 	}
-	if _, _, err := parseReadArguments(target); verb == "READ" && err != nil {
-		return step{}, err
+	if verb == "READ" {
+		if _, _, err := parseReadArguments(target); err != nil {
+			return step{}, err
+		}
 	}
 	return step{verb: verb, target: strings.TrimSpace(target)}, nil
 }
@@ -89,8 +104,9 @@ func parseReadArguments(target string) (name string, count int, err error) {
 	return name, count, nil
 }
 
-// parseLine parses a further line of a step.
-func (s *step) parseLine(line string) {
+// addLine adds a further line to a step: a header, a "let", or a part of the
+// body. Headers must precede the body.
+func (s *step) addLine(line string) {
 	if header, found := strings.CutPrefix(line, "+ "); found && s.body == "" {
 		name, value, _ := strings.Cut(header, ": ")
 		s.headers = append(s.headers, [2]string{name, value})

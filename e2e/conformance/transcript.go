@@ -11,16 +11,25 @@ import (
 	"strings"
 )
 
-// transcript holds a server's answers to the steps of a scenario.
+// transcript holds a server's answers to the steps of a scenario. The test
+// compares the transcripts of the two servers line by line. A step in line 7 of
+// its file may result in these lines:
+//
+//	7: GET {core}/configmaps/a
+//	7: 200 OK
+//	7: Content-Type: application/json
+//	7: /data/color = "red"
+//	7: /metadata/name = "a"
 type transcript struct {
 	answers []answer
 }
 
 // answer is the server's answer to one step.
 type answer struct {
-	step    string   // the request or command
-	line    int      // of the step in its file
-	status  string   // "200", or how a command exited
+	step string // the request or command
+	line int    // of the step in its file
+
+	status  string   // such as "200 OK", or how a command exited
 	headers []string // those that are compared
 	docs    []any    // the body as JSON documents; several for a watch
 	text    string   // the body if it is not JSON
@@ -45,7 +54,8 @@ func parseDocs(body []byte) ([]any, error) {
 // setBody stores a body as documents if it is JSON, else as text.
 func (a *answer) setBody(body []byte) {
 	trimmed := bytes.TrimSpace(body)
-	if len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[') {
+	mayBeJSON := len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[')
+	if mayBeJSON {
 		if docs, err := parseDocs(trimmed); err == nil {
 			a.docs = docs
 			return
@@ -83,9 +93,10 @@ func (a *answer) lines() []string {
 	return all
 }
 
-// appendLeaves appends a line for each leaf below a value.
-func appendLeaves(lines []string, path string, at any) []string {
-	switch x := at.(type) {
+// appendLeaves appends a line for each leaf below a value. An empty object or
+// list counts as a leaf, so that it differs from a missing one.
+func appendLeaves(lines []string, path string, value any) []string {
+	switch x := value.(type) {
 	case map[string]any:
 		for _, key := range slices.Sorted(maps.Keys(x)) {
 			lines = appendLeaves(lines, path+"/"+key, x[key])
@@ -101,7 +112,8 @@ func appendLeaves(lines []string, path string, at any) []string {
 			return lines
 		}
 	}
-	leaf, err := json.Marshal(at)
+
+	leaf, err := json.Marshal(value)
 	if err != nil {
 		panic("conformance: a decoded document does not encode: " + err.Error())
 	}
@@ -115,6 +127,7 @@ func itemName(path string, i int, item any) string {
 	if !strings.HasSuffix(path, "resources") {
 		return fmt.Sprint(i)
 	}
+
 	fields, _ := item.(map[string]any)
 	for _, key := range []string{"resource", "subresource", "name"} {
 		if name, ok := fields[key].(string); ok {
@@ -129,6 +142,7 @@ func (a *answer) field(path []string) (string, error) {
 	if len(a.docs) == 0 {
 		return "", fmt.Errorf("the response is not JSON: %s", a.text)
 	}
+
 	at := a.docs[0]
 	for _, key := range path {
 		switch x := at.(type) {
@@ -144,8 +158,10 @@ func (a *answer) field(path []string) (string, error) {
 			at = nil
 		}
 	}
+
 	if at == nil {
-		return "", fmt.Errorf("the response has no %s: %s", strings.Join(path, "/"), strings.Join(appendLeaves(nil, "", a.docs[0]), "\n"))
+		document := strings.Join(appendLeaves(nil, "", a.docs[0]), "\n")
+		return "", fmt.Errorf("the response has no %s: %s", strings.Join(path, "/"), document)
 	}
 	return fmt.Sprint(at), nil
 }

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// watch is an open watch of a scenario.
+// watch is a response that stays open across the steps of a scenario, so that
+// other steps can cause events between those that read them.
 type watch struct {
 	cancel context.CancelFunc
 	body   io.ReadCloser
@@ -23,16 +24,23 @@ func (w *watch) close() {
 // openWatch opens a watch: "WATCH name path". It stays open after the step.
 func (p *player) openWatch(s *step) (*answer, error) {
 	name, path, _ := strings.Cut(s.target, " ")
+
+	// The context of the step would end the watch too early.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*stepTimeout)
 	response, err := p.send(ctx, "GET", path, s)
 	if err != nil {
 		cancel()
 		return nil, err
 	}
+
 	if p.watches[name] != nil {
 		p.watches[name].close()
 	}
-	p.watches[name] = &watch{cancel: cancel, body: response.Body, events: json.NewDecoder(response.Body)}
+	p.watches[name] = &watch{
+		cancel: cancel,
+		body:   response.Body,
+		events: json.NewDecoder(response.Body),
+	}
 	return newAnswer(response, nil)
 }
 
@@ -46,6 +54,7 @@ func (p *player) readEvents(ctx context.Context, s *step) (*answer, error) {
 	if w == nil {
 		return nil, fmt.Errorf("no watch is called %s", name)
 	}
+
 	a := &answer{status: "read"}
 	for len(a.docs) < count {
 		var event any

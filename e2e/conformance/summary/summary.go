@@ -1,5 +1,5 @@
-// Package summary is the controller of Hark's examples/internal/summary, written with
-// controller-runtime. Both pass the same test.
+// Package summary is the controller of Hark's examples/internal/summary,
+// written with controller-runtime. Both pass the same test.
 package summary
 
 import (
@@ -18,14 +18,18 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 )
 
+// name is the name of the controller and of its ConfigMaps.
 const name = "summary"
 
-// Reconciler keeps the summaries.
+// Reconciler maintains a ConfigMap for each namespace, which maps the names of
+// its Services to their numbers of ready Pods.
 type Reconciler struct{ client.Client }
 
 // SetupWithManager adds the controller to a manager.
 func (r *Reconciler) SetupWithManager(manager ctrl.Manager) error {
-	isSummary := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetName() == name })
+	isSummary := predicate.NewPredicateFuncs(func(o client.Object) bool {
+		return o.GetName() == name
+	})
 	return ctrl.NewControllerManagedBy(manager).
 		Named(name).
 		For(&corev1.ConfigMap{}, builder.WithPredicates(isSummary)).
@@ -40,7 +44,10 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	if err != nil {
 		return ctrl.Result{}, err
 	}
-	summary := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: request.Namespace, Name: name}}
+
+	summary := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: request.Namespace, Name: name},
+	}
 	_, err = controllerutil.CreateOrUpdate(ctx, r.Client, summary, func() error {
 		summary.Data = data
 		return nil
@@ -50,7 +57,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 
 // toSummary returns a request for the summary of the object's namespace.
 func toSummary(_ context.Context, object client.Object) []ctrl.Request {
-	return []ctrl.Request{{NamespacedName: types.NamespacedName{Namespace: object.GetNamespace(), Name: name}}}
+	key := types.NamespacedName{Namespace: object.GetNamespace(), Name: name}
+	return []ctrl.Request{{NamespacedName: key}}
 }
 
 // readyPods returns the number of ready Pods of each Service that selects Pods.
@@ -59,15 +67,19 @@ func (r *Reconciler) readyPods(ctx context.Context, namespace string) (map[strin
 	if err := r.List(ctx, &services, client.InNamespace(namespace)); err != nil {
 		return nil, err
 	}
+
 	data := map[string]string{}
 	for _, service := range services.Items {
 		if len(service.Spec.Selector) == 0 {
 			continue
 		}
+
 		var pods corev1.PodList
-		if err := r.List(ctx, &pods, client.InNamespace(namespace), client.MatchingLabels(service.Spec.Selector)); err != nil {
+		selector := client.MatchingLabels(service.Spec.Selector)
+		if err := r.List(ctx, &pods, client.InNamespace(namespace), selector); err != nil {
 			return nil, err
 		}
+
 		ready := 0
 		for _, pod := range pods.Items {
 			if slices.ContainsFunc(pod.Status.Conditions, isReady) {
