@@ -18,13 +18,15 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 )
 
-// failover is what a standby needs until its first reconcile.
+// failover is the cost of replacing a leader, up to the first reconcile of the
+// standby.
 type failover struct {
-	bytes int64         // of all kinds and the Lease, from the stop of the leader
-	time  time.Duration // from taking the Lease
+	bytes int64         // all that the standby received since the leader was stopped
+	time  time.Duration // since the standby took the Lease
 }
 
-// failovers is the number of failovers in one measurement. A real server sends its bookmarks at a random moment.
+// failovers is the number of failovers in one measurement. One is not enough,
+// because a real server sends its bookmarks at a random moment.
 const failovers = 3
 
 // measureFailover measures failovers on harktest.
@@ -37,7 +39,8 @@ func (b *bench) measureFailover(ctx context.Context, pods int) error {
 	return b.reportFailover(ctx, c.Kubeconfig(), pods)
 }
 
-// measureRealFailover measures failovers on the server of a kubeconfig file, after it has created the pods there.
+// measureRealFailover measures failovers on the server of a kubeconfig file,
+// after it has created the pods there.
 func (b *bench) measureRealFailover(ctx context.Context, path string, pods int) error {
 	kubeconfig, err := os.ReadFile(path)
 	if err != nil {
@@ -49,6 +52,7 @@ func (b *bench) measureRealFailover(ctx context.Context, path string, pods int) 
 	return b.reportFailover(ctx, kubeconfig, pods)
 }
 
+// reportFailover adds a row with the worst results of several failovers.
 func (b *bench) reportFailover(ctx context.Context, kubeconfig []byte, pods int) error {
 	var worst failover
 	err := b.withGroupAt(ctx, kubeconfig, pods, 1, job{Shards: 1}, func(g *group) error {
@@ -64,11 +68,14 @@ func (b *bench) reportFailover(ctx context.Context, kubeconfig []byte, pods int)
 	if err != nil {
 		return err
 	}
+
 	bytes, took := formatBytes(float64(worst.bytes)), formatTime(worst.time)
 	if worst.bytes >= maxFailoverBytes || worst.time >= maxFailoverTime {
-		b.miss("a failover with %d pods has taken %s and %s, want under %d bytes and %v", pods, bytes, took, maxFailoverBytes, maxFailoverTime)
+		b.recordMiss("a failover with %d pods has taken %s and %s, want under %d bytes and %v",
+			pods, bytes, took, maxFailoverBytes, maxFailoverTime)
 	}
-	b.row(fmt.Sprintf("failover with %d pods, until the first reconcile", pods), "%s for all kinds; %s from taking the Lease", bytes, took)
+	b.addRow(fmt.Sprintf("failover with %d pods, until the first reconcile", pods),
+		"%s for all kinds; %s from taking the Lease", bytes, took)
 	return nil
 }
 
@@ -81,32 +88,38 @@ func (g *group) failOver(ctx context.Context) (f failover, err error) {
 	if err != nil {
 		return f, err
 	}
+	receivedBefore := before[1].Received // the leader is the older of the two
+
 	if err := g.stopOldest(syscall.SIGTERM); err != nil {
 		return f, err
 	}
 	err = g.await(ctx, "the first reconcile", func(now []state) bool {
-		first := now[0].First
-		if first != nil {
-			f = failover{bytes: first.Received - before[1].Received, time: first.At.Sub(now[0].LeaseTaken)}
+		standby := now[0]
+		if standby.First == nil {
+			return false
 		}
-		return first != nil
+		f.bytes = standby.First.Received - receivedBefore
+		f.time = standby.First.At.Sub(standby.LeaseTaken)
+		return true
 	})
 	return f, err
 }
 
-// createPods creates the first n generated pods, unless the server has so many.
+// createPods creates the first n generated pods, unless the server already
+// holds that many pods.
 func createPods(ctx context.Context, kubeconfig []byte, n int) error {
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
 		return err
 	}
-	config.QPS = -1
+	config.QPS = -1 // no rate limit
 	config.WarningHandler = rest.NoWarnings{}
 	config.ContentType = "application/vnd.kubernetes.protobuf"
 	api, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return err
 	}
+
 	list, err := api.CoreV1().Pods("").List(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {
 		return err
@@ -114,11 +127,18 @@ func createPods(ctx context.Context, kubeconfig []byte, n int) error {
 	if others := list.RemainingItemCount; others != nil && int(*others)+1 >= n {
 		return nil
 	}
+	return createPodsInParallel(ctx, api, n)
+}
+
+// createPodsInParallel creates n pods, and returns the first error.
+func createPodsInParallel(ctx context.Context, api kubernetes.Interface, n int) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+
+	const concurrency = 8
 	pods := make(chan *corev1.Pod)
 	var writers sync.WaitGroup
-	for range 8 {
+	for range concurrency {
 		writers.Go(func() {
 			for pod := range pods {
 				if err := createPod(ctx, api, pod); err != nil {
@@ -127,6 +147,7 @@ func createPods(ctx context.Context, kubeconfig []byte, n int) error {
 			}
 		})
 	}
+
 	for object := range input.Must(input.Set{Kind: input.Pods, Count: n}.Objects()) {
 		pods <- object.(*corev1.Pod)
 	}
@@ -135,6 +156,7 @@ func createPods(ctx context.Context, kubeconfig []byte, n int) error {
 	return context.Cause(ctx)
 }
 
+// createPod creates a pod in the default namespace, unless it exists there.
 func createPod(ctx context.Context, api kubernetes.Interface, pod *corev1.Pod) error {
 	pod.Namespace = metav1.NamespaceDefault
 	pod.ResourceVersion = ""

@@ -13,20 +13,23 @@ import (
 	"time"
 )
 
-// group has the replicas that share one set of Leases.
+// group starts, questions and stops the replicas that share one set of Leases.
+// Each is a child process that executes runReplica. One goroutine drives the
+// group, and one for each replica reads its output.
 type group struct {
-	job       job
-	pods      int        // on the server
+	job  job
+	pods int // on the server
+
 	processes []*process // those that run, the oldest first
-	started   int
+	started   int        // counts all replicas, including those that have ended
 
 	mu   sync.Mutex // guards runs
-	runs []run
+	runs []run      // the reconciles of probes that the replicas have reported
 }
 
 // process is a replica as the benchmark sees it.
 type process struct {
-	number int
+	number int // in the order of starting, from 1
 	cmd    *exec.Cmd
 	in     *json.Encoder
 	states chan state // closed when the output ends
@@ -39,33 +42,43 @@ func (g *group) start(ctx context.Context, n int) error {
 		return err
 	}
 	for range n {
-		cmd := exec.CommandContext(ctx, program, "work")
-		cmd.Stderr = os.Stderr
-		in, err := cmd.StdinPipe()
-		if err != nil {
-			return err
-		}
-		out, err := cmd.StdoutPipe()
-		if err != nil {
-			return err
-		}
-		if err := cmd.Start(); err != nil {
-			return err
-		}
-		g.started++
-		p := &process{number: g.started, cmd: cmd, in: json.NewEncoder(in), states: make(chan state, 1)}
-		g.processes = append(g.processes, p)
-		go g.read(p, out)
-		if err := p.in.Encode(g.job); err != nil {
+		if err := g.startProcess(ctx, program); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// startProcess adds one replica, and sends it the job.
+func (g *group) startProcess(ctx context.Context, program string) error {
+	cmd := exec.CommandContext(ctx, program, "work")
+	cmd.Stderr = os.Stderr
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+
+	g.started++
+	p := &process{number: g.started, cmd: cmd, in: json.NewEncoder(in), states: make(chan state, 1)}
+	g.processes = append(g.processes, p)
+	go g.read(p, out)
+	return p.in.Encode(g.job)
+}
+
+// read passes the messages of a replica to p.states and g.runs, until its
+// output ends.
 func (g *group) read(p *process, out io.Reader) {
 	defer close(p.states)
-	for messages := json.NewDecoder(out); ; {
+
+	messages := json.NewDecoder(out)
+	for {
 		var m message
 		if messages.Decode(&m) != nil {
 			return
@@ -74,6 +87,7 @@ func (g *group) read(p *process, out io.Reader) {
 			p.states <- *m.State
 			continue
 		}
+
 		m.Run.process = p.number
 		g.mu.Lock()
 		g.runs = append(g.runs, *m.Run)
@@ -85,12 +99,16 @@ func (g *group) read(p *process, out io.Reader) {
 func (g *group) stopOldest(signal syscall.Signal) error {
 	p := g.processes[0]
 	g.processes = g.processes[1:]
+
 	_ = p.cmd.Process.Signal(signal) // Wait reports an earlier end
+
+	// Wait closes the pipe, so the output must be read to its end first.
 	<-p.states
-	if err := p.cmd.Wait(); signal != syscall.SIGKILL {
-		return err
+	err := p.cmd.Wait()
+	if signal == syscall.SIGKILL {
+		return nil // the error only says that it was killed
 	}
-	return nil
+	return err
 }
 
 func (g *group) killAll() {
@@ -115,7 +133,8 @@ func (g *group) ask(q question) ([]state, error) {
 	return states, nil
 }
 
-// await asks the replicas until done returns true.
+// await polls the replicas until done returns true. what describes the
+// condition, for the error after a timeout.
 func (g *group) await(ctx context.Context, what string, done func([]state) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
@@ -124,6 +143,7 @@ func (g *group) await(ctx context.Context, what string, done func([]state) bool)
 		if err != nil || done(states) {
 			return err
 		}
+
 		select {
 		case <-time.After(200 * time.Millisecond):
 		case <-ctx.Done():
@@ -134,7 +154,9 @@ func (g *group) await(ctx context.Context, what string, done func([]state) bool)
 
 // settle waits until the shards are spread evenly, and all pods are reconciled.
 func (g *group) settle(ctx context.Context) error {
-	const timesInARow = 3 // the keys of a shard are queued just after it has begun to work
+	// One check is not enough, because the keys of a shard are queued just after
+	// the work on it begins.
+	const timesInARow = 3
 	times := 0
 	return g.await(ctx, "the shards to settle", func(states []state) bool {
 		times++
@@ -149,6 +171,7 @@ func (g *group) isSettled(states []state) bool {
 	var shares []int
 	shards, pods := 0, 0
 	for _, s := range states {
+		// The probes are always requeued, so the queue need not be empty.
 		if !s.Synced || s.Queued > probes {
 			return false
 		}
@@ -156,6 +179,7 @@ func (g *group) isSettled(states []state) bool {
 		shards += s.Shards
 		pods += s.Pods
 	}
+
 	isEven := slices.Max(shares)-slices.Min(shares) <= 1
 	return isEven && shards == g.job.Shards && pods >= g.pods
 }
@@ -168,8 +192,8 @@ func (g *group) join(ctx context.Context, n int) error {
 	return g.settle(ctx)
 }
 
-// leave stops the oldest replica, and waits until the group has settled. It returns the longest time for which a
-// probe was not reconciled.
+// leave stops the oldest replica, and waits until the group has settled. It
+// returns the longest time for which a probe was not reconciled.
 func (g *group) leave(ctx context.Context, signal syscall.Signal) (pause time.Duration, err error) {
 	begin := time.Now()
 	if err := g.stopOldest(signal); err != nil {
@@ -181,13 +205,16 @@ func (g *group) leave(ctx context.Context, signal syscall.Signal) (pause time.Du
 	return longestPause(g.sortedRuns(), begin), nil
 }
 
+// sortedRuns returns the runs so far, sorted by their start.
 func (g *group) sortedRuns() []run {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.SortedFunc(slices.Values(g.runs), func(a, b run) int { return a.Start.Compare(b.Start) })
+	byStart := func(a, b run) int { return a.Start.Compare(b.Start) }
+	return slices.SortedFunc(slices.Values(g.runs), byStart)
 }
 
-// longestPause returns the longest time between two runs of a key, if the second starts after since. runs are sorted.
+// longestPause returns the longest time between two runs of a key, if the
+// second starts after since. runs are sorted.
 func longestPause(runs []run, since time.Time) (longest time.Duration) {
 	ends := map[string]time.Time{}
 	for _, r := range runs {
@@ -199,9 +226,10 @@ func longestPause(runs []run, since time.Time) (longest time.Duration) {
 	return longest
 }
 
-// countOverlaps counts the runs that began before another process had ended its run of the key. runs are sorted.
+// countOverlaps counts the runs that began before another process had ended its
+// run of the key. runs are sorted.
 func countOverlaps(runs []run) (overlaps int) {
-	last := map[string]run{}
+	last := map[string]run{} // for each key, the run with the latest end so far
 	for _, r := range runs {
 		before := last[r.Key]
 		if before.process != r.process && r.Start.Before(before.End) {

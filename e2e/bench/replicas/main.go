@@ -1,7 +1,9 @@
-// Command replicas measures how several processes share the cache and the work of one controller: see
-// README.md. The processes are real, and the API server is harktest. It fails if a goal is missed.
+// Command replicas measures how several processes share the cache and the work
+// of one controller: see README.md. The processes are real, and the API server
+// is harktest. It fails if a goal is missed.
 //
-// It runs from the directory of its module. With 100,000 pods it needs 10 GiB of memory.
+// It runs from the directory of its module. With 100,000 pods it needs 10 GiB
+// of memory.
 package main
 
 import (
@@ -21,9 +23,16 @@ import (
 
 // The goals.
 const (
-	maxShare         = 1.3 // of the largest of N replicas, in Nths of one process's cache
-	maxLists         = 3   // of a kind, in a rollout of three replicas
-	maxDividedLists  = 15  // the same with DivideCache
+	// maxShare limits the largest cache among N replicas, as a multiple of an
+	// even share, which is 1/N of the full cache.
+	maxShare = 1.3
+
+	// These limit the lists of all pods during a rollout of three replicas,
+	// without and with DivideCache.
+	maxLists        = 3
+	maxDividedLists = 15
+
+	// These limit the cost of a failover.
 	maxFailoverBytes = 100_000
 	maxFailoverTime  = 3 * time.Second
 )
@@ -33,7 +42,7 @@ const (
 	shardsPerReplica = 8 // as docs/guide/replicas.md advises
 )
 
-// options has the flags.
+// options holds the flags that choose the measurements and their output.
 type options struct {
 	doc, kubeconfig                 string
 	pods, failoverPods, rolloutPods int
@@ -42,18 +51,26 @@ type options struct {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
+	// The benchmark starts its replicas by running this program again.
 	if len(os.Args) > 1 && os.Args[1] == "work" {
 		exit(runReplica(ctx))
 	}
+
 	var o options
 	flag.StringVar(&o.doc, "doc", "", "write the tables into this document")
 	flag.IntVar(&o.pods, "pods", 100_000, "pods for the memory and the costs; 0 leaves these out")
-	flag.IntVar(&o.failoverPods, "failover-pods", 100_000, "pods for the failover, which harktest also gets with a tenth of them; 0 leaves it out")
-	flag.StringVar(&o.kubeconfig, "kubeconfig", "", "measure only the failover, on this disposable server; the pods stay in its namespace default")
+	flag.IntVar(&o.failoverPods, "failover-pods", 100_000,
+		"pods for the failover, which harktest also gets with a tenth of them; 0 leaves it out")
+	flag.StringVar(&o.kubeconfig, "kubeconfig", "",
+		"measure only the failover, on this disposable server; the pods stay in its namespace default")
 	flag.IntVar(&o.rolloutPods, "rollout-pods", 2000, "pods for the rollouts; 0 leaves these out")
 	lease := flag.Duration("lease", 15*time.Second, "the LeaseDuration")
 	flag.Parse()
-	debug.SetGCPercent(200) // the server has a large heap, and shares the cores with the replicas
+
+	// Collect less often, because the server in this process has a large heap
+	// and shares the cores with the replicas.
+	debug.SetGCPercent(200)
 	b := &bench{out: os.Stdout, leaseDuration: *lease}
 	exit(b.run(ctx, o))
 }
@@ -66,20 +83,24 @@ func exit(err error) {
 	os.Exit(0)
 }
 
+// run measures, prints the table, and returns an error if a goal is missed.
 func (b *bench) run(ctx context.Context, o options) error {
+	// Reject an unsuitable document before the long measurements.
 	if o.doc != "" {
 		if err := report.CheckFile(o.doc); err != nil {
 			return err
 		}
 	}
+
 	b.printf("| what | measured |\n|---|---|\n")
 	if err := b.measure(ctx, o); err != nil {
 		return err
 	}
-	b.row("reconciles of one key in two processes at once", "%d of %d", b.overlaps, b.runs)
+	b.addRow("reconciles of one key in two processes at once", "%d of %d", b.overlaps, b.runs)
 	if b.overlaps > 0 {
-		b.miss("two processes ran the same key at the same time")
+		b.recordMiss("two processes ran the same key at the same time")
 	}
+
 	if o.doc != "" {
 		if err := report.ReplaceFile(o.doc, b.table); err != nil {
 			return err
@@ -91,12 +112,15 @@ func (b *bench) run(ctx context.Context, o options) error {
 	return nil
 }
 
+// measure adds the rows of the measurements that o selects.
 func (b *bench) measure(ctx context.Context, o options) error {
 	if o.kubeconfig != "" {
 		return b.measureRealFailover(ctx, o.kubeconfig, o.failoverPods)
 	}
+
 	if o.pods > 0 {
-		if err := b.measureMemory(ctx, o.pods, 2, 4, 8); err != nil {
+		groupSizes := []int{2, 4, 8}
+		if err := b.measureMemory(ctx, o.pods, groupSizes...); err != nil {
 			return err
 		}
 	}
@@ -108,7 +132,8 @@ func (b *bench) measure(ctx context.Context, o options) error {
 		}
 	}
 	if o.rolloutPods > 0 {
-		return b.measureRollouts(ctx, o.rolloutPods, 1, 8, 32, 100)
+		shardCounts := []int{1, 8, 32, 100}
+		return b.measureRollouts(ctx, o.rolloutPods, shardCounts...)
 	}
 	return nil
 }

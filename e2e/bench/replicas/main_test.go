@@ -48,9 +48,9 @@ func TestCountLists_countsEachListOnce(t *testing.T) {
 }
 
 func TestCheckShare_notesTooMuchHeapOrTooManyPods(t *testing.T) {
-	for largest, missed := range map[cache]int{{32, 32}: 0, {33, 25}: 1, {25, 33}: 1} {
+	for largest, missed := range map[cacheSize]int{{32, 32}: 0, {33, 25}: 1, {25, 33}: 1} {
 		b := &bench{}
-		b.checkShare("test", 4, largest, cache{100, 100})
+		b.checkShare("test", 4, largest, cacheSize{100, 100})
 		if len(b.missed) != missed {
 			t.Errorf("%+v: missed %q; want %d", largest, b.missed, missed)
 		}

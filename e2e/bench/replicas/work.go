@@ -21,10 +21,16 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// job is the first value on the input of a replica. Each further one is a question.
+// This file is the program of one replica. The benchmark talks to it in JSON:
+// it writes a job and then questions to the replica's standard input, and reads
+// messages from its standard output.
+
+// job configures a replica.
 type job struct {
 	Kubeconfig []byte
-	// Lease, Shards, Divide and LeaseDuration are options of the Elector. Its other times keep their proportions.
+
+	// These are options of the elector. Its other durations are scaled in
+	// proportion to LeaseDuration.
 	Lease         string
 	Shards        int
 	Divide        bool
@@ -43,13 +49,14 @@ type message struct {
 // state is the answer to a question.
 type state struct {
 	Synced   bool
-	Shards   int // in which it works
-	Pods     int
-	Queued   int
+	Shards   int    // those that it works on
+	Pods     int    // in its cache
+	Queued   int    // keys in its queue
 	Events   uint64 // of pods
 	Received int64  // bytes from the server
 	CPU      time.Duration
-	Heap     uint64 // live bytes
+	Heap     uint64 // live bytes; 0 unless the question asked for them
+
 	// LeaseTaken is when the holder of the first Lease took it.
 	LeaseTaken time.Time
 	First      *moment // of the first reconcile, or nil
@@ -65,22 +72,22 @@ type moment struct {
 type run struct {
 	Key        string
 	Start, End time.Time
-	process    int
+	process    int // the replica's number, which the benchmark fills in
 }
 
+// Probes are a few pods that are reconciled continuously. Their runs reveal
+// pauses, and keys that are reconciled in two processes at once.
 const (
-	// probeAnnotation marks the few pods that are reconciled all the time, for probeTime each. Their runs show pauses, and
-	// keys that run in two processes.
 	probeAnnotation = "bench.example.com/probe"
-	probeTime       = 50 * time.Millisecond
+	probeTime       = 50 * time.Millisecond // the duration of one run
 	probes          = 32
-	workers         = probes + 8
+	workers         = probes + 8 // each probe keeps one busy
 )
 
 // replica is one process of a controller of pods.
 type replica struct {
-	received atomic.Int64
-	first    atomic.Pointer[moment]
+	received atomic.Int64           // bytes from the server
+	first    atomic.Pointer[moment] // set once, by the first reconcile
 
 	mu  sync.Mutex // guards out
 	out *json.Encoder
@@ -93,11 +100,13 @@ func runReplica(ctx context.Context) error {
 	if err := in.Decode(&j); err != nil {
 		return err
 	}
+
 	r := &replica{out: json.NewEncoder(os.Stdout)}
 	c, err := r.newController(j)
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
@@ -119,14 +128,24 @@ func (r *replica) newController(j job) (*hark.Controller[corev1.Pod], error) {
 	if err != nil {
 		return nil, err
 	}
+
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	elector, err := replicas.New(client, replicas.Options{
-		Name: j.Lease, Shards: j.Shards, ByNamespace: true, DivideCache: j.Divide, Logger: log,
-		LeaseDuration: j.LeaseDuration, RenewDeadline: j.LeaseDuration * 10 / 15, RetryPeriod: j.LeaseDuration * 2 / 15,
+		Name:        j.Lease,
+		Shards:      j.Shards,
+		ByNamespace: true,
+		DivideCache: j.Divide,
+		Logger:      log,
+
+		// The defaults are 15, 10 and 2 seconds.
+		LeaseDuration: j.LeaseDuration,
+		RenewDeadline: j.LeaseDuration * 10 / 15,
+		RetryPeriod:   j.LeaseDuration * 2 / 15,
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Logger: log})
 	return hark.New(manager, hark.Options[corev1.Pod]{
 		Watches:   []hark.Watch{hark.Owns[corev1.ConfigMap]()}, // a second kind, whose lists are quick
@@ -136,13 +155,18 @@ func (r *replica) newController(j job) (*hark.Controller[corev1.Pod], error) {
 	}), nil
 }
 
-func (r *replica) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, pod *corev1.Pod) (hark.Result, error) {
+// reconcile reports a run for a probe, and requeues it at once. Other pods need
+// no work.
+func (r *replica) reconcile(
+	ctx context.Context, _ *hark.Cache, k hark.Key, pod *corev1.Pod,
+) (hark.Result, error) {
 	if r.first.Load() == nil {
 		r.first.CompareAndSwap(nil, &moment{At: time.Now(), Received: r.received.Load()})
 	}
 	if pod == nil || pod.Annotations[probeAnnotation] == "" {
 		return hark.Result{}, nil
 	}
+
 	start := time.Now()
 	select {
 	case <-time.After(probeTime):
@@ -159,15 +183,25 @@ func (r *replica) send(m message) error {
 }
 
 func (r *replica) state(c *hark.Controller[corev1.Pod], q question) *state {
-	first := r.first.Load() // before the status, which then has the Lease of that reconcile
+	// Load this before the status, so that the status includes the Lease under
+	// which the first reconcile ran.
+	first := r.first.Load()
 	status := c.Status()
-	s := &state{Synced: status.Synced, Queued: status.Queue.Queued, Received: r.received.Load(), CPU: usedCPU(), First: first}
-	s.LeaseTaken = status.Replicas.Leases[0].Since
+
+	s := &state{
+		Synced:     status.Synced,
+		Queued:     status.Queue.Queued,
+		Received:   r.received.Load(),
+		CPU:        usedCPU(),
+		LeaseTaken: status.Replicas.Leases[0].Since,
+		First:      first,
+	}
 	for _, lease := range status.Replicas.Leases {
 		if lease.Working {
 			s.Shards++
 		}
 	}
+
 	if len(status.Informers) > 0 {
 		s.Pods = status.Informers[0].Objects
 		s.Events = status.Informers[0].Reflector.Counts.Events
@@ -198,7 +232,7 @@ func (r *replica) dial(ctx context.Context, network, address string) (net.Conn, 
 	if err != nil {
 		return nil, err
 	}
-	return countingConn{conn, &r.received}, nil
+	return countingConn{Conn: conn, received: &r.received}, nil
 }
 
 // countingConn counts the bytes that it reads.
