@@ -1,6 +1,8 @@
-// Package apiserver sends objects that never change as kube-apiserver 1.37 sends a streaming list: over TLS and HTTP/2,
-// with built-in kinds in protobuf, and with a gzip member for each flush. Unlike a real server it takes any object as it
-// is, so it can serve a user's file without the CRDs.
+// Package apiserver is a minimal API server for the benchmark. It serves a
+// fixed set of objects the way kube-apiserver 1.37 serves a streaming list:
+// over TLS and HTTP/2, with built-in kinds in protobuf, and with a gzip member
+// for each flush. Unlike a real server it accepts any object as it is, so it
+// can serve a user's file without the CRDs.
 package apiserver
 
 import (
@@ -33,35 +35,42 @@ func Main(in io.Reader, out io.Writer, set input.Set) error {
 	if err != nil {
 		return err
 	}
+
 	routes := http.NewServeMux()
 	routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { discover(w, r, set.Kind) })
 	routes.HandleFunc(pathOf(set.Kind), s.serve)
-	h := httptest.NewUnstartedServer(routes)
-	h.EnableHTTP2 = true
-	h.StartTLS()
-	defer h.Close()
-	defer h.CloseClientConnections()
-	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: h.Certificate().Raw})
-	kubeconfig := input.Must(clientcmd.Write(clientcmdapi.Config{
-		Clusters:       map[string]*clientcmdapi.Cluster{"bench": {Server: h.URL, CertificateAuthorityData: ca}},
-		Contexts:       map[string]*clientcmdapi.Context{"bench": {Cluster: "bench"}},
-		CurrentContext: "bench",
-	}))
-	if err := json.NewEncoder(out).Encode(kubeconfig); err != nil {
+
+	listener := httptest.NewUnstartedServer(routes)
+	listener.EnableHTTP2 = true
+	listener.StartTLS()
+	defer listener.Close()
+	defer listener.CloseClientConnections() // or Close would wait for the watches
+
+	if err := json.NewEncoder(out).Encode(kubeconfigFor(listener)); err != nil {
 		return err
 	}
 	_, err = io.Copy(io.Discard, in)
 	return err
 }
 
-// server serves one set.
+func kubeconfigFor(listener *httptest.Server) []byte {
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: listener.Certificate().Raw})
+	cluster := &clientcmdapi.Cluster{Server: listener.URL, CertificateAuthorityData: ca}
+	return input.Must(clientcmd.Write(clientcmdapi.Config{
+		Clusters:       map[string]*clientcmdapi.Cluster{"bench": cluster},
+		Contexts:       map[string]*clientcmdapi.Context{"bench": {Cluster: "bench"}},
+		CurrentContext: "bench",
+	}))
+}
+
+// server serves the objects of one kind, which it encodes in advance.
 type server struct {
 	kind   kube.Kind
 	events [][]byte // of the streaming list, with the bookmark that ends it
 }
 
 const (
-	firstVersion   = 10_000_000
+	firstVersion   = 10_000_000 // the resourceVersion of the first object
 	eventsPerFlush = 100
 )
 
@@ -70,6 +79,7 @@ func newServer(set input.Set) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &server{kind: set.Kind}
 	for o := range objects {
 		o.SetResourceVersion(strconv.Itoa(firstVersion + len(s.events)))
@@ -81,41 +91,61 @@ func newServer(set input.Set) (*server, error) {
 
 // pathOf returns the path of all objects of a kind.
 func pathOf(kind kube.Kind) string {
-	return path.Join(dynamic.LegacyAPIPathResolverFunc(kind.GVK), kind.GVR.Group, kind.GVR.Version, kind.GVR.Resource)
+	root := dynamic.LegacyAPIPathResolverFunc(kind.GVK) // "/api" or "/apis"
+	return path.Join(root, kind.GVR.Group, kind.GVR.Version, kind.GVR.Resource)
 }
 
-// discover answers the requests with which clients find their kinds. One document serves for all of them.
-func discover(w http.ResponseWriter, r *http.Request, k kube.Kind) {
-	var groups []metav1.APIGroup
-	var resources []metav1.APIResource
+// discover answers all discovery requests. Its document combines the fields of
+// APIVersions, APIGroupList and APIResourceList, so it can be read as any of
+// them.
+func discover(w http.ResponseWriter, r *http.Request, kind kube.Kind) {
 	document := map[string]any{"versions": []string{"v1"}}
-	version := metav1.GroupVersionForDiscovery{GroupVersion: k.GVK.GroupVersion().String(), Version: k.GVK.Version}
-	if k.GVK.Group != "" {
-		groups = append(groups, metav1.APIGroup{Name: k.GVK.Group, Versions: []metav1.GroupVersionForDiscovery{version}})
+	version := metav1.GroupVersionForDiscovery{
+		GroupVersion: kind.GVK.GroupVersion().String(),
+		Version:      kind.GVK.Version,
 	}
-	if r.URL.Path == path.Dir(pathOf(k)) {
-		document["groupVersion"] = version.GroupVersion
-		resources = append(resources, metav1.APIResource{Name: k.GVR.Resource, Kind: k.GVK.Kind, Namespaced: true, Verbs: []string{"list", "watch"}})
+
+	var groups []metav1.APIGroup
+	if kind.GVK.Group != "" {
+		groups = append(groups, metav1.APIGroup{
+			Name:     kind.GVK.Group,
+			Versions: []metav1.GroupVersionForDiscovery{version},
+		})
 	}
 	document["groups"] = groups
+
+	var resources []metav1.APIResource
+	if r.URL.Path == path.Dir(pathOf(kind)) {
+		document["groupVersion"] = version.GroupVersion
+		resources = append(resources, metav1.APIResource{
+			Name:       kind.GVR.Resource,
+			Kind:       kind.GVK.Kind,
+			Namespaced: true,
+			Verbs:      []string{"list", "watch"},
+		})
+	}
 	document["resources"] = resources
+
 	w.Header().Set("Content-Type", runtime.ContentTypeJSON)
 	_ = json.NewEncoder(w).Encode(document) // the client reports a missing answer
 }
 
-// serve sends the streaming list, and keeps its watch open. The client reports errors of writing.
+// serve sends the streaming list, and keeps its watch open. It ignores write
+// errors, because the client reports a broken response.
 func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 	if r.FormValue("sendInitialEvents") != "true" {
 		log.Print("apiserver: only streaming lists are served, not ", r.URL)
 		w.WriteHeader(http.StatusNotImplemented)
 		return
 	}
+
 	contentType := runtime.ContentTypeJSON
 	if s.kind.Protobuf {
 		contentType = runtime.ContentTypeProtobuf + ";stream=watch"
 	}
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Content-Encoding", "gzip")
+
 	zip := input.Must(gzip.NewWriterLevel(w, gzip.BestSpeed))
 	for events := range slices.Chunk(s.events, eventsPerFlush) {
 		zip.Reset(w)
@@ -129,10 +159,13 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 	<-r.Context().Done()
 }
 
+// encodeWatchEvent returns an event as it appears in the response: a line of
+// JSON, or a protobuf frame after its length.
 func (s *server) encodeWatchEvent(event string, object []byte) []byte {
 	if !s.kind.Protobuf {
 		return fmt.Appendf(nil, `{"type":%q,"object":%s}`+"\n", event, object)
 	}
+
 	version, kind := s.kind.GVK.ToAPIVersionAndKind()
 	u := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: version, Kind: kind}, Raw: object}
 	envelope := append([]byte("k8s\x00"), input.Must(u.Marshal())...)
@@ -144,10 +177,12 @@ func (s *server) encodeWatchEvent(event string, object []byte) []byte {
 // bookmark returns the bookmark that ends the initial events.
 func (s *server) bookmark(version int) []byte {
 	object := metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
-		ResourceVersion: strconv.Itoa(version), Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"},
+		ResourceVersion: strconv.Itoa(version),
+		Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
 	}}
 	if s.kind.Protobuf {
-		return s.encodeWatchEvent("BOOKMARK", input.Must(object.Marshal())) // all kinds have their metadata in one place
+		// This decodes as any kind, because all keep their metadata in one field.
+		return s.encodeWatchEvent("BOOKMARK", input.Must(object.Marshal()))
 	}
 	object.APIVersion, object.Kind = s.kind.GVK.ToAPIVersionAndKind()
 	return s.encodeWatchEvent("BOOKMARK", input.Must(json.Marshal(object)))
