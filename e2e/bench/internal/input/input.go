@@ -1,4 +1,5 @@
-// Package input has the objects of the benchmark: those of a generated cluster, or of a file.
+// Package input provides the objects that the benchmark caches. They are either
+// generated, or read from a file that a user exported from a cluster.
 package input
 
 import (
@@ -30,15 +31,26 @@ var (
 
 func kindOf(gvk schema.GroupVersionKind) kube.Kind {
 	plural, singular := meta.UnsafeGuessKindToResource(gvk)
-	return kube.Kind{GVK: gvk, GVR: plural, Singular: singular.Resource, Namespaced: true, Watchable: true, Protobuf: scheme.Scheme.Recognizes(gvk)}
+	return kube.Kind{
+		GVK:        gvk,
+		GVR:        plural,
+		Singular:   singular.Resource,
+		Namespaced: true,
+		Watchable:  true,
+		Protobuf:   scheme.Scheme.Recognizes(gvk), // only built-in kinds
+	}
 }
 
-// Set names objects of one kind.
+// Set describes a collection of objects of one kind.
 type Set struct {
 	Kind  kube.Kind
 	Count int
 	File  string // "" means generated objects
-	// Nodes is the number of nodes that the pods are dealt to in turn; 0 means 500 at random.
+
+	// The remaining fields apply only to generated objects.
+
+	// Nodes is the number of nodes that the pods are dealt to in turn; 0 means
+	// 500 at random.
 	Nodes int
 	// Namespaces is the number of namespaces that the objects are dealt to in
 	// turn; 0 leaves them in those of their teams.
@@ -48,17 +60,21 @@ type Set struct {
 	ExtraBytes int
 }
 
-// Objects returns the objects. Each iteration gives the same ones.
+// Objects returns the objects. Each iteration yields the same ones.
 func (s Set) Objects() (iter.Seq[client.Object], error) {
 	if s.File == "" {
 		return s.generate, nil
 	}
+
 	objects, err := readFile(s.File)
-	return slices.Values(slices.DeleteFunc(objects, func(o client.Object) bool { return o.GetObjectKind().GroupVersionKind() != s.Kind.GVK })), err
+	isOtherKind := func(o client.Object) bool {
+		return o.GetObjectKind().GroupVersionKind() != s.Kind.GVK
+	}
+	return slices.Values(slices.DeleteFunc(objects, isOtherKind)), err
 }
 
-// ReadSets returns a Set for each kind in the output of "kubectl get -o json", and whether any
-// object has managedFields.
+// ReadSets returns a Set for each kind in the output of "kubectl get -o json",
+// and whether any object has managedFields.
 func ReadSets(file string) (sets []Set, managedFields bool, err error) {
 	objects, err := readFile(file)
 	for _, o := range objects {
@@ -74,22 +90,29 @@ func ReadSets(file string) (sets []Set, managedFields bool, err error) {
 	return sets, managedFields, err
 }
 
+// readFile returns the items of a JSON list, each in the type that New chooses.
 func readFile(file string) (objects []client.Object, err error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
+
+	// The decoder's error is dropped, because it would repeat the whole file.
 	var list unstructured.UnstructuredList
-	if list.UnmarshalJSON(text) != nil || len(list.Items) == 0 { // the error would repeat the whole file
-		return nil, fmt.Errorf("%s is no JSON list with objects; make one with: kubectl get pods -A -o json --show-managed-fields", file)
+	if list.UnmarshalJSON(text) != nil || len(list.Items) == 0 {
+		return nil, fmt.Errorf("%s is no JSON list with objects; "+
+			"make one with: kubectl get pods -A -o json --show-managed-fields", file)
 	}
+
 	seen := map[string]bool{}
 	for i, item := range list.Items {
 		id := fmt.Sprint(item.GroupVersionKind(), " ", client.ObjectKeyFromObject(&item))
-		if item.GetName() == "" || item.GetKind() == "" || seen[id] {
+		isIncomplete := item.GetName() == "" || item.GetKind() == ""
+		if isIncomplete || seen[id] {
 			return nil, fmt.Errorf("%s: item %d (%s) is repeated, or lacks a name or kind", file, i, id)
 		}
 		seen[id] = true
+
 		o := New(kindOf(item.GroupVersionKind()))
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, o); err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", file, id, err)
@@ -99,7 +122,8 @@ func readFile(file string) (objects []client.Object, err error) {
 	return objects, nil
 }
 
-// New returns an empty object: of client-go's type for a built-in kind, and otherwise unstructured.
+// New returns an empty object: of client-go's type for a built-in kind, and
+// otherwise unstructured.
 func New(kind kube.Kind) client.Object {
 	var o client.Object = &unstructured.Unstructured{}
 	if kind.Protobuf {
@@ -117,31 +141,51 @@ func Encode(o client.Object) []byte {
 	return Must(json.Marshal(o))
 }
 
-// Change changes a generated pod as a cluster would: its first container fails or restarts.
+// Change changes a generated pod as a cluster would: its first container fails
+// or restarts.
 func Change(o client.Object, seed int) {
 	pod := o.(*corev1.Pod)
 	r := newRandom("change", seed)
-	now, c, status := r.time(), &pod.Status.ContainerStatuses[0], corev1.ConditionFalse
-	c.Ready = !c.Ready
-	if c.Ready {
-		c.RestartCount++
-		c.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", ContainerID: c.ContainerID, StartedAt: r.time(), FinishedAt: now}
-		c.ContainerID = "containerd://" + r.hex(64)
-		status = corev1.ConditionTrue
-		c.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
+	now := r.time()
+
+	ready := corev1.ConditionFalse
+	container := &pod.Status.ContainerStatuses[0]
+	container.Ready = !container.Ready
+	if container.Ready {
+		ready = corev1.ConditionTrue
+		r.recordRestart(container, now)
 	}
+
 	for i := range pod.Status.Conditions {
-		if c := &pod.Status.Conditions[i]; c.Type == corev1.PodReady || c.Type == corev1.ContainersReady {
-			c.Status = status
+		c := &pod.Status.Conditions[i]
+		if c.Type == corev1.PodReady || c.Type == corev1.ContainersReady {
+			c.Status = ready
 			c.LastTransitionTime = now
 		}
 	}
-	if at := slices.IndexFunc(pod.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == "status" }); at >= 0 {
+
+	isOfStatus := func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == "status" }
+	if at := slices.IndexFunc(pod.ManagedFields, isOfStatus); at >= 0 {
 		pod.ManagedFields[at].Time = &now
 	}
 }
 
-// Must returns value, or panics. In a process of the benchmark, every error ends the measurement.
+// recordRestart updates the status of a container that failed and runs again.
+func (r random) recordRestart(c *corev1.ContainerStatus, now metav1.Time) {
+	c.RestartCount++
+	c.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
+		ExitCode:    1,
+		Reason:      "Error",
+		ContainerID: c.ContainerID,
+		StartedAt:   r.time(),
+		FinishedAt:  now,
+	}
+	c.ContainerID = "containerd://" + r.hex(64)
+	c.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
+}
+
+// Must returns value, or panics. In a process of the benchmark, every error
+// ends the measurement.
 func Must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
