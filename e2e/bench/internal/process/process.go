@@ -1,4 +1,5 @@
-// Package process measures the process that calls it.
+// Package process lets a process of the benchmark measure its own CPU time and
+// memory.
 package process
 
 import (
@@ -33,6 +34,7 @@ func LiveHeap() float64 {
 // PeakRSS returns the most resident memory so far in bytes, or 0 on systems
 // other than Linux.
 func PeakRSS() float64 {
+	// The line looks like "VmHWM:    1234 kB".
 	status, _ := os.ReadFile("/proc/self/status")
 	_, rest, _ := strings.Cut(string(status), "VmHWM:")
 	if words := strings.Fields(rest); len(words) > 0 {
@@ -45,9 +47,17 @@ func PeakRSS() float64 {
 // WaitUntilIdle lets queued work end, so that it counts for the step that
 // caused it.
 func WaitUntilIdle() {
-	for before := -time.Second; CPUTime()-before > 10*time.Millisecond; {
-		before = CPUTime()
-		time.Sleep(200 * time.Millisecond)
+	// The process counts as idle when it uses at most 5 % of a core.
+	const (
+		interval   = 200 * time.Millisecond
+		maxIdleCPU = 10 * time.Millisecond
+	)
+	for {
+		before := CPUTime()
+		time.Sleep(interval)
+		if CPUTime()-before <= maxIdleCPU {
+			return
+		}
 	}
 }
 
