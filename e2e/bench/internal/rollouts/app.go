@@ -17,12 +17,15 @@ import (
 // Replicas is the number of pods of an App.
 const Replicas = 5
 
-// App is a Deployment with a Service.
+// App is a Deployment with a Service. Rolling it out makes work for the
+// controllers of a Side.
 type App struct {
-	// Client is that of a user. Otherwise Hark would see its writes at once.
-	Client kubernetes.Interface
-	// Name is that of the Side that manages the app.
-	Namespace, Name string
+	// Client stands for a user. It must not be the client of the Side, whose
+	// writes Hark would see without waiting for the watch.
+	Client    kubernetes.Interface
+	Namespace string
+	// Name is the name of the Side that manages the app.
+	Name string
 
 	revision int // counts the calls of RollOut
 }

@@ -11,9 +11,10 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
-// Job has those fields of client.Job that the controllers need.
+// Job tells a process of the benchmark which rollouts to measure. It contains
+// those fields of the benchmark's client.Job that the controllers need.
 type Job struct {
-	Side       string // one of the ways
+	Side       string // ClientGo, Hark or HarkList
 	Kubeconfig []byte
 	Rollouts   Plan
 }
@@ -22,9 +23,16 @@ type Job struct {
 type Plan struct {
 	// Namespaces get one App each. The apps are rolled out in turn.
 	Namespaces []string
-	// First come Rare rollouts, one every 6 s, and then Frequent ones, one every second.
+	// Rare and Frequent are the numbers of rollouts in the first and in the
+	// second phase.
 	Rare, Frequent int
 }
+
+// The pauses after each rollout of the two phases.
+const (
+	rarePause     = 6 * time.Second
+	frequentPause = time.Second
+)
 
 // Names of the measured values: times in seconds, sizes in bytes.
 const (
@@ -41,7 +49,7 @@ func (j *Job) Measure(ctx context.Context, start StartFunc) (map[string]float64,
 	if err != nil {
 		return nil, err
 	}
-	config.QPS = -1
+	config.QPS = -1 // no rate limit
 	user, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, err
@@ -51,25 +59,17 @@ func (j *Job) Measure(ctx context.Context, start StartFunc) (map[string]float64,
 		return nil, err
 	}
 
-	// No kubelet makes the pods ready, so a rolling update would never end.
-	var apps []*App
-	for _, namespace := range j.Rollouts.Namespaces {
-		app := &App{Client: user, Namespace: namespace, Name: side.Name}
-		if err := app.Create(ctx, appsv1.RecreateDeploymentStrategyType); err != nil {
-			return nil, err
-		}
-		apps = append(apps, app)
-	}
-	if err := waitForAll(ctx, apps); err != nil {
-		return nil, err
-	}
-	side.Conflicts.Store(0)
-
-	rare, err := rollOut(ctx, apps, j.Rollouts.Rare, 6*time.Second)
+	apps, err := j.createApps(ctx, user, side.Name)
 	if err != nil {
 		return nil, err
 	}
-	frequent, err := rollOut(ctx, apps, j.Rollouts.Frequent, time.Second)
+	side.Conflicts.Store(0) // count only those of the rollouts
+
+	rare, err := rollOut(ctx, apps, j.Rollouts.Rare, rarePause)
+	if err != nil {
+		return nil, err
+	}
+	frequent, err := rollOut(ctx, apps, j.Rollouts.Frequent, frequentPause)
 	if err != nil {
 		return nil, err
 	}
@@ -80,6 +80,22 @@ func (j *Job) Measure(ctx context.Context, start StartFunc) (map[string]float64,
 		PeakRSS:     process.PeakRSS(),
 		Heap:        process.LiveHeap(),
 	}, nil
+}
+
+// createApps creates an app in each namespace, and waits for their pods.
+func (j *Job) createApps(
+	ctx context.Context, user kubernetes.Interface, name string,
+) ([]*App, error) {
+	var apps []*App
+	for _, namespace := range j.Rollouts.Namespaces {
+		// No kubelet makes the pods ready, so a rolling update would never end.
+		app := &App{Client: user, Namespace: namespace, Name: name}
+		if err := app.Create(ctx, appsv1.RecreateDeploymentStrategyType); err != nil {
+			return nil, err
+		}
+		apps = append(apps, app)
+	}
+	return apps, waitForAll(ctx, apps)
 }
 
 // rollOut does count rollouts, and returns their mean CPU time in seconds.
@@ -97,6 +113,7 @@ func rollOut(ctx context.Context, apps []*App, count int, pause time.Duration) (
 	return (process.CPUTime() - began).Seconds() / float64(count), err
 }
 
+// waitForAll waits until all apps are rolled out and this process is idle.
 func waitForAll(ctx context.Context, apps []*App) error {
 	for _, app := range apps {
 		if err := app.WaitUntil(ctx, app.CheckStatus); err != nil {

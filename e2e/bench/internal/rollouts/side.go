@@ -37,11 +37,12 @@ const (
 	HarkList = "hark-list" // also with clientgo.List behind the lister of pods
 )
 
-// resync is the shortest period of kube-controller-manager, by default.
+// resync is the default of kube-controller-manager's --min-resync-period.
 const resync = 12 * time.Hour
 
-// Side is one set of the controllers. It caches all pods, but only its own
-// objects of the other kinds, so that several sides can share a server.
+// Side is one side of the comparison: a set of the controllers with their
+// client and informers. It caches all pods, but only its own objects of the
+// other kinds, so that several sides can share a server.
 type Side struct {
 	// Name is the name of its own objects, and the value of their label "app".
 	Name string
@@ -57,27 +58,57 @@ type Side struct {
 // StartFunc starts the controllers of a side, which run until ctx ends.
 type StartFunc func(ctx context.Context, s *Side) error
 
-// Start starts a side in one of the ways, and waits until its caches have synced.
+// Start starts a side, and waits until its caches have synced. way is ClientGo,
+// Hark or HarkList.
 func Start(ctx context.Context, config *rest.Config, way string, start StartFunc) (*Side, error) {
 	s := &Side{Name: way + "-" + rand.String(5)}
+	if err := s.connect(config, way); err != nil {
+		return nil, err
+	}
+	podFactory, err := s.setUpInformers(way)
+	if err != nil {
+		return nil, err
+	}
 
+	// The controllers come first, because a factory starts only the informers
+	// that have been requested.
+	if err := start(ctx, s); err != nil {
+		return nil, err
+	}
+	for _, factory := range []informers.SharedInformerFactory{podFactory, s.Factory} {
+		factory.Start(ctx.Done())
+		factory.WaitForCacheSync(ctx.Done())
+	}
+	return s, ctx.Err()
+}
+
+// connect sets s.Client.
+func (s *Side) connect(config *rest.Config, way string) error {
 	config = rest.CopyConfig(config)
 	config.ContentType = runtime.ContentTypeProtobuf
 	config.Wrap(flaky.Intercept(s.countResponse))
 	if way != ClientGo {
 		config = clientgo.WrapConfig(config)
 	}
+
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s.Client = client
+	return nil
+}
 
+// setUpInformers sets s.Pods and s.Factory. It returns the factory of s.Pods,
+// which is separate because it has no label selector.
+func (s *Side) setUpInformers(way string) (informers.SharedInformerFactory, error) {
+	client := s.Client
 	own := func(o *metav1.ListOptions) { o.LabelSelector = "app=" + s.Name }
 	strip := informers.WithTransform(stripManagedFields)
 	podFactory := informers.NewSharedInformerFactoryWithOptions(client, resync, strip)
 	s.Factory = informers.NewSharedInformerFactoryWithOptions(client, resync, strip,
 		informers.WithTweakListOptions(own))
+
 	if way != ClientGo {
 		err := errors.Join(
 			clientgo.Use(podFactory, client.CoreV1().Pods(""), nil),
@@ -90,19 +121,12 @@ func Start(ctx context.Context, config *rest.Config, way string, start StartFunc
 			return nil, err
 		}
 	}
+
 	s.Pods = podFactory.Core().V1().Pods()
 	if way == HarkList {
 		s.Pods = podInformer{s.Pods}
 	}
-
-	if err := start(ctx, s); err != nil {
-		return nil, err
-	}
-	for _, factory := range []informers.SharedInformerFactory{podFactory, s.Factory} {
-		factory.Start(ctx.Done())
-		factory.WaitForCacheSync(ctx.Done())
-	}
-	return s, ctx.Err()
+	return podFactory, nil
 }
 
 func stripManagedFields(object any) (any, error) {
@@ -128,7 +152,7 @@ func (s *Side) countResponse(next http.RoundTripper, r *http.Request) (*http.Res
 type podInformer struct{ coreinformers.PodInformer }
 
 func (i podInformer) Lister() corelisters.PodLister {
-	return podLister{i.PodInformer.Lister(), i.Informer().GetIndexer()}
+	return podLister{PodLister: i.PodInformer.Lister(), indexer: i.Informer().GetIndexer()}
 }
 
 type podLister struct {
@@ -137,7 +161,11 @@ type podLister struct {
 }
 
 func (l podLister) Pods(namespace string) corelisters.PodNamespaceLister {
-	return podNamespaceLister{l.PodLister.Pods(namespace), l.indexer, namespace}
+	return podNamespaceLister{
+		PodNamespaceLister: l.PodLister.Pods(namespace),
+		indexer:            l.indexer,
+		namespace:          namespace,
+	}
 }
 
 type podNamespaceLister struct {
