@@ -1,19 +1,24 @@
-// Mutants checks the tests. It plants plausible bugs, one at a time, and reports which tests notice them.
+// Mutants checks the tests. It plants plausible bugs, one at a time, and
+// reports which tests notice them.
 //
 //	make mutants
 //	make mutants BUGS="timer-not-moved patch-without-version"
 //
-// It prints a line for each bug, and then "MUTANTS caught N of M, simulation K". K counts the bugs that a
-// simulation catches alone. The exit status is 1 unless all bugs are caught. For the whole table it is also 1 if K
-// is less than minSimulated.
+// It prints a line for each bug, and then "MUTANTS caught N of M, simulation
+// K". K counts the bugs that a simulation catches alone. The exit status is 1
+// unless all bugs are caught. For the whole table it is also 1 if K is less
+// than minSimulated.
 //
-// The bugs are a table of edits in bugs.go. Mutation libraries such as gremlins and go-mutesting make small
-// mechanical changes, mostly to operators. They cannot plant a bug such as "a term begins with an old cache".
-// Most of their mutants fail any test, and each needs a build of its own.
+// The bugs are a table of edits in bugs.go. Mutation libraries such as gremlins
+// and go-mutesting make small mechanical changes, mostly to operators. They
+// cannot plant a bug such as "a term begins with an old cache". Most of their
+// mutants fail any test, and each needs a build of its own.
 //
-// The source files stay unchanged: go's flag -overlay replaces them. Each test program is compiled once with all
-// bugs, and an environment variable switches one on. A run stops at its first failure. A failure counts only if
-// the same test or seed passes without the bug. A test other than a simulation must also fail twice.
+// The source files stay unchanged: go's flag -overlay replaces them. Each test
+// program is compiled once with all bugs, and an environment variable switches
+// one on. A run stops at its first failure. A failure counts only if the same
+// test or seed passes without the bug. A test other than a simulation must also
+// fail twice.
 package main
 
 import (
@@ -24,7 +29,8 @@ import (
 	"slices"
 )
 
-// minSimulated is the percentage of the table that the simulations must catch alone. CONTRIBUTING.md states it too.
+// minSimulated is the percentage of the table that the simulations must catch
+// alone. CONTRIBUTING.md states it too.
 const minSimulated = 75
 
 func main() {
@@ -33,7 +39,9 @@ func main() {
 	if err == nil {
 		return
 	}
-	if !errors.Is(err, errNotCaught) { // the figures stay the last line
+
+	// errNotCaught is not printed, so that the totals remain the last line.
+	if !errors.Is(err, errNotCaught) {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
 	}
 	os.Exit(1)
@@ -41,12 +49,14 @@ func main() {
 
 var errNotCaught = errors.New("a bug was not caught")
 
-// run tries the bugs with these names, or all. The working directory must be the repository's root.
+// run tries the bugs with these names, or all. The working directory must be
+// the repository's root.
 func run(names []string) error {
 	chosen, err := choose(names)
 	if err != nil {
 		return err
 	}
+
 	dir, err := os.MkdirTemp("", "hark-mutants-")
 	if err != nil {
 		return err
@@ -56,37 +66,48 @@ func run(names []string) error {
 	if err != nil {
 		return err
 	}
-	tester := newTester(dir, overlay)
 
-	caught, simulated := 0, 0
-	for _, b := range chosen {
-		verdict := "NOT CAUGHT"
-		for _, s := range b.suites() {
-			failure, err := tester.try(s, b)
-			if err != nil {
-				return err
-			}
-			if failure == "" {
-				continue
-			}
-			caught++
-			verdict = fmt.Sprintf("tests       ./%s: %s", s.dir, failure)
-			if s.simulation {
-				simulated++
-				verdict = "simulation  " + failure
-			}
-			break
-		}
-		fmt.Printf("%-30s %-11s %s\n", b.name, b.area(), verdict)
+	caught, simulated, err := tryBugs(newTester(dir, overlay), chosen)
+	if err != nil {
+		return err
 	}
 	fmt.Printf("MUTANTS caught %d of %d, simulation %d\n", caught, len(chosen), simulated)
+
 	if caught < len(chosen) {
 		return errNotCaught
 	}
-	if share := 100 * simulated / len(chosen); len(names) == 0 && share < minSimulated {
-		return fmt.Errorf("the simulations catch %d %% of the bugs, want at least %d %%", share, minSimulated)
+	isWholeTable := len(names) == 0
+	if share := 100 * simulated / len(chosen); isWholeTable && share < minSimulated {
+		return fmt.Errorf("the simulations catch %d %% of the bugs, want at least %d %%",
+			share, minSimulated)
 	}
 	return nil
+}
+
+// tryBugs prints a verdict for each bug. It returns how many were caught, and
+// how many of those by a simulation.
+func tryBugs(t *tester, chosen []bug) (caught, simulated int, err error) {
+	for _, b := range chosen {
+		failedSuite, failure, err := t.trySuites(b)
+		if err != nil {
+			return 0, 0, err
+		}
+
+		var verdict string
+		switch {
+		case failure == "":
+			verdict = "NOT CAUGHT"
+		case failedSuite.simulation:
+			caught++
+			simulated++
+			verdict = "simulation  " + failure
+		default:
+			caught++
+			verdict = fmt.Sprintf("tests       ./%s: %s", failedSuite.dir, failure)
+		}
+		fmt.Printf("%-30s %-11s %s\n", b.name, b.area(), verdict)
+	}
+	return caught, simulated, nil
 }
 
 // choose returns the bugs with these names. No name means all.
@@ -94,6 +115,7 @@ func choose(names []string) ([]bug, error) {
 	if len(names) == 0 {
 		return bugs, nil
 	}
+
 	var chosen []bug
 	for _, name := range names {
 		at := slices.IndexFunc(bugs, func(b bug) bool { return b.name == name })

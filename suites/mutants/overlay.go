@@ -12,6 +12,12 @@ import (
 	"strings"
 )
 
+// All bugs are planted at once, in copies of the source files, and each is
+// guarded by a switch. For example, a bug "leak" that omits a call of close
+// turns that call into
+//
+//	if !(plantedBug == "leak") { close() }
+
 // switchVariable is the environment variable with the name of the bug that is on.
 const switchVariable = "HARK_PLANTED_BUG"
 
@@ -23,8 +29,8 @@ import "os"
 var plantedBug = os.Getenv(%q)
 `
 
-// plant returns the files that differ from those in the working directory if all bugs are in them. It fails
-// unless each edit applies to exactly one place.
+// plant returns the contents of the files that the bugs change or add, by path.
+// It writes nothing, and fails unless each edit applies to exactly one place.
 func plant(bugs []bug) (map[string]string, error) {
 	files := map[string]string{}
 	for _, b := range bugs {
@@ -36,28 +42,45 @@ func plant(bugs []bug) (map[string]string, error) {
 			}
 			text = string(content)
 		}
-		if n := strings.Count(text, b.right); n != 1 {
-			return nil, fmt.Errorf("bug %s: %s has %q %d times, want once: update suites/mutants/bugs.go", b.name, b.file, b.right, n)
+
+		text, err := b.applyTo(text)
+		if err != nil {
+			return nil, err
 		}
-		wrong := strings.ReplaceAll(b.wrong, "BUG", fmt.Sprintf("(plantedBug == %q)", b.name))
-		wrong = strings.ReplaceAll(wrong, "RIGHT", b.right)
-		text = strings.Replace(text, b.right, wrong, 1)
+
+		// Parsing finds the package's name, and blames a syntax error on its bug.
 		parsed, err := parser.ParseFile(token.NewFileSet(), b.file, text, parser.SkipObjectResolution)
 		if err != nil {
 			return nil, fmt.Errorf("bug %s: %w", b.name, err)
 		}
+
 		files[b.file] = text
-		files[path.Join(path.Dir(b.file), "planted.go")] = fmt.Sprintf(switchFile, parsed.Name.Name, switchVariable)
+		switchPath := path.Join(path.Dir(b.file), "planted.go")
+		files[switchPath] = fmt.Sprintf(switchFile, parsed.Name.Name, switchVariable)
 	}
 	return files, nil
 }
 
-// writeOverlay writes the files with the bugs into dir. It returns the path for go's flag -overlay.
+// applyTo returns the text of a file with the bug in it.
+func (b bug) applyTo(text string) (string, error) {
+	if n := strings.Count(text, b.right); n != 1 {
+		return "", fmt.Errorf("bug %s: %s has %q %d times, want once: update suites/mutants/bugs.go",
+			b.name, b.file, b.right, n)
+	}
+
+	wrong := strings.ReplaceAll(b.wrong, "BUG", fmt.Sprintf("(plantedBug == %q)", b.name))
+	wrong = strings.ReplaceAll(wrong, "RIGHT", b.right)
+	return strings.Replace(text, b.right, wrong, 1), nil
+}
+
+// writeOverlay writes the files with the bugs into dir. It returns the path for
+// go's flag -overlay.
 func writeOverlay(dir string, bugs []bug) (string, error) {
 	files, err := plant(bugs)
 	if err != nil {
 		return "", err
 	}
+
 	replace := map[string]string{}
 	for name, text := range files {
 		replacement := filepath.Join(dir, strconv.Itoa(len(replace))+".go")
@@ -66,6 +89,7 @@ func writeOverlay(dir string, bugs []bug) (string, error) {
 		}
 		replace[name] = replacement
 	}
+
 	content, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		return "", err
