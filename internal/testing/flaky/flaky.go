@@ -1,5 +1,6 @@
-// Package flaky simulates a bad network between one client and its server, which may be a real one. A [Network]
-// delays, loses, freezes and breaks messages. An [Interceptor] lets a test choose the fate of single requests.
+// Package flaky simulates a bad network between one client and its server,
+// which may be a real one. A [Network] delays, loses, freezes and breaks
+// messages. An [Interceptor] lets a test choose the fate of single requests.
 //
 // For a fault of the server, which all clients see, use harktest.Fault.
 package flaky
@@ -18,7 +19,7 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// Options of a Network. The zero value has no faults.
+// Options configures a Network. The zero value causes no faults.
 type Options struct {
 	// Seed of the random numbers.
 	Seed uint64
@@ -26,19 +27,24 @@ type Options struct {
 	Delay time.Duration
 	// Loss is the share of lost writes. For half of them only the response is lost.
 	Loss float64
-	// CancelWrites treats writes like reads: they end when the client gives up, and Loss spares them.
-	// Otherwise a write can arrive after that.
+	// CancelWrites treats writes like reads: they end when the client gives up,
+	// and Loss spares them. Otherwise a write can arrive after that.
 	CancelWrites bool
-	// WatchLag returns how late the data is that a watch gets now. It may be nil.
+	// WatchLag, if set, is called for each piece of data that a watch receives,
+	// and returns how long to hold it back.
 	WatchLag func() time.Duration
 }
 
-// Network connects one client. It is safe for concurrent use.
+// Network connects one client to its server. It is safe for concurrent use.
+//
+// It treats reads and writes differently. A read is a [Stream], which ends when
+// the client gives up. A write travels on by itself, so it may take effect
+// after the client has seen an error.
 type Network struct {
 	options Options
 	writes  sync.WaitGroup // writes that have not arrived
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards the fields below
 	rng     *rand.Rand
 	heal    chan struct{} // closed while the network works
 	streams []*Stream     // in the order of their start
@@ -60,8 +66,8 @@ func (n *Network) Cut() (heal func()) {
 	return sync.OnceFunc(func() { close(cut) })
 }
 
-// Wait waits until all writes have arrived, also those that the client has given up. Call it when
-// the network works and the client sends nothing.
+// Wait waits until all writes have arrived, including those that the client
+// gave up on. Call it when the network works and the client sends nothing.
 func (n *Network) Wait() { n.writes.Wait() }
 
 // Streams returns the open streams.
@@ -71,11 +77,15 @@ func (n *Network) Streams() []*Stream {
 	return slices.Clone(n.streams)
 }
 
-// Wrap is for Install or rest.Config.Wrap.
-func (n *Network) Wrap(next http.RoundTripper) http.RoundTripper { return transport{n.roundTrip, next} }
+// Wrap returns a transport that reaches next through the network. Pass the
+// method to Install or rest.Config.Wrap.
+func (n *Network) Wrap(next http.RoundTripper) http.RoundTripper {
+	return transport{intercept: n.roundTrip, next: next}
+}
 
-// waitUntilConnected waits until the network works, or returns the error of ctx.
-func (n *Network) waitUntilConnected(ctx context.Context) error {
+// waitForTransit takes as long as one message: it waits until the network
+// works, and then for a random delay. It fails only if ctx ends.
+func (n *Network) waitForTransit(ctx context.Context) error {
 	n.mu.Lock()
 	heal := n.heal
 	delay := time.Duration(0)
@@ -83,6 +93,7 @@ func (n *Network) waitUntilConnected(ctx context.Context) error {
 		delay = time.Duration(n.rng.Int64N(int64(n.options.Delay)))
 	}
 	n.mu.Unlock()
+
 	select {
 	case <-heal:
 	case <-ctx.Done():
@@ -91,6 +102,7 @@ func (n *Network) waitUntilConnected(ctx context.Context) error {
 	return sleep.For(ctx, delay)
 }
 
+// randomChance returns true with the given probability.
 func (n *Network) randomChance(share float64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -103,7 +115,8 @@ func (n *Network) roundTrip(next http.RoundTripper, r *http.Request) (*http.Resp
 	if r.Method != http.MethodGet && !n.options.CancelWrites {
 		return n.write(next, r)
 	}
-	if err := n.waitUntilConnected(r.Context()); err != nil {
+
+	if err := n.waitForTransit(r.Context()); err != nil {
 		return nil, err
 	}
 	stream := n.open(r)
@@ -112,16 +125,19 @@ func (n *Network) roundTrip(next http.RoundTripper, r *http.Request) (*http.Resp
 		stream.cancel()
 		return nil, err
 	}
+
 	if n.options.WatchLag != nil && r.URL.Query().Has("watch") {
 		response.Body = lag(stream.Context(), response.Body, n.options.WatchLag)
 	}
-	response.Body = streamBody{response.Body, stream}
+	response.Body = streamBody{ReadCloser: response.Body, stream: stream}
 	return response, nil
 }
 
+// open returns a stream for a request. Streams lists it until it ends.
 func (n *Network) open(r *http.Request) *Stream {
 	ctx, cancel := context.WithCancel(r.Context())
 	stream := &Stream{Request: r.WithContext(ctx), network: n, cancel: cancel}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.streams = append(n.streams, stream)
@@ -133,38 +149,32 @@ func (n *Network) open(r *http.Request) *Stream {
 	return stream
 }
 
-// write sends a request that arrives also if the client gives up.
+// write sends a request that arrives even if the client gives up.
 func (n *Network) write(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	sent, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err
 	}
 	_ = r.Body.Close()
+
+	// The request may be lost.
 	if n.randomChance(n.options.Loss / 2) {
-		return nil, n.lostMessageError(r)
+		return nil, n.awaitFailure(r)
 	}
+
 	type result struct {
 		response *http.Response
 		err      error
 	}
 	answered := make(chan result, 1)
 	n.writes.Go(func() {
-		ctx := context.WithoutCancel(r.Context())
-		_ = n.waitUntilConnected(ctx) // cannot fail
-		write := r.Clone(ctx)
-		write.Body = io.NopCloser(bytes.NewReader(sent))
-		response, err := next.RoundTrip(write)
-		if err == nil {
-			var answer []byte
-			answer, err = io.ReadAll(response.Body)
-			_ = response.Body.Close()
-			response.Body = io.NopCloser(bytes.NewReader(answer))
-		}
-		_ = n.waitUntilConnected(ctx)
-		answered <- result{response, err}
+		response, err := n.deliver(next, r, sent)
+		answered <- result{response: response, err: err}
 	})
+
+	// Or the response may be lost, although the write takes effect.
 	if n.randomChance(n.options.Loss / 2) {
-		return nil, n.lostMessageError(r)
+		return nil, n.awaitFailure(r)
 	}
 	select {
 	case a := <-answered:
@@ -174,8 +184,33 @@ func (n *Network) write(next http.RoundTripper, r *http.Request) (*http.Response
 	}
 }
 
-// lostMessageError returns the client's error for a lost message: a timeout, or sometimes a reset.
-func (n *Network) lostMessageError(r *http.Request) error {
+// deliver carries a write to the server and its whole response back, regardless
+// of the request's context.
+func (n *Network) deliver(
+	next http.RoundTripper, r *http.Request, body []byte,
+) (*http.Response, error) {
+	ctx := context.WithoutCancel(r.Context())
+	_ = n.waitForTransit(ctx) // ctx never ends
+
+	write := r.Clone(ctx)
+	write.Body = io.NopCloser(bytes.NewReader(body))
+	response, err := next.RoundTrip(write)
+	if err == nil {
+		// Close the body here, because the client may never receive it.
+		var answer []byte
+		answer, err = io.ReadAll(response.Body)
+		_ = response.Body.Close()
+		response.Body = io.NopCloser(bytes.NewReader(answer))
+	}
+
+	_ = n.waitForTransit(ctx)
+	return response, err
+}
+
+// awaitFailure returns the error that the client sees after a lost message.
+// Half of the time that is an immediate reset. Otherwise it blocks until the
+// client gives up.
+func (n *Network) awaitFailure(r *http.Request) error {
 	if n.randomChance(0.5) {
 		return errReset
 	}

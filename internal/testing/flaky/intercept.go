@@ -11,12 +11,17 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Interceptor handles a request on its way to next.
+// Interceptor decides the fate of a request in a test. It may pass the request
+// on to next, or answer in place of the server with Respond, Refuse or
+// Throttle.
 type Interceptor func(next http.RoundTripper, r *http.Request) (*http.Response, error)
 
-// Intercept returns a wrapper for Install or rest.Config.Wrap. The wrapper that is added last gets a request first.
+// Intercept returns a wrapper for Install or rest.Config.Wrap. The wrapper that
+// is added last gets a request first.
 func Intercept(intercept Interceptor) func(http.RoundTripper) http.RoundTripper {
-	return func(next http.RoundTripper) http.RoundTripper { return transport{intercept, next} }
+	return func(next http.RoundTripper) http.RoundTripper {
+		return transport{intercept: intercept, next: next}
+	}
 }
 
 // Install makes a wrapper a part of a configuration's network. Hark observes
@@ -25,8 +30,11 @@ func Intercept(intercept Interceptor) func(http.RoundTripper) http.RoundTripper 
 // Install panics if the TLS settings are invalid.
 func Install(config *rest.Config, wrap func(http.RoundTripper) http.RoundTripper) {
 	network, err := rest.TransportFor(&rest.Config{
-		Transport: config.Transport, TLSClientConfig: config.TLSClientConfig,
-		Dial: config.Dial, Proxy: config.Proxy, DisableCompression: config.DisableCompression,
+		Transport:          config.Transport,
+		TLSClientConfig:    config.TLSClientConfig,
+		Dial:               config.Dial,
+		Proxy:              config.Proxy,
+		DisableCompression: config.DisableCompression,
 	})
 	if err != nil {
 		panic(err)
@@ -43,23 +51,31 @@ type transport struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t transport) RoundTrip(r *http.Request) (*http.Response, error) { return t.intercept(t.next, r) }
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	return t.intercept(t.next, r)
+}
 
 // WrappedRoundTripper lets client-go close idle connections.
 func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 // Respond answers a request with JSON, in place of the server.
 func Respond(r *http.Request, code int, body string) *http.Response {
+	// A RoundTripper must close the body of the request.
 	if r.Body != nil {
 		_ = r.Body.Close()
 	}
-	header := http.Header{"Content-Type": {"application/json"}}
-	return &http.Response{StatusCode: code, Header: header, Body: io.NopCloser(strings.NewReader(body)), Request: r}
+	return &http.Response{
+		StatusCode: code,
+		Header:     http.Header{"Content-Type": {"application/json"}},
+		Body:       io.NopCloser(strings.NewReader(body)),
+		Request:    r,
+	}
 }
 
 // Refuse answers a request with a Status.
 func Refuse(r *http.Request, code int, reason metav1.StatusReason) *http.Response {
-	const status = `{"kind":"Status","apiVersion":"v1","status":"Failure","code":%d,"reason":%q,"message":"refused"}`
+	const status = `{"kind":"Status","apiVersion":"v1","status":"Failure",` +
+		`"code":%d,"reason":%q,"message":"refused"}`
 	return Respond(r, code, fmt.Sprintf(status, code, reason))
 }
 
@@ -77,9 +93,10 @@ func Throttle(r *http.Request) *http.Response {
 	return response
 }
 
-// OnRead calls f with the size of each read of a response. The client gets the data when f returns.
+// OnRead calls f with the size of each read of a response. The client gets the
+// data when f returns.
 func OnRead(response *http.Response, f func(size int)) {
-	response.Body = observedBody{response.Body, f}
+	response.Body = observedBody{ReadCloser: response.Body, onRead: f}
 }
 
 type observedBody struct {

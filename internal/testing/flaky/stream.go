@@ -11,6 +11,7 @@ import (
 )
 
 // Stream is a read whose response the client has not closed yet, such as a watch.
+// A test finds it with Network.Streams, in order to break or freeze it.
 type Stream struct {
 	*http.Request // its context ends with the stream
 	network       *Network
@@ -18,7 +19,8 @@ type Stream struct {
 	thaw          time.Time // the end of the last Freeze; guarded by network.mu
 }
 
-// Break ends the stream. The client gets io.ErrUnexpectedEOF instead of the data that is on its way.
+// Break ends the stream. The client gets io.ErrUnexpectedEOF instead of the
+// data that is on its way.
 func (s *Stream) Break() { s.cancel() }
 
 // Freeze holds the data of the stream back for a time.
@@ -33,18 +35,22 @@ func (s *Stream) wait() error {
 	s.network.mu.Lock()
 	thaw := s.thaw
 	s.network.mu.Unlock()
+
 	if err := sleep.For(s.Context(), time.Until(thaw)); err != nil {
 		return err
 	}
-	return s.network.waitUntilConnected(s.Context())
+	return s.network.waitForTransit(s.Context())
 }
 
+// streamBody is the body of a stream's response.
 type streamBody struct {
 	io.ReadCloser
 	stream *Stream
 }
 
 func (b streamBody) Read(p []byte) (int, error) {
+	// Wait after the read, so that a fault also affects a read that was already
+	// blocked when the fault began.
 	size, err := b.ReadCloser.Read(p)
 	if b.stream.wait() != nil {
 		return 0, io.ErrUnexpectedEOF
@@ -57,7 +63,8 @@ func (b streamBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-// lag returns a body that delivers the data of source late, until ctx ends. It reads ahead, so delays do not add up.
+// lag returns a body that delivers the data of source late, until ctx ends. It
+// reads ahead, so delays do not add up.
 func lag(ctx context.Context, source io.ReadCloser, delay func() time.Duration) io.ReadCloser {
 	type chunk struct {
 		data []byte
@@ -65,6 +72,8 @@ func lag(ctx context.Context, source io.ReadCloser, delay func() time.Duration) 
 	}
 	chunks := make(chan chunk, 1024) // when it is full, the server has to wait
 	var end error                    // set before chunks is closed
+
+	// One goroutine notes when each chunk is due.
 	go func() {
 		defer close(chunks)
 		defer source.Close()
@@ -72,9 +81,12 @@ func lag(ctx context.Context, source io.ReadCloser, delay func() time.Duration) 
 		for end == nil {
 			var size int
 			size, end = source.Read(buffer)
-			chunks <- chunk{bytes.Clone(buffer[:size]), time.Now().Add(delay())}
+			chunks <- chunk{data: bytes.Clone(buffer[:size]), due: time.Now().Add(delay())}
 		}
 	}()
+
+	// Another delivers the chunks. It keeps draining them after ctx has ended,
+	// so that the first one cannot block on the channel.
 	reader, writer := io.Pipe()
 	go func() {
 		for c := range chunks {
