@@ -1,4 +1,5 @@
-// Package podgen makes realistic pods for tests and benchmarks, from the samples in pods.ndjson.
+// Package podgen makes realistic pods for tests and benchmarks, from the
+// samples in pods.ndjson.
 //
 // The pods of one ReplicaSet differ in name, UID, version, node, addresses,
 // container IDs, times and the name of their token's volume. Those of different
@@ -10,6 +11,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -33,12 +35,12 @@ var sample = sync.OnceValue(func() *corev1.Pod {
 	return pod
 })
 
-// Options of Pod. The zero value makes 50 pods a ReplicaSet.
+// Options configures Pod. The zero value works.
 type Options struct {
 	// Siblings is the number of pods in a ReplicaSet; 0 means 50.
 	Siblings int
-	// Generation of the pod. Another generation has the same name and UID, and another version
-	// and status.
+	// Generation of the pod. Another generation has the same name and UID, and
+	// another version and status.
 	Generation int
 }
 
@@ -48,23 +50,44 @@ func Pod(i int, o Options) *corev1.Pod {
 		o.Siblings = 50
 	}
 	set := i / o.Siblings
+
 	pod := sample().DeepCopy()
-	m := &podBuilder{set: seededRand(1, set), own: seededRand(2, i)}
-	m.setReplicaSetFields(pod, set)
-	m.setIdentity(pod, i, (set*0x2545f+i%o.Siblings*0x9e375)&0xfffff, o.Generation)
-	m.setSpec(pod, i)
-	m.setStatus(pod, i, seededRand(3, i*1009+o.Generation))
+	b := &podBuilder{set: seededRand(replicaSetSeed, set), own: seededRand(podSeed, i)}
+	b.setReplicaSetFields(pod, set)
+	b.setIdentity(pod, i, nameSuffix(set, i%o.Siblings), o.Generation)
+	b.setSpec(pod, i)
+	b.setStatus(pod, seededRand(generationSeed, i*generationsPerPod+o.Generation))
 	return pod
 }
 
-func seededRand(of, n int) *rand.Rand { return rand.New(rand.NewPCG(uint64(of), uint64(n))) }
+// Each ReplicaSet, pod and generation has its own sequence of random numbers,
+// so a pod can be built without building the ones before it.
+const (
+	replicaSetSeed = iota + 1
+	podSeed
+	generationSeed
 
-// podBuilder has the random numbers for a ReplicaSet and for a pod.
+	// Generations beyond this number reuse the seeds of the following pods.
+	generationsPerPod = 1009
+)
+
+func seededRand(seed, n int) *rand.Rand { return rand.New(rand.NewPCG(uint64(seed), uint64(n))) }
+
+// nameSuffix returns 20 bits that look random. They differ among the pods of a
+// ReplicaSet, because multiplying by an odd number is a permutation modulo
+// 2^20.
+func nameSuffix(set, sibling int) int { return (set*0x2545f + sibling*0x9e375) & 0xfffff }
+
+// podBuilder turns a copy of the sample into one particular pod. It relies on
+// the sample's layout: the main container is followed by a sidecar, the first
+// volume is a ConfigMap, and the last one holds the token.
 type podBuilder struct {
-	set, own      *rand.Rand
-	service, hash string
-	team          string
-	created       time.Time
+	set *rand.Rand // yields the same numbers for all pods of the ReplicaSet
+	own *rand.Rand // yields the same numbers for all generations of the pod
+
+	// Values that earlier steps leave for later ones.
+	service string    // from setReplicaSetFields
+	created time.Time // from setIdentity
 }
 
 func randomHex(r *rand.Rand, n int) string {
@@ -80,69 +103,78 @@ func randomUID(r *rand.Rand) string {
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// setReplicaSetFields sets the fields that the pods of a ReplicaSet have in common.
-func (m *podBuilder) setReplicaSetFields(pod *corev1.Pod, set int) {
-	m.service = fmt.Sprintf("service-%d", set)
-	m.team = fmt.Sprintf("team-%d", set%97)
-	m.hash = randomHex(m.set, 10)
+// setReplicaSetFields sets the fields that the pods of a ReplicaSet have in
+// common.
+func (b *podBuilder) setReplicaSetFields(pod *corev1.Pod, set int) {
+	b.service = fmt.Sprintf("service-%d", set)
+	team := fmt.Sprintf("team-%d", set%97)
+	hash := randomHex(b.set, 10)
 	version := fmt.Sprintf("v1.%d.%d", set%7, set%11)
-	pod.Namespace = m.team
-	pod.GenerateName = m.service + "-" + m.hash + "-"
-	for name, value := range map[string]string{
-		"app": m.service, "app.kubernetes.io/instance": m.service + "-prod", "app.kubernetes.io/name": m.service,
-		"app.kubernetes.io/version": version, "pod-template-hash": m.hash, "team": m.team,
-	} {
-		pod.Labels[name] = value
-	}
-	pod.Annotations["checksum/config"] = randomHex(m.set, 32)
-	pod.Annotations["kubectl.kubernetes.io/default-container"] = m.service
+
+	pod.Namespace = team
+	pod.GenerateName = b.service + "-" + hash + "-"
+	maps.Copy(pod.Labels, map[string]string{
+		"app":                        b.service,
+		"app.kubernetes.io/instance": b.service + "-prod",
+		"app.kubernetes.io/name":     b.service,
+		"app.kubernetes.io/version":  version,
+		"pod-template-hash":          hash,
+		"team":                       team,
+	})
+	pod.Annotations["checksum/config"] = randomHex(b.set, 32)
+	pod.Annotations["kubectl.kubernetes.io/default-container"] = b.service
+
 	owner := &pod.OwnerReferences[0]
-	owner.Name = m.service + "-" + m.hash
-	owner.UID = types.UID(randomUID(m.set))
-	m.setContainer(pod, "registry.example.com/"+m.team+"/"+m.service+":"+version)
+	owner.Name = b.service + "-" + hash
+	owner.UID = types.UID(randomUID(b.set))
+
+	b.setContainer(pod, "registry.example.com/"+team+"/"+b.service+":"+version)
 }
 
-// setContainer sets the main container.
-func (m *podBuilder) setContainer(pod *corev1.Pod, image string) {
+// setContainer sets the main container and its status, and the other parts of
+// the spec that name the service.
+func (b *podBuilder) setContainer(pod *corev1.Pod, image string) {
 	c := &pod.Spec.Containers[0]
-	c.Name = m.service
+	c.Name = b.service
 	c.Image = image
 	for i := range c.Env {
 		e := &c.Env[i]
 		switch {
 		case strings.HasPrefix(e.Name, "SETTING_"):
-			e.Name = fmt.Sprintf("SETTING_%d_%s", i, randomHex(m.set, 2))
-			e.Value = "value-" + randomHex(m.set, 16) + "-of-" + m.service
+			e.Name = fmt.Sprintf("SETTING_%d_%s", i, randomHex(b.set, 2))
+			e.Value = "value-" + randomHex(b.set, 16) + "-of-" + b.service
 		case e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil:
-			e.ValueFrom.SecretKeyRef.Name = m.service + "-db"
+			e.ValueFrom.SecretKeyRef.Name = b.service + "-db"
 		}
 	}
+
 	for i := range pod.Spec.Containers[1].Env {
 		if e := &pod.Spec.Containers[1].Env[i]; e.Name == "ISTIO_META_WORKLOAD_NAME" {
-			e.Value = m.service
+			e.Value = b.service
 		}
 	}
-	pod.Spec.ServiceAccountName = m.service
-	pod.Spec.DeprecatedServiceAccount = m.service
-	pod.Spec.Volumes[0].ConfigMap.Name = m.service + "-config"
+	pod.Spec.ServiceAccountName = b.service
+	pod.Spec.DeprecatedServiceAccount = b.service
+	pod.Spec.Volumes[0].ConfigMap.Name = b.service + "-config"
+
 	status := &pod.Status.ContainerStatuses[0]
-	status.Name = m.service
+	status.Name = b.service
 	status.Image = image
-	status.ImageID = image[:strings.LastIndexByte(image, ':')] + "@sha256:" + randomHex(m.set, 64)
+	status.ImageID = image[:strings.LastIndexByte(image, ':')] + "@sha256:" + randomHex(b.set, 64)
 }
 
-// setIdentity sets the unique fields of a pod. The name suffixes differ, because they
-// are multiples of an odd number modulo 2^20.
-func (m *podBuilder) setIdentity(pod *corev1.Pod, i, suffix, generation int) {
+// setIdentity sets the name, UID, resourceVersion and time of creation.
+func (b *podBuilder) setIdentity(pod *corev1.Pod, i, suffix, generation int) {
 	pod.Name = fmt.Sprintf("%s%05x", pod.GenerateName, suffix)
-	pod.UID = types.UID(randomUID(m.own))
+	pod.UID = types.UID(randomUID(b.own))
 	pod.ResourceVersion = fmt.Sprint(100_000 + i + generation*10_000_000)
-	m.created = time.Date(2026, 5, 28, 20, 26, 47, 0, time.UTC).Add(time.Duration(i) * time.Second)
-	pod.CreationTimestamp = metav1.NewTime(m.created)
+	b.created = time.Date(2026, 5, 28, 20, 26, 47, 0, time.UTC).Add(time.Duration(i) * time.Second)
+	pod.CreationTimestamp = metav1.NewTime(b.created)
 }
 
-func (m *podBuilder) setSpec(pod *corev1.Pod, i int) {
-	token := "kube-api-access-" + randomHex(m.own, 5)
+// setSpec renames the token's volume, and assigns the pod to a node.
+func (b *podBuilder) setSpec(pod *corev1.Pod, i int) {
+	token := "kube-api-access-" + randomHex(b.own, 5)
 	old := pod.Spec.Volumes[len(pod.Spec.Volumes)-1].Name
 	pod.Spec.Volumes[len(pod.Spec.Volumes)-1].Name = token
 	for c := range pod.Spec.Containers {
@@ -152,28 +184,38 @@ func (m *podBuilder) setSpec(pod *corev1.Pod, i int) {
 			}
 		}
 	}
-	node := i % 5003
-	pod.Spec.NodeName = fmt.Sprintf("ip-10-0-%d-%d.ec2.internal", node/250, node%250)
-	pod.Status.HostIP = fmt.Sprintf("10.0.%d.%d", node/250, node%250)
+
+	const nodes, nodesPerSubnet = 5003, 250
+	node := i % nodes
+	subnet := node / nodesPerSubnet
+	host := node % nodesPerSubnet
+	pod.Spec.NodeName = fmt.Sprintf("ip-10-0-%d-%d.ec2.internal", subnet, host)
+	pod.Status.HostIP = fmt.Sprintf("10.0.%d.%d", subnet, host)
 }
 
-// setStatus sets the times, addresses and container IDs. now differs for each version.
-func (m *podBuilder) setStatus(pod *corev1.Pod, i int, now *rand.Rand) {
+// setStatus sets the times, addresses and container IDs.
+func (b *podBuilder) setStatus(pod *corev1.Pod, generation *rand.Rand) {
 	at := func(seconds int) metav1.Time {
-		return metav1.NewTime(m.created.Add(time.Duration(seconds) * time.Second))
+		return metav1.NewTime(b.created.Add(time.Duration(seconds) * time.Second))
 	}
-	changed := 10 + now.IntN(1_000_000)
+
+	// Generations differ only in when the third and fourth conditions, Ready and
+	// ContainersReady, last changed.
+	changed := 10 + generation.IntN(1_000_000)
 	for c, seconds := range []int{2, 1, changed, changed, 0} {
 		pod.Status.Conditions[c].LastTransitionTime = at(seconds)
 	}
 	start := at(0)
 	pod.Status.StartTime = &start
+
 	pod.Status.HostIPs = []corev1.HostIP{{IP: pod.Status.HostIP}}
-	pod.Status.PodIP = fmt.Sprintf("10.%d.%d.%d", 32+m.own.IntN(96), m.own.IntN(256), 1+m.own.IntN(254))
+	pod.Status.PodIP = fmt.Sprintf("10.%d.%d.%d",
+		32+b.own.IntN(96), b.own.IntN(256), 1+b.own.IntN(254))
 	pod.Status.PodIPs = []corev1.PodIP{{IP: pod.Status.PodIP}}
+
 	for c := range pod.Status.ContainerStatuses {
 		status := &pod.Status.ContainerStatuses[c]
-		status.ContainerID = "containerd://" + randomHex(m.own, 64)
+		status.ContainerID = "containerd://" + randomHex(b.own, 64)
 		status.State.Running.StartedAt = at(3)
 	}
 }
@@ -188,11 +230,16 @@ func List(protobuf bool, pods ...*corev1.Pod) ([]byte, error) {
 	if !protobuf {
 		return json.Marshal(list)
 	}
+
+	// In protobuf, a magic number and an envelope with the kind surround the list.
 	raw, err := list.Marshal()
 	if err != nil {
 		return nil, err
 	}
-	unknown := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: list.APIVersion, Kind: list.Kind}, Raw: raw}
+	unknown := runtime.Unknown{
+		TypeMeta: runtime.TypeMeta{APIVersion: list.APIVersion, Kind: list.Kind},
+		Raw:      raw,
+	}
 	body, err := unknown.Marshal()
 	return append([]byte("k8s\x00"), body...), err
 }
