@@ -1,9 +1,11 @@
-// Package randtest gives random tests their seeds. A test that fails prints the command that repeats its seed:
+// Package randtest gives random tests their seeds. A test that fails prints the
+// command that repeats its seed:
 //
 //	HARK_SEED=42 go test -C internal/encoding/wire -count=1 -run '^TestName$'
 //
-// HARK_SEED is an environment variable and no flag, so that it also works for several packages at once. A seed
-// fixes the choices of the test, but not the order of goroutines, or the jitter in the code under test.
+// HARK_SEED is an environment variable rather than a flag, so that it also
+// works for several packages at once. A seed fixes the choices of the test, but
+// not the order of goroutines, or the jitter in the code under test.
 package randtest
 
 import (
@@ -16,13 +18,15 @@ import (
 	"testing"
 )
 
-// Requested returns the seed in HARK_SEED. ok is false if that is empty. Any other text fails the test.
+// Requested returns the seed in HARK_SEED. ok is false if the variable is
+// empty. A value that is not a number fails the test.
 func Requested(t testing.TB) (seed uint64, ok bool) {
 	t.Helper()
 	text := os.Getenv("HARK_SEED")
 	if text == "" {
 		return 0, false
 	}
+
 	seed, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
 		t.Fatalf("HARK_SEED is no seed: %v", err)
@@ -30,7 +34,8 @@ func Requested(t testing.TB) (seed uint64, ok bool) {
 	return seed, true
 }
 
-// Seed returns the seed in HARK_SEED, or else a random one. It logs the command that repeats it.
+// Seed returns the seed in HARK_SEED, or else a random one. It logs the command
+// that repeats it.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed, ok := Requested(t)
@@ -41,13 +46,15 @@ func Seed(t testing.TB) uint64 {
 	return seed
 }
 
-// New returns a generator with the result of Seed. It is for one goroutine.
+// New returns a generator that is seeded by Seed. It is not safe for concurrent
+// use.
 func New(t testing.TB) *rand.Rand {
 	t.Helper()
 	return rand.New(rand.NewPCG(Seed(t), 0))
 }
 
-// Scaled returns the length of a long run, such as its number of seeds: a tenth with -short, but at least 1.
+// Scaled shortens a long run, such as its number of seeds. With -short it
+// returns a tenth of full, but at least 1. Otherwise it returns full.
 func Scaled[N int | uint64](full N) N {
 	if testing.Short() {
 		return max(full/10, 1)
@@ -55,7 +62,8 @@ func Scaled[N int | uint64](full N) N {
 	return full
 }
 
-// Run runs a subtest for each of Scaled(count) random seeds, or only for the one in HARK_SEED.
+// Run runs a subtest for each of Scaled(count) random seeds, or only for the
+// one in HARK_SEED.
 func Run(t *testing.T, count int, test func(t *testing.T, seed uint64)) {
 	t.Helper()
 	if _, ok := Requested(t); ok {
@@ -66,18 +74,23 @@ func Run(t *testing.T, count int, test func(t *testing.T, seed uint64)) {
 	}
 }
 
-// Command returns the shell command that runs the test with a seed, from the root of the repository.
+// Command returns the shell command that runs the test with a seed, from the
+// root of the repository.
 func Command(t testing.TB, seed uint64) string {
 	name, _, _ := strings.Cut(t.Name(), "/")
 	return fmt.Sprintf("HARK_SEED=%d go test -C %s -count=1 -run '^%s$'", seed, packageDir, name)
 }
 
-// packageDir is the folder of the package under test. It is found before a test can change the working directory.
+// packageDir is the folder of the package under test. It is found before a test
+// can change the working directory.
 var packageDir = findPackageDir()
 
-// findPackageDir returns the working directory, relative to the root of the repository if it is below that.
+// findPackageDir returns the working directory, relative to the root of the
+// repository if it is below that.
 func findPackageDir() string {
 	dir, _ := os.Getwd() // after an error the command only lacks its folder
+
+	// The root is the directory that contains this package.
 	for root := dir; root != filepath.Dir(root); root = filepath.Dir(root) {
 		if _, err := os.Stat(filepath.Join(root, "internal", "testing", "randtest")); err == nil {
 			relative, _ := filepath.Rel(root, dir) // root is above dir
@@ -87,7 +100,8 @@ func findPackageDir() string {
 	return dir
 }
 
-// SkipIfShort leaves out a test that takes seconds of CPU, and cannot be Scaled. make test-all runs it.
+// SkipIfShort skips a test under -short. Use it for tests that take seconds of
+// CPU and cannot be Scaled. "make test-all" runs them.
 func SkipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
