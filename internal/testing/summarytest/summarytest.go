@@ -1,5 +1,7 @@
-// Package summarytest tests the controller of package summary, and the same
-// controller written with controller-runtime.
+// Package summarytest holds the tests that two versions of one controller
+// share: examples/internal/summary on Hark, and e2e/conformance/summary on
+// controller-runtime. The controller maintains a ConfigMap named "summary",
+// which maps the Services of its namespace to their numbers of ready Pods.
 package summarytest
 
 import (
@@ -22,7 +24,11 @@ import (
 // server simulates Deployments and their Pods.
 func Test(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
 	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true, Story: &harktest.StoryOptions{}})
+		server := harktest.StartWith(t, harktest.Options{
+			InMemory: true,
+			Story:    &harktest.StoryOptions{},
+		})
+
 		ctx, stop := context.WithCancel(context.Background())
 		var running sync.WaitGroup
 		defer running.Wait()
@@ -32,30 +38,37 @@ func Test(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
 				t.Errorf("the controller ended with %v", err)
 			}
 		})
+
 		runScenario(t, server)
 	})
 }
 
 // Check tests a controller under crashes, failed writes and stale caches.
 func Check(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
-	web, service := newDeployment("web", 2), newService("web", map[string]string{"app": "web"})
+	web := newDeployment("web", 2)
+	service := newService("web", map[string]string{"app": "web"})
+	scaleToOne := func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(1)) }
+
 	harktest.Check(t, harktest.Scenario{
 		Controller: run,
 		Steps: []harktest.Step{
 			harktest.CreateStep(service),
 			harktest.CreateStep(web),
-			harktest.ChangeStep("scale to 1", web, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(1)) }),
+			harktest.ChangeStep("scale to 1", web, scaleToOne),
 			harktest.DeleteStep(web),
 			harktest.DeleteStep(service),
 		},
 	})
 }
 
+// runScenario changes the cluster in steps, and checks the summary after each.
 func runScenario(t *testing.T, server *harktest.Server) {
-	summary := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "summary"}}
+	summary := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "summary"},
+	}
 	want := func(when string, want map[string]string) {
 		t.Helper()
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // of virtual time, for pods and controller to settle
 		synctest.Wait()
 		if err := server.Get(t.Context(), summary); err != nil || !maps.Equal(summary.Data, want) {
 			t.Fatalf("%s: summary %v, %v; want %v", when, summary.Data, err, want)
@@ -67,6 +80,7 @@ func runScenario(t *testing.T, server *harktest.Server) {
 			t.Fatal(err)
 		}
 	}
+
 	web := newDeployment("web", 2)
 	must(server.Create(t.Context(), web))
 	must(server.Create(t.Context(), newDeployment("other", 1)))
@@ -78,7 +92,9 @@ func runScenario(t *testing.T, server *harktest.Server) {
 	must(server.Delete(t.Context(), summary))
 	want("deleted by somebody", map[string]string{"web": "2", "empty": "0"})
 
-	must(server.Change(t.Context(), summary, func() { summary.Data = map[string]string{"web": "100", "more": "1"} }))
+	must(server.Change(t.Context(), summary, func() {
+		summary.Data = map[string]string{"web": "100", "more": "1"}
+	}))
 	want("changed by somebody", map[string]string{"web": "2", "empty": "0"})
 
 	must(server.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(5)) }))
@@ -105,7 +121,9 @@ func newDeployment(name string, replicas int32) *appsv1.Deployment {
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: labels},
-				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "nginx:1.27"}}},
+				Spec: corev1.PodSpec{
+					Containers: []corev1.Container{{Name: "web", Image: "nginx:1.27"}},
+				},
 			},
 		},
 	}
