@@ -1,5 +1,8 @@
-// Package writetest checks that informers show every sort of own write while their watches are late. It runs
-// on harktest and on a real server.
+// Package writetest checks read-your-writes: informers must show every sort of
+// write that their own process makes, even while their watches are late. It
+// freezes the watches, makes one write after another, and compares the
+// informers with the server after each. It runs on harktest and on a real
+// server.
 package writetest
 
 import (
@@ -30,7 +33,7 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Options of Run.
+// Options configures Run.
 type Options struct {
 	// ContentType of the typed client.
 	ContentType string
@@ -40,7 +43,8 @@ type Options struct {
 	Eviction bool
 }
 
-// process has informers, and clients that are made from their configuration.
+// process stands for the program under test. It has informers, and clients
+// whose writes those must show.
 type process struct {
 	t         *testing.T
 	ctx       context.Context
@@ -49,9 +53,11 @@ type process struct {
 	factory   *informer.Factory
 	caches    []cache
 
+	// The informers see the responses that these clients receive.
 	typed    kubernetes.Interface
 	dynamic  dynamic.Interface
 	metadata metadata.Interface
+
 	// foreign is a client whose writes the informers get only by their watches.
 	foreign dynamic.Interface
 }
@@ -84,15 +90,22 @@ func Run(t *testing.T, config *rest.Config, o Options) {
 	defer stop()
 	p.must(p.factory.WaitSync(ctx))
 
+	p.runSteps(p.steps(o))
+}
+
+// runSteps runs the steps with frozen watches, and then lets those catch up.
+func (p *process) runSteps(steps []step) {
+	t := p.t
 	p.network.frozen.Lock()
 	thaw := sync.OnceFunc(p.network.frozen.Unlock)
 	defer thaw()
-	for _, s := range p.steps(o) {
+
+	for _, s := range steps {
 		p.network.lists.Store(0)
 		if err := s.write(); err != nil {
 			t.Fatalf("%s: %v", s.name, err)
 		}
-		if difference := p.compare(p.read(s.needs != response)); difference != "" {
+		if difference := p.compare(p.read(s.needs)); difference != "" {
 			t.Fatalf("after %s: %s", s.name, difference)
 		}
 		if lists := p.network.lists.Load(); s.needs != request && lists > 0 {
@@ -100,9 +113,10 @@ func Run(t *testing.T, config *rest.Config, o Options) {
 		}
 	}
 
+	// The late events must not bring back an older state.
 	thaw()
-	for range 20 { // the late events must not show an older state
-		if difference := p.compare(p.read(false)); difference != "" {
+	for range 20 {
+		if difference := p.compare(p.read(response)); difference != "" {
 			t.Fatalf("while the watches catch up: %s", difference)
 		}
 		time.Sleep(time.Millisecond)
@@ -111,13 +125,21 @@ func Run(t *testing.T, config *rest.Config, o Options) {
 
 func newProcess(t *testing.T, config *rest.Config, o Options) *process {
 	config = rest.CopyConfig(config)
-	config.QPS = -1
-	p := &process{t: t, ctx: t.Context(), namespace: o.Namespace, network: &network{}, foreign: dynamic.NewForConfigOrDie(config)}
+	config.QPS = -1 // no rate limit
+	p := &process{
+		t:         t,
+		ctx:       t.Context(),
+		namespace: o.Namespace,
+		network:   &network{},
+		foreign:   dynamic.NewForConfigOrDie(config), // bypasses the network below
+	}
+
 	flaky.Install(config, flaky.Intercept(p.network.intercept))
 	client, err := kube.New(config, kube.Options{RediscoverInterval: time.Millisecond})
 	p.must(err)
 	t.Cleanup(client.CloseIdle)
-	p.factory = informer.NewFactory(client, informer.Options{Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	logger := slog.New(slog.NewTextHandler(t.Output(), nil))
+	p.factory = informer.NewFactory(client, informer.Options{Logger: logger})
 
 	typedConfig := client.Config()
 	typedConfig.ContentType = o.ContentType
@@ -135,44 +157,67 @@ func (p *process) must(err error) {
 	}
 }
 
-// watchInAllWays adds informers for a resource. T is its Go type.
-func watchInAllWays[T any](p *process, resource schema.GroupVersionResource, kind, fieldSelector string) {
+// watchInAllWays adds informers for a resource, with various types and
+// selectors. T is the resource's Go type.
+func watchInAllWays[T any](
+	p *process, resource schema.GroupVersionResource, kind, fieldSelector string,
+) {
 	gvk := resource.GroupVersion().WithKind(kind)
 	own := kube.SourceOptions{Namespace: p.namespace}
 	if resource == namespaces {
 		own = kube.SourceOptions{FieldSelector: "metadata.name=" + p.namespace}
 		fieldSelector += "," + own.FieldSelector
 	}
+
 	selected := own
 	selected.LabelSelector = "color=red"
 	selected.DropManagedFields = true
 	watchAs[T](p, resource, gvk, own)
 	watchAs[T](p, resource, gvk, selected)
 	watchAs[metav1.PartialObjectMetadata](p, resource, gvk, selected)
-	if resource == configMaps { // the others show that the usual writes need no request
+
+	// ConfigMaps show that the usual writes cause no list, so they do without
+	// the informers below. They get one for another namespace instead.
+	if resource == configMaps {
 		watchAs[T](p, resource, gvk, kube.SourceOptions{Namespace: "kube-node-lease"})
 		return
 	}
+
 	watchAs[unstructured.Unstructured](p, resource, gvk, own)
 	own.FieldSelector = fieldSelector
 	watchAs[T](p, resource, gvk, own)
 	watchAs[metav1.PartialObjectMetadata](p, resource, gvk, own)
 }
 
-func watchAs[T any](p *process, resource schema.GroupVersionResource, gvk schema.GroupVersionKind, o kube.SourceOptions) {
-	i, err := informer.Select[T](p.ctx, p.factory, gvk, o)
+// watchAs adds one informer of the type T to p.caches.
+func watchAs[T any](
+	p *process,
+	resource schema.GroupVersionResource,
+	gvk schema.GroupVersionKind,
+	o kube.SourceOptions,
+) {
+	inf, err := informer.Select[T](p.ctx, p.factory, gvk, o)
 	p.must(err)
+
+	// The server's objects are always unstructured. Their version and spec are
+	// compared only if the informer's are too.
 	_, isUnstructured := any(new(T)).(*unstructured.Unstructured)
 	describe := func(object metav1.Object) string {
-		line := fmt.Sprintf("%s@%s %v managed=%t", object.GetName(), object.GetResourceVersion(), object.GetLabels(), len(object.GetManagedFields()) > 0)
+		line := fmt.Sprintf("%s@%s %v managed=%t", object.GetName(), object.GetResourceVersion(),
+			object.GetLabels(), len(object.GetManagedFields()) > 0)
 		if whole, ok := object.(*unstructured.Unstructured); ok && isUnstructured {
 			line += fmt.Sprint(" ", whole.GetAPIVersion(), " ", whole.Object["spec"])
 		}
 		return line
 	}
-	c := cache{name: fmt.Sprintf("%s as %T with %+v", resource.Resource, *new(T), o), resource: resource, options: o}
+
+	c := cache{
+		name:     fmt.Sprintf("%s as %T with %+v", resource.Resource, *new(T), o),
+		resource: resource,
+		options:  o,
+	}
 	c.list = func() (lines []string, err error) {
-		objects, err := i.List(p.ctx, "", nil)
+		objects, err := inf.List(p.ctx, "", nil)
 		for _, object := range objects {
 			lines = append(lines, describe(any(object).(metav1.Object)))
 		}
@@ -187,42 +232,41 @@ func watchAs[T any](p *process, resource schema.GroupVersionResource, gvk schema
 	p.caches = append(p.caches, c)
 }
 
-// read lists all informers at once. With mayThaw, the frozen watches run after a moment, until all reads have returned.
-func (p *process) read(mayThaw bool) [][]string {
+// read lists all informers at once, and returns the lines of each. If they need
+// more than the response to the last write, it may thaw the watches meanwhile.
+func (p *process) read(needs need) [][]string {
 	lines := make([][]string, len(p.caches))
 	errs := make([]error, len(p.caches))
 	var reading sync.WaitGroup
 	for i, c := range p.caches {
 		reading.Go(func() { lines[i], errs[i] = c.list() })
 	}
-	if mayThaw {
-		thawed := make(chan struct{})
-		timer := time.AfterFunc(50*time.Millisecond, func() {
-			p.network.frozen.Unlock()
-			close(thawed)
-		})
-		reading.Wait()
-		if !timer.Stop() {
-			<-thawed
-			p.network.frozen.Lock()
-		}
+
+	if needs != response {
+		p.network.thawIfBlocked(reading.Wait)
 	}
 	reading.Wait()
 	p.must(errors.Join(errs...))
 	return lines
 }
 
-// compare returns the first difference between the result of read and the server, or "".
+// compare returns the first difference between the result of read and the
+// server, or "".
 func (p *process) compare(lines [][]string) string {
 	for i, c := range p.caches {
 		got := lines[i]
-		options := metav1.ListOptions{LabelSelector: c.options.LabelSelector, FieldSelector: c.options.FieldSelector}
-		list, err := p.foreign.Resource(c.resource).Namespace(c.options.Namespace).List(p.ctx, options)
+		api := p.foreign.Resource(c.resource).Namespace(c.options.Namespace)
+		list, err := api.List(p.ctx, metav1.ListOptions{
+			LabelSelector: c.options.LabelSelector,
+			FieldSelector: c.options.FieldSelector,
+		})
 		p.must(err)
+
 		var want []string
 		for _, object := range list.Items {
 			want = append(want, c.describe(&object))
 		}
+
 		slices.Sort(got)
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
@@ -232,7 +276,8 @@ func (p *process) compare(lines [][]string) string {
 	return ""
 }
 
-// network holds the events of watches back while frozen is locked, and counts lists.
+// network holds the events of watches back while frozen is locked, and counts
+// lists.
 type network struct {
 	frozen sync.RWMutex
 	lists  atomic.Int32
@@ -244,10 +289,28 @@ func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Resp
 	case err != nil, r.Method != http.MethodGet:
 	case r.URL.Query().Has("watch"):
 		flaky.OnRead(answer, n.waitForThaw)
-	case strings.HasSuffix(r.URL.Path, "s"): // the names of the objects do not end so
+	case strings.HasSuffix(r.URL.Path, "s"):
+		// This is a list, because the steps get no object whose name ends in "s".
 		n.lists.Add(1)
 	}
 	return answer, err
+}
+
+// thawIfBlocked calls wait, and lets the watches run if it does not return
+// promptly. The pause exposes a read that returns stale data instead of
+// waiting. The network is frozen before and after the call.
+func (n *network) thawIfBlocked(wait func()) {
+	thawed := make(chan struct{})
+	timer := time.AfterFunc(50*time.Millisecond, func() {
+		n.frozen.Unlock()
+		close(thawed)
+	})
+
+	wait()
+	if !timer.Stop() {
+		<-thawed
+		n.frozen.Lock()
+	}
 }
 
 func (n *network) waitForThaw(int) {
