@@ -27,7 +27,8 @@ import (
 	"github.com/gocampus/hark/observe/dash"
 )
 
-// operatorName is also the name of the operator's namespace, ServiceAccount and Lease.
+// operatorName is also the name of the operator's namespace, ServiceAccount and
+// Lease.
 const operatorName = "pool-operator"
 
 type options struct {
@@ -39,9 +40,12 @@ func main() {
 	var o options
 	flag.StringVar(&o.metrics, "metrics", ":8080", "address for /metrics")
 	flag.StringVar(&o.probes, "probes", ":8081", "address for /healthz and /readyz")
-	flag.StringVar(&o.dashboard, "dashboard", "localhost:8088", "address for the dashboard, which needs no login")
-	flag.StringVar(&o.webhook.CertDir, "webhook-certs", "", "directory with tls.crt and tls.key; without it the webhook is off")
+	flag.StringVar(&o.dashboard, "dashboard", "localhost:8088",
+		"address for the dashboard, which needs no login")
+	flag.StringVar(&o.webhook.CertDir, "webhook-certs", "",
+		"directory with tls.crt and tls.key; without it the webhook is off")
 	flag.Parse()
+
 	ctrl.SetLogger(klog.Background())
 	if err := run(ctrl.SetupSignalHandler(), ctrl.GetConfigOrDie(), o); err != nil {
 		ctrl.Log.Error(err, "the operator has stopped")
@@ -56,7 +60,7 @@ func newScheme() *runtime.Scheme {
 	return scheme
 }
 
-// run works until ctx ends.
+// run sets up the manager, and runs it until ctx ends.
 func run(ctx context.Context, config *rest.Config, o options) error {
 	board := dash.New(dash.Options{Program: operatorName})
 	mgr, err := harkctrl.NewManager(config, ctrl.Options{ // was ctrl.NewManager
@@ -72,10 +76,26 @@ func run(ctx context.Context, config *rest.Config, o options) error {
 		return err
 	}
 
-	reconciler := &controller.PoolReconciler{Client: mgr.GetClient(), Recorder: mgr.GetEventRecorder(operatorName)}
+	reconciler := &controller.PoolReconciler{
+		Client:   mgr.GetClient(),
+		Recorder: mgr.GetEventRecorder(operatorName),
+	}
 	if err := reconciler.SetupWithManager(mgr); err != nil {
 		return err
 	}
+	if err := addWebhookAndProbes(mgr, o); err != nil {
+		return err
+	}
+	if err := addDashboard(mgr, o.dashboard, board); err != nil {
+		return err
+	}
+
+	return mgr.Start(ctx)
+}
+
+// addWebhookAndProbes adds the health probes, and the webhook if it has
+// certificates. In that case the operator is ready only once the webhook is.
+func addWebhookAndProbes(mgr ctrl.Manager, o options) error {
 	isReady := healthz.Ping
 	if o.webhook.CertDir != "" {
 		if err := webhook.SetupWithManager(mgr); err != nil {
@@ -83,12 +103,19 @@ func run(ctx context.Context, config *rest.Config, o options) error {
 		}
 		isReady = mgr.GetWebhookServer().StartedChecker()
 	}
-	if err := errors.Join(mgr.AddHealthzCheck("ping", healthz.Ping), mgr.AddReadyzCheck("started", isReady)); err != nil {
-		return err
-	}
-	server := &http.Server{Addr: o.dashboard, Handler: board, ReadHeaderTimeout: 10 * time.Second}
-	if err := mgr.Add(&manager.Server{Name: "dashboard", Server: server, ShutdownTimeout: new(time.Second)}); err != nil {
-		return err
-	}
-	return mgr.Start(ctx)
+
+	return errors.Join(
+		mgr.AddHealthzCheck("ping", healthz.Ping),
+		mgr.AddReadyzCheck("started", isReady),
+	)
+}
+
+// addDashboard serves Hark's dashboard for as long as the manager runs.
+func addDashboard(mgr ctrl.Manager, address string, board http.Handler) error {
+	server := &http.Server{Addr: address, Handler: board, ReadHeaderTimeout: 10 * time.Second}
+	return mgr.Add(&manager.Server{
+		Name:            "dashboard",
+		Server:          server,
+		ShutdownTimeout: new(time.Second),
+	})
 }

@@ -1,4 +1,5 @@
-// Package controller keeps the pods of each Pool. It does not import Hark.
+// Package controller maintains the pods of each Pool. The reconciler is plain
+// controller-runtime code: only setup.go imports Hark.
 package controller
 
 import (
@@ -18,13 +19,17 @@ import (
 	examplev1 "github.com/gocampus/hark/controllerruntime/example/internal/api/v1"
 )
 
-// The labels of a pod have the UID of its Pool, and the revision that it was made for.
+// The labels of a pod hold the UID of its Pool, and the revision that it was
+// created for.
 const (
 	poolLabel     = "example.com/pool"
 	revisionLabel = "example.com/revision"
 )
 
-var podsCreated = prometheus.NewCounter(prometheus.CounterOpts{Name: "pool_pods_created_total", Help: "Pods created for Pools"})
+var podsCreated = prometheus.NewCounter(prometheus.CounterOpts{
+	Name: "pool_pods_created_total",
+	Help: "Pods created for Pools",
+})
 
 func init() { metrics.Registry.MustRegister(podsCreated) }
 
@@ -34,10 +39,13 @@ type PoolReconciler struct {
 	Recorder events.EventRecorder
 }
 
-// Reconcile creates and deletes pods until the Pool has the desired number, all of the current revision.
+// Reconcile creates and deletes pods until the Pool has the desired number, all
+// of the current revision.
 //
-// It trusts the list of pods. With a cache that lags behind its own writes, it would create too many, because their names are
-// generated. So on stock controller-runtime it would need expectations, as the ReplicaSet controller has.
+// It trusts the list of pods. With a cache that lags behind its own writes, it
+// would create too many, because their names are generated. So on stock
+// controller-runtime it would need expectations, as the ReplicaSet controller
+// has.
 func (r *PoolReconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	var pool examplev1.Pool
 	if err := r.Get(ctx, request.NamespacedName, &pool); err != nil {
@@ -48,9 +56,11 @@ func (r *PoolReconciler) Reconcile(ctx context.Context, request ctrl.Request) (c
 	}
 
 	var secret corev1.Secret
-	err := r.Get(ctx, client.ObjectKey{Namespace: pool.Namespace, Name: pool.Spec.SecretName}, &secret)
+	secretKey := client.ObjectKey{Namespace: pool.Namespace, Name: pool.Spec.SecretName}
+	err := r.Get(ctx, secretKey, &secret)
 	if apierrors.IsNotFound(err) {
-		r.Recorder.Eventf(&pool, nil, corev1.EventTypeWarning, "SecretMissing", "ReadSecret", "Waiting for the Secret %s", pool.Spec.SecretName)
+		r.Recorder.Eventf(&pool, nil, corev1.EventTypeWarning, "SecretMissing", "ReadSecret",
+			"Waiting for the Secret %s", pool.Spec.SecretName)
 		return ctrl.Result{}, nil // its creation causes the next reconcile
 	}
 	if err != nil {
@@ -76,18 +86,24 @@ func (r *PoolReconciler) Reconcile(ctx context.Context, request ctrl.Request) (c
 	return ctrl.Result{}, r.Status().Update(ctx, &pool)
 }
 
-// revisionOf hashes the version of the Secret rather than the token, because everybody who can read pods sees the result.
+// revisionOf hashes the version of the Secret rather than the token, because
+// everybody who can read pods sees the result.
 func revisionOf(pool *examplev1.Pool, secret *corev1.Secret) string {
 	sum := sha256.Sum256(fmt.Appendln(nil, pool.Spec.Image, secret.UID, secret.ResourceVersion))
 	return fmt.Sprintf("%x", sum[:5])
 }
 
-// deleteSurplusPods deletes the pods of other revisions and those beyond the desired number. It returns how many are left.
-func (r *PoolReconciler) deleteSurplusPods(ctx context.Context, pool *examplev1.Pool, revision string) (kept int32, err error) {
+// deleteSurplusPods deletes the pods of other revisions and those beyond the
+// desired number. It returns how many are left.
+func (r *PoolReconciler) deleteSurplusPods(
+	ctx context.Context, pool *examplev1.Pool, revision string,
+) (kept int32, err error) {
 	var pods corev1.PodList
-	if err := r.List(ctx, &pods, client.InNamespace(pool.Namespace), client.MatchingLabels{poolLabel: string(pool.UID)}); err != nil {
+	ofPool := client.MatchingLabels{poolLabel: string(pool.UID)}
+	if err := r.List(ctx, &pods, client.InNamespace(pool.Namespace), ofPool); err != nil {
 		return 0, err
 	}
+
 	for _, pod := range pods.Items {
 		if pod.DeletionTimestamp != nil || !metav1.IsControlledBy(&pod, pool) {
 			continue
@@ -103,10 +119,30 @@ func (r *PoolReconciler) deleteSurplusPods(ctx context.Context, pool *examplev1.
 	return kept, nil
 }
 
-func (r *PoolReconciler) createPod(ctx context.Context, pool *examplev1.Pool, revision string) error {
+// createPod adds one pod to the Pool, and reports it in a metric and an Event.
+func (r *PoolReconciler) createPod(
+	ctx context.Context, pool *examplev1.Pool, revision string,
+) error {
+	pod := newPod(pool, revision)
+	if err := ctrl.SetControllerReference(pool, pod, r.Scheme()); err != nil {
+		return err
+	}
+	if err := r.Create(ctx, pod); err != nil {
+		return err
+	}
+
+	podsCreated.Inc()
+	r.Recorder.Eventf(pool, pod, corev1.EventTypeNormal, "PodCreated", "CreatePod",
+		"Created the pod %s", pod.Name)
+	return nil
+}
+
+func newPod(pool *examplev1.Pool, revision string) *corev1.Pod {
 	token := &corev1.SecretKeySelector{Key: examplev1.TokenKey}
 	token.Name = pool.Spec.SecretName
-	pod := &corev1.Pod{
+	env := corev1.EnvVar{Name: "TOKEN", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: token}}
+
+	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace:    pool.Namespace,
 			GenerateName: pool.Name + "-",
@@ -115,16 +151,7 @@ func (r *PoolReconciler) createPod(ctx context.Context, pool *examplev1.Pool, re
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{
 			Name:  "worker",
 			Image: pool.Spec.Image,
-			Env:   []corev1.EnvVar{{Name: "TOKEN", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: token}}},
+			Env:   []corev1.EnvVar{env},
 		}}},
 	}
-	if err := ctrl.SetControllerReference(pool, pod, r.Scheme()); err != nil {
-		return err
-	}
-	if err := r.Create(ctx, pod); err != nil {
-		return err
-	}
-	podsCreated.Inc()
-	r.Recorder.Eventf(pool, pod, corev1.EventTypeNormal, "PodCreated", "CreatePod", "Created the pod %s", pod.Name)
-	return nil
 }

@@ -12,13 +12,19 @@ import (
 
 // SetupWithManager adds the controller to a manager of harkctrl.NewManager.
 //
-// The wrapper replaces a watch of Secrets with its index and mapping: a Pool is reconciled when the Secret that it has read
-// changes, and the cache keeps the content of only those Secrets. The queue is fair to namespaces. Both are optional.
+// The wrapper replaces a watch of Secrets with its index and mapping: a Pool is
+// reconciled when the Secret that it has read changes, and the cache keeps the
+// content of only those Secrets. The queue is fair to namespaces. Both are
+// optional.
 func (r *PoolReconciler) SetupWithManager(mgr ctrl.Manager) error {
-	wrapper, err := harkctrl.Wrap(mgr, r, harkctrl.WrapOptions{For: &examplev1.Pool{}, OnDemand: []client.Object{&corev1.Secret{}}})
+	wrapper, err := harkctrl.Wrap(mgr, r, harkctrl.WrapOptions{
+		For:      &examplev1.Pool{},
+		OnDemand: []client.Object{&corev1.Secret{}},
+	})
 	if err != nil {
 		return err
 	}
+
 	return ctrl.NewControllerManagedBy(mgr).
 		For(&examplev1.Pool{}).
 		Owns(&corev1.Pod{}).

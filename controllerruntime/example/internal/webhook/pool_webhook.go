@@ -1,4 +1,5 @@
-// Package webhook validates Pools. config/webhook registers it with the API server.
+// Package webhook validates Pools. config/webhook registers it with the API
+// server.
 package webhook
 
 import (
@@ -16,19 +17,26 @@ import (
 
 // SetupWithManager adds the webhook to the manager's server.
 func SetupWithManager(mgr ctrl.Manager) error {
-	return ctrl.NewWebhookManagedBy(mgr, &examplev1.Pool{}).WithValidator(poolValidator{mgr.GetClient()}).Complete()
+	return ctrl.NewWebhookManagedBy(mgr, &examplev1.Pool{}).
+		WithValidator(poolValidator{Reader: mgr.GetClient()}).
+		Complete()
 }
 
-// poolValidator rejects a Pool whose Secret has no token. It only warns of a missing Secret, which may be applied after the Pool.
+// poolValidator rejects a Pool whose Secret has no token. It only warns of a
+// missing Secret, which may be applied after the Pool.
 type poolValidator struct{ client.Reader }
 
 // ValidateCreate implements admission.Validator.
-func (v poolValidator) ValidateCreate(ctx context.Context, pool *examplev1.Pool) (admission.Warnings, error) {
+func (v poolValidator) ValidateCreate(
+	ctx context.Context, pool *examplev1.Pool,
+) (admission.Warnings, error) {
 	var secret corev1.Secret
-	err := v.Get(ctx, client.ObjectKey{Namespace: pool.Namespace, Name: pool.Spec.SecretName}, &secret)
+	key := client.ObjectKey{Namespace: pool.Namespace, Name: pool.Spec.SecretName}
+	err := v.Get(ctx, key, &secret)
+
 	switch {
 	case apierrors.IsNotFound(err):
-		return admission.Warnings{fmt.Sprintf("the Secret %s does not exist yet", pool.Spec.SecretName)}, nil
+		return admission.Warnings{fmt.Sprintf("the Secret %s does not exist yet", key.Name)}, nil
 	case err != nil:
 		return nil, err
 	case len(secret.Data[examplev1.TokenKey]) == 0:
@@ -37,8 +45,11 @@ func (v poolValidator) ValidateCreate(ctx context.Context, pool *examplev1.Pool)
 	return nil, nil
 }
 
-// ValidateUpdate implements admission.Validator. A Secret that has lost its token does not block other updates.
-func (v poolValidator) ValidateUpdate(ctx context.Context, old, pool *examplev1.Pool) (admission.Warnings, error) {
+// ValidateUpdate implements admission.Validator. A Secret that has lost its
+// token does not block other updates.
+func (v poolValidator) ValidateUpdate(
+	ctx context.Context, old, pool *examplev1.Pool,
+) (admission.Warnings, error) {
 	if pool.Spec.SecretName == old.Spec.SecretName {
 		return nil, nil
 	}

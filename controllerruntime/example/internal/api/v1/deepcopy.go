@@ -6,7 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// A real project lets controller-gen write this file. It is short because the spec and the status have no pointers, slices or maps.
+// A real project lets controller-gen write this file. It is short because the
+// spec and the status have no pointers, slices or maps.
 
 // DeepCopy returns a copy that shares no memory with p.
 func (p *Pool) DeepCopy() *Pool {

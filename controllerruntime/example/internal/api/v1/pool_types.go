@@ -1,4 +1,4 @@
-// Package v1 has the custom resource Pool. config/crd has its CRD.
+// Package v1 defines the custom resource Pool. Its CRD is in config/crd.
 package v1
 
 import (
@@ -20,7 +20,8 @@ func AddToScheme(s *runtime.Scheme) error {
 // TokenKey is the key of the token in the Secret of a Pool.
 const TokenKey = "token"
 
-// Pool is a number of pods that share a token. They are replaced when the image or the Secret changes.
+// Pool is a number of pods that share a token. They are replaced when the image
+// or the Secret changes.
 type Pool struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitzero"`
@@ -33,7 +34,8 @@ type Pool struct {
 type PoolSpec struct {
 	Replicas int32  `json:"replicas"`
 	Image    string `json:"image"`
-	// SecretName names a Secret in the Pool's namespace. The pods get its TokenKey in the variable TOKEN.
+	// SecretName names a Secret in the Pool's namespace. The pods get its
+	// TokenKey in the variable TOKEN.
 	SecretName string `json:"secretName"`
 }
 
