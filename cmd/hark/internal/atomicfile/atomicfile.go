@@ -16,20 +16,25 @@ import (
 	"strings"
 )
 
-// maxLinks is the number of links that the system follows in one path.
+// maxLinks is the number of symbolic links that Linux follows in one path.
 const maxLinks = 40
 
-// Target returns the path of a file after all links. The file need not exist. The
-// path must not be cleaned, because ".." after a link starts at the link's target.
-// Target returns an error if the file is not a regular file. It also does so for a
-// link in /proc to an open file, such as /dev/stdout.
+// Target returns the path that Write would replace, after following all
+// symbolic links. The file need not exist. The caller must not clean the path,
+// because ".." after a link starts at the link's target.
+//
+// Target fails if the file is not a regular file, or if the path leads through
+// a link in /proc to an open file, as /dev/stdout does.
 func Target(path string) (string, error) {
 	at := path
 	for range maxLinks + 1 {
 		dir, name := filepath.Split(at)
-		if name == "" || name == "." || name == ".." {
+		namesDirectory := name == "" || name == "." || name == ".."
+		if namesDirectory {
 			return "", withPathInError(path, at, errDirectory)
 		}
+
+		// The dot turns an empty dir into the working directory.
 		dir, err := resolveDirectory(dir + ".")
 		if err != nil {
 			return "", withPathInError(path, at, err)
@@ -43,7 +48,7 @@ func Target(path string) (string, error) {
 			// The file is not a link, or does not exist.
 			return at, checkReplaceable(path, at)
 		case strings.HasPrefix(dir, "/proc/"):
-			return "", withPathInError(path, path, errMagic)
+			return "", withPathInError(path, path, errProcLink)
 		case filepath.IsAbs(to):
 			at = to
 		default:
@@ -54,10 +59,11 @@ func Target(path string) (string, error) {
 	return "", &fs.PathError{Op: "open", Path: path, Err: errors.New("too many links")}
 }
 
+// The reasons why a file cannot be replaced.
 var (
 	errDirectory = errors.New("is a directory")
 	errIrregular = errors.New("not a regular file")
-	errMagic     = errors.New("an open file without a path")
+	errProcLink  = errors.New("an open file without a path")
 )
 
 // resolveDirectory returns the path of a directory without links.
@@ -78,10 +84,11 @@ func resolveDirectory(path string) (string, error) {
 			return dir, nil
 		}
 	}
-	return "", errMagic
+	return "", errProcLink
 }
 
-// checkReplaceable returns an error if the file at a target cannot be replaced.
+// checkReplaceable returns an error if target exists and is not a regular file.
+// path is the caller's name for it.
 func checkReplaceable(path, target string) error {
 	found, err := os.Lstat(target)
 	switch {

@@ -145,7 +145,7 @@ func TestWrite_rejectsLinksToOpenFiles(t *testing.T) {
 	if err := os.Symlink(fmt.Sprintf("/proc/self/fd/%d", file.Fd()), link); err != nil {
 		t.Fatal(err)
 	}
-	if err := Write(link, []byte("new"), 0o600); err == nil || !strings.Contains(err.Error(), link+": "+errMagic.Error()) {
+	if err := Write(link, []byte("new"), 0o600); err == nil || !strings.Contains(err.Error(), link+": "+errProcLink.Error()) {
 		t.Errorf("%v; want that %s has no path", err, link)
 	}
 	t.Chdir(dir)
