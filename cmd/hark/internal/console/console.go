@@ -11,7 +11,8 @@ import (
 const plainWord = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%" +
 	string(filepath.Separator)
 
-// Quote quotes a path for a shell.
+// Quote returns a path as one word for a POSIX shell. It adds quotes only if
+// they are needed.
 func Quote(path string) string {
 	special := func(r rune) bool { return !strings.ContainsRune(plainWord, r) }
 	if path != "" && !strings.ContainsFunc(path, special) {

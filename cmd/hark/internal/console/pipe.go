@@ -12,16 +12,16 @@ import (
 // reader.
 var errReaderLeft = errors.New("nobody reads the output any more")
 
-// WhileRead returns a context that ends when standard output loses its reader, as
-// with "| head -1". stop ends the check and waits for it.
+// WhileRead returns a context that ends when out loses its reader, as standard
+// output does with "| head -1". That is detected only for pipes and sockets on
+// Unix. stop cancels the context, and waits for the goroutine that watches out.
 func WhileRead(
 	parent context.Context, out io.Writer,
 ) (ctx context.Context, stop context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 
-	file, isFile := out.(*os.File)
 	var watching sync.WaitGroup
-	if isFile {
+	if file, isFile := out.(*os.File); isFile {
 		watching.Go(func() {
 			if waitForBrokenPipe(ctx, file) {
 				cancel(errReaderLeft)

@@ -28,24 +28,33 @@ func waitForBrokenPipe(ctx context.Context, out *os.File) bool {
 	}
 
 	// Poll cannot wait for a context, so the end of ctx closes a second pipe.
-	ended, end, err := os.Pipe()
+	cancelReader, cancelWriter, err := os.Pipe()
 	if err != nil {
 		return false
 	}
-	defer ended.Close()
-	stop := context.AfterFunc(ctx, func() { _ = end.Close() })
+	defer cancelReader.Close()
+	stop := context.AfterFunc(ctx, func() { _ = cancelWriter.Close() })
 	defer func() {
 		if stop() {
-			_ = end.Close()
+			_ = cancelWriter.Close()
 		}
 	}()
 
+	return pollForHangUp(out, cancelReader)
+}
+
+// pollForHangUp blocks until the other end of out or of cancel is closed. It
+// returns true for out, and false for cancel or after an error.
+func pollForHangUp(out, cancel *os.File) bool {
+	const noTimeout = -1
+
 	// Errors and hang-ups are reported even if no events are requested.
-	polled := []unix.PollFd{{Fd: int32(out.Fd())}, {Fd: int32(ended.Fd())}}
+	polled := []unix.PollFd{{Fd: int32(out.Fd())}, {Fd: int32(cancel.Fd())}}
 	for {
-		_, err := unix.Poll(polled, -1)
+		_, err := unix.Poll(polled, noTimeout)
 		switch {
 		case err == unix.EINTR:
+			// A signal interrupted the call, so repeat it.
 		case err != nil || polled[1].Revents != 0:
 			return false
 		case polled[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0:

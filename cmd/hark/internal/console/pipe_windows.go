@@ -12,8 +12,10 @@ import (
 // ReaderGone reports whether an error means that the output has lost its reader.
 func ReaderGone(err error) bool {
 	return errors.Is(err, windows.ERROR_BROKEN_PIPE) ||
-		errors.Is(err, windows.ERROR_NO_DATA) || errors.Is(err, io.ErrClosedPipe)
+		errors.Is(err, windows.ERROR_NO_DATA) ||
+		errors.Is(err, io.ErrClosedPipe)
 }
 
-// waitForBrokenPipe does nothing here. A failed write shows that the reader is gone.
+// waitForBrokenPipe returns false at once. On Windows, the tool notices that
+// the reader is gone only when a write fails.
 func waitForBrokenPipe(context.Context, *os.File) bool { return false }
