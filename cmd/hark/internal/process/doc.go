@@ -6,6 +6,9 @@
 // last one. A program that must leave a process behind can start it in another
 // session (setsid).
 //
+// On Unix a helper process, the guard, ends the sessions if this process is
+// killed.
+//
 // The terminal's Ctrl+C does not reach the program.
 //
 // On Linux, a program that imports this package and is process 1 starts itself

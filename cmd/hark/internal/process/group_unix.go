@@ -9,7 +9,10 @@ import (
 	"syscall"
 )
 
-// group is a session. Its number is the process id of its leader.
+// group is a program with all the processes that it starts. On Unix that is a
+// session, whose number is the process ID of the program, its leader. From
+// start until release, the guard process kills the session if this process
+// ends.
 type group struct{ leader *os.Process }
 
 // start starts the program in a session of its own.
@@ -33,16 +36,21 @@ func (g *group) terminate() { g.signal(syscall.SIGTERM) }
 
 func (g *group) kill() { g.signal(syscall.SIGKILL) }
 
-// signal sends s to the session, and reports whether it has processes. The system
-// does not reuse the session's number while it has any. If a process with that
-// number exists after the leader was waited for, the number has been reused and
-// the session is gone.
+// signal sends s to the session, and returns false if it has no processes.
+// Signal 0 only checks.
 func (g *group) signal(s syscall.Signal) bool {
-	waited := errors.Is(g.leader.Signal(syscall.Signal(0)), os.ErrProcessDone)
-	if waited && syscall.Kill(g.leader.Pid, 0) != syscall.ESRCH {
+	if g.isNumberReused() {
 		return false
 	}
 	return signalSession(g.leader.Pid, s)
+}
+
+// isNumberReused reports whether another process has taken the leader's ID. The
+// system does not reuse that while the session has processes, so the session is
+// then gone, and a signal could hit a stranger.
+func (g *group) isNumberReused() bool {
+	leaderIsDone := errors.Is(g.leader.Signal(syscall.Signal(0)), os.ErrProcessDone)
+	return leaderIsDone && syscall.Kill(g.leader.Pid, 0) != syscall.ESRCH
 }
 
 // release tells the guard that the session has ended.

@@ -11,13 +11,14 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// group is a job object. It ends when its handle is closed, also by the end of
-// this process.
+// group is a program with all the processes that it starts. On Windows that is
+// a job object. Its processes are killed when its handle is closed, which also
+// happens when this process ends.
 type group struct {
-	pid uint32
+	pid uint32 // of the program; set by start
 
-	mu  sync.Mutex // guards the fields below
-	job windows.Handle
+	mu  sync.Mutex     // guards job once start has returned
+	job windows.Handle // 0 after release
 }
 
 // start starts the program and puts it into a job, together with the processes
@@ -66,23 +67,26 @@ func newJob() (windows.Handle, error) {
 
 // join puts the program into the job, unless it has already ended.
 func (g *group) join() error {
-	process, err := windows.OpenProcess(windows.PROCESS_SET_QUOTA|windows.PROCESS_TERMINATE, false,
-		g.pid)
+	const access = windows.PROCESS_SET_QUOTA | windows.PROCESS_TERMINATE
+	process, err := windows.OpenProcess(access, false, g.pid)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = windows.CloseHandle(process) }()
 
 	err = windows.AssignProcessToJobObject(g.job, process)
-	var code uint32
-	if err != nil && windows.GetExitCodeProcess(process, &code) == nil && code != stillActive {
+	if err != nil && hasExited(process) {
 		return nil
 	}
 	return err
 }
 
-// stillActive is the exit code of a running process.
-const stillActive = 259
+// hasExited reports whether a process is known to have ended.
+func hasExited(process windows.Handle) bool {
+	const stillActive = 259 // the exit code of a running process
+	var code uint32
+	return windows.GetExitCodeProcess(process, &code) == nil && code != stillActive
+}
 
 // jobAccountingInfo is JOBOBJECT_BASIC_ACCOUNTING_INFORMATION.
 type jobAccountingInfo struct {
@@ -114,6 +118,7 @@ func (g *group) terminate() {
 	_ = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, g.pid)
 }
 
+// kill ends all processes of the job, with the exit code 1.
 func (g *group) kill() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -123,6 +128,7 @@ func (g *group) kill() {
 	}
 }
 
+// release closes the job, which kills any processes that are left.
 func (g *group) release() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -132,9 +138,10 @@ func (g *group) release() {
 	}
 }
 
-// Watchdog waits for the end of ctx. Nothing kills programs while this process
-// is stopped.
+// Watchdog only waits for the end of ctx. Windows has no guard process that
+// could kill the programs while this process is suspended.
 func Watchdog(ctx context.Context, _ time.Duration) { <-ctx.Done() }
 
-// notifyGuardOfDir does nothing: Windows has no guard.
-func notifyGuardOfDir(string, bool) {}
+// Without a guard, there is nobody to tell about temporary directories.
+func notifyDirCreated(string) {}
+func notifyDirRemoved(string) {}

@@ -18,9 +18,13 @@ import (
 // guardName is the guard's name in the list of processes.
 const guardName = "hark-run-guard"
 
-// The guard is a second process of this program. It knows the running sessions,
-// and kills them when the main process ends for any reason. It starts here, before
-// most packages are initialized, so that it stays small.
+// The guard is a second process of this program. The main process tells it
+// through a pipe which sessions and temporary directories exist. When the main
+// process ends for any reason, even by SIGKILL, the pipe closes and the guard
+// cleans them up. See decision 14 in contributing/decisions.
+//
+// The guard starts here, before most packages are initialized, so that it stays
+// small.
 func init() {
 	if os.Args[0] == guardName {
 		runGuard()
@@ -28,7 +32,7 @@ func init() {
 	}
 }
 
-// guardMessage is an order to the guard. It is sent as one line, with a
+// guardMessage is a message to the guard. It is sent as one line, with a
 // character, a number and a quoted path:
 //
 //	d0 "/tmp/hark-1"  this directory has been created
@@ -40,76 +44,104 @@ type guardMessage struct {
 	path   string
 }
 
+const guardMessageFormat = "%c%d %q\n"
+
 // The values of guardMessage.what.
 const (
-	begun   = '+' // the session of this number has started
-	over    = '-' // it has ended
-	alive   = '~' // the next order comes within this number of milliseconds; 0 means no limit
-	created = 'd' // the temporary directory of this path exists
-	removed = 'r' // it is gone
+	sessionStarted = '+' // number is the session
+	sessionEnded   = '-' // number is the session
+	dirCreated     = 'd' // path is the directory
+	dirRemoved     = 'r' // path is the directory
+
+	// heartbeat promises another heartbeat within number milliseconds. The
+	// number 0 withdraws the promise.
+	heartbeat = '~'
 )
 
-// runGuard follows orders until the main process has ended. It then kills the
-// sessions that are left, and removes the temporary directories. It also kills
-// the sessions when an order that was announced does not come in time.
+// runGuard is the main function of the guard.
 func runGuard() {
 	// The guard must outlive the main process, so only the end of its input
 	// stops it.
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 
-	orders := make(chan guardMessage)
-	go func() {
-		defer close(orders)
-		in := bufio.NewReader(os.Stdin)
-		for {
-			var o guardMessage
-			if _, err := fmt.Fscanf(in, "%c%d %q\n", &o.what, &o.number, &o.path); err != nil {
+	messages := make(chan guardMessage)
+	go readGuardMessages(messages)
+
+	g := &guardState{running: map[int]bool{}, dirs: map[string]bool{}}
+	g.follow(messages)
+	g.cleanUp()
+}
+
+// readGuardMessages parses standard input, and closes messages at its end.
+func readGuardMessages(messages chan<- guardMessage) {
+	defer close(messages)
+	in := bufio.NewReader(os.Stdin)
+	for {
+		var m guardMessage
+		if _, err := fmt.Fscanf(in, guardMessageFormat, &m.what, &m.number, &m.path); err != nil {
+			return
+		}
+		messages <- m
+	}
+}
+
+// guardState is what the guard has learned from the main process.
+type guardState struct {
+	running map[int]bool     // sessions
+	dirs    map[string]bool  // temporary directories
+	overdue <-chan time.Time // fires when a heartbeat is late; nil if none is due
+}
+
+// follow applies messages until the main process has ended. Whenever a
+// heartbeat is late, it kills the running sessions.
+func (g *guardState) follow(messages <-chan guardMessage) {
+	for {
+		select {
+		case m, ok := <-messages:
+			if !ok {
 				return
 			}
-			orders <- o
-		}
-	}()
-
-	running, dirs := map[int]bool{}, map[string]bool{}
-	var silent <-chan time.Time
-	for more := true; more; {
-		select {
-		case o, ok := <-orders:
-			more = ok
-			switch o.what {
-			case begun:
-				running[o.number] = true
-			case over:
-				delete(running, o.number)
-			case created:
-				dirs[o.path] = true
-			case removed:
-				delete(dirs, o.path)
-			case alive:
-				silent = nil
-				if o.number > 0 {
-					silent = time.After(time.Duration(o.number) * time.Millisecond)
-				}
-			}
-		case <-silent:
-			for session := range running {
+			g.apply(m)
+		case <-g.overdue:
+			for session := range g.running {
 				signalSession(session, syscall.SIGKILL)
 			}
 		}
 	}
+}
 
-	// The main process has ended. Keep killing until the sessions are empty.
+func (g *guardState) apply(m guardMessage) {
+	switch m.what {
+	case sessionStarted:
+		g.running[m.number] = true
+	case sessionEnded:
+		delete(g.running, m.number)
+	case dirCreated:
+		g.dirs[m.path] = true
+	case dirRemoved:
+		delete(g.dirs, m.path)
+	case heartbeat:
+		g.overdue = nil
+		if m.number > 0 {
+			g.overdue = time.After(time.Duration(m.number) * time.Millisecond)
+		}
+	}
+}
+
+// cleanUp keeps killing until the sessions are empty, and then removes the
+// temporary directories.
+func (g *guardState) cleanUp() {
 	deadline := time.Now().Add(guardPatience)
-	for len(running) > 0 && time.Now().Before(deadline) {
-		for session := range running {
-			if !signalSession(session, syscall.SIGKILL) {
-				delete(running, session)
+	for len(g.running) > 0 && time.Now().Before(deadline) {
+		for session := range g.running {
+			if hadProcesses := signalSession(session, syscall.SIGKILL); !hadProcesses {
+				delete(g.running, session)
 			}
 		}
 		time.Sleep(pollPause)
 	}
 
-	for dir := range dirs {
+	for dir := range g.dirs {
 		// Nobody is left to report an error to.
 		_ = os.RemoveAll(dir)
 	}
@@ -119,15 +151,18 @@ func runGuard() {
 // the kernel.
 const guardPatience = 10 * time.Second
 
+// The rest of this file runs in the main process.
+
 // sessions holds the running sessions.
 var sessions guardedSessions
 
-// guardedSessions holds the sessions that the guard knows.
+// guardedSessions reports sessions to the guard. It also remembers them, so
+// that it can tell a new guard if the old one is killed.
 type guardedSessions struct {
 	mu      sync.Mutex // guards the fields below
 	running map[int]bool
 	guard   *os.File      // a pipe to the guard, nil when there is none
-	silence time.Duration // see Watchdog; 0 means none
+	silence time.Duration // the limit of the running Watchdog, or 0
 }
 
 func (g *guardedSessions) add(session int) {
@@ -138,33 +173,36 @@ func (g *guardedSessions) add(session int) {
 		g.running = map[int]bool{}
 	}
 	g.running[session] = true
-	g.notifyGuard(guardMessage{what: begun, number: session})
+	g.notifyGuard(guardMessage{what: sessionStarted, number: session})
 }
 
 func (g *guardedSessions) remove(session int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.running, session)
-	g.notifyGuard(guardMessage{what: over, number: session})
+	g.notifyGuard(guardMessage{what: sessionEnded, number: session})
 }
 
-// notifyGuardOfDir tells the guard whether a temporary directory exists.
-func notifyGuardOfDir(dir string, exists bool) {
-	o := guardMessage{what: removed, path: dir}
-	if exists {
-		o.what = created
-	}
-
+// notifyDirCreated tells the guard to remove dir when this process ends.
+func notifyDirCreated(dir string) {
 	sessions.mu.Lock()
 	defer sessions.mu.Unlock()
-	sessions.notifyGuard(o)
+	sessions.notifyGuard(guardMessage{what: dirCreated, path: dir})
 }
 
-// notifyGuard gives the guard an order. If no guard is running, it starts one
-// and sends it all sessions and directories. If that fails, the next order
-// tries again.
-func (g *guardedSessions) notifyGuard(o guardMessage) {
-	if g.send(o) {
+// notifyDirRemoved tells the guard to forget dir.
+func notifyDirRemoved(dir string) {
+	sessions.mu.Lock()
+	defer sessions.mu.Unlock()
+	sessions.notifyGuard(guardMessage{what: dirRemoved, path: dir})
+}
+
+// notifyGuard sends a message to the guard. If no guard is running, it starts
+// one and sends it all sessions and directories instead, so these must already
+// reflect the message. If that fails, the next call tries again. The caller
+// holds mu.
+func (g *guardedSessions) notifyGuard(m guardMessage) {
+	if g.send(m) {
 		return
 	}
 
@@ -172,25 +210,26 @@ func (g *guardedSessions) notifyGuard(o guardMessage) {
 	_ = g.guard.Close()
 	g.guard = startGuard()
 	for session := range g.running {
-		g.send(guardMessage{what: begun, number: session})
+		g.send(guardMessage{what: sessionStarted, number: session})
 	}
 	for dir := range tempDirs.Range {
-		g.send(guardMessage{what: created, path: dir.(string)})
+		g.send(guardMessage{what: dirCreated, path: dir.(string)})
 	}
-	g.send(guardMessage{what: alive, number: int(g.silence.Milliseconds())})
+	g.send(guardMessage{what: heartbeat, number: int(g.silence.Milliseconds())})
 }
 
-// send writes an order to the guard, and returns false if there is none or it
+// send writes a message to the guard, and returns false if there is none or it
 // has ended. The caller holds mu.
-func (g *guardedSessions) send(o guardMessage) bool {
+func (g *guardedSessions) send(m guardMessage) bool {
 	// Writing to a nil file merely returns an error.
-	_, err := fmt.Fprintf(g.guard, "%c%d %q\n", o.what, o.number, o.path)
+	_, err := fmt.Fprintf(g.guard, guardMessageFormat, m.what, m.number, m.path)
 	return err == nil
 }
 
 // Watchdog makes the guard kill all programs if this process does not run for
 // as long as limit, because it is stopped or starved. It returns when ctx ends.
 func Watchdog(ctx context.Context, limit time.Duration) {
+	// With several heartbeats per limit, a late one does no harm.
 	tick := time.NewTicker(limit / 8)
 	defer tick.Stop()
 
@@ -198,7 +237,7 @@ func Watchdog(ctx context.Context, limit time.Duration) {
 		sessions.mu.Lock()
 		defer sessions.mu.Unlock()
 		sessions.silence = limit
-		sessions.send(guardMessage{what: alive, number: int(limit.Milliseconds())})
+		sessions.send(guardMessage{what: heartbeat, number: int(limit.Milliseconds())})
 	}
 	defer announce(0)
 

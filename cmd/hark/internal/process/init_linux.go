@@ -10,8 +10,8 @@ import (
 // Process 1 of a container becomes the parent of all orphans, and must reap
 // them. It cannot tell them from the children that os/exec waits for, such as
 // client-go's credential plugins. So it does nothing else, and runs this
-// program again as its child. Like the guard, it starts before most packages
-// are initialized, so that it stays small.
+// program again as its child. This happens in init, before most packages are
+// initialized, so that process 1 stays small.
 func init() {
 	if os.Getpid() != 1 {
 		return
@@ -48,19 +48,21 @@ func runInit() (int, error) {
 		return 0, err
 	}
 
-	go func() {
-		for s := range received {
-			if s == syscall.SIGINT && hasTerminal() {
-				// Ctrl+C has reached the child too, and a second one would end it at
-				// once.
-				continue
-			}
-
-			// An error means that the child has just ended.
-			_ = child.Signal(s)
-		}
-	}()
+	go forwardSignals(received, child)
 	return reapUntilExit(child.Pid)
+}
+
+func forwardSignals(received <-chan os.Signal, child *os.Process) {
+	for s := range received {
+		if s == syscall.SIGINT && hasTerminal() {
+			// Ctrl+C has reached the child too, and a second one would end it at
+			// once.
+			continue
+		}
+
+		// An error means that the child has just ended.
+		_ = child.Signal(s)
+	}
 }
 
 // hasTerminal reports whether this process has a controlling terminal.

@@ -43,12 +43,13 @@ type Spec struct {
 	Stdout, Stderr io.Writer
 }
 
-// Process is a started program. Its methods are safe for concurrent use.
+// Process is a started program together with its group: all the processes that
+// it starts. Its methods are safe for concurrent use.
 type Process struct {
 	cmd   *exec.Cmd
 	group group
-	ended chan struct{} // closed when all of it has ended
-	err   error         // how the program ended; to be read after ended
+	ended chan struct{} // closed when the whole group has ended
+	err   error         // how the program ended; valid once ended is closed
 }
 
 // Start starts a program. After an error nothing is left running.
@@ -79,11 +80,10 @@ func (p *Process) run(started chan<- error) {
 	defer runtime.UnlockOSThread()
 
 	err := p.group.start(p.cmd)
+	started <- err
 	if err != nil {
-		started <- err
 		return
 	}
-	started <- nil
 
 	p.err = p.cmd.Wait()
 	if errors.Is(p.err, exec.ErrWaitDelay) {
@@ -113,7 +113,8 @@ func (p *Process) endLeftovers() {
 	}
 }
 
-// Ended is closed when the program and its whole group have ended.
+// Ended returns a channel that is closed when the program and its whole group
+// have ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
 // Err returns the program's result once Ended is closed: nil for exit code 0, an

@@ -17,13 +17,13 @@ func endWithParent(attributes *syscall.SysProcAttr) { attributes.Pdeathsig = sys
 // running. Signal 0 only checks. It covers processes outside the leader's process
 // group, such as those of "timeout".
 func signalSession(session int, s syscall.Signal) (running bool) {
-	err := syscall.Kill(-session, s)
+	groupErr := syscall.Kill(-session, s)
 
 	// That has reached the leader's process group. No system call signals a
 	// whole session, so the other processes must be found in /proc.
-	proc, procErr := os.Open("/proc")
-	if procErr != nil {
-		return err == nil
+	proc, err := os.Open("/proc")
+	if err != nil {
+		return groupErr == nil
 	}
 	defer func() { _ = proc.Close() }()
 
@@ -31,13 +31,7 @@ func signalSession(session int, s syscall.Signal) (running bool) {
 	names, _ := proc.Readdirnames(-1)
 	for _, name := range names {
 		pid, err := strconv.Atoi(name)
-		if err != nil {
-			continue
-		}
-		if of, err := unix.Getsid(pid); err != nil || of != session {
-			continue
-		}
-		if hasEnded(pid) {
+		if err != nil || !runsInSession(pid, session) {
 			continue
 		}
 
@@ -50,12 +44,23 @@ func signalSession(session int, s syscall.Signal) (running bool) {
 	return running
 }
 
+// runsInSession reports whether a process is a live member of a session.
+func runsInSession(pid, session int) bool {
+	if actual, err := unix.Getsid(pid); err != nil || actual != session {
+		return false
+	}
+	return !hasEnded(pid)
+}
+
 // hasEnded reports whether a process is a zombie, or is gone.
 func hasEnded(pid int) bool {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	if err != nil {
+		return true
+	}
 
-	// The state follows the name, which may itself contain parentheses: "4711
-	// (sh) Z ...".
+	// The file reads "4711 (sh) Z ...". The state follows the name, which may
+	// itself contain parentheses. Z means zombie, and X dead.
 	state := stat[bytes.LastIndexByte(stat, ')')+1:]
-	return err != nil || bytes.HasPrefix(state, []byte(" Z")) || bytes.HasPrefix(state, []byte(" X"))
+	return bytes.HasPrefix(state, []byte(" Z")) || bytes.HasPrefix(state, []byte(" X"))
 }

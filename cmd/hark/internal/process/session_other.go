@@ -4,7 +4,8 @@ package process
 
 import "syscall"
 
-// endWithParent does nothing, because this kernel cannot signal the parent's death.
+// endWithParent does nothing outside Linux. Only the guard process kills the
+// program when this process ends.
 func endWithParent(*syscall.SysProcAttr) {}
 
 // signalSession sends s to the process group of a session's leader, and reports

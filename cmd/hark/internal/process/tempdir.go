@@ -6,18 +6,14 @@ import (
 	"sync"
 )
 
-// tempDirs has the paths from TempDir that are not removed yet, as keys.
+// tempDirs is the set of paths from TempDir that have not been removed yet. It
+// is updated before the guard is notified, because a new guard is told its
+// content.
 var tempDirs sync.Map
 
-// The values of the second argument of notifyGuardOfDir.
-const (
-	dirCreated = true
-	dirRemoved = false
-)
-
 // TempDir creates a temporary directory with mode 0700, and returns its
-// absolute path. Call RemoveTempDir at the end. On Unix the guard removes the
-// directory if this process is killed.
+// absolute path. Call RemoveTempDir at the end. If this process is killed on
+// Unix, a helper process, the guard, removes the directory.
 func TempDir() (string, error) {
 	parent, err := filepath.Abs(os.TempDir())
 	if err != nil {
@@ -29,7 +25,7 @@ func TempDir() (string, error) {
 	}
 
 	tempDirs.Store(dir, nil)
-	notifyGuardOfDir(dir, dirCreated)
+	notifyDirCreated(dir)
 	return dir, nil
 }
 
@@ -41,7 +37,7 @@ func RemoveTempDir(dir string) error {
 	}
 
 	tempDirs.Delete(dir)
-	notifyGuardOfDir(dir, dirRemoved)
+	notifyDirRemoved(dir)
 	return nil
 }
 
