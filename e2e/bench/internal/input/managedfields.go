@@ -1,0 +1,85 @@
+package input
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// managedFields returns the entry that an API server would record for a manager
+// that wrote all the given fields of a generated object. It removes from fields
+// the metadata that no manager owns.
+func managedFields(
+	manager, version string, fields map[string]any, at metav1.Time,
+) metav1.ManagedFieldsEntry {
+	for _, unowned := range []string{"name", "namespace", "uid", "generation", "creationTimestamp"} {
+		unstructured.RemoveNestedField(fields, "metadata", unowned)
+	}
+	return metav1.ManagedFieldsEntry{
+		Manager:    manager,
+		Operation:  "Update",
+		APIVersion: version,
+		Time:       &at,
+		FieldsType: "FieldsV1",
+		FieldsV1:   metav1.NewFieldsV1(string(Must(json.Marshal(fieldSet(fields))))),
+	}
+}
+
+// These stand in for the schema that a server would consult.
+var (
+	// atomicFields are owned as a whole, so their content is not listed.
+	atomicFields = []string{"containerStatuses", "hostIPs", "secretKeyRef", "selector"}
+
+	// listKeys are the fields that may identify an item of a list. The first one
+	// that the item has is used.
+	listKeys = []string{"uid", "mountPath", "containerPort", "name", "type", "ip"}
+)
+
+// fieldSet returns the fields of a value in the format FieldsV1, where "f:"
+// names a field, "k:" an item of a list, and "." the value itself. For example,
+// the list [{"name": "a"}] becomes
+//
+//	{".": {}, "k:{\"name\":\"a\"}": {".": {}, "f:name": {}}}
+func fieldSet(value any) map[string]any {
+	set := map[string]any{}
+	switch value := value.(type) {
+	case map[string]any:
+		for name, field := range value {
+			if slices.Contains(atomicFields, name) {
+				field = nil
+			}
+			set["f:"+name] = fieldSet(field)
+		}
+	case []any:
+		for _, item := range value {
+			if key, ok := itemKey(item); ok {
+				set["k:"+key] = fieldSet(item)
+			}
+		}
+	}
+
+	if len(set) > 0 {
+		set["."] = struct{}{}
+	}
+	return set
+}
+
+// itemKey returns what identifies an item of a list, such as {"name":"a"}.
+func itemKey(item any) (key string, ok bool) {
+	fields, _ := item.(map[string]any)
+	for _, name := range listKeys {
+		if id, ok := fields[name]; ok {
+			return fmt.Sprintf("{%q:%#v}", name, id), true
+		}
+	}
+	return "", false
+}
+
+// toMap returns the fields of the struct that o points to.
+func toMap(o any) map[string]any {
+	return Must(runtime.DefaultUnstructuredConverter.ToUnstructured(o))
+}

@@ -1,0 +1,79 @@
+package input
+
+import (
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// random draws the values of generated objects. Its seeds are fixed, so that
+// every run of the benchmark measures the same objects. Adding or reordering
+// draws changes those objects.
+type random struct{ *rand.Rand }
+
+// newRandom returns a generator whose sequence depends only on the arguments.
+func newRandom(purpose string, n int) random {
+	return random{rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(purpose))), uint64(n)))}
+}
+
+// pick returns one of the choices. Repeat a choice to make it more likely.
+func pick[T any](r random, choices ...T) T { return choices[r.IntN(len(choices))] }
+
+// someOf returns a prefix of the choices, which may be empty or complete.
+func someOf[T any](r random, choices ...T) []T { return choices[:r.IntN(len(choices)+1)] }
+
+// count returns a number that is mostly small, and sometimes several times the
+// mean.
+func (r random) count(mean float64) int { return int(r.ExpFloat64() * mean) }
+
+// time returns a moment within two months of late 2026.
+func (r random) time() metav1.Time { return metav1.Unix(1_790_000_000+r.Int64N(5_000_000), 0) }
+
+// soonAfter returns a moment about ten seconds after t, on average.
+func (r random) soonAfter(t metav1.Time) metav1.Time {
+	return metav1.Unix(t.Unix()+int64(r.count(10)), 0)
+}
+
+func (r random) text(alphabet string, n int) string {
+	text := make([]byte, n)
+	for i := range text {
+		text[i] = alphabet[r.IntN(len(alphabet))]
+	}
+	return string(text)
+}
+
+func (r random) bytes(n int) []byte {
+	data := make([]byte, n)
+	for i := range data {
+		data[i] = byte(r.Uint32())
+	}
+	return data
+}
+
+// settings returns size bytes of a configuration file.
+func (r random) settings(size int) string {
+	var b strings.Builder
+	for b.Len() < size {
+		fmt.Fprintf(&b, "- name: %s\n  value: %d\n", r.words(2, "_"), r.IntN(1000))
+	}
+	return b.String()[:size]
+}
+
+func (r random) hex(n int) string { return r.text("0123456789abcdef", n) }
+
+func (r random) uid() types.UID {
+	return types.UID(strings.Join([]string{r.hex(8), r.hex(4), r.hex(4), r.hex(4), r.hex(12)}, "-"))
+}
+
+// words joins n words of random letters, which compress worse than real names.
+func (r random) words(n int, separator string) string {
+	words := make([]string, n)
+	for i := range words {
+		words[i] = r.text("abcdefghijklmnopqrstuvwxyz", 3+r.IntN(6))
+	}
+	return strings.Join(words, separator)
+}
