@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"syscall"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+// measureRollouts counts the lists of a rollout for each number of shards, with
+// and without DivideCache.
+func (b *bench) measureRollouts(ctx context.Context, pods int, shards ...int) error {
+	c, err := newCluster(pods)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	for _, divide := range []bool{true, false} {
+		mode := "without `DivideCache`"
+		limit := maxLists
+		if divide {
+			mode = "with `DivideCache`"
+			limit = maxDividedLists
+		}
+
+		var results []string
+		for _, n := range shards {
+			lists, err := b.rollOut(ctx, c, job{Shards: n, Divide: divide})
+			if err != nil {
+				return err
+			}
+
+			// Only pods count. The other kind is so small that listing it is
+			// quicker than proving that its cache is current.
+			full := lists.full["pods"]
+			if full > limit {
+				b.recordMiss("a rollout with %d shards %s has made %d lists of pods, want at most %d",
+					n, mode, full, limit)
+			}
+			results = append(results, fmt.Sprintf("%d: %d (%d)", n, full, lists.small["pods"]))
+		}
+		b.addRow("lists of a rollout "+mode+", by shards", "%s", strings.Join(results, "; "))
+	}
+	return nil
+}
+
+// rollOut replaces three replicas as a Deployment does: it starts one, and then
+// stops one. The group settles after each step, so no two steps share a list.
+func (b *bench) rollOut(ctx context.Context, c *cluster, j job) (lists listCounts, err error) {
+	const size = 3
+	err = b.withGroup(ctx, c, size, j, func(g *group) error {
+		c.ForgetRequests()
+		for range size {
+			if err := g.join(ctx, 1); err != nil {
+				return err
+			}
+			if _, err := g.leave(ctx, syscall.SIGTERM); err != nil {
+				return err
+			}
+		}
+		lists = countLists(c.Requests())
+		return nil
+	})
+	return lists, err
+}
+
+// listCounts holds the number of lists, streaming or not, by resource. A small
+// list asks for one object at most.
+type listCounts struct{ full, small map[string]int }
+
+func countLists(requests []harktest.Request) listCounts {
+	counts := listCounts{full: map[string]int{}, small: map[string]int{}}
+	for _, r := range requests {
+		isFirstPage := r.Verb == "list" && r.Query.Get("continue") == ""
+		isList := isFirstPage || r.Query.Get("sendInitialEvents") == "true"
+		switch {
+		case !isList, r.Resource == "leases":
+			// Not counted.
+		case r.Query.Get("fieldSelector") != "", r.Query.Get("limit") == "1":
+			counts.small[r.Resource]++
+		default:
+			counts.full[r.Resource]++
+		}
+	}
+	return counts
+}
