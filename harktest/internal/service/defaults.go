@@ -182,16 +182,3 @@ func defaultSecret(s *corev1.Secret) {
 	}
 	s.StringData = nil
 }
-
-// addMissingResources returns list with the resources of more that it lacks.
-func addMissingResources(list, more corev1.ResourceList) corev1.ResourceList {
-	if list == nil && len(more) > 0 {
-		list = corev1.ResourceList{}
-	}
-	for name, quantity := range more {
-		if _, found := list[name]; !found {
-			list[name] = quantity.DeepCopy()
-		}
-	}
-	return list
-}

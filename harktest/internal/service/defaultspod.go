@@ -172,3 +172,16 @@ func defaultPullPolicy(image string) corev1.PullPolicy {
 	}
 	return corev1.PullIfNotPresent
 }
+
+// addMissingResources returns list with the resources of more that it lacks.
+func addMissingResources(list, more corev1.ResourceList) corev1.ResourceList {
+	if list == nil && len(more) > 0 {
+		list = corev1.ResourceList{}
+	}
+	for name, quantity := range more {
+		if _, found := list[name]; !found {
+			list[name] = quantity.DeepCopy()
+		}
+	}
+	return list
+}

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,10 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/version"
-
-	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
 // crdStorage is where CustomResourceDefinitions are stored.
@@ -179,134 +174,4 @@ func (n definitionNames) toUnstructured() map[string]any {
 		}
 	}
 	return fields
-}
-
-// servedKinds returns the kinds that a definition serves, storage version
-// first. It returns none until the names are accepted.
-func (d *definition) servedKinds() []*kind.Kind {
-	if !d.Status.isConditionTrue(conditionEstablished) {
-		return nil
-	}
-
-	versions := slices.Clone(d.Spec.Versions)
-	slices.SortStableFunc(versions, func(a, b definitionVersion) int {
-		if a.Storage == b.Storage {
-			return 0
-		} else if a.Storage {
-			return -1
-		}
-		return 1
-	})
-
-	var kinds []*kind.Kind
-	for i, v := range versions {
-		k := d.kindForVersion(v)
-
-		// Even the storage version needs a conversion, because objects may have
-		// been stored before it became the storage version.
-		k.FromHub = storageReader(k)
-		if i > 0 {
-			k.Hub = kinds[0]
-			k.ToHub = storageWriter(kinds[0])
-		}
-		if v.Served || v.Storage {
-			kinds = append(kinds, k)
-		}
-	}
-	return kinds
-}
-
-// kindForVersion describes one version of a CRD under its accepted names.
-func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
-	names := d.Status.AcceptedNames
-	k := &kind.Kind{
-		GVK:        schema.GroupVersionKind{Group: d.Spec.Group, Version: v.Name, Kind: names.Kind},
-		Plural:     names.Plural,
-		Singular:   names.Singular,
-		Short:      names.ShortNames,
-		Categories: names.Categories,
-		Namespaced: d.Spec.Scope == "Namespaced",
-		Status:     v.Subresources.Status != nil,
-		Generation: true,
-		Custom:     true,
-		Definition: d.Metadata.UID,
-		Unserved:   !v.Served,
-		Warning:    d.deprecationWarning(v),
-		Schema:     runtime.DeepCopyJSON(v.Schema.OpenAPIV3Schema),
-	}
-
-	if scale := v.Subresources.Scale; scale != nil {
-		trim := func(path string) string { return strings.TrimPrefix(path, ".") }
-		k.Scale = &kind.Scale{
-			Spec:     trim(scale.SpecReplicasPath),
-			Status:   trim(scale.StatusReplicasPath),
-			Selector: trim(scale.LabelSelectorPath),
-		}
-	}
-	for _, c := range v.AdditionalPrinterColumns {
-		k.Columns = append(k.Columns, kind.Column{
-			Name:        c.Name,
-			Type:        c.Type,
-			Format:      c.Format,
-			Description: c.Description,
-			JSONPath:    c.JSONPath,
-			Priority:    c.Priority,
-		})
-	}
-	for _, f := range v.SelectableFields {
-		k.SelectableFields = append(k.SelectableFields, strings.TrimPrefix(f.JSONPath, "."))
-	}
-	return k
-}
-
-// deprecationWarning returns the warning for clients of a deprecated version,
-// or "".
-func (d *definition) deprecationWarning(v definitionVersion) string {
-	switch {
-	case !v.Deprecated:
-		return ""
-	case v.DeprecationWarning != nil:
-		return *v.DeprecationWarning
-	}
-
-	// Recommend the highest version above v that is served and not deprecated.
-	better := ""
-	for _, other := range d.Spec.Versions {
-		isUsable := other.Served && !other.Deprecated
-		if isUsable &&
-			version.CompareKubeAwareVersionStrings(other.Name, cmp.Or(better, v.Name)) > 0 {
-			better = other.Name
-		}
-	}
-
-	warning := fmt.Sprintf("%s/%s %s is deprecated", d.Spec.Group, v.Name, d.Spec.Names.Kind)
-	if better != "" {
-		warning += fmt.Sprintf("; use %s/%s %s", d.Spec.Group, better, d.Spec.Names.Kind)
-	}
-	return warning
-}
-
-// storageReader returns a function that converts stored custom resources to
-// kind k. As in the API, they do not get the defaults of k.
-func storageReader(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
-	return func(obj runtime.Object) (runtime.Object, error) {
-		return copyAsKind(k, obj), nil
-	}
-}
-
-// storageWriter returns a function that converts custom resources to the
-// storage kind k.
-func storageWriter(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
-	return func(obj runtime.Object) (runtime.Object, error) {
-		stored := copyAsKind(k, obj)
-		k.SetSchemaDefaults(stored)
-		return stored, nil
-	}
-}
-
-// copyAsKind returns a copy of a custom resource with the apiVersion of k.
-func copyAsKind(k *kind.Kind, obj runtime.Object) runtime.Object {
-	obj = obj.DeepCopyObject()
-	obj.GetObjectKind().SetGroupVersionKind(k.GVK)
-	return obj
 }

@@ -2,15 +2,12 @@ package service
 
 import (
 	"errors"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -20,10 +17,6 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/internal/key"
 )
-
-// cleanupFinalizer keeps a definition that is being deleted until its objects are
-// gone.
-const cleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io"
 
 // servedDefinition holds the served kinds of one definition.
 type servedDefinition struct {
@@ -39,44 +32,6 @@ type servedDefinition struct {
 	// purging is set between beginPurge and endPurge. It keeps each removal from
 	// starting another purge.
 	purging bool
-}
-
-type storeChange = mvcc.Change[*object.Version]
-
-// commit makes a change together with its consequences. Storing a definition also
-// updates the served kinds, so a client that sees the definition can use them. New
-// custom resources are rejected as soon as their definition is being deleted.
-func (s *Service) commit(t Target, c storeChange) error {
-	switch {
-	case c.Resource == crdStorage:
-		if err := s.commitDefinition(c); err != nil {
-			return err
-		}
-		s.reconcileDefinitions(c.Key.Name)
-		return nil
-	case t.Kind.Definition != "" && c.Expect == 0:
-		// This creates a custom resource. The lock is held until it is stored, so
-		// that the deletion of its CRD cannot begin in between and miss it.
-		s.publishing.RLock()
-		defer s.publishing.RUnlock()
-		if err := s.checkDefinitionActive(t); err != nil {
-			return err
-		}
-	}
-
-	// The commit succeeds only if this is still the newest version.
-	before := s.store.Get(c.Resource, c.Key)
-	if _, err := s.store.Commit(c); err != nil {
-		return err
-	}
-
-	s.reportChange(t, before, c)
-	if c.Delete && t.Kind.Definition != "" {
-		// The CRD, which is named after the resource, may be waiting for this
-		// removal.
-		s.finalizeDefinition(c.Resource)
-	}
-	return nil
 }
 
 // checkDefinitionActive rejects a new object whose definition is gone or being
@@ -178,15 +133,6 @@ func (s *Service) updateServedKinds(name string, d *definition, v *object.Versio
 	return s.kinds.Replace(old.kinds, next.kinds)
 }
 
-// dropFieldManagers removes the field managers of kinds that are no longer served.
-func (s *Service) dropFieldManagers(old []*kind.Kind) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.DeleteFunc(s.managers, func(k managerKey, _ func() (*fieldManager, error)) bool {
-		return slices.Contains(old, k.kind)
-	})
-}
-
 // ServedKind returns the served kind of a group, version and plural, or nil.
 func (s *Service) ServedKind(gvr schema.GroupVersionResource) *kind.Kind {
 	if k := s.kinds.ByResource(gvr); k != nil {
@@ -258,111 +204,5 @@ func (s *Service) editDefinition(name string, edit func(*unstructured.Unstructur
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return
 		}
-	}
-}
-
-// markDefinitionDeleting starts the deletion of a definition.
-func markDefinitionDeleting(u *unstructured.Unstructured) error {
-	now := metav1.Time{Time: time.Now().UTC().Truncate(time.Second)}
-	u.SetDeletionTimestamp(&now)
-	if finalizers := u.GetFinalizers(); !slices.Contains(finalizers, cleanupFinalizer) {
-		u.SetFinalizers(append(finalizers, cleanupFinalizer))
-	}
-	return setTerminating(
-		u, "InstanceDeletionPending",
-		"CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon")
-}
-
-// setTerminating sets the Terminating condition of a CRD.
-func setTerminating(u *unstructured.Unstructured, reason, message string) error {
-	d, err := readDefinition(u)
-	if err != nil {
-		return err
-	}
-	d.Status.setCondition(definitionCondition{
-		Type:    conditionTerminating,
-		Status:  "True",
-		Reason:  reason,
-		Message: message,
-	})
-	return setDefinitionStatus(u, d.Status)
-}
-
-// finalizeDefinition deletes the objects of a definition that is being deleted,
-// and then the definition. It is called again when the last object is removed.
-func (s *Service) finalizeDefinition(name string) {
-	kinds, ok := s.beginPurge(name)
-	if !ok {
-		return
-	}
-
-	if len(kinds) > 0 {
-		s.deleteAllOfKind(kinds[0])
-	}
-	s.endPurge(name)
-
-	// Look for remaining objects only after endPurge. An earlier removal is then
-	// seen here, and a later one runs finalizeDefinition again.
-	empty := true
-	for range s.store.LatestSnapshot(name).All("", key.Key{}) {
-		empty = false
-		break
-	}
-
-	s.editDefinition(name, func(u *unstructured.Unstructured) bool {
-		if u.GetDeletionTimestamp() == nil || !slices.Contains(u.GetFinalizers(), cleanupFinalizer) {
-			return false
-		}
-		if empty || len(kinds) == 0 {
-			u.SetFinalizers(slices.DeleteFunc(u.GetFinalizers(), func(f string) bool {
-				return f == cleanupFinalizer
-			}))
-			return true
-		}
-
-		d, err := readDefinition(u)
-		isInProgress := func(c definitionCondition) bool {
-			return c.Reason == "InstanceDeletionInProgress"
-		}
-		if err != nil || slices.ContainsFunc(d.Status.Conditions, isInProgress) {
-			return false
-		}
-		return setTerminating(
-			u, "InstanceDeletionInProgress", "CustomResource deletion is in progress") == nil
-	})
-}
-
-// beginPurge claims the deletion of a CRD's objects, and returns its kinds. ok
-// is false if the CRD is not being deleted, or another purge is running.
-// Otherwise the caller must call endPurge.
-func (s *Service) beginPurge(name string) (kinds []*kind.Kind, ok bool) {
-	s.publishing.Lock()
-	defer s.publishing.Unlock()
-
-	d := s.defined[name]
-	if d == nil || !d.terminating || d.purging {
-		return nil, false
-	}
-	d.purging = true
-	return d.kinds, true
-}
-
-func (s *Service) endPurge(name string) {
-	s.publishing.Lock()
-	defer s.publishing.Unlock()
-	if d := s.defined[name]; d != nil {
-		d.purging = false
-	}
-}
-
-// deleteAllOfKind deletes all objects of a kind. Objects with finalizers stay
-// for now.
-func (s *Service) deleteAllOfKind(k *kind.Kind) {
-	t := Target{Kind: k}
-	for record := range s.store.LatestSnapshot(k.StorageName()).All("", key.Key{}) {
-		t.Namespace = record.Key.Namespace
-		t.Name = record.Key.Name
-		// The object may be gone already.
-		_, _, _ = s.deleteTarget(t, deleteRequest{})
 	}
 }

@@ -6,14 +6,11 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -23,13 +20,6 @@ import (
 // request does both. A real server needs it for two writes, and controllers see
 // the mark.
 const markedFor = time.Millisecond
-
-// undeletableNamespaces are the namespaces that cannot be deleted.
-var undeletableNamespaces = []string{
-	metav1.NamespaceDefault, metav1.NamespaceSystem, metav1.NamespacePublic,
-}
-
-var schemaNamespaces = schema.GroupResource{Resource: "namespaces"}
 
 // Delete removes an object, or only marks it as being deleted while it has
 // finalizers or a grace period. gone reports which. The returned version is the
@@ -196,35 +186,6 @@ func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Versi
 	}
 }
 
-// removeRecord deletes a record and returns answer. As on a real server the
-// event has the stored state, without the marks of the deleting request.
-func (s *Service) removeRecord(
-	t Target, record *Record, answer *object.Version, dryRun bool,
-) (*object.Version, error) {
-	if dryRun {
-		return answer, nil
-	}
-	_, err := s.commitRemoval(t, record)
-	return answer, err
-}
-
-// commitRemoval deletes a record and returns its last version, which has the
-// deletion's resourceVersion.
-func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, error) {
-	last := object.New(record.Value.Kind(), record.Value.Copy())
-	err := s.commit(t, storeChange{
-		Resource: t.Kind.StorageName(),
-		Key:      t.Key(),
-		Expect:   record.Version,
-		Value:    last,
-		Delete:   true,
-	})
-	if err != nil {
-		return nil, err
-	}
-	return last, nil
-}
-
 func checkDeletePreconditions(t Target, m metav1.Object, p *metav1.Preconditions) error {
 	if p == nil {
 		return nil
@@ -242,140 +203,6 @@ func checkDeletePreconditions(t Target, m metav1.Object, p *metav1.Preconditions
 			*p.ResourceVersion, m.GetResourceVersion()))
 	}
 	return nil
-}
-
-// gracePeriod returns the object's grace period in seconds, and whether its kind
-// has one, as pods do. It is 0 for a pod without a node.
-func gracePeriod(
-	obj runtime.Object, m metav1.Object, o metav1.DeleteOptions,
-) (graceful bool, seconds int64) {
-	pod, ok := obj.(*corev1.Pod)
-	if !ok {
-		return false, 0
-	}
-	if m.GetDeletionTimestamp() != nil {
-		return shortenedGracePeriod(m, o.GracePeriodSeconds)
-	}
-
-	switch {
-	case pod.Spec.NodeName == "" || pod.Status.Phase == corev1.PodFailed ||
-		pod.Status.Phase == corev1.PodSucceeded:
-		seconds = 0
-	case o.GracePeriodSeconds != nil:
-		seconds = *o.GracePeriodSeconds
-	case pod.Spec.TerminationGracePeriodSeconds != nil:
-		seconds = *pod.Spec.TerminationGracePeriodSeconds
-	default:
-		seconds = corev1.DefaultTerminationGracePeriodSeconds
-	}
-	if seconds < 0 {
-		seconds = 1
-	}
-	return true, seconds
-}
-
-// shortenedGracePeriod returns the grace period of an object that is already
-// being deleted. Another deletion can only shorten it.
-func shortenedGracePeriod(m metav1.Object, wish *int64) (graceful bool, seconds int64) {
-	current := int64(0)
-	if m.GetDeletionGracePeriodSeconds() != nil {
-		current = *m.GetDeletionGracePeriodSeconds()
-	}
-
-	switch {
-	case current <= 0:
-		return false, 0
-	case wish == nil || *wish >= current:
-		return true, current
-	case *wish < 0:
-		return true, 1
-	}
-	return true, *wish
-}
-
-// markGracefulDeletion sets the deletionTimestamp to the end of the grace
-// period. A shortened period counts from the first request: if a pod was
-// deleted at 12:00:00 with 30 seconds, a second request with 10 seconds moves
-// the timestamp from 12:00:30 to 12:00:10.
-func markGracefulDeletion(m metav1.Object, grace int64) {
-	requested := time.Now()
-	if at := m.GetDeletionTimestamp(); at != nil {
-		if current := m.GetDeletionGracePeriodSeconds(); current != nil {
-			requested = at.Add(-time.Duration(*current) * time.Second)
-		}
-	} else if m.GetGeneration() > 0 {
-		m.SetGeneration(m.GetGeneration() + 1)
-	}
-
-	at := metav1.Time{
-		Time: requested.Add(time.Duration(grace) * time.Second).UTC().Truncate(time.Second),
-	}
-	m.SetDeletionTimestamp(&at)
-	m.SetDeletionGracePeriodSeconds(&grace)
-}
-
-// markDeleting marks an object that waits for finalizers, but not for a grace
-// period.
-func markDeleting(obj runtime.Object, m metav1.Object) {
-	now := metav1.Time{Time: time.Now().UTC().Truncate(time.Second)}
-	if m.GetDeletionTimestamp() == nil && m.GetGeneration() > 0 {
-		m.SetGeneration(m.GetGeneration() + 1)
-	}
-	if at := m.GetDeletionTimestamp(); at == nil || at.After(now.Time) {
-		m.SetDeletionTimestamp(&now)
-	}
-
-	if namespace, ok := obj.(*corev1.Namespace); ok {
-		namespace.Status.Phase = corev1.NamespaceTerminating
-		return
-	}
-	m.SetDeletionGracePeriodSeconds(new(int64))
-}
-
-// waitsForContentDeletion reports whether an object waits for a controller that
-// removes its contents.
-func waitsForContentDeletion(obj runtime.Object) bool {
-	namespace, ok := obj.(*corev1.Namespace)
-	return ok && len(namespace.Spec.Finalizers) > 0
-}
-
-// propagationFinalizers adds the finalizers of the propagation policy. A garbage
-// collector removes them again.
-func propagationFinalizers(m metav1.Object, o metav1.DeleteOptions) []string {
-	// OrphanDependents is deprecated, but a real server still reads it.
-	var want string
-	switch {
-	case o.PropagationPolicy != nil && *o.PropagationPolicy == metav1.DeletePropagationForeground:
-		want = metav1.FinalizerDeleteDependents
-	case o.PropagationPolicy != nil && *o.PropagationPolicy == metav1.DeletePropagationOrphan,
-		o.PropagationPolicy == nil && o.OrphanDependents != nil && *o.OrphanDependents:
-		want = metav1.FinalizerOrphanDependents
-	case o.PropagationPolicy == nil && o.OrphanDependents == nil:
-		return m.GetFinalizers()
-	}
-
-	finalizers := slices.DeleteFunc(slices.Clone(m.GetFinalizers()), func(f string) bool {
-		return f == metav1.FinalizerDeleteDependents || f == metav1.FinalizerOrphanDependents
-	})
-	if want != "" {
-		finalizers = append(finalizers, want)
-	}
-
-	// Keep the original order if the set is the same, so that the object does not
-	// change.
-	if sets.New(finalizers...).Equal(sets.New(m.GetFinalizers()...)) {
-		return m.GetFinalizers()
-	}
-	return finalizers
-}
-
-// FinalizeNamespace replaces a namespace's spec.finalizers. A namespace that is
-// being deleted is removed with its last finalizer.
-func (s *Service) FinalizeNamespace(
-	t Target, obj runtime.Object, o WriteOptions,
-) (*object.Version, error) {
-	t.Subresource = "finalize"
-	return s.Replace(t, obj, o)
 }
 
 // DeleteCollection deletes all objects that a list returns, and returns them.

@@ -11,8 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/internalversion"
 	internalvalidation "k8s.io/apimachinery/pkg/apis/meta/internalversion/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
@@ -31,58 +29,6 @@ type List struct {
 	Continue        string
 	// Remaining is the number of items that follow, or nil if it is unknown.
 	Remaining *int64
-}
-
-// objectSelector selects the objects of a list or watch.
-type objectSelector struct {
-	namespace string
-	name      string // from a field selector metadata.name=…, or ""
-	labels    labels.Selector
-	fields    fields.Selector
-}
-
-func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, error) {
-	sel := objectSelector{
-		namespace: t.Namespace,
-		labels:    labels.Everything(),
-		fields:    fields.Everything(),
-	}
-	if o.LabelSelector != nil {
-		sel.labels = o.LabelSelector
-	}
-	if o.FieldSelector == nil || o.FieldSelector.Empty() {
-		return sel, nil
-	}
-
-	transformed, err := o.FieldSelector.Transform(func(name, value string) (string, string, error) {
-		known, ok := object.FieldName(t.Kind, name)
-		if !ok {
-			return "", "", errors.New(object.UnknownFieldError(t.Kind, name))
-		}
-		return known, value, nil
-	})
-	if err != nil {
-		return sel, BadRequest("%v", err)
-	}
-
-	sel.fields = transformed
-	sel.name, _ = transformed.RequiresExactMatch("metadata.name")
-	return sel, nil
-}
-
-func (sel *objectSelector) empty() bool {
-	return sel.labels.Empty() && sel.fields.Empty()
-}
-
-// matches reports whether a record is selected.
-func (sel *objectSelector) matches(r *Record) bool {
-	isOtherNamespace := sel.namespace != "" && r.Key.Namespace != sel.namespace
-	isOtherName := sel.name != "" && r.Key.Name != sel.name
-	if isOtherNamespace || isOtherName {
-		return false
-	}
-	return (sel.labels.Empty() || sel.labels.Matches(r.Value.Labels())) &&
-		(sel.fields.Empty() || sel.fields.Matches(r.Value.Fields()))
 }
 
 // List returns the objects of a kind. For the options see

@@ -40,12 +40,6 @@ func prepareForCreate(t Target, obj runtime.Object) error {
 	return nil
 }
 
-func (s *Service) beforeStore(next, old runtime.Object) {
-	if s.options.BeforeStore != nil {
-		s.options.BeforeStore(next, old)
-	}
-}
-
 // generateJobSelector labels the pods of a job with its name and UID, and
 // selects them by the UID.
 func generateJobSelector(j *batchv1.Job) {

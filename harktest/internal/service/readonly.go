@@ -4,10 +4,7 @@ import (
 	"reflect"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -158,55 +155,6 @@ func isTypeOrObjectMeta(name string) bool {
 	switch name {
 	case "metadata", "apiVersion", "kind", "ObjectMeta", "TypeMeta":
 		return true
-	}
-	return false
-}
-
-// specChanged reports whether an update increases metadata.generation.
-func specChanged(k *kind.Kind, next, old runtime.Object) bool {
-	if u, ok := next.(*unstructured.Unstructured); ok {
-		return customSpecChanged(k, u.Object, old.(*unstructured.Unstructured).Object)
-	}
-
-	to, from := reflect.ValueOf(next).Elem(), reflect.ValueOf(old).Elem()
-	for i := range to.NumField() {
-		name := to.Type().Field(i).Name
-		if isTypeOrObjectMeta(name) || name == "Status" {
-			continue
-		}
-		if !equality.Semantic.DeepEqual(to.Field(i).Interface(), from.Field(i).Interface()) {
-			return true
-		}
-	}
-
-	// For these kinds, a part of the metadata also counts as a change of the
-	// spec.
-	switch o := next.(type) {
-	case *appsv1.Deployment:
-		return !equality.Semantic.DeepEqual(o.Annotations, old.(*appsv1.Deployment).Annotations)
-	case *discoveryv1.EndpointSlice:
-		return !equality.Semantic.DeepEqual(o.Labels, old.(*discoveryv1.EndpointSlice).Labels)
-	}
-	return false
-}
-
-// customSpecChanged is specChanged for unstructured objects. The status counts
-// too, unless it is a subresource.
-func customSpecChanged(k *kind.Kind, next, old map[string]any) bool {
-	counts := func(name string) bool {
-		return !isTypeOrObjectMeta(name) && !(k.Status && name == "status")
-	}
-	for name, value := range next {
-		if counts(name) && !equality.Semantic.DeepEqual(value, old[name]) {
-			return true
-		}
-	}
-
-	// The first loop does not see fields that were removed.
-	for name := range old {
-		if _, found := next[name]; counts(name) && !found {
-			return true
-		}
 	}
 	return false
 }

@@ -1,23 +1,16 @@
 package service
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 	"sync"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/internal/key"
 )
 
 // Record is a stored version with its key.
@@ -37,32 +30,6 @@ type Options struct {
 	OnChange func(t Target, old, new *object.Version)
 	// BeforeDelete may change the options of each deletion. It may be nil.
 	BeforeDelete func(Target, *metav1.DeleteOptions)
-}
-
-// Author says who makes a request. The service only passes it on to OnChange
-// and BeforeDelete.
-type Author uint8
-
-// The authors.
-const (
-	User       Author = iota // the test itself
-	Cluster                  // the simulated controllers of package story
-	Controller               // the controller that a check runs
-	Others                   // the stand-ins for other controllers in a check
-)
-
-type authorKey struct{}
-
-// WithAuthor returns a context for the requests of an author.
-func WithAuthor(ctx context.Context, a Author) context.Context {
-	return context.WithValue(ctx, authorKey{}, a)
-}
-
-// AuthorOf returns the author that WithAuthor has set, or User if there is
-// none.
-func AuthorOf(ctx context.Context) Author {
-	a, _ := ctx.Value(authorKey{}).(Author)
-	return a
 }
 
 // Service holds the objects of all kinds. It is safe for concurrent use.
@@ -102,34 +69,14 @@ func (s *Service) Decoder() *object.Decoder { return s.decoder }
 // Store returns the underlying store.
 func (s *Service) Store() *mvcc.Store[*object.Version] { return s.store }
 
-// Target identifies the object or the objects of a request.
-type Target struct {
-	Kind        *kind.Kind
-	Namespace   string
-	Name        string
-	Subresource string
-	Author      Author
+// Get returns the newest version of an object.
+func (s *Service) Get(t Target) (*object.Version, error) {
+	record := s.store.Get(t.Kind.StorageName(), t.Key())
+	if record == nil {
+		return nil, t.notFoundError()
+	}
+	return record.Value, nil
 }
-
-// Key returns the target's key.
-func (t Target) Key() key.Key { return key.Key{Namespace: t.Namespace, Name: t.Name} }
-
-func (t Target) notFoundError() error { return apierrors.NewNotFound(t.Kind.Resource(), t.Name) }
-
-func (t Target) conflictError(err error) error {
-	return apierrors.NewConflict(t.Kind.Resource(), t.Name, err)
-}
-
-// kindConflictError is like conflictError, but names the kind instead of the
-// resource. The API does so for deletions.
-func (t Target) kindConflictError(err error) error {
-	kind := schema.GroupResource{Group: t.Kind.GVK.Group, Resource: t.Kind.GVK.Kind}
-	return apierrors.NewConflict(kind, t.Name, err)
-}
-
-// ErrModified is the API's error for an update of an old version.
-var ErrModified = errors.New(
-	"the object has been modified; please apply your changes to the latest version and try again")
 
 // GetAt is Get with a minimum resourceVersion, which the server must have reached.
 func (s *Service) GetAt(t Target, resourceVersion string) (*object.Version, error) {
@@ -144,20 +91,6 @@ func (s *Service) GetAt(t Target, resourceVersion string) (*object.Version, erro
 	return s.Get(t)
 }
 
-// Get returns the newest version of an object.
-func (s *Service) Get(t Target) (*object.Version, error) {
-	record := s.store.Get(t.Kind.StorageName(), t.Key())
-	if record == nil {
-		return nil, t.notFoundError()
-	}
-	return record.Value, nil
-}
-
-// BadRequest returns the API's error for an invalid request.
-func BadRequest(format string, args ...any) error {
-	return apierrors.NewBadRequest(fmt.Sprintf(format, args...))
-}
-
 // parseResourceVersion parses the resourceVersion of a request.
 func parseResourceVersion(text string) (uint64, error) {
 	if text == "" {
@@ -170,80 +103,32 @@ func parseResourceVersion(text string) (uint64, error) {
 	return version, nil
 }
 
-// storeErrorToAPI converts an error of the store to the API's.
-func storeErrorToAPI(err error) error {
-	if future, ok := errors.AsType[*mvcc.FutureError](err); ok {
-		return tooLargeVersionError(future.Version, future.Current)
-	}
-	if compacted, ok := errors.AsType[*mvcc.CompactedError](err); ok {
-		return apierrors.NewResourceExpired(compacted.Error())
-	}
-	return apierrors.NewInternalError(err)
+// WriteOptions are the common options of all writes.
+type WriteOptions struct {
+	// Manager becomes the owner of the fields that a write sets.
+	Manager string
+	// DryRun computes the result and stores nothing.
+	DryRun bool
+	// Force takes over fields of an apply that other managers own.
+	Force bool
+	// Warn sends a warning to the client. It may be nil.
+	Warn func(warning string)
+
+	// tracked is set once the object has its defaults and managedFields, or needs
+	// none. defaultAndTrack then leaves it alone.
+	tracked bool
 }
 
-func tooLargeVersionError(version, current uint64) error {
-	e := apierrors.NewTimeoutError((&mvcc.FutureError{Version: version, Current: current}).Error(), 1)
-	e.ErrStatus.Details.Causes = []metav1.StatusCause{{
-		Type: metav1.CauseTypeResourceVersionTooLarge, Message: "Too large resource version",
-	}}
-	return e
+func (o WriteOptions) warn(warnings ...string) {
+	for _, warning := range warnings {
+		if o.Warn != nil {
+			o.Warn(warning)
+		}
+	}
 }
 
-// GenericStatusError returns the API's standard Status for a code, with a
-// message that is not about an object.
-func GenericStatusError(code int, message string) error {
-	return apierrors.NewGenericServerResponse(code, "", schema.GroupResource{}, "", message, 0, false)
-}
-
-func unprocessableError(message string) error {
-	return GenericStatusError(http.StatusUnprocessableEntity, message)
-}
-
-// metadataOf returns the metadata of an object of a served kind.
-func metadataOf(obj runtime.Object) metav1.Object { return obj.(metav1.Object) }
-
-// toStorageKind converts obj from the kind of a request to the stored kind.
-func toStorageKind(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
-	if k.ToHub == nil {
-		return obj, nil
+func (s *Service) beforeStore(next, old runtime.Object) {
+	if s.options.BeforeStore != nil {
+		s.options.BeforeStore(next, old)
 	}
-	stored, err := k.ToHub(obj)
-	if err != nil {
-		return nil, BadRequest("%v", err)
-	}
-	return stored, nil
-}
-
-// toStoredVersion converts an object of kind k to a version that can be stored.
-func toStoredVersion(k *kind.Kind, obj runtime.Object) (*object.Version, error) {
-	stored, err := toStorageKind(k, obj)
-	if err != nil {
-		return nil, err
-	}
-	return object.New(k.StorageKind(), stored), nil
-}
-
-// CheckName rejects an object whose name or namespace differs from the target's.
-func CheckName(obj runtime.Object, t Target) error {
-	m, err := meta.Accessor(obj)
-	if err != nil {
-		return BadRequest("%v", err)
-	}
-
-	if m.GetName() == "" {
-		return BadRequest(
-			"the name of the object (%s based on URL) was undeterminable: name must be provided",
-			t.Name)
-	}
-	if m.GetName() != t.Name {
-		return BadRequest(
-			"the name of the object (%s) does not match the name on the URL (%s)",
-			m.GetName(), t.Name)
-	}
-	if m.GetNamespace() != "" && t.Namespace != "" && m.GetNamespace() != t.Namespace {
-		return BadRequest(
-			"the namespace of the object (%s) does not match the namespace on the request (%s)",
-			m.GetNamespace(), t.Namespace)
-	}
-	return nil
 }

@@ -1,13 +1,9 @@
 package service
 
 import (
-	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
-	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -123,98 +119,6 @@ func (s *Service) tryUpdate(
 	return s.storeIfChanged(t, record, next, o.DryRun)
 }
 
-// storeIfChanged replaces a record with an object of the target's kind, unless
-// the stored form stays the same. That form includes the version in which a
-// custom resource is stored.
-func (s *Service) storeIfChanged(
-	t Target, record *Record, next runtime.Object, dryRun bool,
-) (*object.Version, error) {
-	version, err := toStoredVersion(t.Kind, next)
-	if err != nil {
-		return nil, err
-	}
-
-	if isNoOpUpdate(record.Value, version) {
-		return record.Value, nil
-	}
-	return s.commitUpdate(t, record, version, dryRun)
-}
-
-// checkEncodable rejects objects that cannot be encoded. A stored one would
-// break every list of its kind.
-func checkEncodable(v *object.Version) error {
-	if err := v.CheckEncodable(); err != nil {
-		return BadRequest("%s cannot be encoded: %v", v.Kind().GVK.Kind, err)
-	}
-	return nil
-}
-
-// commitUpdate commits a new version of a record.
-func (s *Service) commitUpdate(
-	t Target, record *Record, version *object.Version, dryRun bool,
-) (*object.Version, error) {
-	if err := checkEncodable(version); err != nil {
-		return nil, err
-	}
-	if dryRun {
-		return version, nil
-	}
-
-	err := s.commit(t, storeChange{
-		Resource: t.Kind.StorageName(),
-		Key:      t.Key(),
-		Expect:   record.Version,
-		Value:    version,
-	})
-	if err != nil {
-		return nil, err
-	}
-	return version, nil
-}
-
-// isReadyForRemoval reports whether an object that is being deleted can be
-// removed.
-func isReadyForRemoval(m metav1.Object) bool {
-	grace := m.GetDeletionGracePeriodSeconds()
-	return m.GetDeletionTimestamp() != nil && len(m.GetFinalizers()) == 0 &&
-		(grace == nil || *grace == 0)
-}
-
-// isNoOpUpdate reports whether a new version changes nothing. Both versions
-// still have the old resourceVersion.
-func isNoOpUpdate(old, next *object.Version) bool {
-	k := old.Kind()
-
-	// Compare the stored form, as a real server does.
-	if k.HasProtobuf() {
-		a, errA := old.Protobuf(k)
-		b, errB := next.UncachedProtobuf()
-		return errA == nil && errB == nil && bytes.Equal(a, b)
-	}
-	return equality.Semantic.DeepEqual(old.Object(), next.Object())
-}
-
-// restoreManagedFieldTimes restores the times of managedFields if nothing else
-// in the object has changed, so that the write makes no new version.
-func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
-	m := metadataOf(next)
-	before, after := old.Meta().GetManagedFields(), m.GetManagedFields()
-	sameButForTime := func(a, b metav1.ManagedFieldsEntry) bool {
-		a.Time = nil
-		b.Time = nil
-		return equality.Semantic.DeepEqual(a, b)
-	}
-	if len(after) == 0 || !slices.EqualFunc(before, after, sameButForTime) {
-		return
-	}
-
-	restored := next.DeepCopyObject()
-	metadataOf(restored).SetManagedFields(before)
-	if isNoOpUpdate(old, object.New(old.Kind(), restored)) {
-		m.SetManagedFields(before)
-	}
-}
-
 // prepareUpdate restores the fields that the request cannot change, and sets
 // those of the server.
 func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Version) error {
@@ -245,16 +149,6 @@ func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Versi
 	return nil
 }
 
-// affectsGeneration reports whether an update of the target can increase the
-// generation.
-func (t Target) affectsGeneration() bool {
-	switch t.Subresource {
-	case "", "scale":
-		return t.Kind.Generation
-	}
-	return false
-}
-
 // checkUID checks the UID of a replacement, if it has one.
 func (t Target) checkUID(sent, current types.UID) error {
 	if sent == "" || sent == current {
@@ -283,52 +177,6 @@ func (t Target) checkResourceVersion(sent, current string) error {
 		return t.conflictError(ErrModified)
 	}
 	return nil
-}
-
-// restoreSystemMetadata restores the metadata that clients cannot change.
-func restoreSystemMetadata(m, old metav1.Object) {
-	m.SetGeneration(old.GetGeneration())
-
-	// A different UID is left in place, so that validation rejects it.
-	m.SetUID(cmp.Or(m.GetUID(), old.GetUID()))
-	m.SetCreationTimestamp(old.GetCreationTimestamp())
-
-	// Clients can neither move nor clear the deletionTimestamp.
-	if at := old.GetDeletionTimestamp(); at != nil {
-		m.SetDeletionTimestamp(at)
-	}
-	if m.GetDeletionGracePeriodSeconds() == nil {
-		m.SetDeletionGracePeriodSeconds(old.GetDeletionGracePeriodSeconds())
-	}
-	m.SetSelfLink("")
-}
-
-// invalidError returns the API's Invalid error for errs, or nil if errs is
-// empty.
-func invalidError(t Target, name string, errs field.ErrorList) error {
-	if len(errs) == 0 {
-		return nil
-	}
-	return apierrors.NewInvalid(t.Kind.GVK.GroupKind(), name, errs)
-}
-
-// reportChange calls Options.OnChange. before may be nil.
-func (s *Service) reportChange(t Target, before *Record, c storeChange) {
-	if s.options.OnChange == nil {
-		return
-	}
-
-	var old, next *object.Version
-	if before != nil {
-		old = before.Value
-	}
-	if !c.Delete {
-		next = c.Value
-	}
-
-	t.Name = c.Key.Name
-	t.Namespace = c.Key.Namespace
-	s.options.OnChange(t, old, next)
 }
 
 // Touch gives an object a new resourceVersion, even if change leaves it as it is.

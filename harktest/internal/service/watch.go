@@ -1,8 +1,6 @@
 package service
 
 import (
-	"strconv"
-
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	internalvalidation "k8s.io/apimachinery/pkg/apis/meta/internalversion/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -126,30 +124,4 @@ func (w *Watch) Poll() (Batch, error) {
 		}
 	}
 	return batch, nil
-}
-
-// eventFor returns the event that a watch with this selection sends for a
-// change. An object that begins to match is ADDED. An object that no longer
-// matches is DELETED.
-func (sel *objectSelector) eventFor(e *mvcc.Event[*object.Version]) (Event, bool) {
-	if sel.namespace != "" && e.Current.Key.Namespace != sel.namespace {
-		return Event{}, false
-	}
-
-	before := e.Prev != nil && (sel.empty() || sel.matches(e.Prev))
-	after := e.Type != mvcc.Deleted && (sel.empty() || sel.matches(e.Current))
-	switch {
-	case before && after:
-		return Event{watch.Modified, e.Current.Value}, true
-	case after:
-		return Event{watch.Added, e.Current.Value}, true
-	case before && e.Type == mvcc.Deleted:
-		return Event{watch.Deleted, e.Current.Value}, true
-	case before:
-		// The object still exists, but has left the selection. The event has the
-		// last state that matched, with the version of the change.
-		version := strconv.FormatUint(e.Version(), 10)
-		return Event{watch.Deleted, e.Prev.Value.WithResourceVersion(version)}, true
-	}
-	return Event{}, false
 }

@@ -1,0 +1,158 @@
+package service
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	utilrand "k8s.io/apimachinery/pkg/util/rand"
+	"k8s.io/apimachinery/pkg/util/uuid"
+
+	"github.com/gocampus/hark/harktest/internal/kind"
+)
+
+// metadataOf returns the metadata of an object of a served kind.
+func metadataOf(obj runtime.Object) metav1.Object { return obj.(metav1.Object) }
+
+// clearSystemMetadata removes the metadata that clients cannot set.
+func clearSystemMetadata(m metav1.Object) {
+	m.SetUID("")
+	m.SetCreationTimestamp(metav1.Time{})
+	m.SetDeletionTimestamp(nil)
+	m.SetDeletionGracePeriodSeconds(nil)
+	m.SetSelfLink("")
+}
+
+// generatedLength is the length to which generateName is cut, so that the name
+// with its suffix of five characters is a valid label.
+const generatedLength = 58
+
+// setSystemMetadata sets the UID, creation time, generated name and generation
+// of a new object.
+func setSystemMetadata(k *kind.Kind, m metav1.Object) {
+	m.SetUID(uuid.NewUUID())
+	m.SetCreationTimestamp(metav1.Time{Time: time.Now().UTC().Truncate(time.Second)})
+	if base := m.GetGenerateName(); base != "" && m.GetName() == "" {
+		m.SetName(base[:min(len(base), generatedLength)] + utilrand.String(5))
+	}
+	if k.Generation {
+		m.SetGeneration(1)
+	}
+}
+
+// restoreSystemMetadata restores the metadata that clients cannot change.
+func restoreSystemMetadata(m, old metav1.Object) {
+	m.SetGeneration(old.GetGeneration())
+
+	// A different UID is left in place, so that validation rejects it.
+	m.SetUID(cmp.Or(m.GetUID(), old.GetUID()))
+	m.SetCreationTimestamp(old.GetCreationTimestamp())
+
+	// Clients can neither move nor clear the deletionTimestamp.
+	if at := old.GetDeletionTimestamp(); at != nil {
+		m.SetDeletionTimestamp(at)
+	}
+	if m.GetDeletionGracePeriodSeconds() == nil {
+		m.SetDeletionGracePeriodSeconds(old.GetDeletionGracePeriodSeconds())
+	}
+	m.SetSelfLink("")
+}
+
+// affectsGeneration reports whether an update of the target can increase the
+// generation.
+func (t Target) affectsGeneration() bool {
+	switch t.Subresource {
+	case "", "scale":
+		return t.Kind.Generation
+	}
+	return false
+}
+
+// specChanged reports whether an update increases metadata.generation.
+func specChanged(k *kind.Kind, next, old runtime.Object) bool {
+	if u, ok := next.(*unstructured.Unstructured); ok {
+		return customSpecChanged(k, u.Object, old.(*unstructured.Unstructured).Object)
+	}
+
+	to, from := reflect.ValueOf(next).Elem(), reflect.ValueOf(old).Elem()
+	for i := range to.NumField() {
+		name := to.Type().Field(i).Name
+		if isTypeOrObjectMeta(name) || name == "Status" {
+			continue
+		}
+		if !equality.Semantic.DeepEqual(to.Field(i).Interface(), from.Field(i).Interface()) {
+			return true
+		}
+	}
+
+	// For these kinds, a part of the metadata also counts as a change of the
+	// spec.
+	switch o := next.(type) {
+	case *appsv1.Deployment:
+		return !equality.Semantic.DeepEqual(o.Annotations, old.(*appsv1.Deployment).Annotations)
+	case *discoveryv1.EndpointSlice:
+		return !equality.Semantic.DeepEqual(o.Labels, old.(*discoveryv1.EndpointSlice).Labels)
+	}
+	return false
+}
+
+// customSpecChanged is specChanged for unstructured objects. The status counts
+// too, unless it is a subresource.
+func customSpecChanged(k *kind.Kind, next, old map[string]any) bool {
+	counts := func(name string) bool {
+		return !isTypeOrObjectMeta(name) && !(k.Status && name == "status")
+	}
+	for name, value := range next {
+		if counts(name) && !equality.Semantic.DeepEqual(value, old[name]) {
+			return true
+		}
+	}
+
+	// The first loop does not see fields that were removed.
+	for name := range old {
+		if _, found := next[name]; counts(name) && !found {
+			return true
+		}
+	}
+	return false
+}
+
+// deduplicateOwners removes repeated owner references, and warns the client.
+func deduplicateOwners(m metav1.Object, o WriteOptions) {
+	var unique []metav1.OwnerReference
+	var repeated []string
+	for _, ref := range m.GetOwnerReferences() {
+		isSame := func(other metav1.OwnerReference) bool {
+			return equality.Semantic.DeepEqual(ref, other)
+		}
+		if slices.ContainsFunc(unique, isSame) {
+			repeated = append(repeated, string(ref.UID))
+		} else {
+			unique = append(unique, ref)
+		}
+	}
+	if len(repeated) == 0 {
+		return
+	}
+	m.SetOwnerReferences(unique)
+
+	when := ""
+
+	// A real server looks at the result of a patch only after its webhooks have
+	// run, and its warning says so.
+	if o.tracked {
+		when = " after mutating admission happens"
+	}
+	o.warn(".metadata.ownerReferences contains duplicate entries" + when +
+		"; API server dedups owner references in 1.20+, and may reject such " +
+		"requests as early as 1.24; please fix your requests; duplicate UID(s) observed: " +
+		strings.Join(repeated, ", "))
+}

@@ -1,0 +1,86 @@
+package service
+
+import (
+	"context"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/gocampus/hark/harktest/internal/kind"
+	"github.com/gocampus/hark/internal/key"
+)
+
+// Target identifies the object or the objects of a request.
+type Target struct {
+	Kind        *kind.Kind
+	Namespace   string
+	Name        string
+	Subresource string
+	Author      Author
+}
+
+// Key returns the target's key.
+func (t Target) Key() key.Key { return key.Key{Namespace: t.Namespace, Name: t.Name} }
+
+// CheckName rejects an object whose name or namespace differs from the target's.
+func CheckName(obj runtime.Object, t Target) error {
+	m, err := meta.Accessor(obj)
+	if err != nil {
+		return BadRequest("%v", err)
+	}
+
+	if m.GetName() == "" {
+		return BadRequest(
+			"the name of the object (%s based on URL) was undeterminable: name must be provided",
+			t.Name)
+	}
+	if m.GetName() != t.Name {
+		return BadRequest(
+			"the name of the object (%s) does not match the name on the URL (%s)",
+			m.GetName(), t.Name)
+	}
+	if m.GetNamespace() != "" && t.Namespace != "" && m.GetNamespace() != t.Namespace {
+		return BadRequest(
+			"the namespace of the object (%s) does not match the namespace on the request (%s)",
+			m.GetNamespace(), t.Namespace)
+	}
+	return nil
+}
+
+// setOrCheckNamespace sets the namespace of the request, and rejects an object
+// with another one. Cluster-scoped objects lose their namespace.
+func setOrCheckNamespace(t Target, m metav1.Object) error {
+	if t.Kind.Namespaced && m.GetNamespace() != "" && m.GetNamespace() != t.Namespace {
+		return BadRequest(
+			"the namespace of the provided object does not match the namespace sent on the request")
+	}
+	m.SetNamespace(t.Namespace)
+	return nil
+}
+
+// Author says who makes a request. The service only passes it on to OnChange
+// and BeforeDelete.
+type Author uint8
+
+// The authors.
+const (
+	User       Author = iota // the test itself
+	Cluster                  // the simulated controllers of package story
+	Controller               // the controller that a check runs
+	Others                   // the stand-ins for other controllers in a check
+)
+
+type authorKey struct{}
+
+// WithAuthor returns a context for the requests of an author.
+func WithAuthor(ctx context.Context, a Author) context.Context {
+	return context.WithValue(ctx, authorKey{}, a)
+}
+
+// AuthorOf returns the author that WithAuthor has set, or User if there is
+// none.
+func AuthorOf(ctx context.Context) Author {
+	a, _ := ctx.Value(authorKey{}).(Author)
+	return a
+}
