@@ -2,8 +2,6 @@ package kind
 
 import (
 	"reflect"
-	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -67,85 +65,15 @@ type Kind struct {
 	gone chan struct{} // closed when the kind is removed
 }
 
-// SetSchemaDefaults sets the defaults of a custom resource.
-func (k *Kind) SetSchemaDefaults(obj runtime.Object) {
-	if u, ok := obj.(*unstructured.Unstructured); ok {
-		setSchemaDefaults(u.Object, k.Schema)
-	}
-}
-
-// setSchemaDefaults sets the missing fields of a JSON value that have a default
-// in an OpenAPI schema.
-func setSchemaDefaults(value, schema any) {
-	rules, _ := schema.(map[string]any)
-	if rules == nil {
-		return
-	}
-
-	switch value := value.(type) {
-	case []any:
-		for _, item := range value {
-			setSchemaDefaults(item, rules["items"])
-		}
-	case map[string]any:
-		properties, _ := rules["properties"].(map[string]any)
-		for name, property := range properties {
-			rule, _ := property.(map[string]any)
-
-			// An explicit null counts as missing, unless the field is nullable.
-			given, set := value[name]
-			isMissing := !set || given == nil && rule["nullable"] != true
-			if isMissing && rule["default"] != nil {
-				value[name] = runtime.DeepCopyJSONValue(rule["default"])
-			}
-			setSchemaDefaults(value[name], rule)
-		}
-
-		for _, item := range value {
-			setSchemaDefaults(item, rules["additionalProperties"])
-		}
-	}
-}
-
 // Scale says where the fields of the scale subresource are, as JSON paths
 // without the leading dot: "spec.replicas".
 type Scale struct{ Spec, Status, Selector string }
-
-// Subresource is an entry of discovery.
-type Subresource struct {
-	Name  string
-	GVK   schema.GroupVersionKind
-	Verbs []string
-}
 
 // Column is an additionalPrinterColumn of a CustomResourceDefinition.
 type Column struct {
 	Name, Type, Format, Description, JSONPath string
 	Priority                                  int32
 }
-
-var allVerbs = []string{
-	"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch",
-}
-
-// customVerbs is how the API lists the verbs of custom resources.
-var customVerbs = []string{
-	"delete", "deletecollection", "get", "list", "patch", "create", "update", "watch",
-}
-
-// AllVerbs returns the verbs of the main resource in the order of discovery.
-func (k *Kind) AllVerbs() []string {
-	switch {
-	case k.Verbs != nil:
-		return k.Verbs
-	case k.Custom:
-		return customVerbs
-	}
-	return allVerbs
-}
-
-// SupportsVerb reports whether the main resource has a verb.
-func (k *Kind) SupportsVerb(verb string) bool { return slices.Contains(k.AllVerbs(), verb) }
 
 // Resource returns group and plural, for error messages.
 func (k *Kind) Resource() schema.GroupResource {
@@ -209,34 +137,3 @@ func (k *Kind) New() runtime.Object {
 
 // SetType makes the kind typed: prototype is a pointer to its struct.
 func (k *Kind) SetType(prototype runtime.Object) { k.typ = reflect.TypeOf(prototype).Elem() }
-
-// Subresources returns all subresources in the order of discovery.
-func (k *Kind) Subresources() []Subresource {
-	verbs := []string{"get", "patch", "update"}
-	all := slices.Clone(k.Extra)
-	if k.Status {
-		all = append(all, Subresource{"status", k.GVK, verbs})
-	}
-	if k.Scale != nil {
-		all = append(all, Subresource{
-			"scale",
-			schema.GroupVersionKind{Group: "autoscaling", Version: "v1", Kind: "Scale"},
-			verbs,
-		})
-	}
-
-	if k.Custom {
-		return all
-	}
-	slices.SortFunc(all, func(a, b Subresource) int { return strings.Compare(a.Name, b.Name) })
-	return all
-}
-
-// Subresource returns the subresource of a name, or nil.
-func (k *Kind) Subresource(name string) *Subresource {
-	all := k.Subresources()
-	if i := slices.IndexFunc(all, func(s Subresource) bool { return s.Name == name }); i >= 0 {
-		return &all[i]
-	}
-	return nil
-}

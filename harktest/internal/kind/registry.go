@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/version"
 )
 
 // Registry is the set of served kinds. It is safe for concurrent use.
@@ -152,57 +151,6 @@ func (r *Registry) ChangeCount() uint64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.changes
-}
-
-// Group is the served versions of one API group, the preferred one first.
-type Group struct {
-	Name     string
-	Versions []Version
-}
-
-// Version is one version of a group and its kinds.
-type Version struct {
-	Name  string
-	Kinds []*Kind
-}
-
-// Groups returns the served groups in the order of discovery.
-func (r *Registry) Groups() []Group {
-	var groups []Group
-	for _, k := range r.All() {
-		if k.Unserved {
-			continue
-		}
-
-		g := slices.IndexFunc(groups, func(g Group) bool { return g.Name == k.GVK.Group })
-		if g < 0 {
-			g = len(groups)
-			groups = append(groups, Group{Name: k.GVK.Group})
-		}
-
-		versions := groups[g].Versions
-		v := slices.IndexFunc(versions, func(v Version) bool { return v.Name == k.GVK.Version })
-		if v < 0 {
-			v = len(versions)
-			versions = append(versions, Version{Name: k.GVK.Version})
-		}
-
-		versions[v].Kinds = append(versions[v].Kinds, k)
-		groups[g].Versions = versions
-	}
-
-	// The preferred version comes first: v2, v1, v1beta1, v1alpha1.
-	for _, g := range groups {
-		slices.SortStableFunc(g.Versions, func(a, b Version) int {
-			return version.CompareKubeAwareVersionStrings(b.Name, a.Name)
-		})
-		for _, v := range g.Versions {
-			slices.SortStableFunc(v.Kinds, func(a, b *Kind) int {
-				return cmp.Compare(a.Plural, b.Plural)
-			})
-		}
-	}
-	return groups
 }
 
 // SchemeName is the name of the set of known kinds in the API's errors.

@@ -1,0 +1,83 @@
+package kind
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// Lookup finds a value in a decoded JSON object by a path such as "spec.replicas".
+func Lookup(object map[string]any, path string) (any, bool) {
+	var value any = object
+	for _, name := range strings.Split(strings.TrimPrefix(path, "."), ".") {
+		fields, ok := value.(map[string]any)
+		if !ok {
+			return nil, false
+		}
+		value, ok = fields[name]
+		if !ok {
+			return nil, false
+		}
+	}
+	return value, true
+}
+
+// FormatValue formats a decoded JSON value. Strings have no quotes.
+func FormatValue(value any) string {
+	switch v := value.(type) {
+	case string:
+		return v
+	case nil:
+		return ""
+	case map[string]any, []any:
+		data, err := json.Marshal(v)
+		if err != nil {
+			return fmt.Sprint(v)
+		}
+		return string(data)
+	}
+	return fmt.Sprint(value)
+}
+
+// SetSchemaDefaults sets the defaults of a custom resource.
+func (k *Kind) SetSchemaDefaults(obj runtime.Object) {
+	if u, ok := obj.(*unstructured.Unstructured); ok {
+		setSchemaDefaults(u.Object, k.Schema)
+	}
+}
+
+// setSchemaDefaults sets the missing fields of a JSON value that have a default
+// in an OpenAPI schema.
+func setSchemaDefaults(value, schema any) {
+	rules, _ := schema.(map[string]any)
+	if rules == nil {
+		return
+	}
+
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			setSchemaDefaults(item, rules["items"])
+		}
+	case map[string]any:
+		properties, _ := rules["properties"].(map[string]any)
+		for name, property := range properties {
+			rule, _ := property.(map[string]any)
+
+			// An explicit null counts as missing, unless the field is nullable.
+			given, set := value[name]
+			isMissing := !set || given == nil && rule["nullable"] != true
+			if isMissing && rule["default"] != nil {
+				value[name] = runtime.DeepCopyJSONValue(rule["default"])
+			}
+			setSchemaDefaults(value[name], rule)
+		}
+
+		for _, item := range value {
+			setSchemaDefaults(item, rules["additionalProperties"])
+		}
+	}
+}
