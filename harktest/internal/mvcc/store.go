@@ -217,32 +217,3 @@ func (s *Store[V]) Compact(version uint64) {
 	}
 	s.compacted = max(s.compacted, version)
 }
-
-// SimulateRestore simulates restoring a backup. The newest state is kept, and
-// the objects get the versions start+1, start+2 and so on, in their old order.
-// The history is dropped and all cursors fail with ErrReset. Versions may become
-// lower than clients have seen. copyOf copies a value, so that it can be stamped
-// again.
-func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
-	s.mu.Lock()
-	fresh := copyWithNewVersions(s.tables, start, s.history, copyOf)
-
-	// All who wait on the old tables must be woken, because these get no more events.
-	wakes := []chan struct{}{s.wake}
-	s.wake = nil
-	for _, t := range s.tables {
-		wakes = append(wakes, t.detachWakeChannel())
-	}
-
-	s.tables = fresh.tables
-	s.version = fresh.version
-	s.compacted = fresh.version
-	s.epoch++
-	s.mu.Unlock()
-
-	for _, wake := range wakes {
-		if wake != nil {
-			close(wake)
-		}
-	}
-}

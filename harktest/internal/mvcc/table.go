@@ -1,11 +1,6 @@
 package mvcc
 
-import (
-	"cmp"
-	"maps"
-	"slices"
-	"sort"
-)
+import "sort"
 
 // resourceTable is one resource: its newest state and its window of events. The
 // store's lock guards it.
@@ -100,48 +95,4 @@ func (t *resourceTable[V]) rootAt(version uint64) *tree[V] {
 		return t.window[i-1].root
 	}
 	return t.floorRoot
-}
-
-// copyWithNewVersions returns a store with the same objects under fresh versions.
-func copyWithNewVersions[V Value](
-	tables map[string]*resourceTable[V], start uint64, history int, copyOf func(V) V,
-) *Store[V] {
-	type item struct {
-		resource string
-		record   *Record[V]
-	}
-	var items []item
-	for resource, t := range tables {
-		t.root.Ascend(func(r *Record[V]) bool {
-			items = append(items, item{resource, r})
-			return true
-		})
-	}
-	slices.SortFunc(items, func(a, b item) int {
-		return cmp.Compare(a.record.Version, b.record.Version)
-	})
-
-	fresh := New[V](Options{Start: start, History: history})
-
-	// Nobody else sees the new store yet, so it needs no lock, and its trees can
-	// be changed in place.
-	for _, resource := range slices.Sorted(maps.Keys(tables)) {
-		fresh.ensureTable(resource)
-	}
-	for _, it := range items {
-		fresh.version++
-		value := copyOf(it.record.Value)
-		value.SetResourceVersion(fresh.version)
-		fresh.tables[it.resource].root.ReplaceOrInsert(&Record[V]{
-			Key:     it.record.Key,
-			Version: fresh.version,
-			Value:   value,
-		})
-	}
-
-	for _, t := range fresh.tables {
-		t.floor = fresh.version
-		t.floorRoot = t.root
-	}
-	return fresh
 }
