@@ -29,6 +29,9 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
+// This file lists the kinds that every Registry starts with. To serve another
+// built-in kind, add a row to builtinTable.
+
 // builtinEntry is a row in the table of built-in kinds.
 type builtinEntry struct {
 	// object is nil if k8s.io/api, or an older version of it, lacks the type.
@@ -206,46 +209,53 @@ var builtinTable = []groupEntries{
 	}},
 }
 
-// subresourceTypes holds the types that occur only as the bodies of subresources.
+// The kinds of the subresources whose body is not the object itself.
+var (
+	bindingGVK  = corev1.SchemeGroupVersion.WithKind("Binding")
+	evictionGVK = policyv1.SchemeGroupVersion.WithKind("Eviction")
+	scaleGVK    = autoscalingv1.SchemeGroupVersion.WithKind("Scale")
+)
+
+// subresourceTypes holds the types that occur only as the bodies of
+// subresources, and so have no row in builtinTable.
 var subresourceTypes = map[schema.GroupVersionKind]reflect.Type{
-	{Group: "autoscaling", Version: "v1", Kind: "Scale"}: reflect.TypeFor[autoscalingv1.Scale](),
-	{Group: "policy", Version: "v1", Kind: "Eviction"}:   reflect.TypeFor[policyv1.Eviction](),
+	scaleGVK:    reflect.TypeFor[autoscalingv1.Scale](),
+	evictionGVK: reflect.TypeFor[policyv1.Eviction](),
 }
 
-// builtinKinds returns new values of the built-in kinds.
+// builtinKinds returns the built-in kinds, newly allocated for one Registry.
 func builtinKinds() []*Kind {
 	var kinds []*Kind
 	for _, g := range builtinTable {
-		for _, e := range g.entries {
-			kinds = append(kinds, e.toKind(g.group, g.version))
+		groupVersion := schema.GroupVersion{Group: g.group, Version: g.version}
+		for _, entry := range g.entries {
+			kinds = append(kinds, entry.toKind(groupVersion))
 		}
 	}
-	addSubresourcesAndWarnings(kinds)
 	return kinds
 }
 
-func (e builtinEntry) toKind(group, version string) *Kind {
+// toKind returns the kind that a row describes. It is unstructured if
+// k8s.io/api has no type for it.
+func (e builtinEntry) toKind(groupVersion schema.GroupVersion) *Kind {
 	names := strings.Fields(e.names)
 	plural, kindName, _ := strings.Cut(names[0], "/")
 	k := &Kind{Plural: plural, Short: names[1:], Namespaced: true}
 
 	object := e.object
 	if object == nil {
-		object = newIfAvailable(schema.GroupVersionKind{
-			Group:   group,
-			Version: version,
-			Kind:    kindName,
-		})
+		object = newIfAvailable(groupVersion.WithKind(kindName))
 	}
 	if object != nil {
 		k.SetType(object)
 		kindName = k.typ.Name()
 	}
-	k.GVK = schema.GroupVersionKind{Group: group, Version: version, Kind: kindName}
+	k.GVK = groupVersion.WithKind(kindName)
 
 	for _, feature := range strings.Fields(e.features) {
 		k.enableFeature(feature)
 	}
+	k.addUniqueFeatures()
 	return k
 }
 
@@ -260,6 +270,7 @@ func newIfAvailable(gvk schema.GroupVersionKind) runtime.Object {
 	return object
 }
 
+// enableFeature applies one word of builtinEntry.features.
 func (k *Kind) enableFeature(feature string) {
 	switch feature {
 	case "cluster":
@@ -283,29 +294,25 @@ func (k *Kind) enableFeature(feature string) {
 	}
 }
 
-// addSubresourcesAndWarnings adds the subresources beyond status and scale, and
-// warnings.
-func addSubresourcesAndWarnings(kinds []*Kind) {
-	verbs := []string{"get", "patch", "update"}
-	create := []string{"create"}
-	for _, k := range kinds {
-		switch k.StorageName() {
-		case "pods":
-			k.Extra = []Subresource{
-				{"binding", schema.GroupVersionKind{Version: "v1", Kind: "Binding"}, create},
-				{
-					"eviction",
-					schema.GroupVersionKind{Group: "policy", Version: "v1", Kind: "Eviction"},
-					create,
-				},
-				{"log", k.GVK, []string{"get"}},
-			}
-		case "endpoints":
-			k.Warning = "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
-		case "namespaces":
-			k.Extra = []Subresource{{"finalize", k.GVK, []string{"update"}}}
-		case "certificatesigningrequests.certificates.k8s.io":
-			k.Extra = []Subresource{{"approval", k.GVK, verbs}}
+// addUniqueFeatures adds the subresources and warnings that only one kind has,
+// and for which the table therefore has no word.
+func (k *Kind) addUniqueFeatures() {
+	switch k.StorageName() {
+	case "pods":
+		k.Extra = []Subresource{
+			{Name: "binding", GVK: bindingGVK, Verbs: []string{"create"}},
+			{Name: "eviction", GVK: evictionGVK, Verbs: []string{"create"}},
+			{Name: "log", GVK: k.GVK, Verbs: []string{"get"}},
+		}
+	case "endpoints":
+		k.Warning = "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
+	case "namespaces":
+		k.Extra = []Subresource{
+			{Name: "finalize", GVK: k.GVK, Verbs: []string{"update"}},
+		}
+	case "certificatesigningrequests.certificates.k8s.io":
+		k.Extra = []Subresource{
+			{Name: "approval", GVK: k.GVK, Verbs: []string{"get", "patch", "update"}},
 		}
 	}
 }

@@ -9,7 +9,11 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 )
 
-// Group is the served versions of one API group, the preferred one first.
+// This file supplies the contents of the discovery documents, from which
+// clients learn the groups, versions, verbs and subresources of a server. Each
+// list has the order that a real server uses.
+
+// Group is an API group with its served versions, the preferred one first.
 type Group struct {
 	Name     string
 	Versions []Version
@@ -21,7 +25,7 @@ type Version struct {
 	Kinds []*Kind
 }
 
-// Groups returns the served groups in the order of discovery.
+// Groups returns the served groups in the order of their registration.
 func (r *Registry) Groups() []Group {
 	var groups []Group
 	for _, k := range r.All() {
@@ -29,42 +33,49 @@ func (r *Registry) Groups() []Group {
 			continue
 		}
 
-		g := slices.IndexFunc(groups, func(g Group) bool { return g.Name == k.GVK.Group })
-		if g < 0 {
-			g = len(groups)
+		i := slices.IndexFunc(groups, func(g Group) bool { return g.Name == k.GVK.Group })
+		if i < 0 {
+			i = len(groups)
 			groups = append(groups, Group{Name: k.GVK.Group})
 		}
-
-		versions := groups[g].Versions
-		v := slices.IndexFunc(versions, func(v Version) bool { return v.Name == k.GVK.Version })
-		if v < 0 {
-			v = len(versions)
-			versions = append(versions, Version{Name: k.GVK.Version})
-		}
-
-		versions[v].Kinds = append(versions[v].Kinds, k)
-		groups[g].Versions = versions
+		groups[i].add(k)
 	}
 
-	// The preferred version comes first: v2, v1, v1beta1, v1alpha1.
-	for _, g := range groups {
-		slices.SortStableFunc(g.Versions, func(a, b Version) int {
-			return version.CompareKubeAwareVersionStrings(b.Name, a.Name)
-		})
-		for _, v := range g.Versions {
-			slices.SortStableFunc(v.Kinds, func(a, b *Kind) int {
-				return cmp.Compare(a.Plural, b.Plural)
-			})
-		}
+	for i := range groups {
+		groups[i].sort()
 	}
 	return groups
 }
 
+// add adds a kind to its version, which it creates if necessary.
+func (g *Group) add(k *Kind) {
+	i := slices.IndexFunc(g.Versions, func(v Version) bool { return v.Name == k.GVK.Version })
+	if i < 0 {
+		i = len(g.Versions)
+		g.Versions = append(g.Versions, Version{Name: k.GVK.Version})
+	}
+	g.Versions[i].Kinds = append(g.Versions[i].Kinds, k)
+}
+
+// sort orders the versions by preference (v2, v1, v1beta1, v1alpha1), and the
+// kinds of each by their plural.
+func (g *Group) sort() {
+	slices.SortStableFunc(g.Versions, func(a, b Version) int {
+		return version.CompareKubeAwareVersionStrings(b.Name, a.Name)
+	})
+	for _, v := range g.Versions {
+		slices.SortStableFunc(v.Kinds, func(a, b *Kind) int {
+			return cmp.Compare(a.Plural, b.Plural)
+		})
+	}
+}
+
+// allVerbs lists the verbs of an ordinary built-in kind.
 var allVerbs = []string{
 	"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch",
 }
 
-// customVerbs is how the API lists the verbs of custom resources.
+// customVerbs lists the same verbs in the API's order for custom resources.
 var customVerbs = []string{
 	"delete", "deletecollection", "get", "list", "patch", "create", "update", "watch",
 }
@@ -83,10 +94,10 @@ func (k *Kind) AllVerbs() []string {
 // SupportsVerb reports whether the main resource has a verb.
 func (k *Kind) SupportsVerb(verb string) bool { return slices.Contains(k.AllVerbs(), verb) }
 
-// Subresource is an entry of discovery.
+// Subresource describes an endpoint below an object, such as pods/status.
 type Subresource struct {
 	Name  string
-	GVK   schema.GroupVersionKind
+	GVK   schema.GroupVersionKind // the kind that it accepts or returns
 	Verbs []string
 }
 
@@ -95,16 +106,13 @@ func (k *Kind) Subresources() []Subresource {
 	verbs := []string{"get", "patch", "update"}
 	all := slices.Clone(k.Extra)
 	if k.Status {
-		all = append(all, Subresource{"status", k.GVK, verbs})
+		all = append(all, Subresource{Name: "status", GVK: k.GVK, Verbs: verbs})
 	}
 	if k.Scale != nil {
-		all = append(all, Subresource{
-			"scale",
-			schema.GroupVersionKind{Group: "autoscaling", Version: "v1", Kind: "Scale"},
-			verbs,
-		})
+		all = append(all, Subresource{Name: "scale", GVK: scaleGVK, Verbs: verbs})
 	}
 
+	// The API sorts only the subresources of built-in kinds.
 	if k.Custom {
 		return all
 	}
@@ -112,7 +120,7 @@ func (k *Kind) Subresources() []Subresource {
 	return all
 }
 
-// Subresource returns the subresource of a name, or nil.
+// Subresource returns the named subresource, or nil if the kind lacks it.
 func (k *Kind) Subresource(name string) *Subresource {
 	all := k.Subresources()
 	if i := slices.IndexFunc(all, func(s Subresource) bool { return s.Name == name }); i >= 0 {

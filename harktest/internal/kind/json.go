@@ -9,7 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// Lookup finds a value in a decoded JSON object by a path such as "spec.replicas".
+// This file contains helpers for decoded JSON, the form of objects that have no
+// Go type: nested values of type map[string]any and []any. They interpret the
+// paths and the schema in a Kind.
+
+// Lookup returns the value at a path such as "spec.replicas", and whether it
+// exists. The path may begin with a dot, and cannot index arrays.
 func Lookup(object map[string]any, path string) (any, bool) {
 	var value any = object
 	for _, name := range strings.Split(strings.TrimPrefix(path, "."), ".") {
@@ -25,7 +30,8 @@ func Lookup(object map[string]any, path string) (any, bool) {
 	return value, true
 }
 
-// FormatValue formats a decoded JSON value. Strings have no quotes.
+// FormatValue returns a decoded JSON value as text: a string without quotes,
+// null as "", and objects and arrays as JSON.
 func FormatValue(value any) string {
 	switch v := value.(type) {
 	case string:
@@ -42,15 +48,18 @@ func FormatValue(value any) string {
 	return fmt.Sprint(value)
 }
 
-// SetSchemaDefaults sets the defaults of a custom resource.
+// SetSchemaDefaults sets the defaults that k.Schema declares. It leaves objects
+// with a Go type unchanged.
 func (k *Kind) SetSchemaDefaults(obj runtime.Object) {
 	if u, ok := obj.(*unstructured.Unstructured); ok {
 		setSchemaDefaults(u.Object, k.Schema)
 	}
 }
 
-// setSchemaDefaults sets the missing fields of a JSON value that have a default
-// in an OpenAPI schema.
+// setSchemaDefaults walks a JSON value together with its OpenAPI schema, and
+// sets the missing fields that have a default. With a default of 1 for
+// spec.replicas, {"spec": {}} becomes {"spec": {"replicas": 1}}. But {} stays
+// empty, unless spec has a default too.
 func setSchemaDefaults(value, schema any) {
 	rules, _ := schema.(map[string]any)
 	if rules == nil {

@@ -9,9 +9,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Kind is one served version of one kind. It does not change after it was added
-// to a Registry.
+// Kind describes one API version of one kind, such as apps/v1 Deployment. It
+// comes from the table of built-in kinds, from a CustomResourceDefinition
+// (CRD), or from a test that registers it directly.
+//
+// A Kind must not change once it is in a Registry, because requests read it
+// without a lock. When a CRD changes, its kinds are replaced by new ones.
 type Kind struct {
+	// The names and the scope, as discovery shows them.
 	GVK        schema.GroupVersionKind
 	Plural     string
 	Singular   string
@@ -19,50 +24,48 @@ type Kind struct {
 	Categories []string
 	Namespaced bool
 
-	// Status is true if there is a status subresource. The main resource then
-	// ignores changes of the status, and the subresource all other changes.
-	Status bool
+	// Verbs lists the verbs of the main resource. nil means all verbs.
+	Verbs []string
 	// Generation is true if metadata.generation counts changes of the spec.
 	Generation bool
-	// Scale is the scale subresource, or nil.
-	Scale *Scale
+	// Warning, if not empty, is sent with all responses.
+	Warning string
 
+	// Status is true if there is a status subresource. The main resource then
+	// ignores changes of the status, and the subresource those of the spec.
+	Status bool
+	// Scale describes the scale subresource. It is nil if there is none.
+	Scale *Scale
 	// Extra lists the subresources other than status and scale.
 	Extra []Subresource
 
-	// Verbs lists the verbs of the main resource. If it is nil, all are
-	// supported.
-	Verbs []string
-
-	// Columns of a Table response for a custom resource; nil means NAME and AGE.
-	Columns []Column
-	// Schema is the OpenAPI schema of a custom resource, in decoded JSON; nil when
-	// there is none.
+	// Custom is true if the kind is not built in. The other fields of this group
+	// are set only for such kinds.
+	Custom bool
+	// Definition is the UID of the kind's CRD, or "" if it has none.
+	Definition types.UID
+	// Unserved is true for a storage version that clients cannot use.
+	Unserved bool
+	// Schema is the OpenAPI schema as decoded JSON, or nil.
 	Schema map[string]any
-	// SelectableFields are JSON paths that field selectors may name, for a
-	// custom resource: "spec.colour".
+	// Columns lists the columns of a Table response. nil means NAME and AGE.
+	Columns []Column
+	// SelectableFields lists the paths, such as "spec.colour", that field
+	// selectors may name.
 	SelectableFields []string
 
-	// Hub is the version that custom resources are stored as. It is nil if they
-	// are stored as this kind. FromHub and ToHub convert objects and do not
-	// change their argument. A kind that is stored has a FromHub if its objects
-	// may have been stored as another kind.
-	Hub     *Kind
+	// Hub is the version in which all versions of a CRD store their objects. It
+	// is nil if objects are stored as this kind.
+	Hub *Kind
+	// ToHub returns a copy of an object, converted to Hub. It is nil if Hub is.
+	ToHub func(runtime.Object) (runtime.Object, error)
+	// FromHub returns a copy of a stored object, converted to this kind. It is
+	// nil for a kind without a CRD. The hub itself needs it for objects that were
+	// stored before it became the hub.
 	FromHub func(runtime.Object) (runtime.Object, error)
-	ToHub   func(runtime.Object) (runtime.Object, error)
 
-	// Custom is true for kinds defined by a CustomResourceDefinition.
-	Custom bool
-	// Definition is the UID of that CustomResourceDefinition; "" for a kind that was
-	// registered otherwise.
-	Definition types.UID
-	// Unserved kinds exist for storage only.
-	Unserved bool
-	// Warning is sent with all responses; "" for none.
-	Warning string
-
-	typ  reflect.Type  // of the struct; nil for unstructured kinds
-	gone chan struct{} // closed when the kind is removed
+	typ     reflect.Type  // the objects' struct type; nil if they are unstructured
+	removed chan struct{} // made by the Registry, and closed when it drops the kind
 }
 
 // Scale says where the fields of the scale subresource are, as JSON paths
@@ -71,8 +74,12 @@ type Scale struct{ Spec, Status, Selector string }
 
 // Column is an additionalPrinterColumn of a CustomResourceDefinition.
 type Column struct {
-	Name, Type, Format, Description, JSONPath string
-	Priority                                  int32
+	Name        string
+	Type        string
+	Format      string
+	Description string
+	JSONPath    string
+	Priority    int32
 }
 
 // Resource returns group and plural, for error messages.
@@ -85,8 +92,8 @@ func (k *Kind) GVR() schema.GroupVersionResource {
 	return k.GVK.GroupVersion().WithResource(k.Plural)
 }
 
-// StorageName returns the name under which the objects are stored. Versions of one
-// kind share it.
+// StorageName returns the name under which the objects are stored, such as
+// "pods" or "deployments.apps". All versions of a kind share it.
 func (k *Kind) StorageName() string {
 	if k.Hub != nil {
 		return k.Hub.StorageName()
@@ -103,7 +110,7 @@ func (k *Kind) StorageKind() *Kind {
 }
 
 // Removed returns a channel that is closed when the kind is no longer served.
-func (k *Kind) Removed() <-chan struct{} { return k.gone }
+func (k *Kind) Removed() <-chan struct{} { return k.removed }
 
 // IsUnstructured reports whether objects are kept as *unstructured.Unstructured.
 func (k *Kind) IsUnstructured() bool { return k.typ == nil }
@@ -116,12 +123,13 @@ func (k *Kind) HasProtobuf() bool {
 	return reflect.PointerTo(k.typ).Implements(protobufMessage)
 }
 
+// protobufMessage is the interface of the types with generated protobuf code.
 var protobufMessage = reflect.TypeFor[interface {
 	Marshal() ([]byte, error)
 	Unmarshal([]byte) error
 }]()
 
-// Type returns the struct of a typed kind, nil for an unstructured one.
+// Type returns the struct type of the objects, or nil if they are unstructured.
 func (k *Kind) Type() reflect.Type { return k.typ }
 
 // New returns an empty object. Its apiVersion and kind are set only if it is
@@ -135,5 +143,6 @@ func (k *Kind) New() runtime.Object {
 	return u
 }
 
-// SetType makes the kind typed: prototype is a pointer to its struct.
+// SetType gives the kind the Go type of prototype, a pointer to a struct. It
+// must be called before the kind is registered.
 func (k *Kind) SetType(prototype runtime.Object) { k.typ = reflect.TypeOf(prototype).Elem() }

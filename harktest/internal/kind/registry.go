@@ -13,14 +13,22 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Registry is the set of served kinds. It is safe for concurrent use.
+// Registry is the set of kinds that a server serves. It starts with the
+// built-in kinds, and changes as CRDs come and go. It also stands in for a
+// runtime.Scheme in apimachinery's serializers. It is safe for concurrent use.
 type Registry struct {
-	mu        sync.RWMutex // guards the fields below
+	mu sync.RWMutex // guards the fields below
+
+	// order holds all kinds, in the order in which they were added.
+	order []*Kind
+
+	// resources and kinds index them by the names in a URL and in an object.
 	resources map[schema.GroupVersionResource]*Kind
 	kinds     map[schema.GroupVersionKind]*Kind
-	types     map[reflect.Type]*Kind
-	order     []*Kind // in the order in which they were added
-	changes   uint64
+
+	// types indexes those that have a Go type. It never shrinks, because only the
+	// kinds of CRDs are removed, and they are unstructured.
+	types map[reflect.Type]*Kind
 }
 
 // NewRegistry returns a registry of the built-in kinds.
@@ -43,13 +51,14 @@ func NewRegistry() *Registry {
 // kind with one of its names.
 func (r *Registry) Add(k *Kind) error { return r.Replace(nil, []*Kind{k}) }
 
-// Replace removes the old kinds and registers the next ones in one step. So
-// readers always find a kind that is in both lists. Replace fails, and changes
-// nothing, if the group and version of a next kind have another kind with one of
-// its names.
+// Replace removes the old kinds and registers the next ones in one step, so
+// that readers always find a name that is in both lists. It sets the Singular
+// of kinds that lack one. If a name is missing or taken, Replace fails and
+// leaves the registry unchanged.
 func (r *Registry) Replace(old, next []*Kind) error {
 	for _, k := range next {
-		if k.GVK.Version == "" || k.GVK.Kind == "" || k.Plural == "" {
+		isNamed := k.GVK.Version != "" && k.GVK.Kind != "" && k.Plural != ""
+		if !isNamed {
 			return fmt.Errorf("kind %v: version, kind and plural are required", k.GVK)
 		}
 		k.Singular = cmp.Or(k.Singular, strings.ToLower(k.GVK.Kind))
@@ -58,18 +67,9 @@ func (r *Registry) Replace(old, next []*Kind) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	// Check all kinds before the first change, so that a failure leaves the
-	// registry as it was.
-	taken := func(other *Kind) bool { return other != nil && !slices.Contains(old, other) }
-	for i, k := range next {
-		twice := slices.ContainsFunc(next[:i], func(other *Kind) bool {
-			return other.GVK == k.GVK || other.GVR() == k.GVR()
-		})
-		if twice || taken(r.resources[k.GVR()]) || taken(r.kinds[k.GVK]) {
-			return fmt.Errorf("kind %v is registered already", k.GVK)
-		}
+	if err := r.checkNamesFree(old, next); err != nil {
+		return err
 	}
-
 	for _, k := range old {
 		r.remove(k)
 	}
@@ -79,16 +79,32 @@ func (r *Registry) Replace(old, next []*Kind) error {
 	return nil
 }
 
+// checkNamesFree returns an error if two kinds would share a name after old is
+// replaced by next. The caller holds r.mu.
+func (r *Registry) checkNamesFree(old, next []*Kind) error {
+	remains := func(k *Kind) bool { return k != nil && !slices.Contains(old, k) }
+
+	for i, k := range next {
+		isTaken := remains(r.resources[k.GVR()]) || remains(r.kinds[k.GVK])
+		isRepeated := slices.ContainsFunc(next[:i], func(other *Kind) bool {
+			return other.GVK == k.GVK || other.GVR() == k.GVR()
+		})
+		if isTaken || isRepeated {
+			return fmt.Errorf("kind %v is registered already", k.GVK)
+		}
+	}
+	return nil
+}
+
 // add registers a kind. The caller holds r.mu for writing.
 func (r *Registry) add(k *Kind) {
-	k.gone = make(chan struct{})
+	k.removed = make(chan struct{})
 	r.resources[k.GVR()] = k
 	r.kinds[k.GVK] = k
 	if k.typ != nil {
 		r.types[k.typ] = k
 	}
 	r.order = append(r.order, k)
-	r.changes++
 }
 
 // remove unregisters a kind, if it is registered, which ends its watches. The
@@ -101,8 +117,7 @@ func (r *Registry) remove(k *Kind) {
 	delete(r.resources, k.GVR())
 	delete(r.kinds, k.GVK)
 	r.order = slices.DeleteFunc(r.order, func(other *Kind) bool { return other == k })
-	r.changes++
-	close(k.gone)
+	close(k.removed)
 }
 
 // ByResource returns the kind of a group, version and plural, or nil.
@@ -119,8 +134,8 @@ func (r *Registry) ByKind(gvk schema.GroupVersionKind) *Kind {
 	return r.kinds[gvk]
 }
 
-// ByObject returns the kind of an object, by its Go type or its apiVersion and
-// kind.
+// ByObject returns the kind of an object, by its Go type or else by its
+// apiVersion and kind. It returns nil if neither is known.
 func (r *Registry) ByObject(obj runtime.Object) *Kind {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -146,14 +161,8 @@ func (r *Registry) VersionsOf(k *Kind) []*Kind {
 	return slices.DeleteFunc(r.All(), func(other *Kind) bool { return other.StorageName() != name })
 }
 
-// ChangeCount returns how many times a kind has been added or removed.
-func (r *Registry) ChangeCount() uint64 {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return r.changes
-}
-
-// SchemeName is the name of the set of known kinds in the API's errors.
+// SchemeName is what a real server calls its scheme in errors about an unknown
+// kind. apimachinery names a scheme after a position in the source code.
 const SchemeName = "pkg/runtime/scheme.go:111"
 
 // New implements runtime.ObjectCreater for the serializers. DeleteOptions exist

@@ -1,46 +1,51 @@
 package kind
 
-// The API has special rules for updates of these kinds. The keys are results of
-// Kind.StorageName.
-var (
-	createdByUpdate = map[string]bool{
-		"endpoints":                              true,
-		"events":                                 true,
-		"limitranges":                            true,
-		"services":                               true,
-		"leases.coordination.k8s.io":             true,
-		"runtimeclasses.node.k8s.io":             true,
-		"clusterroles.rbac.authorization.k8s.io": true,
-		"clusterrolebindings.rbac.authorization.k8s.io": true,
-		"roles.rbac.authorization.k8s.io":               true,
-		"rolebindings.rbac.authorization.k8s.io":        true,
-	}
-	updatedByVersion = map[string]bool{
-		"leases.coordination.k8s.io":                                     true,
-		"runtimeclasses.node.k8s.io":                                     true,
-		"poddisruptionbudgets.policy":                                    true,
-		"clustertrustbundles.certificates.k8s.io":                        true,
-		"podcertificaterequests.certificates.k8s.io":                     true,
-		"csidrivers.storage.k8s.io":                                      true,
-		"csinodes.storage.k8s.io":                                        true,
-		"csistoragecapacities.storage.k8s.io":                            true,
-		"volumeattachments.storage.k8s.io":                               true,
-		"storageversionmigrations.storagemigration.k8s.io":               true,
-		"customresourcedefinitions.apiextensions.k8s.io":                 true,
-		"apiservices.apiregistration.k8s.io":                             true,
-		"mutatingadmissionpolicies.admissionregistration.k8s.io":         true,
-		"mutatingadmissionpolicybindings.admissionregistration.k8s.io":   true,
-		"mutatingwebhookconfigurations.admissionregistration.k8s.io":     true,
-		"validatingadmissionpolicies.admissionregistration.k8s.io":       true,
-		"validatingadmissionpolicybindings.admissionregistration.k8s.io": true,
-		"validatingwebhookconfigurations.admissionregistration.k8s.io":   true,
-	}
-)
+import "k8s.io/apimachinery/pkg/util/sets"
+
+// For most built-in kinds, an update fails if the object is missing, and may
+// omit the resourceVersion. This file lists the exceptions by Kind.StorageName.
+// On a real server, the methods AllowCreateOnUpdate and AllowUnconditionalUpdate
+// of each kind's storage strategy decide this.
 
 // CreatedByUpdate reports whether an update creates a missing object.
-func (k *Kind) CreatedByUpdate() bool { return createdByUpdate[k.StorageName()] }
+func (k *Kind) CreatedByUpdate() bool { return createdByUpdate.Has(k.StorageName()) }
+
+var createdByUpdate = sets.New(
+	"endpoints",
+	"events",
+	"limitranges",
+	"services",
+	"leases.coordination.k8s.io",
+	"runtimeclasses.node.k8s.io",
+	"clusterroles.rbac.authorization.k8s.io",
+	"clusterrolebindings.rbac.authorization.k8s.io",
+	"roles.rbac.authorization.k8s.io",
+	"rolebindings.rbac.authorization.k8s.io",
+)
 
 // UpdateNeedsVersion reports whether an update must contain a resourceVersion.
+// That of a custom resource always must.
 func (k *Kind) UpdateNeedsVersion() bool {
-	return k.StorageKind().Custom || updatedByVersion[k.StorageName()]
+	return k.StorageKind().Custom || updateNeedsVersion.Has(k.StorageName())
 }
+
+var updateNeedsVersion = sets.New(
+	"leases.coordination.k8s.io",
+	"runtimeclasses.node.k8s.io",
+	"poddisruptionbudgets.policy",
+	"clustertrustbundles.certificates.k8s.io",
+	"podcertificaterequests.certificates.k8s.io",
+	"csidrivers.storage.k8s.io",
+	"csinodes.storage.k8s.io",
+	"csistoragecapacities.storage.k8s.io",
+	"volumeattachments.storage.k8s.io",
+	"storageversionmigrations.storagemigration.k8s.io",
+	"customresourcedefinitions.apiextensions.k8s.io",
+	"apiservices.apiregistration.k8s.io",
+	"mutatingadmissionpolicies.admissionregistration.k8s.io",
+	"mutatingadmissionpolicybindings.admissionregistration.k8s.io",
+	"mutatingwebhookconfigurations.admissionregistration.k8s.io",
+	"validatingadmissionpolicies.admissionregistration.k8s.io",
+	"validatingadmissionpolicybindings.admissionregistration.k8s.io",
+	"validatingwebhookconfigurations.admissionregistration.k8s.io",
+)
