@@ -2,29 +2,39 @@ package mvcc
 
 import "errors"
 
-// ErrOverrun is returned by Poll when a cursor has more unread events than its lag
-// allows.
+// ErrOverrun is returned by Poll when a cursor has more unread events than its
+// lag allows.
 var ErrOverrun = errors.New("mvcc: the watcher is too slow")
 
-// ErrReset is returned by Poll when the store was renumbered.
+// ErrReset is returned by Poll if SimulateRestore was called after the cursor
+// was created.
 var ErrReset = errors.New("mvcc: the store was renumbered")
 
-// Cursor reads the events of one resource in order. It is not safe for
-// concurrent use.
+// Cursor reads the events of one resource in order, on behalf of a watch. It is
+// only a position in the window of recent events that the store keeps. The
+// store does not know its cursors, so they need no closing, and writes do not
+// wait for them to catch up. A Cursor is not safe for concurrent use.
 type Cursor[V Value] struct {
 	store    *Store[V]
 	resource string
-	// epoch is the store's epoch when the cursor was made.
+
+	// epoch is the store's epoch when the cursor was created.
 	epoch uint64
-	seq   uint64 // sequence number of the next event
-	after uint64 // events up to this version are passed over
-	lag   int
+	// after is the version from which the watch started. If that was in the
+	// future, the events up to it are skipped as they arrive.
+	after uint64
+	// lag is the greatest number of unread events that Poll tolerates.
+	lag int
+
+	// seq is the sequence number of the next unread event; see resourceTable. It
+	// is the only field that changes.
+	seq uint64
 }
 
-// Watch returns a cursor that reads the events after a version. lag is the maximum
-// number of unread events; 0 means as many as the window holds. The version may be
-// in the future: the cursor then skips the events up to it. Watch returns a
-// *CompactedError if the version is too old.
+// Watch returns a cursor that reads the events after a version. lag is the
+// maximum number of unread events; 0 means as many as the window holds. The
+// version may be in the future: the cursor then skips the events up to it.
+// Watch returns a *CompactedError if the version is too old.
 func (s *Store[V]) Watch(resource string, version uint64, lag int) (*Cursor[V], error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -34,7 +44,8 @@ func (s *Store[V]) Watch(resource string, version uint64, lag int) (*Cursor[V], 
 	}
 
 	t := s.ensureTable(resource)
-	return s.newCursor(resource, t.first+uint64(t.indexAfter(version)), version, lag), nil
+	seq := t.first + uint64(t.indexAfter(version))
+	return s.newCursor(resource, seq, version, lag), nil
 }
 
 // WatchNewest returns the newest state and a cursor for the changes after it.
@@ -43,15 +54,22 @@ func (s *Store[V]) WatchNewest(resource string, lag int) (Snapshot[V], *Cursor[V
 	defer s.mu.Unlock()
 
 	t := s.ensureTable(resource)
-	end := t.first + uint64(len(t.window))
-	return s.latestSnapshot(resource), s.newCursor(resource, end, s.version, lag)
+	return s.latestSnapshot(resource), s.newCursor(resource, t.nextSeq(), s.version, lag)
 }
 
+// newCursor returns a cursor at the sequence number seq. The caller holds s.mu.
 func (s *Store[V]) newCursor(resource string, seq, after uint64, lag int) *Cursor[V] {
 	if lag <= 0 {
 		lag = s.history
 	}
-	return &Cursor[V]{store: s, resource: resource, epoch: s.epoch, seq: seq, after: after, lag: lag}
+	return &Cursor[V]{
+		store:    s,
+		resource: resource,
+		epoch:    s.epoch,
+		after:    after,
+		lag:      lag,
+		seq:      seq,
+	}
 }
 
 // Batch is the result of Poll.
@@ -61,13 +79,13 @@ type Batch[V any] struct {
 	// included. It is 0 until the store has reached the version after which the
 	// cursor starts.
 	Version uint64
-	// Wake is closed when there are new events. It is nil if the batch has events:
-	// call Poll again first.
+	// Wake is closed at the next event. It is nil if there may be more events
+	// already, in which case the caller should call Poll again.
 	Wake <-chan struct{}
 }
 
-// Poll returns unread events, at most limit, without blocking. After ErrOverrun or
-// ErrReset the cursor cannot be used any more.
+// Poll returns unread events, at most limit, without blocking. After ErrOverrun
+// or ErrReset the cursor cannot be used any more.
 func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 	s := c.store
 	s.mu.Lock()
@@ -77,12 +95,13 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 		return Batch[V]{}, ErrReset
 	}
 	t := s.tables[c.resource]
-	end := t.first + uint64(len(t.window))
 	hasLostEvents := c.seq < t.first
-	if hasLostEvents || end-c.seq > uint64(c.lag) {
+	if hasLostEvents || t.nextSeq()-c.seq > uint64(c.lag) {
 		return Batch[V]{}, ErrOverrun
 	}
 
+	// A cursor that reads all its events is as current as the whole store. One
+	// that stops at the limit is only as current as its last event.
 	pending := t.window[c.seq-t.first:]
 	var batch Batch[V]
 	if s.version >= c.after {
@@ -98,16 +117,13 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 	// The channel is taken under the same lock as the events, so that no change
 	// can come between the two unnoticed.
 	if len(pending) == 0 {
-		if t.wake == nil {
-			t.wake = make(chan struct{})
-		}
-		batch.Wake = t.wake
+		batch.Wake = t.waiters.join()
 	}
 	return batch, nil
 }
 
-// copyEvents copies the events from the window, because the store changes the window
-// later. It leaves out the events up to c.after.
+// copyEvents returns the pending events that are newer than c.after. They are
+// copies, because later writes clear old entries of the window.
 func (c *Cursor[V]) copyEvents(pending []historyEntry[V]) []Event[V] {
 	events := make([]Event[V], 0, len(pending))
 	for i := range pending {

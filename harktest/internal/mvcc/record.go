@@ -6,6 +6,10 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
+// This file defines what readers get from a Store: records, the events that
+// lead from one record to the next, and snapshots of a whole resource. None of
+// them changes once it is returned, so they are used without a lock.
+
 // Value is a stored value. SetResourceVersion is called once with the value's
 // version, before the value becomes visible. It runs under the store's lock and
 // must be quick. The store never changes a value afterwards.
@@ -36,7 +40,7 @@ type Event[V any] struct {
 	Current *Record[V]
 }
 
-// Version returns the version that the change made.
+// Version returns the version at which the change happened.
 func (e *Event[V]) Version() uint64 { return e.Current.Version }
 
 // Snapshot is the state of one resource at one version. It is immutable and
@@ -65,7 +69,7 @@ func (s Snapshot[V]) All(namespace string, start key.Key) iter.Seq[*Record[V]] {
 	return func(yield func(*Record[V]) bool) {
 		s.root.AscendGreaterOrEqual(&Record[V]{Key: start}, func(r *Record[V]) bool {
 			if r.Key == start {
-				return true
+				return true // skip start itself, and go on
 			}
 
 			// The keys of a namespace are adjacent, so the first key of another one

@@ -2,24 +2,25 @@ package mvcc
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 )
 
-// SimulateRestore simulates restoring a backup. The newest state is kept, and
-// the objects get the versions start+1, start+2 and so on, in their old order.
-// The history is dropped and all cursors fail with ErrReset. Versions may become
-// lower than clients have seen. copyOf copies a value, so that it can be stamped
-// again.
+// SimulateRestore simulates restoring the store from a backup, after which
+// versions may be lower than those that clients have seen. It keeps the newest
+// state, and renumbers the objects in their old order: with a start of 5,
+// objects at the versions 20, 31 and 47 get 6, 7 and 8. The history is dropped,
+// and all cursors fail with ErrReset.
+//
+// copyOf must return a copy of a value, to receive the new version. Readers may
+// still hold the original. copyOf runs under the store's lock.
 func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
 	s.mu.Lock()
-	fresh := copyWithNewVersions(s.tables, start, s.history, copyOf)
+	fresh := s.renumberedCopy(start, copyOf)
 
-	// All who wait on the old tables must be woken, because these get no more events.
-	wakes := []chan struct{}{s.wake}
-	s.wake = nil
+	// The old tables get no more events, so all who wait on them must be woken.
+	toWake := []waiters{s.waiters.detach()}
 	for _, t := range s.tables {
-		wakes = append(wakes, t.detachWakeChannel())
+		toWake = append(toWake, t.waiters.detach())
 	}
 
 	s.tables = fresh.tables
@@ -28,53 +29,56 @@ func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
 	s.epoch++
 	s.mu.Unlock()
 
-	for _, wake := range wakes {
-		if wake != nil {
-			close(wake)
-		}
+	for _, w := range toWake {
+		w.wake()
 	}
 }
 
-// copyWithNewVersions returns a store with the same objects under fresh versions.
-func copyWithNewVersions[V Value](
-	tables map[string]*resourceTable[V], start uint64, history int, copyOf func(V) V,
-) *Store[V] {
-	type item struct {
-		resource string
-		record   *Record[V]
-	}
-	var items []item
-	for resource, t := range tables {
-		t.root.Ascend(func(r *Record[V]) bool {
-			items = append(items, item{resource, r})
-			return true
-		})
-	}
-	slices.SortFunc(items, func(a, b item) int {
-		return cmp.Compare(a.record.Version, b.record.Version)
-	})
-
-	fresh := New[V](Options{Start: start, History: history})
-
+// renumberedCopy returns a store with the same objects, under the versions that
+// follow start. The caller holds s.mu.
+func (s *Store[V]) renumberedCopy(start uint64, copyOf func(V) V) *Store[V] {
 	// Nobody else sees the new store yet, so it needs no lock, and its trees can
 	// be changed in place.
-	for _, resource := range slices.Sorted(maps.Keys(tables)) {
+	fresh := New[V](Options{Start: start, History: s.history})
+	for resource := range s.tables {
 		fresh.ensureTable(resource)
 	}
-	for _, it := range items {
+
+	for _, old := range s.recordsByVersion() {
 		fresh.version++
-		value := copyOf(it.record.Value)
+		value := copyOf(old.record.Value)
 		value.SetResourceVersion(fresh.version)
-		fresh.tables[it.resource].root.ReplaceOrInsert(&Record[V]{
-			Key:     it.record.Key,
-			Version: fresh.version,
-			Value:   value,
-		})
+		record := &Record[V]{Key: old.record.Key, Version: fresh.version, Value: value}
+		fresh.tables[old.resource].root.ReplaceOrInsert(record)
 	}
 
+	// Without a history, the newest state is also the oldest that can be read.
 	for _, t := range fresh.tables {
 		t.floor = fresh.version
 		t.floorRoot = t.root
 	}
 	return fresh
+}
+
+// resourceRecord is a record with the name of its resource.
+type resourceRecord[V any] struct {
+	resource string
+	record   *Record[V]
+}
+
+// recordsByVersion returns the current records of all resources, oldest first.
+// The caller holds s.mu.
+func (s *Store[V]) recordsByVersion() []resourceRecord[V] {
+	var all []resourceRecord[V]
+	for resource, t := range s.tables {
+		t.root.Ascend(func(r *Record[V]) bool {
+			all = append(all, resourceRecord[V]{resource: resource, record: r})
+			return true
+		})
+	}
+
+	slices.SortFunc(all, func(a, b resourceRecord[V]) int {
+		return cmp.Compare(a.record.Version, b.record.Version)
+	})
+	return all
 }

@@ -11,34 +11,39 @@ import (
 // DefaultHistory is how many past events of each resource a store keeps.
 const DefaultHistory = 10_000
 
-// Options of a store.
+// Options configures a Store. The zero value is valid.
 type Options struct {
-	// Start is the version before the first change; default 0.
+	// Start is the version before the first change.
 	Start uint64
-	// History is how many past events of each resource are kept; older ones are
-	// forgotten. Default DefaultHistory.
+	// History is the number of past events that are kept for each resource. 0
+	// means DefaultHistory.
 	History int
 }
 
-// Store keeps the records of any number of resources. A resource is created when
-// it is first used. A Store is safe for concurrent use; writes are serialized.
+// Store holds the current and recent records of any number of resources, such
+// as "pods". It plays the role of etcd: every change increments one version
+// that all resources share, and succeeds only if its writer saw the key's
+// newest record.
+//
+// A resource is created when it is first used. A Store is safe for concurrent
+// use.
 type Store[V Value] struct {
-	history int
+	history int // Options.History, or its default
 
-	mu      sync.RWMutex // guards everything below
+	mu sync.RWMutex // guards everything below
+
+	// tables holds the records and events of each resource.
+	tables map[string]*resourceTable[V]
+	// version is that of the newest change. Only SimulateRestore can lower it.
 	version uint64
-
 	// compacted is the lowest version that can be listed or watched from. A
 	// table's floor may be higher.
 	compacted uint64
 	// epoch counts the calls of SimulateRestore. Cursors of an earlier epoch get
 	// ErrReset.
-	epoch  uint64
-	tables map[string]*resourceTable[V]
-
-	// wake is closed at the next change of any resource. It is nil while nobody
-	// waits.
-	wake chan struct{}
+	epoch uint64
+	// waiters are woken by the next change of any resource.
+	waiters waiters
 }
 
 // New returns an empty store.
@@ -83,40 +88,49 @@ type Change[V any] struct {
 	// exist. Otherwise Commit returns ErrConflict.
 	Expect uint64
 	// Value is the new state, or for a deletion the last one. The store owns it.
-	Value  V
+	Value V
+	// Delete removes the key, which must exist.
 	Delete bool
 }
 
-// Commit makes one change under the next version and returns its record.
-func (s *Store[V]) Commit(c Change[V]) (*Record[V], error) {
-	record, wakes, err := s.commit(c)
-	for _, wake := range wakes {
-		if wake != nil {
-			close(wake)
-		}
+// eventType returns the type of the event that c causes if it is committed.
+func (c Change[V]) eventType() EventType {
+	switch {
+	case c.Delete:
+		return Deleted
+	case c.Expect == 0:
+		return Created
 	}
-	return record, err
+	return Updated
 }
 
-// commit makes a change under the lock. It returns the wake channels of the
-// table and of the store, for the caller to close. Either may be nil.
-func (s *Store[V]) commit(c Change[V]) (*Record[V], [2]chan struct{}, error) {
+// Commit makes one change under the next version and returns its record. It
+// returns ErrConflict if the key is not at the version c.Expect.
+func (s *Store[V]) Commit(c Change[V]) (*Record[V], error) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	var ofTable, ofStore waiters
+	defer func() {
+		// The waiters will need the lock, so release it before waking them.
+		s.mu.Unlock()
+		ofTable.wake()
+		ofStore.wake()
+	}()
 
 	t := s.ensureTable(c.Resource)
 	prev := Snapshot[V]{root: t.root}.Get(c.Key)
-	if at := prev.version(); at != c.Expect || (c.Delete && prev == nil) {
-		return nil, [2]chan struct{}{}, ErrConflict
+	deletesNothing := c.Delete && prev == nil
+	if prev.version() != c.Expect || deletesNothing {
+		return nil, ErrConflict
 	}
 
 	s.version++
 	c.Value.SetResourceVersion(s.version)
 	record := &Record[V]{Key: c.Key, Version: s.version, Value: c.Value}
+	t.apply(Event[V]{Type: c.eventType(), Prev: prev, Current: record})
 
-	wake := s.wake
-	s.wake = nil
-	return record, [2]chan struct{}{t.applyChange(prev, record, c.Delete), wake}, nil
+	ofTable = t.waiters.detach()
+	ofStore = s.waiters.detach()
+	return record, nil
 }
 
 // Changed returns the version of the newest change, and a channel that is closed
@@ -124,10 +138,7 @@ func (s *Store[V]) commit(c Change[V]) (*Record[V], [2]chan struct{}, error) {
 func (s *Store[V]) Changed() (version uint64, wake <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.wake == nil {
-		s.wake = make(chan struct{})
-	}
-	return s.version, s.wake
+	return s.version, s.waiters.join()
 }
 
 // version returns the version of a record, or 0 for nil, as in Change.Expect.
@@ -162,6 +173,7 @@ func (s *Store[V]) LatestSnapshot(resource string) Snapshot[V] {
 	return s.latestSnapshot(resource)
 }
 
+// latestSnapshot is LatestSnapshot for a caller that holds s.mu.
 func (s *Store[V]) latestSnapshot(resource string) Snapshot[V] {
 	if t := s.tables[resource]; t != nil {
 		return Snapshot[V]{Version: s.version, root: t.root}
@@ -169,8 +181,8 @@ func (s *Store[V]) latestSnapshot(resource string) Snapshot[V] {
 	return Snapshot[V]{Version: s.version, root: newTree[V]()}
 }
 
-// SnapshotAt returns the state of a resource at exactly one version. It fails with a
-// *CompactedError or a *FutureError.
+// SnapshotAt returns the state of a resource at exactly one version. It fails
+// with a *CompactedError or a *FutureError.
 func (s *Store[V]) SnapshotAt(resource string, version uint64) (Snapshot[V], error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -198,6 +210,7 @@ func (s *Store[V]) checkVersion(resource string, version uint64) error {
 }
 
 // oldestVersion returns the first version that can be listed or watched from.
+// The caller holds s.mu.
 func (s *Store[V]) oldestVersion(resource string) uint64 {
 	oldest := s.compacted
 	if t := s.tables[resource]; t != nil {
@@ -206,8 +219,9 @@ func (s *Store[V]) oldestVersion(resource string) uint64 {
 	return oldest
 }
 
-// Compact forgets all versions below version. 0 or a version in the future means
-// the newest one. Open cursors continue.
+// Compact makes the versions below version unavailable to new snapshots and
+// cursors. 0 or a version in the future means the newest one. It discards no
+// events, so open cursors continue.
 func (s *Store[V]) Compact(version uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -216,4 +230,31 @@ func (s *Store[V]) Compact(version uint64) {
 		version = s.version
 	}
 	s.compacted = max(s.compacted, version)
+}
+
+// waiters stands for the goroutines that wait for a change. They share one
+// channel, which is nil while nobody waits. join and detach require the store's
+// lock, held for writing.
+type waiters struct{ ch chan struct{} }
+
+// join returns a channel that is closed at the next change.
+func (w *waiters) join() <-chan struct{} {
+	if w.ch == nil {
+		w.ch = make(chan struct{})
+	}
+	return w.ch
+}
+
+// detach removes and returns the current waiters. The caller must wake them.
+func (w *waiters) detach() waiters {
+	detached := *w
+	w.ch = nil
+	return detached
+}
+
+// wake wakes detached waiters, if there are any.
+func (w *waiters) wake() {
+	if w.ch != nil {
+		close(w.ch)
+	}
 }

@@ -16,48 +16,48 @@ import "sort"
 // Here first is 1. A list at version 4 reads floorRoot, one at 7 reads the tree
 // of window[0], and version 2 is too old.
 type resourceTable[V any] struct {
-	// limit is the greatest length of window.
-	limit int
 	// root is the newest state.
 	root *tree[V]
-	// window holds the newest events, oldest first; first is the sequence number
-	// of window[0].
+
+	// window holds the newest events, oldest first, and at most limit of them.
+	// first is the sequence number of window[0].
 	window []historyEntry[V]
+	limit  int
 	first  uint64
-	// floor is the version of the last forgotten event, and floorRoot is the state
-	// after it. Versions below floor cannot be read.
+
+	// floor is the version of the last forgotten event, and floorRoot is the
+	// state after it. Versions below floor cannot be read.
 	floor     uint64
 	floorRoot *tree[V]
-	// wake is closed at the next event. It is nil if nobody waits.
-	wake chan struct{}
+
+	// waiters are woken by the next event.
+	waiters waiters
 }
 
+// historyEntry is an element of a table's window.
 type historyEntry[V any] struct {
 	event Event[V]
 	root  *tree[V] // the state after the event
 }
 
-// applyChange records a change and returns the channel to close, or nil.
-func (t *resourceTable[V]) applyChange(prev, record *Record[V], remove bool) chan struct{} {
-	event := Event[V]{Type: Updated, Prev: prev, Current: record}
-
-	// Snapshots read the old tree without a lock, so it must not change. The clone
-	// shares its nodes until they are written.
+// apply applies an event to the newest state, and appends it to the window.
+func (t *resourceTable[V]) apply(event Event[V]) {
+	// Snapshots read the old tree without a lock, so it must not change. The
+	// clone shares its nodes until they are written.
 	t.root = t.root.Clone()
-	if remove {
-		event.Type = Deleted
-		t.root.Delete(record)
-	} else if _, replaced := t.root.ReplaceOrInsert(record); !replaced {
-		event.Type = Created
+	if event.Type == Deleted {
+		t.root.Delete(event.Current)
+	} else {
+		t.root.ReplaceOrInsert(event.Current)
 	}
 
-	t.window = append(t.window, historyEntry[V]{event, t.root})
+	t.window = append(t.window, historyEntry[V]{event: event, root: t.root})
 	t.trimHistory()
-	return t.detachWakeChannel()
 }
 
-// trimHistory forgets the oldest events. It moves only the start of the slice. append
-// copies the window now and then, so a write costs constant time on average.
+// trimHistory forgets the events that exceed the limit. It only moves the start
+// of the slice, and append copies the window now and then, so this takes
+// constant time on average.
 func (t *resourceTable[V]) trimHistory() {
 	excess := len(t.window) - t.limit
 	if excess <= 0 {
@@ -74,13 +74,8 @@ func (t *resourceTable[V]) trimHistory() {
 	t.first += uint64(excess)
 }
 
-// detachWakeChannel hands the wake channel to the caller, who must close it
-// unless it is nil.
-func (t *resourceTable[V]) detachWakeChannel() chan struct{} {
-	wake := t.wake
-	t.wake = nil
-	return wake
-}
+// nextSeq returns the sequence number that the next event will get.
+func (t *resourceTable[V]) nextSeq() uint64 { return t.first + uint64(len(t.window)) }
 
 // indexAfter returns the index in the window of the first event after version.
 func (t *resourceTable[V]) indexAfter(version uint64) int {

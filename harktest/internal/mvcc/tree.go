@@ -8,13 +8,16 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// tree has the records of a resource in the order of their keys. A tree that
-// others can see never changes.
+// tree holds the records of a resource in the order of their keys. A tree that
+// readers can see never changes. A write changes a clone instead, which shares
+// all untouched nodes with the original, so keeping old states is cheap.
 type tree[V any] = btree.BTree[*Record[V]]
 
-// degree keeps the nodes small, because each write copies those on its path.
+// degree is the degree of the B-tree. It keeps the nodes small, because each
+// write copies those on its path.
 const degree = 8
 
+// newTree returns an empty tree.
 func newTree[V any]() *tree[V] {
 	return btree.New(degree, func(a, b *Record[V]) bool { return compareKeys(a.Key, b.Key) < 0 })
 }
