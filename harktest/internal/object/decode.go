@@ -28,20 +28,23 @@ const (
 	MediaProtobuf = "application/vnd.kubernetes.protobuf"
 )
 
-// ErrMediaType is returned for a body of another media type.
+// ErrMediaType is returned for a body that has none of these media types.
 var ErrMediaType = errors.New("object: unknown media type")
 
-// errGone is the API's response to a request for a kind that is no longer served.
-var errGone = apierrors.NewGenericServerResponse(
-	http.StatusNotFound, "", schema.GroupResource{}, "", "404 page not found", 0, false)
+// errKindRemoved is the API's response if a kind was removed during a request.
+var errKindRemoved = apierrors.NewGenericServerResponse(
+	http.StatusNotFound, "", schema.GroupResource{}, "", "404 page not found",
+	0 /* retryAfterSeconds */, false /* isUnexpectedResponse */)
 
-// Decoder reads request bodies. It is safe for concurrent use.
+// Decoder turns request bodies into objects. It wraps apimachinery's
+// serializers, checks that a body has the kind of its URL, and words its errors
+// as a real server does. It is safe for concurrent use.
 type Decoder struct {
 	kinds *kind.Registry
 
 	// Both maps are keyed by media type. The strict serializers also report
 	// unknown and duplicate fields.
-	serializers, strict map[string]runtime.Serializer
+	lenient, strict map[string]runtime.Serializer
 }
 
 // AcceptedMediaTypes lists the media types that an object of a kind can be sent
@@ -63,7 +66,7 @@ func NewDecoder(kinds *kind.Registry) *Decoder {
 	proto := protobuf.NewSerializer(kinds, kinds)
 	return &Decoder{
 		kinds: kinds,
-		serializers: map[string]runtime.Serializer{
+		lenient: map[string]runtime.Serializer{
 			MediaJSON:     newSerializer(jsonserializer.SerializerOptions{}),
 			MediaYAML:     newSerializer(jsonserializer.SerializerOptions{Yaml: true}),
 			MediaProtobuf: proto,
@@ -96,17 +99,12 @@ func (v FieldValidation) WarnAbout(strict error) {
 	}
 }
 
-// Decode reads a body as an object of kind gvk. A body without a kind is also read
-// as gvk.
+// Decode reads a body as an object of kind gvk. A body without a kind is also
+// read as gvk.
 func (d *Decoder) Decode(
 	body []byte, mediaType string, gvk schema.GroupVersionKind, v FieldValidation,
 ) (runtime.Object, error) {
-	// Warnings need a strict serializer too, because only that finds the fields.
-	set := d.serializers
-	if v.Strict || v.Warn != nil {
-		set = d.strict
-	}
-	serializer := set[mediaType]
+	serializer := d.serializerFor(mediaType, v)
 	if serializer == nil {
 		return nil, ErrMediaType
 	}
@@ -117,33 +115,54 @@ func (d *Decoder) Decode(
 		}
 	}
 
-	// A strict decoding error comes with a usable object. It is handled last, so
-	// that the more serious errors take precedence.
 	obj, actual, err := serializer.Decode(body, &gvk, nil)
-	if err != nil && (obj == nil || !runtime.IsStrictDecodingError(err)) {
-		if actual != nil && *actual == gvk && runtime.IsNotRegisteredError(err) {
-			return nil, errGone // the kind was removed during the request
+	if isFatal(obj, err) {
+		isRequestedKind := actual != nil && *actual == gvk
+		if isRequestedKind && runtime.IsNotRegisteredError(err) {
+			return nil, errKindRemoved
 		}
 		return nil, decodeError(err, actual, gvk, body)
 	}
+	unknownFields := err
 
 	if actual != nil {
-		if mismatch := checkKind(*actual, gvk); mismatch != nil {
-			return nil, mismatch
+		if err := checkKind(*actual, gvk); err != nil {
+			return nil, err
 		}
 	}
-	if wrong := CheckMeta(obj); wrong != nil {
-		return nil, decodeError(wrong, actual, gvk, body)
-	}
-
-	if err != nil && v.Strict {
+	if err := CheckMeta(obj); err != nil {
 		return nil, decodeError(err, actual, gvk, body)
 	}
-	v.WarnAbout(err)
-	return checkUnstructured(obj)
+
+	// Unknown fields come after the more serious errors, which take precedence.
+	if unknownFields != nil && v.Strict {
+		return nil, decodeError(unknownFields, actual, gvk, body)
+	}
+	v.WarnAbout(unknownFields)
+
+	if u, ok := obj.(*unstructured.Unstructured); ok && u.Object == nil {
+		return nil, apierrors.NewBadRequest("the object provided is empty")
+	}
+	return obj, nil
 }
 
-// CheckMeta returns the error of invalid metadata in an object without a Go type.
+// serializerFor returns the serializer for a media type, or nil.
+func (d *Decoder) serializerFor(mediaType string, v FieldValidation) runtime.Serializer {
+	// Warnings need a strict serializer too, because only that finds the fields.
+	if v.Strict || v.Warn != nil {
+		return d.strict[mediaType]
+	}
+	return d.lenient[mediaType]
+}
+
+// isFatal reports whether a serializer failed to produce an object. An error
+// about unknown or duplicate fields comes with a usable one.
+func isFatal(obj runtime.Object, err error) bool {
+	return err != nil && (obj == nil || !runtime.IsStrictDecodingError(err))
+}
+
+// CheckMeta returns an error if the metadata of an unstructured object does not
+// fit ObjectMeta, for example because a label is a number.
 func CheckMeta(obj runtime.Object) error {
 	u, ok := obj.(*unstructured.Unstructured)
 	if !ok || u.Object["metadata"] == nil {
@@ -158,28 +177,30 @@ func CheckMeta(obj runtime.Object) error {
 }
 
 // DecodePatched reads the JSON of a patched object. unknown is the error about
-// unknown or duplicate fields, or nil. Both errors have the decoder's text.
+// unknown or duplicate fields, or nil. The caller must wrap either error in the
+// API's error for an invalid patch.
 func (d *Decoder) DecodePatched(
 	body []byte, gvk schema.GroupVersionKind,
 ) (obj runtime.Object, unknown, err error) {
 	obj, actual, err := d.strict[MediaJSON].Decode(body, &gvk, nil)
-	if err != nil && (obj == nil || !runtime.IsStrictDecodingError(err)) {
+	if isFatal(obj, err) {
 		return nil, nil, err
 	}
+	unknown = err
 
-	if mismatch := checkKind(*actual, gvk); mismatch != nil {
-		return nil, nil, mismatch
+	if err := checkKind(*actual, gvk); err != nil {
+		return nil, nil, err
 	}
-	if wrong := CheckMeta(obj); wrong != nil {
-		return nil, nil, wrong
+	if err := CheckMeta(obj); err != nil {
+		return nil, nil, err
 	}
-	return obj, err, nil
+	return obj, unknown, nil
 }
 
-// DecodeDeleteOptions reads the body of a delete. Its errors have the decoder's
-// text.
+// DecodeDeleteOptions reads the body of a delete request. It returns the
+// serializer's errors unchanged.
 func (d *Decoder) DecodeDeleteOptions(body []byte, mediaType string) (*metav1.DeleteOptions, error) {
-	serializer := d.serializers[mediaType]
+	serializer := d.lenient[mediaType]
 	if serializer == nil {
 		return nil, ErrMediaType
 	}
@@ -207,22 +228,22 @@ func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVers
 		}
 	}
 
-	var said struct {
+	var header struct {
 		metav1.TypeMeta `json:",inline"`
 		Metadata        struct{ Name string }
 	}
-	if json.Unmarshal(asJSON, &said) != nil {
+	if json.Unmarshal(asJSON, &header) != nil {
 		return nil // the decoder says what is wrong
 	}
 
-	switch got := said.GroupVersionKind(); {
-	case said.Kind == "":
+	switch got := header.GroupVersionKind(); {
+	case header.Kind == "":
 		return decodeError(runtime.NewMissingKindErr(string(body)), nil, want, body)
-	case said.APIVersion == "":
+	case header.APIVersion == "":
 		return decodeError(runtime.NewMissingVersionErr(string(body)), nil, want, body)
 	case got.Group == want.Group && got.Kind != want.Kind:
 		errs := field.ErrorList{field.Invalid(field.NewPath("kind"), got.Kind, "must be "+want.Kind)}
-		return apierrors.NewInvalid(got.GroupKind(), said.Metadata.Name, errs)
+		return apierrors.NewInvalid(got.GroupKind(), header.Metadata.Name, errs)
 	}
 	return nil
 }
@@ -254,13 +275,15 @@ func conversionErrorGroupName(group string) string {
 	return name
 }
 
-// summaryLength is how many bytes of a body an error message shows.
-const summaryLength = 30
+// excerptLength is how many bytes of a body an error message shows.
+const excerptLength = 30
 
-// bodyExcerpt shows the beginning of a body: in hexadecimal unless it may be JSON.
+// bodyExcerpt returns the beginning of a body for an error message, in
+// hexadecimal unless it looks like JSON.
 func bodyExcerpt(body []byte) string {
-	shown, more := body[:min(len(body), summaryLength)], ""
-	if len(body) > summaryLength {
+	shown := body[:min(len(body), excerptLength)]
+	more := ""
+	if len(body) > excerptLength {
 		more = " ..."
 	}
 
@@ -286,12 +309,4 @@ func decodeError(
 	return apierrors.NewBadRequest(fmt.Sprintf(
 		"the object provided is unrecognized (must be of type %s): %v (%s)",
 		want.Kind, err, bodyExcerpt(body)))
-}
-
-// checkUnstructured checks an object of a kind without a Go type.
-func checkUnstructured(obj runtime.Object) (runtime.Object, error) {
-	if u, ok := obj.(*unstructured.Unstructured); ok && u.Object == nil {
-		return nil, apierrors.NewBadRequest("the object provided is empty")
-	}
-	return obj, nil
 }

@@ -1,4 +1,4 @@
-// Package object holds versions of API objects and their encodings. All requests
-// and watches share the encodings of a Version, so each encoding is made at most
-// once.
+// Package object decodes, holds and encodes the objects of harktest's server. A
+// Decoder reads them from request bodies. A Version is an object as it is
+// stored, with cached encodings that all requests and watches share.
 package object

@@ -10,16 +10,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
+// This file encodes objects for responses. An object with a Go type is encoded
+// once, in the bare form that it has inside a list: without apiVersion and
+// kind. A response or watch event that contains just that object adds them to
+// the cached bytes, with AppendTypedJSON or AppendEnvelopeHeader.
+
 // ErrNoProtobuf is returned for an object that has no protobuf encoding.
 var ErrNoProtobuf = errors.New("object: no protobuf encoding")
-
-var emptyKind schema.GroupVersionKind
 
 // ProtobufMagic begins every protobuf document of the API.
 const ProtobufMagic = "k8s\x00"
 
 func encodeJSON(obj runtime.Object) ([]byte, error) { return json.Marshal(obj) }
 
+// encodeProtobuf returns the bare protobuf message of obj, or ErrNoProtobuf.
 func encodeProtobuf(obj runtime.Object) ([]byte, error) {
 	message, ok := obj.(interface{ Marshal() ([]byte, error) })
 	if !ok {
@@ -28,8 +32,10 @@ func encodeProtobuf(obj runtime.Object) ([]byte, error) {
 	return message.Marshal()
 }
 
-// AppendTypedJSON appends a JSON object with its apiVersion and kind put in
-// front; bare must begin with a brace and have no apiVersion and kind.
+// AppendTypedJSON appends the JSON object bare to dst, with kind and apiVersion
+// as its first fields. bare must begin with a brace, and contain neither.
+//
+//	{"spec":{}}   becomes   {"kind":"Pod","apiVersion":"v1","spec":{}}
 func AppendTypedJSON(dst []byte, gvk schema.GroupVersionKind, bare []byte) []byte {
 	dst = append(dst, `{"kind":"`...)
 	dst = append(dst, gvk.Kind...)
@@ -43,6 +49,15 @@ func AppendTypedJSON(dst []byte, gvk schema.GroupVersionKind, bare []byte) []byt
 	return append(dst, bare[1:]...)
 }
 
+// The protobuf field numbers of runtime.Unknown and runtime.TypeMeta.
+const (
+	unknownTypeMeta = 1
+	unknownRaw      = 2
+
+	typeMetaAPIVersion = 1
+	typeMetaKind       = 2
+)
+
 // AppendEnvelopeHeader appends the start of a protobuf document, which is a
 // runtime.Unknown message behind the magic bytes:
 //
@@ -54,21 +69,19 @@ func AppendTypedJSON(dst []byte, gvk schema.GroupVersionKind, bare []byte) []byt
 // caller has appended the object.
 func AppendEnvelopeHeader(dst []byte, gvk schema.GroupVersionKind, size int) []byte {
 	apiVersion := gvk.GroupVersion().String()
-	typeSize := protowire.SizeTag(1) + protowire.SizeBytes(len(apiVersion)) +
-		protowire.SizeTag(2) + protowire.SizeBytes(len(gvk.Kind))
+	typeSize := protowire.SizeTag(typeMetaAPIVersion) + protowire.SizeBytes(len(apiVersion)) +
+		protowire.SizeTag(typeMetaKind) + protowire.SizeBytes(len(gvk.Kind))
 
 	dst = append(dst, ProtobufMagic...)
 
-	// Field 1 is the TypeMeta.
-	dst = protowire.AppendTag(dst, 1, protowire.BytesType)
+	dst = protowire.AppendTag(dst, unknownTypeMeta, protowire.BytesType)
 	dst = protowire.AppendVarint(dst, uint64(typeSize))
-	dst = protowire.AppendTag(dst, 1, protowire.BytesType)
+	dst = protowire.AppendTag(dst, typeMetaAPIVersion, protowire.BytesType)
 	dst = protowire.AppendString(dst, apiVersion)
-	dst = protowire.AppendTag(dst, 2, protowire.BytesType)
+	dst = protowire.AppendTag(dst, typeMetaKind, protowire.BytesType)
 	dst = protowire.AppendString(dst, gvk.Kind)
 
-	// The content of field 2 is left to the caller.
-	dst = protowire.AppendTag(dst, 2, protowire.BytesType)
+	dst = protowire.AppendTag(dst, unknownRaw, protowire.BytesType)
 	return protowire.AppendVarint(dst, uint64(size))
 }
 

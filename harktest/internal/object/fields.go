@@ -1,6 +1,8 @@
 package object
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -15,8 +17,13 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// fieldNames are the fields, beyond the name and the namespace, that a field
-// selector may name.
+// This file supports field selectors, such as "spec.nodeName=node-1". A
+// selector cannot name any path in an object: the API offers a fixed set of
+// fields for each kind. To add a field, list it in fieldNames, and set its
+// value in selectableFields.
+
+// fieldNames lists the selectable fields of the built-in kinds, other than name
+// and namespace. Its keys are results of Kind.StorageName.
 var fieldNames = map[string][]string{
 	"pods": {
 		"spec.nodeName",
@@ -52,29 +59,33 @@ var fieldNames = map[string][]string{
 	"certificatesigningrequests.certificates.k8s.io": {"spec.signerName"},
 }
 
-// FieldName returns the name under which Fields knows a field of a selector, and
-// whether the kind supports it.
+// FieldName returns the key in Version.Fields for a field that a selector
+// names, and whether the kind supports that field.
 func FieldName(k *kind.Kind, name string) (string, bool) {
 	switch {
 	case name == "metadata.name", name == "metadata.namespace" && k.Namespaced:
 		return name, true
 	case k.StorageName() == "pods" && name == "spec.host":
+		// The API keeps this alias for old clients.
 		return "spec.nodeName", true
 	}
-	return name, slices.Contains(fieldNames[k.StorageName()], name) ||
+
+	isSupported := slices.Contains(fieldNames[k.StorageName()], name) ||
 		slices.Contains(k.StorageKind().SelectableFields, name)
+	return name, isSupported
 }
 
-// UnknownFieldError is the API's error for a field that FieldName does not know.
-func UnknownFieldError(k *kind.Kind, name string) string {
+// UnknownFieldError returns the error for a field that FieldName rejects. As on
+// a real server, its wording depends on the kind.
+func UnknownFieldError(k *kind.Kind, name string) error {
 	switch {
 	case k.StorageName() == "jobs.batch":
-		return "field label " + strconv.Quote(name) + " not supported for Job"
+		return fmt.Errorf("field label %q not supported for Job", name)
 	case k.Custom || fieldNames[k.StorageName()] != nil:
-		return "field label not supported: " + name
+		return fmt.Errorf("field label not supported: %s", name)
 	}
-	return strconv.Quote(name) +
-		` is not a known field selector: only "metadata.name", "metadata.namespace"`
+	return fmt.Errorf(
+		`%q is not a known field selector: only "metadata.name", "metadata.namespace"`, name)
 }
 
 // selectableFields returns the values that field selectors are matched against.
@@ -101,10 +112,12 @@ func selectableFields(k *kind.Kind, obj runtime.Object, m metav1.Object) fields.
 		set["spec.type"] = string(o.Spec.Type)
 	case *corev1.Event:
 		addEventFields(set, o)
+	case *batchv1.Job:
+		set["status.successful"] = strconv.Itoa(int(o.Status.Succeeded))
+	case *certificatesv1.CertificateSigningRequest:
+		set["spec.signerName"] = o.Spec.SignerName
 	case *unstructured.Unstructured:
 		addCustomFields(set, k, o)
-	default:
-		addOtherFields(set, obj)
 	}
 	return set
 }
@@ -117,7 +130,7 @@ func addPodFields(set fields.Set, p *corev1.Pod) {
 	set["spec.hostNetwork"] = strconv.FormatBool(p.Spec.HostNetwork)
 	set["status.phase"] = string(p.Status.Phase)
 	set["status.podIP"] = p.Status.PodIP
-	set["status.podIPs"] = p.Status.PodIP
+	set["status.podIPs"] = p.Status.PodIP // only the first address can match
 	set["status.nominatedNodeName"] = p.Status.NominatedNodeName
 }
 
@@ -133,10 +146,7 @@ func addEventFields(set fields.Set, e *corev1.Event) {
 	set["reason"] = e.Reason
 	set["type"] = e.Type
 	set["reportingComponent"] = e.ReportingController
-	set["source"] = e.Source.Component
-	if e.Source.Component == "" {
-		set["source"] = e.ReportingController
-	}
+	set["source"] = cmp.Or(e.Source.Component, e.ReportingController)
 }
 
 // addCustomFields adds the selectableFields of a CRD. A missing field has the
@@ -148,14 +158,5 @@ func addCustomFields(set fields.Set, k *kind.Kind, u *unstructured.Unstructured)
 		} else {
 			set[path] = ""
 		}
-	}
-}
-
-func addOtherFields(set fields.Set, obj runtime.Object) {
-	switch o := obj.(type) {
-	case *batchv1.Job:
-		set["status.successful"] = strconv.Itoa(int(o.Status.Succeeded))
-	case *certificatesv1.CertificateSigningRequest:
-		set["spec.signerName"] = o.Spec.SignerName
 	}
 }

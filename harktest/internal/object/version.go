@@ -3,6 +3,7 @@ package object
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -12,14 +13,26 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// Version is one stored version of one object. Once it is stored it is immutable
-// and safe for concurrent use.
+// Version is one object at one resourceVersion. It caches its encodings, so
+// that all requests and watches share them. Once it is stored, its content does
+// not change and it is safe for concurrent use.
+//
+// A version can be packed to save memory. It then drops the decoded object, and
+// keeps its metadata and protobuf encoding. Packing takes two steps, because
+// the metadata must be detached before readers see it, whereas the encoding
+// must contain the resourceVersion:
+//
+//	v.PrepareForPack()
+//	// Commit v to the store, which calls SetResourceVersion.
+//	v.Pack()
 type Version struct {
 	kind *kind.Kind
+
 	// object is nil after Pack. It is then decoded from protobuf when needed.
 	object atomic.Pointer[runtime.Object]
 
@@ -27,10 +40,14 @@ type Version struct {
 	// PrepareForPack replaces it with a copy.
 	meta metav1.Object
 
-	json, protobuf lazyEncoding
-	fields         func() fields.Set // made when it is first needed
-	// views caches the results of ConvertTo by group, version and kind.
-	views atomic.Pointer[[]*Version]
+	// These are computed on first use.
+	json     lazyEncoding
+	protobuf lazyEncoding
+	fields   func() fields.Set
+
+	// conversions caches the results of ConvertTo, at most one for each GVK. The
+	// slice is replaced, and never changed in place.
+	conversions atomic.Pointer[[]*Version]
 }
 
 // lazyEncoding is one encoding of a version, made when it is first needed.
@@ -40,13 +57,16 @@ type lazyEncoding struct {
 	err  error
 }
 
-func (e *lazyEncoding) get(v *Version, encode func(runtime.Object) ([]byte, error)) ([]byte, error) {
+// encodeOnce encodes v on the first call, and returns that result from then on.
+func (e *lazyEncoding) encodeOnce(
+	v *Version, encode func(runtime.Object) ([]byte, error),
+) ([]byte, error) {
 	e.once.Do(func() { e.data, e.err = encode(v.Object()) })
 	return e.data, e.err
 }
 
-// New returns a version with the object obj, which is of the storage kind k. The
-// caller must not use obj any more.
+// New returns a version that holds obj, an object of kind k. It takes ownership
+// of obj.
 func New(k *kind.Kind, obj runtime.Object) *Version {
 	accessor, err := meta.Accessor(obj)
 	if err != nil {
@@ -57,7 +77,7 @@ func New(k *kind.Kind, obj runtime.Object) *Version {
 	// Typed objects are kept without apiVersion and kind, as they appear in
 	// lists.
 	if !k.IsUnstructured() {
-		obj.GetObjectKind().SetGroupVersionKind(emptyKind)
+		obj.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
 	}
 
 	v := &Version{kind: k, meta: accessor}
@@ -116,10 +136,11 @@ func (v *Version) Pack() {
 	}
 }
 
-// Kind returns the storage kind.
+// Kind returns the kind of the object.
 func (v *Version) Kind() *kind.Kind { return v.kind }
 
-// Object returns the object itself: it must not be changed.
+// Object returns the object, which must not be changed. A packed version
+// decodes it on every call.
 func (v *Version) Object() runtime.Object {
 	if obj := v.object.Load(); obj != nil {
 		return *obj
@@ -137,7 +158,7 @@ func (v *Version) Object() runtime.Object {
 	return obj
 }
 
-// Meta returns the object's metadata: it must not be changed.
+// Meta returns the object's metadata, which must not be changed.
 func (v *Version) Meta() metav1.Object { return v.meta }
 
 // Copy returns a copy of the object that the caller may change.
@@ -148,7 +169,7 @@ func (v *Version) Copy() runtime.Object {
 	return v.Object() // decoded for this caller alone
 }
 
-// WithResourceVersion returns the same object under another resourceVersion.
+// WithResourceVersion returns a copy of v with another resourceVersion.
 func (v *Version) WithResourceVersion(version string) *Version {
 	other := New(v.kind, v.Copy())
 	other.meta.SetResourceVersion(version)
@@ -166,25 +187,20 @@ func (v *Version) isStoredAs(k *kind.Kind) bool {
 	return k.FromHub == nil || k.GVK == v.kind.GVK
 }
 
-// ConvertTo returns the version converted to another kind of the same storage.
-// Each conversion is done once.
+// ConvertTo returns v as kind k, which must be one of the API versions of its
+// kind. The result is cached, and is v itself if no conversion is needed.
 func (v *Version) ConvertTo(k *kind.Kind) (*Version, error) {
 	if v.isStoredAs(k) {
 		return v, nil
 	}
 
-	var others []*Version
-	if views := v.views.Load(); views != nil {
-		for _, view := range *views {
-			if view.kind == k {
-				return view, nil
-			}
-
-			// A view with the same GVK is left over from an earlier state of the CRD,
-			// and is dropped.
-			if view.kind.GVK != k.GVK {
-				others = append(others, view)
-			}
+	var cached []*Version
+	if p := v.conversions.Load(); p != nil {
+		cached = *p
+	}
+	for _, converted := range cached {
+		if converted.kind == k {
+			return converted, nil
 		}
 	}
 
@@ -192,32 +208,36 @@ func (v *Version) ConvertTo(k *kind.Kind) (*Version, error) {
 	if err != nil {
 		return nil, err
 	}
+	converted := New(k, obj)
 
-	// Concurrent calls may overwrite each other's views. That only costs another
-	// conversion.
-	view := New(k, obj)
-	others = append(others, view)
-	v.views.Store(&others)
-	return view, nil
+	// An entry with the same GVK is left over from an earlier state of the CRD.
+	isOutdated := func(other *Version) bool { return other.kind.GVK == k.GVK }
+	next := slices.DeleteFunc(slices.Clone(cached), isOutdated)
+	next = append(next, converted)
+
+	// Concurrent calls may overwrite each other's entries. That only costs
+	// another conversion.
+	v.conversions.Store(&next)
+	return converted, nil
 }
 
-// ObjectAs returns the object as another kind of the same storage sees it.
+// ObjectAs returns the object converted to kind k. It must not be changed.
 func (v *Version) ObjectAs(k *kind.Kind) (runtime.Object, error) {
-	view, err := v.ConvertTo(k)
+	converted, err := v.ConvertTo(k)
 	if err != nil {
 		return nil, err
 	}
-	return view.Object(), nil
+	return converted.Object(), nil
 }
 
-// JSON returns the object as kind k sees it, as one JSON document without a
-// newline. A typed object has no apiVersion and kind; see AppendTypedJSON.
+// JSON returns the object converted to kind k, as JSON without a final newline.
+// An object with a Go type lacks apiVersion and kind; see AppendTypedJSON.
 func (v *Version) JSON(k *kind.Kind) ([]byte, error) {
-	view, err := v.ConvertTo(k)
+	converted, err := v.ConvertTo(k)
 	if err != nil {
 		return nil, err
 	}
-	return view.json.get(view, encodeJSON)
+	return converted.json.encodeOnce(converted, encodeJSON)
 }
 
 // CheckEncodable returns an error if a version that is not stored yet cannot be
@@ -237,12 +257,13 @@ func (v *Version) CheckEncodable() error {
 // yet and may still change.
 func (v *Version) UncachedProtobuf() ([]byte, error) { return encodeProtobuf(v.Object()) }
 
-// Protobuf returns the object as kind k sees it, as a bare protobuf message. It
-// fails with ErrNoProtobuf for kinds that have no such encoding.
+// Protobuf returns the object converted to kind k, as a protobuf message
+// without an envelope. It returns ErrNoProtobuf if the kind has no such
+// encoding.
 func (v *Version) Protobuf(k *kind.Kind) ([]byte, error) {
-	view, err := v.ConvertTo(k)
+	converted, err := v.ConvertTo(k)
 	if err != nil {
 		return nil, err
 	}
-	return view.protobuf.get(view, encodeProtobuf)
+	return converted.protobuf.encodeOnce(converted, encodeProtobuf)
 }

@@ -16,8 +16,10 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// Apply is a server-side apply. It creates the object, or merges the manager's
-// fields into it. created reports which.
+// Apply performs a server-side apply. body holds the fields that o.Manager
+// wants to own, as YAML or JSON. Apply merges them into the object, or creates
+// the object if it is missing; created reports which. It returns a conflict if
+// it would change a field of another manager, unless o.Force is set.
 func (s *Service) Apply(
 	t Target, body []byte, o WriteOptions,
 ) (version *object.Version, created bool, err error) {
@@ -26,10 +28,12 @@ func (s *Service) Apply(
 		return nil, false, err
 	}
 
-	// Try again if another client changes or creates the object in the meantime.
+	// The field manager sets the defaults and managedFields as it merges.
 	o.tracked = true
+
+	// Try again if another client changes or creates the object in the meantime.
 	for {
-		version, created, err = s.apply(t, wanted, o)
+		version, created, err = s.tryApply(t, wanted, o)
 		lostRace := errors.Is(err, mvcc.ErrConflict) || created && apierrors.IsAlreadyExists(err)
 		if !lostRace {
 			return version, created, err
@@ -39,42 +43,13 @@ func (s *Service) Apply(
 
 // parseApplyBody reads and checks the body of an apply.
 func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstructured, error) {
-	wanted := &unstructured.Unstructured{}
-	var err error
-
-	// Clients usually send JSON, which is far slower to read as YAML.
-	if !json.Valid(body) {
-		body, err = yaml.YAMLToJSON(body)
-	}
-	if err == nil {
-		// This decoder turns integers into int64, like those of other requests.
-		err = utiljson.Unmarshal(body, &wanted.Object)
-	}
+	wanted, err := decodeYAMLOrJSON(body)
 	if err != nil {
-		return nil, BadRequest(
-			"error encoding patch: %v",
-			strings.TrimPrefix(err.Error(), "error converting YAML to JSON: "))
+		reason := strings.TrimPrefix(err.Error(), "error converting YAML to JSON: ")
+		return nil, BadRequest("error encoding patch: %v", reason)
 	}
-
-	switch {
-	case o.Manager == "":
-		return nil, BadRequest(
-			"PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is " +
-				"required for apply patch")
-	case wanted.GroupVersionKind() != t.Kind.GVK:
-		return nil, BadRequest("invalid object type: %v", wanted.GroupVersionKind())
-	case wanted.GetName() != "" && wanted.GetName() != t.Name:
-		return nil, BadRequest(
-			"the name of the object (%s) does not match the name on the URL (%s)",
-			wanted.GetName(), t.Name)
-	case len(wanted.GetManagedFields()) > 0:
-		return nil, BadRequest("metadata.managedFields must be nil")
-	}
-
-	// A real server answers this with an internal error, not a bad request.
-	if err := object.CheckMeta(wanted); err != nil {
-		return nil, fmt.Errorf(
-			"failed to create typed patch object (%s; %s): %w", t.Key(), t.Kind.GVK, err)
+	if err := checkApply(t, wanted, o); err != nil {
+		return nil, err
 	}
 
 	// An object without a namespace gets one later, when it is created or
@@ -85,44 +60,89 @@ func parseApplyBody(t Target, body []byte, o WriteOptions) (*unstructured.Unstru
 	return wanted, nil
 }
 
-// apply makes one attempt at Apply. The boolean is true if it tried to create
-// the object.
-func (s *Service) apply(
+// decodeYAMLOrJSON decodes an object without a Go type, so that it contains
+// exactly the fields that the client sent.
+func decodeYAMLOrJSON(body []byte) (*unstructured.Unstructured, error) {
+	// Clients usually send JSON, which is far slower to read as YAML.
+	if !json.Valid(body) {
+		converted, err := yaml.YAMLToJSON(body)
+		if err != nil {
+			return nil, err
+		}
+		body = converted
+	}
+
+	// This decoder turns integers into int64, like those of other requests.
+	obj := &unstructured.Unstructured{}
+	if err := utiljson.Unmarshal(body, &obj.Object); err != nil {
+		return nil, err
+	}
+	return obj, nil
+}
+
+// checkApply rejects an apply that has no manager, does not match its target,
+// or has invalid metadata.
+func checkApply(t Target, wanted *unstructured.Unstructured, o WriteOptions) error {
+	switch {
+	case o.Manager == "":
+		return BadRequest(`PatchOptions.meta.k8s.io "" is invalid: ` +
+			"fieldManager: Required value: is required for apply patch")
+	case wanted.GroupVersionKind() != t.Kind.GVK:
+		return BadRequest("invalid object type: %v", wanted.GroupVersionKind())
+	case wanted.GetName() != "" && wanted.GetName() != t.Name:
+		return BadRequest(
+			"the name of the object (%s) does not match the name on the URL (%s)",
+			wanted.GetName(), t.Name)
+	case len(wanted.GetManagedFields()) > 0:
+		return BadRequest("metadata.managedFields must be nil")
+	}
+
+	// A real server answers this with an internal error, not a bad request.
+	if err := object.CheckMeta(wanted); err != nil {
+		return fmt.Errorf(
+			"failed to create typed patch object (%s; %s): %w", t.Key(), t.Kind.GVK, err)
+	}
+	return nil
+}
+
+// tryApply makes one attempt at Apply. wasMissing reports whether it tried to
+// create the object, even if that failed.
+func (s *Service) tryApply(
 	t Target, wanted *unstructured.Unstructured, o WriteOptions,
-) (*object.Version, bool, error) {
-	m, err := s.fieldManager(t)
+) (version *object.Version, wasMissing bool, err error) {
+	manager, err := s.fieldManager(t)
 	if err != nil {
 		return nil, false, apierrors.NewInternalError(err)
 	}
 
-	record := s.store.Get(t.Kind.StorageName(), t.Key())
+	record := s.currentRecord(t)
 	if record == nil {
 		if t.Subresource != "" {
 			return nil, false, t.notFoundError()
 		}
-		version, err := s.createByApply(t, m, wanted, o)
+		version, err := s.createByApply(t, manager, wanted, o)
 		return version, true, err
 	}
 
-	version, err := s.tryUpdate(t, record, func(current runtime.Object) (runtime.Object, error) {
+	version, err = s.tryUpdate(t, record, func(current runtime.Object) (runtime.Object, error) {
 		current.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
-		return m.Apply(current, wanted.DeepCopy(), o.Manager, o.Force)
+		return manager.Apply(current, wanted.DeepCopy(), o.Manager, o.Force)
 	}, o)
 	return version, false, err
 }
 
 // createByApply creates a missing object by applying wanted to an empty one.
 func (s *Service) createByApply(
-	t Target, m *fieldManager, wanted *unstructured.Unstructured, o WriteOptions,
+	t Target, manager *fieldManager, wanted *unstructured.Unstructured, o WriteOptions,
 ) (*object.Version, error) {
-	obj, err := m.Apply(emptyObject(t.Kind), wanted.DeepCopy(), o.Manager, o.Force)
+	obj, err := manager.Apply(emptyObject(t.Kind), wanted.DeepCopy(), o.Manager, o.Force)
 	if err != nil {
 		return nil, err
 	}
 
 	accessor := metadataOf(obj)
 	if accessor.GetName() == "" {
-		return nil, CheckName(obj, t)
+		return nil, CheckName(obj, t) // the API's error for a missing name
 	}
 	if accessor.GetUID() != "" {
 		return nil, t.conflictError(errors.New(

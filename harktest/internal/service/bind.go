@@ -2,7 +2,7 @@ package service
 
 import (
 	"errors"
-	"maps"
+	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,7 +14,8 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// Bind assigns a pod to a node, as schedulers do.
+// Bind implements the subresource pods/binding, through which a scheduler
+// assigns a pod to a node. It returns the updated pod.
 func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Version, error) {
 	if b.Name != t.Name {
 		return nil, BadRequest("name in URL does not match name in Binding object")
@@ -30,38 +31,52 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 	o.tracked = true // a binding has no field manager
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		pod := current.(*corev1.Pod)
-		switch {
-		case b.UID != "" && b.UID != pod.UID:
-			return nil, t.conflictError(
-				errors.New("the UID in the binding does not match the UID of the pod"))
-		case pod.DeletionTimestamp != nil:
-			return nil, t.bindingConflict(
-				errors.New("pod " + pod.Name + " is being deleted, cannot be assigned to a host"))
-		case pod.Spec.NodeName != "":
-			return nil, t.bindingConflict(errors.New(
-				"pod " + pod.Name + " is already assigned to node \"" + pod.Spec.NodeName + "\""))
+		if err := checkBindable(t, pod, b); err != nil {
+			return nil, err
 		}
-
-		pod.Spec.NodeName = b.Target.Name
-		if pod.Annotations == nil && len(b.Annotations) > 0 {
-			pod.Annotations = map[string]string{}
-		}
-		maps.Copy(pod.Annotations, b.Annotations)
-		setCondition(&pod.Status, corev1.PodScheduled)
+		assignToNode(pod, b)
 		return pod, nil
 	}, o)
 }
 
-func (t Target) bindingConflict(err error) error {
+// checkBindable returns a conflict if the binding is meant for another pod of
+// the same name, or if the pod no longer needs a node.
+func checkBindable(t Target, pod *corev1.Pod, b *corev1.Binding) error {
+	switch {
+	case b.UID != "" && b.UID != pod.UID:
+		reason := errors.New("the UID in the binding does not match the UID of the pod")
+		return t.conflictError(reason)
+	case pod.DeletionTimestamp != nil:
+		reason := fmt.Errorf("pod %s is being deleted, cannot be assigned to a host", pod.Name)
+		return t.bindingConflictError(reason)
+	case pod.Spec.NodeName != "":
+		reason := fmt.Errorf(`pod %s is already assigned to node "%s"`, pod.Name, pod.Spec.NodeName)
+		return t.bindingConflictError(reason)
+	}
+	return nil
+}
+
+// bindingConflictError is like conflictError, but names the subresource.
+func (t Target) bindingConflictError(err error) error {
 	return apierrors.NewConflict(schema.GroupResource{Resource: "pods/binding"}, t.Name, err)
 }
 
-// setCondition makes a condition of a pod true. The transition time changes
-// only if it was not true before.
-func setCondition(status *corev1.PodStatus, kind corev1.PodConditionType) {
-	now := metav1.Time{Time: time.Now().UTC().Truncate(time.Second)}
+// assignToNode copies the node and the annotations of a binding to a pod, and
+// marks the pod as scheduled.
+func assignToNode(pod *corev1.Pod, b *corev1.Binding) {
+	pod.Spec.NodeName = b.Target.Name
+	for name, value := range b.Annotations {
+		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, name, value)
+	}
+	markScheduled(&pod.Status)
+}
+
+// markScheduled makes the condition PodScheduled true. Its transition time
+// changes only if it was not true before.
+func markScheduled(status *corev1.PodStatus) {
+	now := timestamp(time.Now())
 	for i := range status.Conditions {
-		if c := &status.Conditions[i]; c.Type == kind {
+		if c := &status.Conditions[i]; c.Type == corev1.PodScheduled {
 			if c.Status != corev1.ConditionTrue {
 				c.LastTransitionTime = now
 			}
@@ -73,7 +88,7 @@ func setCondition(status *corev1.PodStatus, kind corev1.PodConditionType) {
 	}
 
 	status.Conditions = append(status.Conditions, corev1.PodCondition{
-		Type:               kind,
+		Type:               corev1.PodScheduled,
 		Status:             corev1.ConditionTrue,
 		LastTransitionTime: now,
 	})

@@ -13,37 +13,46 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
+// This file contains the last step of every write, which puts the finished
+// object into the store. The functions that take a record return
+// mvcc.ErrConflict if it is no longer current. Their caller then reads the
+// object again and starts over.
+
+// storeChange is one creation, update or removal in the store.
 type storeChange = mvcc.Change[*object.Version]
 
-// commit makes a change together with its consequences. Storing a definition also
-// updates the served kinds, so a client that sees the definition can use them. New
-// custom resources are rejected as soon as their definition is being deleted.
+// commit stores a change and carries out its consequences: a change of a CRD
+// updates the served kinds, and any other change is reported to
+// Options.OnChange.
 func (s *Service) commit(t Target, c storeChange) error {
-	switch {
-	case c.Resource == crdStorage:
+	if c.Resource == crdStorage {
 		if err := s.commitDefinition(c); err != nil {
 			return err
 		}
-		s.reconcileDefinitions(c.Key.Name)
+		s.finalizeDefinition(c.Key.Name)
+		s.reassignFreedNames(c.Key.Name)
 		return nil
-	case t.Kind.Definition != "" && c.Expect == 0:
-		// This creates a custom resource. The lock is held until it is stored, so
-		// that the deletion of its CRD cannot begin in between and miss it.
-		s.publishing.RLock()
-		defer s.publishing.RUnlock()
+	}
+
+	hasDefinition := t.Kind.Definition != ""
+	isCreation := c.Expect == 0
+	if hasDefinition && isCreation {
+		// The lock is held until the custom resource is stored, so that the
+		// deletion of its CRD cannot begin in between and miss it.
+		s.definitionsMu.RLock()
+		defer s.definitionsMu.RUnlock()
 		if err := s.checkDefinitionActive(t); err != nil {
 			return err
 		}
 	}
 
-	// The commit succeeds only if this is still the newest version.
 	before := s.store.Get(c.Resource, c.Key)
 	if _, err := s.store.Commit(c); err != nil {
 		return err
 	}
-
 	s.reportChange(t, before, c)
-	if c.Delete && t.Kind.Definition != "" {
+
+	if hasDefinition && c.Delete {
 		// The CRD, which is named after the resource, may be waiting for this
 		// removal.
 		s.finalizeDefinition(c.Resource)
@@ -51,7 +60,7 @@ func (s *Service) commit(t Target, c storeChange) error {
 	return nil
 }
 
-// reportChange calls Options.OnChange. before may be nil.
+// reportChange calls Options.OnChange. before is nil for a creation.
 func (s *Service) reportChange(t Target, before *Record, c storeChange) {
 	if s.options.OnChange == nil {
 		return
@@ -70,7 +79,8 @@ func (s *Service) reportChange(t Target, before *Record, c storeChange) {
 	s.options.OnChange(t, old, next)
 }
 
-// commitNew stores a prepared object. Its key must be free.
+// commitNew stores a new object, or returns an AlreadyExists error if its name
+// is taken. A dry run stores nothing.
 func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
 	version, err := toStoredVersion(t.Kind, obj)
 	if err != nil {
@@ -82,7 +92,7 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 	}
 
 	if o.DryRun {
-		if s.store.Get(t.Kind.StorageName(), t.Key()) != nil {
+		if s.currentRecord(t) != nil {
 			return nil, s.alreadyExistsError(t)
 		}
 		return version, nil
@@ -106,17 +116,17 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 // the old object is being deleted.
 func (s *Service) alreadyExistsError(t Target) error {
 	err := apierrors.NewAlreadyExists(t.Kind.Resource(), t.Name)
-	record := s.store.Get(t.Kind.StorageName(), t.Key())
+	record := s.currentRecord(t)
 	if record != nil && record.Value.Meta().GetDeletionTimestamp() != nil {
 		err.ErrStatus.Message = "object is being deleted: " + err.ErrStatus.Message
 	}
 	return err
 }
 
-// storeIfChanged replaces a record with an object of the target's kind, unless
+// commitIfChanged replaces a record with an object of the target's kind, unless
 // the stored form stays the same. That form includes the version in which a
 // custom resource is stored.
-func (s *Service) storeIfChanged(
+func (s *Service) commitIfChanged(
 	t Target, record *Record, next runtime.Object, dryRun bool,
 ) (*object.Version, error) {
 	version, err := toStoredVersion(t.Kind, next)
@@ -127,7 +137,7 @@ func (s *Service) storeIfChanged(
 	if isNoOpUpdate(record.Value, version) {
 		return record.Value, nil
 	}
-	return s.commitUpdate(t, record, version, dryRun)
+	return s.commitUnlessDryRun(t, record, version, dryRun)
 }
 
 // isNoOpUpdate reports whether a new version changes nothing. Both versions
@@ -144,43 +154,48 @@ func isNoOpUpdate(old, next *object.Version) bool {
 	return equality.Semantic.DeepEqual(old.Object(), next.Object())
 }
 
-// commitUpdate commits a new version of a record.
-func (s *Service) commitUpdate(
+// commitUnlessDryRun replaces a record with version, and returns version. A dry
+// run only checks that it could be stored.
+func (s *Service) commitUnlessDryRun(
 	t Target, record *Record, version *object.Version, dryRun bool,
 ) (*object.Version, error) {
-	if err := checkEncodable(version); err != nil {
-		return nil, err
-	}
+	var err error
 	if dryRun {
-		return version, nil
+		err = checkEncodable(version)
+	} else {
+		err = s.commitUpdate(t, record, version)
 	}
-
-	err := s.commit(t, storeChange{
-		Resource: t.Kind.StorageName(),
-		Key:      t.Key(),
-		Expect:   record.Version,
-		Value:    version,
-	})
 	if err != nil {
 		return nil, err
 	}
 	return version, nil
 }
 
-// removeRecord deletes a record and returns answer. As on a real server the
-// event has the stored state, without the marks of the deleting request.
-func (s *Service) removeRecord(
-	t Target, record *Record, answer *object.Version, dryRun bool,
-) (*object.Version, error) {
-	if dryRun {
-		return answer, nil
+// commitUpdate replaces a record with version.
+func (s *Service) commitUpdate(t Target, record *Record, version *object.Version) error {
+	if err := checkEncodable(version); err != nil {
+		return err
 	}
-	_, err := s.commitRemoval(t, record)
-	return answer, err
+	return s.commit(t, storeChange{
+		Resource: t.Kind.StorageName(),
+		Key:      t.Key(),
+		Expect:   record.Version,
+		Value:    version,
+	})
 }
 
-// commitRemoval deletes a record and returns its last version, which has the
-// deletion's resourceVersion.
+// removeUnlessDryRun deletes a record. A dry run does nothing.
+func (s *Service) removeUnlessDryRun(t Target, record *Record, dryRun bool) error {
+	if dryRun {
+		return nil
+	}
+	_, err := s.commitRemoval(t, record)
+	return err
+}
+
+// commitRemoval deletes a record and returns the version that watches receive.
+// As on a real server, that is the stored state with the resourceVersion of the
+// deletion, and lacks any changes made by the deleting request.
 func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, error) {
 	last := object.New(record.Value.Kind(), record.Value.Copy())
 	err := s.commit(t, storeChange{

@@ -10,12 +10,13 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// generateAttempts is the number of generated names that the API tries for an
-// object.
+// generateAttempts is the number of random names that the API tries for an
+// object with a generateName before it gives up.
 const generateAttempts = 8
 
-// Create stores a new object of the target's kind. The service takes ownership of
-// obj. The target's name may be empty.
+// Create stores a new object of the target's kind, and takes ownership of obj.
+// The name comes from the object's name or generateName, so the target needs
+// none.
 func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
 	if err := object.CheckMeta(obj); err != nil {
 		return nil, BadRequest("%v", err)
@@ -29,17 +30,27 @@ func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.
 	if m.GetGenerateName() == "" {
 		return s.tryCreate(t, obj, o)
 	}
+	return s.createWithGenerateName(t, obj, o)
+}
 
-	// Each attempt gets a copy, because it writes the generated name into the
-	// object. If the client chose the name, another attempt cannot help.
-	generated := m.GetName() == ""
+// createWithGenerateName creates an object that has a generateName. It tries
+// another name if the generated one is taken.
+func (s *Service) createWithGenerateName(
+	t Target, obj runtime.Object, o WriteOptions,
+) (*object.Version, error) {
+	// An explicit name takes precedence over generateName. If it is taken,
+	// another attempt cannot help.
+	hasExplicitName := metadataOf(obj).GetName() != ""
+
 	for attempt := 1; ; attempt++ {
+		// Each attempt needs a copy, because it writes its name into the object.
 		version, err := s.tryCreate(t, obj.DeepCopyObject(), o)
 		if !apierrors.IsAlreadyExists(err) {
 			return version, err
 		}
-		if !generated || attempt == generateAttempts {
-			return nil, apierrors.NewGenerateNameConflict(t.Kind.Resource(), conflictingName(err), 1)
+		if hasExplicitName || attempt == generateAttempts {
+			name := conflictingName(err)
+			return nil, apierrors.NewGenerateNameConflict(t.Kind.Resource(), name, retryAfterSeconds)
 		}
 	}
 }
@@ -50,12 +61,14 @@ func conflictingName(err error) string {
 	return status.ErrStatus.Details.Name
 }
 
-// tryCreate is Create with one attempt at a name.
+// tryCreate makes one attempt at Create. It completes obj in place with its
+// defaults and the server's fields, validates it, and stores it.
 func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
 	if err := s.setAndAdmitNamespace(t, metadataOf(obj)); err != nil {
 		return nil, err
 	}
 	clearSystemMetadata(metadataOf(obj))
+
 	// The client owns the fields that it sends and their defaults, not the fields
 	// that the server adds later.
 	obj, err := s.defaultAndTrack(t, nil, obj, o)
@@ -65,7 +78,8 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 
 	setSystemMetadata(t.Kind, metadataOf(obj))
 
-	// Nodes keep their status, because a kubelet sends it with the new node.
+	// A status can be set only through its subresource. Nodes are the exception,
+	// because a kubelet sends the status with the new node.
 	if t.Kind.Status && t.Kind.StorageName() != "nodes" {
 		clearStatus(obj)
 	}

@@ -10,15 +10,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-var definitionKind = schema.GroupKind{Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition"}
+// This file sets the defaults of the common built-in kinds when an object is
+// written. The values are those of the SetDefaults functions in
+// k8s.io/kubernetes/pkg/apis, a module that a library cannot depend on. Other
+// built-in kinds get no defaults. Those of pods are in defaultspod.go.
 
-// setDefault gives a field its default when it has no value.
+// setDefault sets *field to value if it is zero.
 func setDefault[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
@@ -51,12 +53,7 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 	case *corev1.Namespace:
 		setNamespaceNameLabel(o)
 	case *corev1.Node:
-		if o.Status.Allocatable == nil {
-			o.Status.Allocatable = o.Status.Capacity
-		}
-		if o.Spec.PodCIDR != "" && len(o.Spec.PodCIDRs) == 0 {
-			o.Spec.PodCIDRs = []string{o.Spec.PodCIDR}
-		}
+		defaultNode(o)
 	case *unstructured.Unstructured:
 		if o.GroupVersionKind().GroupKind() == definitionKind {
 			setDefinitionDefaults(o)
@@ -78,10 +75,20 @@ func applyDefaults(k *kind.Kind, obj runtime.Object) {
 	}
 }
 
-// setNamespaceNameLabel sets the name label of a namespace.
+// setNamespaceNameLabel labels a namespace with its own name, so that label
+// selectors can match it. A name that is yet to be generated is skipped.
 func setNamespaceNameLabel(n *corev1.Namespace) {
 	if n.Name != "" {
 		metav1.SetMetaDataLabel(&n.ObjectMeta, corev1.LabelMetadataName, n.Name)
+	}
+}
+
+func defaultNode(n *corev1.Node) {
+	if n.Status.Allocatable == nil {
+		n.Status.Allocatable = n.Status.Capacity
+	}
+	if n.Spec.PodCIDR != "" && len(n.Spec.PodCIDRs) == 0 {
+		n.Spec.PodCIDRs = []string{n.Spec.PodCIDR}
 	}
 }
 
@@ -132,6 +139,7 @@ func defaultClaim(c *corev1.PersistentVolumeClaim) {
 }
 
 func defaultJob(j *batchv1.Job) {
+	// A job that sets only its parallelism has no fixed number of completions.
 	if j.Spec.Parallelism == nil {
 		setDefaultPointer(&j.Spec.Completions, 1)
 	}

@@ -8,39 +8,65 @@ import (
 	"k8s.io/utils/ptr"
 )
 
+// This file sets the defaults of pods and pod templates, for applyDefaults. The
+// values are those of k8s.io/kubernetes/pkg/apis/core/v1/defaults.go.
+
 // defaultPod sets the defaults of a pod, including those that a pod template
 // does not get.
 func defaultPod(p *corev1.Pod) {
 	for _, containers := range [][]corev1.Container{p.Spec.InitContainers, p.Spec.Containers} {
 		for i := range containers {
-			resources := &containers[i].Resources
-			resources.Requests = addMissingResources(resources.Requests, resources.Limits)
-			for j := range containers[i].Ports {
-				if port := &containers[i].Ports[j]; p.Spec.HostNetwork {
-					setDefault(&port.HostPort, port.ContainerPort)
-				}
+			defaultRequests(&containers[i].Resources)
+			if p.Spec.HostNetwork {
+				defaultHostPorts(containers[i].Ports)
 			}
 		}
 	}
 
 	setDefaultPointer(&p.Spec.EnableServiceLinks, true)
 	if grace := p.Spec.TerminationGracePeriodSeconds; grace != nil && *grace < 0 {
-		p.Spec.TerminationGracePeriodSeconds = ptr.To[int64](1)
+		p.Spec.TerminationGracePeriodSeconds = ptr.To[int64](negativeGraceSeconds)
 	}
 
-	// podIP must be the first of podIPs. If they disagree, podIP wins.
-	switch s := &p.Status; {
-	case s.PodIP != "" && (len(s.PodIPs) == 0 || s.PodIPs[0].IP != s.PodIP):
-		s.PodIPs = []corev1.PodIP{{IP: s.PodIP}}
-	case len(s.PodIPs) > 0:
-		s.PodIP = s.PodIPs[0].IP
-	}
-
+	syncPodIPs(&p.Status)
 	defaultPodSpec(&p.Spec)
+}
+
+// defaultRequests requests the limit of each resource that has no request.
+func defaultRequests(r *corev1.ResourceRequirements) {
+	if r.Requests == nil && len(r.Limits) > 0 {
+		r.Requests = corev1.ResourceList{}
+	}
+	for name, limit := range r.Limits {
+		if _, found := r.Requests[name]; !found {
+			r.Requests[name] = limit.DeepCopy()
+		}
+	}
+}
+
+// defaultHostPorts sets the host ports of a container in the host's network.
+func defaultHostPorts(ports []corev1.ContainerPort) {
+	for i := range ports {
+		setDefault(&ports[i].HostPort, ports[i].ContainerPort)
+	}
+}
+
+// syncPodIPs makes podIP the first of podIPs. If they disagree, podIP wins.
+func syncPodIPs(s *corev1.PodStatus) {
+	first := ""
+	if len(s.PodIPs) > 0 {
+		first = s.PodIPs[0].IP
+	}
+
+	setDefault(&s.PodIP, first)
+	if s.PodIP != first {
+		s.PodIPs = []corev1.PodIP{{IP: s.PodIP}}
+	}
 }
 
 // defaultPodSpec sets the defaults that pods and pod templates share.
 func defaultPodSpec(p *corev1.PodSpec) {
+	// The deprecated field is an alias. If both are set, the newer one wins.
 	setDefault(&p.ServiceAccountName, p.DeprecatedServiceAccount)
 	p.DeprecatedServiceAccount = p.ServiceAccountName
 
@@ -76,17 +102,9 @@ func defaultVolume(v *corev1.VolumeSource) {
 		setDefaultPointer(&v.Secret.DefaultMode, corev1.SecretVolumeSourceDefaultMode)
 	case v.DownwardAPI != nil:
 		setDefaultPointer(&v.DownwardAPI.DefaultMode, corev1.DownwardAPIVolumeSourceDefaultMode)
-		setDownwardAPIDefaults(v.DownwardAPI.Items)
+		defaultDownwardAPIFiles(v.DownwardAPI.Items)
 	case v.Projected != nil:
-		setDefaultPointer(&v.Projected.DefaultMode, corev1.ProjectedVolumeSourceDefaultMode)
-		for _, source := range v.Projected.Sources {
-			if source.DownwardAPI != nil {
-				setDownwardAPIDefaults(source.DownwardAPI.Items)
-			}
-			if source.ServiceAccountToken != nil {
-				setDefaultPointer(&source.ServiceAccountToken.ExpirationSeconds, 3600)
-			}
-		}
+		defaultProjectedVolume(v.Projected)
 	case v.HostPath != nil:
 		setDefaultPointer(&v.HostPath.Type, corev1.HostPathUnset)
 	case v.ISCSI != nil:
@@ -94,12 +112,24 @@ func defaultVolume(v *corev1.VolumeSource) {
 	case v.Image != nil:
 		setDefault(&v.Image.PullPolicy, defaultPullPolicy(v.Image.Reference))
 	case v.Ephemeral != nil && v.Ephemeral.VolumeClaimTemplate != nil:
-		setDefaultPointer(
-			&v.Ephemeral.VolumeClaimTemplate.Spec.VolumeMode, corev1.PersistentVolumeFilesystem)
+		claim := &v.Ephemeral.VolumeClaimTemplate.Spec
+		setDefaultPointer(&claim.VolumeMode, corev1.PersistentVolumeFilesystem)
 	}
 }
 
-func setDownwardAPIDefaults(files []corev1.DownwardAPIVolumeFile) {
+func defaultProjectedVolume(v *corev1.ProjectedVolumeSource) {
+	setDefaultPointer(&v.DefaultMode, corev1.ProjectedVolumeSourceDefaultMode)
+	for _, source := range v.Sources {
+		if source.DownwardAPI != nil {
+			defaultDownwardAPIFiles(source.DownwardAPI.Items)
+		}
+		if source.ServiceAccountToken != nil {
+			setDefaultPointer(&source.ServiceAccountToken.ExpirationSeconds, 3600)
+		}
+	}
+}
+
+func defaultDownwardAPIFiles(files []corev1.DownwardAPIVolumeFile) {
 	for _, file := range files {
 		if file.FieldRef != nil {
 			setDefault(&file.FieldRef.APIVersion, "v1")
@@ -154,9 +184,12 @@ func defaultHTTPGet(a *corev1.HTTPGetAction) {
 	}
 }
 
-// untagged matches valid image names that have no digest, and either no tag or
-// the tag "latest".
-var untagged = regexp.MustCompile(`^([\w.:\[\]-]+/)?[a-z0-9]+(([._]|__|-+|/)[a-z0-9]+)*(:latest)?$`)
+// latestImage matches valid image names that have no digest, and either no tag
+// or the tag "latest".
+var latestImage = regexp.MustCompile(
+	`^([\w.:\[\]-]+/)?` + // the registry, such as "localhost:5000/"
+		`[a-z0-9]+(([._]|__|-+|/)[a-z0-9]+)*` + // the repository, such as "team/my-app"
+		`(:latest)?$`)
 
 // defaultPullPolicy returns Always for a valid image without a tag or with the
 // tag latest.
@@ -164,24 +197,12 @@ func defaultPullPolicy(image string) corev1.PullPolicy {
 	// Look for the tag only after the last slash, because a colon may also
 	// precede the port of a registry.
 	name := image[strings.LastIndexByte(image, '/')+1:]
-	name, _, digest := strings.Cut(name, "@")
-	_, tag, tagged := strings.Cut(name, ":")
-	isLatest := !digest && (!tagged || tag == "latest")
-	if isLatest && untagged.MatchString(image) {
+	name, _, hasDigest := strings.Cut(name, "@")
+	_, tag, hasTag := strings.Cut(name, ":")
+
+	isLatest := !hasDigest && (!hasTag || tag == "latest")
+	if isLatest && latestImage.MatchString(image) {
 		return corev1.PullAlways
 	}
 	return corev1.PullIfNotPresent
-}
-
-// addMissingResources returns list with the resources of more that it lacks.
-func addMissingResources(list, more corev1.ResourceList) corev1.ResourceList {
-	if list == nil && len(more) > 0 {
-		list = corev1.ResourceList{}
-	}
-	for name, quantity := range more {
-		if _, found := list[name]; !found {
-			list[name] = quantity.DeepCopy()
-		}
-	}
-	return list
 }

@@ -8,13 +8,25 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// crdStorage is where CustomResourceDefinitions are stored.
+// crdStorage is the name under which CustomResourceDefinitions (CRDs) are
+// stored.
 const crdStorage = "customresourcedefinitions.apiextensions.k8s.io"
 
-// definition is the part of a CustomResourceDefinition that is needed to serve
-// its kind.
+// definitionKind is the kind of CRDs themselves.
+var definitionKind = schema.GroupKind{
+	Group: "apiextensions.k8s.io",
+	Kind:  "CustomResourceDefinition",
+}
+
+// definition is the part of a CRD that is needed to serve its kind. The fields
+// are those of apiextensions.k8s.io/v1.
+//
+// k8s.io/api has no type for CRDs, so they are stored as unstructured objects.
+// A definition is a partial copy made by readDefinition: a change takes effect
+// only if it is written to the unstructured object.
 type definition struct {
 	Metadata metav1.ObjectMeta `json:"metadata"`
 	Spec     struct {
@@ -27,6 +39,7 @@ type definition struct {
 	Status definitionStatus `json:"status"`
 }
 
+// definitionNames is spec.names or status.acceptedNames of a CRD.
 type definitionNames struct {
 	Plural     string   `json:"plural"`
 	Singular   string   `json:"singular"`
@@ -36,6 +49,7 @@ type definitionNames struct {
 	Categories []string `json:"categories"`
 }
 
+// definitionVersion is an element of spec.versions of a CRD.
 type definitionVersion struct {
 	Name    string `json:"name"`
 	Served  bool   `json:"served"`
@@ -78,10 +92,8 @@ func readDefinition(obj runtime.Object) (*definition, error) {
 
 	var d definition
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &d); err != nil {
-		return nil, BadRequest(
-			"CustomResourceDefinition in version \"v1\" cannot be handled as a "+
-				"CustomResourceDefinition: %v",
-			err)
+		return nil, BadRequest(`CustomResourceDefinition in version "v1" cannot be handled `+
+			"as a CustomResourceDefinition: %v", err)
 	}
 	return &d, nil
 }
@@ -100,18 +112,30 @@ func setDefinitionDefaults(u *unstructured.Unstructured) {
 		return
 	}
 	spec["names"] = d.Spec.Names.toUnstructured()
+
+	// A real server omits this field if it is false.
 	if spec["preserveUnknownFields"] == false {
 		delete(spec, "preserveUnknownFields")
 	}
 
+	setConversionDefaults(spec)
+}
+
+// defaultWebhookPort is the port of HTTPS.
+const defaultWebhookPort int64 = 443
+
+// setConversionDefaults sets the defaults of a CRD's spec.conversion. They are
+// only stored, because the service calls no webhooks.
+func setConversionDefaults(spec map[string]any) {
 	if spec["conversion"] == nil {
 		spec["conversion"] = map[string]any{"strategy": "None"}
 	}
+
 	webhook := []string{"conversion", "webhook", "clientConfig", "service"}
 	service, found, _ := unstructured.NestedMap(spec, webhook...)
 	if found && service["port"] == nil {
 		// This cannot fail, because NestedMap has found that all parents are maps.
-		_ = unstructured.SetNestedField(spec, int64(443), append(webhook, "port")...)
+		_ = unstructured.SetNestedField(spec, defaultWebhookPort, append(webhook, "port")...)
 	}
 }
 
@@ -155,23 +179,31 @@ func addStoredVersion(u *unstructured.Unstructured, d *definition) error {
 	return nil
 }
 
-// toUnstructured returns the names as a definition's spec has them.
+// toUnstructured returns the names as decoded JSON, without the optional ones
+// that are empty.
 func (n definitionNames) toUnstructured() map[string]any {
 	fields := map[string]any{"plural": n.Plural, "kind": n.Kind}
-	for name, value := range map[string]string{"singular": n.Singular, "listKind": n.ListKind} {
-		if value != "" {
-			fields[name] = value
-		}
+	if n.Singular != "" {
+		fields["singular"] = n.Singular
 	}
-	lists := map[string][]string{"shortNames": n.ShortNames, "categories": n.Categories}
-	for name, values := range lists {
-		if len(values) > 0 {
-			list := make([]any, len(values))
-			for i, value := range values {
-				list[i] = value
-			}
-			fields[name] = list
-		}
+	if n.ListKind != "" {
+		fields["listKind"] = n.ListKind
+	}
+	if len(n.ShortNames) > 0 {
+		fields["shortNames"] = toJSONArray(n.ShortNames)
+	}
+	if len(n.Categories) > 0 {
+		fields["categories"] = toJSONArray(n.Categories)
 	}
 	return fields
+}
+
+// toJSONArray converts values to the only type of slice that an unstructured
+// object may contain.
+func toJSONArray(values []string) []any {
+	array := make([]any, len(values))
+	for i, value := range values {
+		array[i] = value
+	}
+	return array
 }

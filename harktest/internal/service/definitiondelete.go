@@ -4,27 +4,38 @@ import (
 	"slices"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/internal/key"
 )
 
-// cleanupFinalizer keeps a definition that is being deleted until its objects are
-// gone.
+// This file deletes a CRD together with its custom resources. Delete marks the
+// CRD and adds cleanupFinalizer. Storing that change calls finalizeDefinition,
+// which purges the CRD, that is, deletes all its objects. Objects with
+// finalizers of their own may stay for a while. When the last one is gone,
+// cleanupFinalizer is removed, and the CRD with it unless it has others.
+
+// cleanupFinalizer delays the removal of a CRD until its objects are gone.
 const cleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io"
+
+// The reasons of a CRD's Terminating condition, before and after the purge.
+const (
+	reasonDeletionPending    = "InstanceDeletionPending"
+	reasonDeletionInProgress = "InstanceDeletionInProgress"
+)
 
 // markDefinitionDeleting starts the deletion of a definition.
 func markDefinitionDeleting(u *unstructured.Unstructured) error {
-	now := metav1.Time{Time: time.Now().UTC().Truncate(time.Second)}
+	now := timestamp(time.Now())
 	u.SetDeletionTimestamp(&now)
 	if finalizers := u.GetFinalizers(); !slices.Contains(finalizers, cleanupFinalizer) {
 		u.SetFinalizers(append(finalizers, cleanupFinalizer))
 	}
-	return setTerminating(
-		u, "InstanceDeletionPending",
-		"CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon")
+
+	const message = "CustomResourceDefinition marked for deletion; " +
+		"CustomResource deletion will begin soon"
+	return setTerminating(u, reasonDeletionPending, message)
 }
 
 // setTerminating sets the Terminating condition of a CRD.
@@ -42,69 +53,90 @@ func setTerminating(u *unstructured.Unstructured, reason, message string) error 
 	return setDefinitionStatus(u, d.Status)
 }
 
-// finalizeDefinition deletes the objects of a definition that is being deleted,
-// and then the definition. It is called again when the last object is removed.
+// finalizeDefinition advances the deletion of a CRD, if one is under way. It is
+// called after each change of the CRD, and each removal of one of its objects.
 func (s *Service) finalizeDefinition(name string) {
 	kinds, ok := s.beginPurge(name)
 	if !ok {
 		return
 	}
-
-	if len(kinds) > 0 {
-		s.deleteAllOfKind(kinds[0])
+	isServed := len(kinds) > 0
+	if isServed {
+		s.deleteAllOfKind(kinds[0]) // all versions share their objects
 	}
 	s.endPurge(name)
 
 	// Look for remaining objects only after endPurge. An earlier removal is then
 	// seen here, and a later one runs finalizeDefinition again.
-	empty := true
-	for range s.store.LatestSnapshot(name).All("", key.Key{}) {
-		empty = false
-		break
+	mustWait := isServed && s.hasObjects(name)
+
+	s.editDefinition(name, func(crd *unstructured.Unstructured) (changed bool) {
+		switch {
+		case !awaitsCleanup(crd):
+			return false
+		case mustWait:
+			return markCleanupInProgress(crd)
+		}
+		removeCleanupFinalizer(crd)
+		return true
+	})
+}
+
+// hasObjects reports whether any object of a resource exists.
+func (s *Service) hasObjects(resource string) bool {
+	for range s.store.LatestSnapshot(resource).All("", key.Key{}) {
+		return true
+	}
+	return false
+}
+
+// awaitsCleanup reports whether a CRD is being deleted and still has
+// cleanupFinalizer.
+func awaitsCleanup(crd *unstructured.Unstructured) bool {
+	isMarked := crd.GetDeletionTimestamp() != nil
+	return isMarked && slices.Contains(crd.GetFinalizers(), cleanupFinalizer)
+}
+
+func removeCleanupFinalizer(crd *unstructured.Unstructured) {
+	isCleanup := func(finalizer string) bool { return finalizer == cleanupFinalizer }
+	crd.SetFinalizers(slices.DeleteFunc(crd.GetFinalizers(), isCleanup))
+}
+
+// markCleanupInProgress records in a CRD's status that it waits for its
+// objects. It does so only once, because each write of the CRD leads here
+// again.
+func markCleanupInProgress(crd *unstructured.Unstructured) (changed bool) {
+	isInProgress := func(c definitionCondition) bool { return c.Reason == reasonDeletionInProgress }
+	d, err := readDefinition(crd)
+	if err != nil || slices.ContainsFunc(d.Status.Conditions, isInProgress) {
+		return false
 	}
 
-	s.editDefinition(name, func(u *unstructured.Unstructured) bool {
-		if u.GetDeletionTimestamp() == nil || !slices.Contains(u.GetFinalizers(), cleanupFinalizer) {
-			return false
-		}
-		if empty || len(kinds) == 0 {
-			u.SetFinalizers(slices.DeleteFunc(u.GetFinalizers(), func(f string) bool {
-				return f == cleanupFinalizer
-			}))
-			return true
-		}
-
-		d, err := readDefinition(u)
-		isInProgress := func(c definitionCondition) bool {
-			return c.Reason == "InstanceDeletionInProgress"
-		}
-		if err != nil || slices.ContainsFunc(d.Status.Conditions, isInProgress) {
-			return false
-		}
-		return setTerminating(
-			u, "InstanceDeletionInProgress", "CustomResource deletion is in progress") == nil
-	})
+	err = setTerminating(crd, reasonDeletionInProgress, "CustomResource deletion is in progress")
+	return err == nil
 }
 
 // beginPurge claims the deletion of a CRD's objects, and returns its kinds. ok
 // is false if the CRD is not being deleted, or another purge is running.
 // Otherwise the caller must call endPurge.
 func (s *Service) beginPurge(name string) (kinds []*kind.Kind, ok bool) {
-	s.publishing.Lock()
-	defer s.publishing.Unlock()
+	s.definitionsMu.Lock()
+	defer s.definitionsMu.Unlock()
 
-	d := s.defined[name]
-	if d == nil || !d.terminating || d.purging {
+	d := s.definitions[name]
+	isTerminating := d != nil && d.terminating
+	if !isTerminating || d.purging {
 		return nil, false
 	}
 	d.purging = true
 	return d.kinds, true
 }
 
+// endPurge releases the claim of beginPurge.
 func (s *Service) endPurge(name string) {
-	s.publishing.Lock()
-	defer s.publishing.Unlock()
-	if d := s.defined[name]; d != nil {
+	s.definitionsMu.Lock()
+	defer s.definitionsMu.Unlock()
+	if d := s.definitions[name]; d != nil {
 		d.purging = false
 	}
 }

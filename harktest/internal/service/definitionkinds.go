@@ -3,7 +3,6 @@ package service
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -13,25 +12,21 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// servedKinds returns the kinds that a definition serves, storage version
-// first. It returns none until the names are accepted.
+// This file translates a CRD into kinds for the registry, one for each version.
+// All versions share their objects, which are written in the storage version.
+// Converting an object changes its apiVersion, as with the strategy None;
+// conversion webhooks are not called.
+
+// servedKinds returns the kinds to register for a CRD. The storage version
+// comes first, and is included even if clients cannot use it. There are no
+// kinds until the CRD is established.
 func (d *definition) servedKinds() []*kind.Kind {
 	if !d.Status.isConditionTrue(conditionEstablished) {
 		return nil
 	}
 
-	versions := slices.Clone(d.Spec.Versions)
-	slices.SortStableFunc(versions, func(a, b definitionVersion) int {
-		if a.Storage == b.Storage {
-			return 0
-		} else if a.Storage {
-			return -1
-		}
-		return 1
-	})
-
 	var kinds []*kind.Kind
-	for i, v := range versions {
+	for i, v := range d.versionsStorageFirst() {
 		k := d.kindForVersion(v)
 
 		// Even the storage version needs a conversion, because objects may have
@@ -46,6 +41,20 @@ func (d *definition) servedKinds() []*kind.Kind {
 		}
 	}
 	return kinds
+}
+
+// versionsStorageFirst returns the versions of a CRD, with the storage version
+// moved to the front.
+func (d *definition) versionsStorageFirst() []definitionVersion {
+	var storage, others []definitionVersion
+	for _, v := range d.Spec.Versions {
+		if v.Storage {
+			storage = append(storage, v)
+		} else {
+			others = append(others, v)
+		}
+	}
+	return append(storage, others...)
 }
 
 // kindForVersion describes one version of a CRD under its accepted names.
@@ -101,21 +110,24 @@ func (d *definition) deprecationWarning(v definitionVersion) string {
 		return *v.DeprecationWarning
 	}
 
-	// Recommend the highest version above v that is served and not deprecated.
-	better := ""
-	for _, other := range d.Spec.Versions {
-		isUsable := other.Served && !other.Deprecated
-		if isUsable &&
-			version.CompareKubeAwareVersionStrings(other.Name, cmp.Or(better, v.Name)) > 0 {
-			better = other.Name
-		}
-	}
-
 	warning := fmt.Sprintf("%s/%s %s is deprecated", d.Spec.Group, v.Name, d.Spec.Names.Kind)
-	if better != "" {
+	if better := d.successorOf(v.Name); better != "" {
 		warning += fmt.Sprintf("; use %s/%s %s", d.Spec.Group, better, d.Spec.Names.Kind)
 	}
 	return warning
+}
+
+// successorOf returns the highest version above the named one that is served
+// and not deprecated, or "" if there is none.
+func (d *definition) successorOf(name string) string {
+	best := ""
+	for _, v := range d.Spec.Versions {
+		isUsable := v.Served && !v.Deprecated
+		if isUsable && version.CompareKubeAwareVersionStrings(v.Name, cmp.Or(best, name)) > 0 {
+			best = v.Name
+		}
+	}
+	return best
 }
 
 // storageReader returns a function that converts stored custom resources to

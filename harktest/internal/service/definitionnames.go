@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,11 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
+// This file computes the status of a CRD, which says under which names it is
+// served. Two CRDs of a group cannot share a name. If both ask for the short
+// name "w", the second is stored with the condition NamesAccepted=False, and is
+// not served until the name becomes free.
+
 // definitionStatus is the status of a CustomResourceDefinition.
 type definitionStatus struct {
 	AcceptedNames  definitionNames       `json:"acceptedNames"`
@@ -19,6 +25,7 @@ type definitionStatus struct {
 	Conditions     []definitionCondition `json:"conditions"`
 }
 
+// definitionCondition is an element of status.conditions of a CRD.
 type definitionCondition struct {
 	Type               string `json:"type"`
 	Status             string `json:"status"`
@@ -77,23 +84,25 @@ func setDefinitionStatus(u *unstructured.Unstructured, s definitionStatus) error
 		u.Object, s.AcceptedNames.toUnstructured(), "status", "acceptedNames")
 }
 
-// takenNames holds the names of a group that are taken.
-type takenNames struct{ resources, kinds map[string]bool }
+// takenNames holds the names that are in use in an API group. A name conflicts
+// only with those in the same set.
+type takenNames struct {
+	resources map[string]bool // plurals, singulars and short names
+	kinds     map[string]bool // kinds and list kinds
+}
 
-// takenNames returns the names of a group that other definitions, or kinds without
-// a definition, use. The caller holds s.publishing.
+// takenNames returns the names that are in use in a group, other than by the
+// CRD named except. The caller holds s.definitionsMu.
 func (s *Service) takenNames(group, except string) takenNames {
-	t := takenNames{map[string]bool{}, map[string]bool{}}
-	for record := range s.store.LatestSnapshot(crdStorage).All("", key.Key{}) {
-		d, err := readDefinition(record.Value.Object())
-		if err == nil && d.Spec.Group == group && d.Metadata.Name != except {
-			t.add(d.Status.AcceptedNames)
-		}
+	taken := takenNames{resources: map[string]bool{}, kinds: map[string]bool{}}
+	for _, d := range s.otherDefinitions(group, except) {
+		taken.add(d.Status.AcceptedNames)
 	}
 
+	// Kinds that were registered without a CRD occupy their names too.
 	for _, k := range s.kinds.All() {
 		if k.Definition == "" && k.GVK.Group == group {
-			t.add(definitionNames{
+			taken.add(definitionNames{
 				Plural:     k.Plural,
 				Singular:   k.Singular,
 				ShortNames: k.Short,
@@ -102,9 +111,26 @@ func (s *Service) takenNames(group, except string) takenNames {
 			})
 		}
 	}
-	return t
+	return taken
 }
 
+// otherDefinitions returns the stored CRDs of a group, without the one named
+// except and those that cannot be parsed.
+func (s *Service) otherDefinitions(group, except string) []*definition {
+	var others []*definition
+	for record := range s.store.LatestSnapshot(crdStorage).All("", key.Key{}) {
+		d, err := readDefinition(record.Value.Object())
+		if err != nil {
+			continue
+		}
+		if d.Spec.Group == group && d.Metadata.Name != except {
+			others = append(others, d)
+		}
+	}
+	return others
+}
+
+// add marks the names of one kind as taken.
 func (t takenNames) add(n definitionNames) {
 	for _, name := range append([]string{n.Plural, n.Singular}, n.ShortNames...) {
 		t.resources[name] = true
@@ -113,65 +139,72 @@ func (t takenNames) add(n definitionNames) {
 	t.kinds[n.ListKind] = true
 }
 
-// acceptNames accepts the names of a definition that are free in its group. A
-// definition is served once all its names are accepted. If it changes its names
-// later, it is served under the accepted ones.
+// acceptNames copies the names that are free from the spec to the status, and
+// updates the conditions. Where a name is taken, the one that was accepted
+// earlier stays. If several names conflict, the condition reports the last.
 func (d *definition) acceptNames(taken takenNames) {
-	want, names := d.Spec.Names, d.Status.AcceptedNames
-	accepted := definitionCondition{
+	condition := definitionCondition{
 		Type:    conditionNamesAccepted,
 		Status:  "True",
 		Reason:  "NoConflicts",
 		Message: "no conflicts found",
 	}
-
-	// take accepts one name, unless it is in use. If several names conflict, the
-	// condition reports the last one.
-	take := func(reason, wanted string, has *string, taken map[string]bool) {
-		if wanted != *has && taken[wanted] {
-			accepted.Status = "False"
-			accepted.Reason = reason
-			accepted.Message = fmt.Sprintf("%q is already in use", wanted)
-			return
-		}
-		*has = wanted
-	}
-
-	take("PluralConflict", want.Plural, &names.Plural, taken.resources)
-	take("SingularConflict", want.Singular, &names.Singular, taken.resources)
-
-	var conflicts []string
-	for _, short := range want.ShortNames {
-		if !slices.Contains(names.ShortNames, short) && taken.resources[short] {
-			conflicts = append(conflicts, fmt.Sprintf("%q is already in use", short))
+	report := func(reason string, conflict error) {
+		if conflict != nil {
+			condition.Status = "False"
+			condition.Reason = reason
+			condition.Message = conflict.Error()
 		}
 	}
-	switch len(conflicts) {
-	case 0:
-		names.ShortNames = want.ShortNames
-	case 1:
-		accepted.Status = "False"
-		accepted.Reason = "ShortNamesConflict"
-		accepted.Message = conflicts[0]
-	default:
-		accepted.Status = "False"
-		accepted.Reason = "ShortNamesConflict"
-		accepted.Message = "[" + strings.Join(conflicts, ", ") + "]"
-	}
 
-	take("KindConflict", want.Kind, &names.Kind, taken.kinds)
-	take("ListKindConflict", want.ListKind, &names.ListKind, taken.kinds)
-	names.Categories = want.Categories
+	wanted := d.Spec.Names
+	names := &d.Status.AcceptedNames
+	report("PluralConflict", acceptName(&names.Plural, wanted.Plural, taken.resources))
+	report("SingularConflict", acceptName(&names.Singular, wanted.Singular, taken.resources))
+	report("ShortNamesConflict", acceptAll(&names.ShortNames, wanted.ShortNames, taken.resources))
+	report("KindConflict", acceptName(&names.Kind, wanted.Kind, taken.kinds))
+	report("ListKindConflict", acceptName(&names.ListKind, wanted.ListKind, taken.kinds))
+	names.Categories = wanted.Categories // CRDs may share these
 
-	d.Status.AcceptedNames = names
-	d.Status.setCondition(accepted)
-	d.setEstablished(accepted.Status == "True")
+	d.Status.setCondition(condition)
+	d.setEstablished(condition.Status == "True")
 }
 
-// setEstablished sets the condition Established, which stays true once it was.
+// acceptName sets *accepted to wanted, or returns an error if that is a new
+// name and is taken.
+func acceptName(accepted *string, wanted string, taken map[string]bool) error {
+	if wanted != *accepted && taken[wanted] {
+		return fmt.Errorf("%q is already in use", wanted)
+	}
+	*accepted = wanted
+	return nil
+}
+
+// acceptAll is acceptName for a list. It accepts all of the names or none.
+func acceptAll(accepted *[]string, wanted []string, taken map[string]bool) error {
+	var conflicts []string
+	for _, name := range wanted {
+		if !slices.Contains(*accepted, name) && taken[name] {
+			conflicts = append(conflicts, fmt.Sprintf("%q is already in use", name))
+		}
+	}
+
+	switch len(conflicts) {
+	case 0:
+		*accepted = wanted
+		return nil
+	case 1:
+		return errors.New(conflicts[0])
+	}
+	return fmt.Errorf("[%s]", strings.Join(conflicts, ", "))
+}
+
+// setEstablished sets the condition Established, which means that the CRD is
+// served. accepted is whether all its names are accepted.
 func (d *definition) setEstablished(accepted bool) {
 	switch {
 	case d.Status.isConditionTrue(conditionEstablished):
+		// After a later conflict, the CRD is still served under its old names.
 	case accepted:
 		d.Status.setCondition(definitionCondition{
 			Type:    conditionEstablished,

@@ -18,47 +18,63 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// servedDefinition holds the served kinds of one definition.
+// servedDefinition links a stored CRD to the kinds that are registered for it.
+// Service.definitionsMu guards it.
+//
+// A real server starts to serve a CRD in the background. Here, the write that
+// stores the CRD also registers its kinds, so a client that sees an established
+// CRD can use them at once.
 type servedDefinition struct {
+	// kinds holds the registered kinds, storage version first. It is empty unless
+	// the CRD is established.
+	kinds []*kind.Kind
+
+	// These identify the state of the CRD from which kinds was derived.
 	uid        types.UID
 	generation int64
 	names      definitionNames
-	kinds      []*kind.Kind
 
 	// terminating is set once the CRD is being deleted. No more objects may be
 	// created from then on.
 	terminating bool
 
-	// purging is set between beginPurge and endPurge. It keeps each removal from
-	// starting another purge.
+	// purging is set while finalizeDefinition deletes the CRD's objects. It keeps
+	// each of those removals from starting the same work again.
 	purging bool
 }
 
-// checkDefinitionActive rejects a new object whose definition is gone or being
-// deleted. The caller holds s.publishing.
+// hasSameSource reports whether d and other stem from the same CRD, with the
+// same spec and accepted names.
+func (d *servedDefinition) hasSameSource(other *servedDefinition) bool {
+	return d.uid == other.uid &&
+		d.generation == other.generation &&
+		equality.Semantic.DeepEqual(d.names, other.names)
+}
+
+// checkDefinitionActive rejects a new object whose CRD is gone or being
+// deleted. The caller holds s.definitionsMu.
 func (s *Service) checkDefinitionActive(t Target) error {
-	d := s.defined[t.Kind.StorageName()]
+	d := s.definitions[t.Kind.StorageName()]
 	switch {
 	case d == nil || d.uid != t.Kind.Definition:
 		return GenericStatusError(http.StatusNotFound, "404 page not found")
 	case d.terminating:
-		return apierrors.NewForbidden(
-			t.Kind.Resource(), t.Name,
-			errors.New("create not allowed while custom resource definition is terminating"))
+		reason := errors.New("create not allowed while custom resource definition is terminating")
+		return apierrors.NewForbidden(t.Kind.Resource(), t.Name, reason)
 	}
 	return nil
 }
 
 // commitDefinition stores a definition and updates the served kinds.
 func (s *Service) commitDefinition(c storeChange) error {
-	s.publishing.Lock()
-	defer s.publishing.Unlock()
+	s.definitionsMu.Lock()
+	defer s.definitionsMu.Unlock()
 
 	if c.Delete {
 		if _, err := s.store.Commit(c); err != nil {
 			return err
 		}
-		return s.updateServedKinds(c.Key.Name, nil, nil)
+		return s.removeServedKinds(c.Key.Name)
 	}
 
 	d, err := s.setAcceptedNames(c.Value)
@@ -68,16 +84,19 @@ func (s *Service) commitDefinition(c storeChange) error {
 	if _, err := s.store.Commit(c); err != nil {
 		return err
 	}
-	return s.updateServedKinds(c.Key.Name, d, c.Value)
+	return s.updateServedKinds(c.Key.Name, d)
 }
 
-// setAcceptedNames sets the accepted names of a definition that is about to be
-// stored.
+// setAcceptedNames sets the status of a CRD that is about to be stored, and
+// returns the parsed CRD. It fails if the CRD cannot be served. A CRD that is
+// being deleted keeps its status. The caller holds s.definitionsMu.
 func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 	d, err := readDefinition(v.Object())
 	if err != nil {
 		return nil, err
 	}
+
+	// Validation checks this too, but Load skips validation.
 	isStorage := func(v definitionVersion) bool { return v.Storage }
 	if !slices.ContainsFunc(d.Spec.Versions, isStorage) {
 		return nil, BadRequest("a definition needs a storage version")
@@ -87,28 +106,35 @@ func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 	}
 
 	d.acceptNames(s.takenNames(d.Spec.Group, d.Metadata.Name))
+
+	// A CRD must not replace a kind that was registered without one.
 	for _, k := range d.servedKinds() {
 		if other := s.kinds.ByResource(k.GVR()); other != nil && other.Definition == "" {
-			return nil, apierrors.NewForbidden(
-				v.Kind().Resource(), d.Metadata.Name,
-				errors.New(k.GVR().String()+" is served already"))
+			reason := errors.New(k.GVR().String() + " is served already")
+			return nil, apierrors.NewForbidden(v.Kind().Resource(), d.Metadata.Name, reason)
 		}
 	}
 	return d, setDefinitionStatus(v.Object().(*unstructured.Unstructured), d.Status)
 }
 
-// updateServedKinds updates the registry for a new version of a definition, or
-// removes its kinds if v is nil. The caller holds s.publishing for writing.
-func (s *Service) updateServedKinds(name string, d *definition, v *object.Version) error {
-	old := s.defined[name]
+// removeServedKinds unregisters the kinds of a removed CRD. The caller holds
+// s.definitionsMu for writing.
+func (s *Service) removeServedKinds(name string) error {
+	old := s.definitions[name]
+	if old == nil {
+		return nil
+	}
+	delete(s.definitions, name)
+	return s.kinds.Replace(old.kinds, nil)
+}
+
+// updateServedKinds registers the kinds of a new or changed CRD. The caller
+// holds s.definitionsMu for writing.
+func (s *Service) updateServedKinds(name string, d *definition) error {
+	old := s.definitions[name]
 	if old == nil {
 		old = &servedDefinition{}
 	}
-	if d == nil {
-		delete(s.defined, name)
-		return s.kinds.Replace(old.kinds, nil)
-	}
-
 	next := &servedDefinition{
 		uid:         d.Metadata.UID,
 		generation:  d.Metadata.Generation,
@@ -117,14 +143,13 @@ func (s *Service) updateServedKinds(name string, d *definition, v *object.Versio
 		terminating: d.Metadata.DeletionTimestamp != nil,
 		purging:     old.purging,
 	}
-	s.defined[name] = next
+	s.definitions[name] = next
 
 	// Replacing a kind ends its watches, so keep the kinds if nothing about them
 	// has changed.
-	established := d.Status.isConditionTrue(conditionEstablished)
-	isUnchanged := old.uid == next.uid && old.generation == next.generation &&
-		equality.Semantic.DeepEqual(old.names, next.names) && established == (len(old.kinds) > 0)
-	if isUnchanged {
+	wasEstablished := len(old.kinds) > 0
+	isEstablished := d.Status.isConditionTrue(conditionEstablished)
+	if wasEstablished == isEstablished && old.hasSameSource(next) {
 		return nil
 	}
 
@@ -141,46 +166,47 @@ func (s *Service) ServedKind(gvr schema.GroupVersionResource) *kind.Kind {
 
 	// A CRD is stored just before its kinds are registered. The client may have
 	// seen it already, so wait for commitDefinition and look again.
-	s.publishing.RLock()
-	defer s.publishing.RUnlock()
+	s.definitionsMu.RLock()
+	defer s.definitionsMu.RUnlock()
 	return s.kinds.ByResource(gvr)
 }
 
-// reconcileDefinitions handles the consequences of a changed definition: it is
-// removed if it is being deleted and has no objects, and names that became free
-// go to other definitions.
-func (s *Service) reconcileDefinitions(name string) {
-	s.finalizeDefinition(name)
-
+// reassignFreedNames is called after the named CRD was changed or removed. It
+// passes any names that became free to the CRDs that wait for them.
+func (s *Service) reassignFreedNames(changed string) {
 	// The name of a CRD has the form PLURAL.GROUP.
-	_, group, _ := strings.Cut(name, ".")
-	for record := range s.store.LatestSnapshot(crdStorage).All("", key.Key{}) {
-		d, err := readDefinition(record.Value.Object())
-		if err != nil || d.Spec.Group != group || d.Metadata.Name == name {
-			continue
+	_, group, _ := strings.Cut(changed, ".")
+
+	for _, d := range s.otherDefinitions(group, changed) {
+		lacksNames := !d.Status.isConditionTrue(conditionNamesAccepted)
+		if lacksNames && d.Metadata.DeletionTimestamp == nil {
+			// Storing the CRD unchanged is enough, because commitDefinition accepts
+			// the names.
+			s.editDefinition(d.Metadata.Name, s.wouldGainNames)
 		}
-		if d.Status.isConditionTrue(conditionNamesAccepted) || d.Metadata.DeletionTimestamp != nil {
-			continue
-		}
-		s.editDefinition(d.Metadata.Name, func(u *unstructured.Unstructured) bool {
-			// This only finds out whether a write is needed. It is commitDefinition
-			// that stores the accepted names.
-			next, err := readDefinition(u)
-			if err != nil {
-				return false
-			}
-			before := next.Status.AcceptedNames
-			s.publishing.RLock()
-			next.acceptNames(s.takenNames(next.Spec.Group, next.Metadata.Name))
-			s.publishing.RUnlock()
-			return next.Status.isConditionTrue(conditionNamesAccepted) ||
-				!equality.Semantic.DeepEqual(before, next.Status.AcceptedNames)
-		})
 	}
 }
 
-// editDefinition changes a stored definition unless edit returns false. A
-// definition that is being deleted is removed with its last finalizer.
+// wouldGainNames reports whether storing a CRD again would change or complete
+// its accepted names.
+func (s *Service) wouldGainNames(crd *unstructured.Unstructured) bool {
+	d, err := readDefinition(crd)
+	if err != nil {
+		return false
+	}
+	before := d.Status.AcceptedNames
+
+	s.definitionsMu.RLock()
+	d.acceptNames(s.takenNames(d.Spec.Group, d.Metadata.Name))
+	s.definitionsMu.RUnlock()
+
+	return d.Status.isConditionTrue(conditionNamesAccepted) ||
+		!equality.Semantic.DeepEqual(before, d.Status.AcceptedNames)
+}
+
+// editDefinition calls edit with a copy of a CRD, and stores the copy if edit
+// returns true. A CRD that is being deleted is removed with its last finalizer.
+// Conflicts are retried, and other errors are ignored.
 func (s *Service) editDefinition(name string, edit func(*unstructured.Unstructured) bool) {
 	for {
 		record := s.store.Get(crdStorage, key.Key{Name: name})
@@ -198,8 +224,7 @@ func (s *Service) editDefinition(name string, edit func(*unstructured.Unstructur
 		if isReadyForRemoval(version.Meta()) {
 			_, err = s.commitRemoval(t, record)
 		} else {
-			const dryRun = false
-			_, err = s.commitUpdate(t, record, version, dryRun)
+			err = s.commitUpdate(t, record, version)
 		}
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return

@@ -3,31 +3,31 @@ package service
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
-	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// markedFor is the time between the marking of a pod and its removal, if one
-// request does both. A real server needs it for two writes, and controllers see
-// the mark.
-const markedFor = time.Millisecond
-
-// Delete removes an object, or only marks it as being deleted while it has
-// finalizers or a grace period. gone reports which. The returned version is the
-// object's last one.
+// Delete removes an object, or only marks it with a deletionTimestamp if
+// something has to happen first:
 //
-// If beforeRemoval is not nil, Delete calls it when it has decided to remove an
-// object without marking it. It then removes the newest version, also if that
-// has finalizers.
+//	ConfigMap                    removed
+//	ConfigMap with a finalizer   marked
+//	running pod                  marked, with its grace period
+//	pod without a node           marked, and then removed
+//
+// It returns the object's last version, and whether the object is gone.
+//
+// beforeRemoval, if not nil, lets other writes race with the deletion. Delete
+// calls it after deciding to remove an object without marking it. It then
+// removes the newest version, even if that has gained a finalizer.
 func (s *Service) Delete(
 	t Target, o metav1.DeleteOptions, beforeRemoval func(),
 ) (version *object.Version, gone bool, err error) {
@@ -63,16 +63,14 @@ func (s *Service) deleteTarget(
 		s.options.BeforeDelete(t, &d.options)
 	}
 	if errs := metavalidation.ValidateDeleteOptions(&d.options); len(errs) > 0 {
-		return nil, false, apierrors.NewInvalid(
-			schema.GroupKind{Group: metav1.GroupName, Kind: "DeleteOptions"}, "", errs)
+		return nil, false, invalidOptionsError("DeleteOptions", errs)
 	}
-	if t.Kind.StorageName() == "namespaces" && slices.Contains(undeletableNamespaces, t.Name) {
-		return nil, false, apierrors.NewForbidden(
-			schemaNamespaces, t.Name, errors.New("this namespace may not be deleted"))
+	if err := checkDeletable(t); err != nil {
+		return nil, false, err
 	}
 
 	for {
-		record := s.store.Get(t.Kind.StorageName(), t.Key())
+		record := s.currentRecord(t)
 		if record == nil {
 			return nil, false, t.notFoundError()
 		}
@@ -84,94 +82,82 @@ func (s *Service) deleteTarget(
 }
 
 // tryDelete makes one attempt at Delete. It returns mvcc.ErrConflict if the
-// record is out of date. What happens depends on the object:
-//
-//	ConfigMap                    removed
-//	ConfigMap with a finalizer   marked with a deletionTimestamp
-//	running pod                  marked, with its grace period
-//	pod without a node           marked, and then removed
+// record is out of date.
 func (s *Service) tryDelete(
 	t Target, record *Record, d deleteRequest,
-) (*object.Version, bool, error) {
+) (version *object.Version, gone bool, err error) {
 	old, err := record.Value.ConvertTo(t.Kind)
 	if err != nil {
 		return nil, false, apierrors.NewInternalError(err)
 	}
-	o := d.options
-	if err := checkDeletePreconditions(t, old.Meta(), o.Preconditions); err != nil {
+	if err := checkDeletePreconditions(t, old.Meta(), d.options.Preconditions); err != nil {
 		return nil, false, err
 	}
 
 	next := object.New(t.Kind, old.Copy())
-	m := next.Meta()
+	wasMarked := old.Meta().GetDeletionTimestamp() != nil
 
 	// A CRD is only marked here. finalizeDefinition removes it after its objects.
-	definition, ok := next.Object().(*unstructured.Unstructured)
-	if ok && t.Kind.StorageName() == crdStorage && m.GetDeletionTimestamp() == nil {
-		if err := markDefinitionDeleting(definition); err != nil {
+	crd, isUnstructured := next.Object().(*unstructured.Unstructured)
+	isCRD := isUnstructured && t.Kind.StorageName() == crdStorage
+	if isCRD && !wasMarked {
+		if err := markDefinitionDeleting(crd); err != nil {
 			return nil, false, err
 		}
-		version, err := s.commitUpdate(t, record, next, d.dryRun())
+		version, err = s.commitUnlessDryRun(t, record, next, d.dryRun())
 		return version, false, err
 	}
 
-	// Only a shorter grace period changes a deletion that is under way.
-	graceful, grace := gracePeriod(next.Object(), m, o)
-	current := m.GetDeletionGracePeriodSeconds()
-	isSamePeriod := graceful && current != nil && *current == grace
-	if isSamePeriod && m.GetDeletionTimestamp() != nil {
+	switch markForDeletion(next.Object(), d) {
+	case leaveUnchanged:
 		return old, false, nil
-	}
-
-	// The propagation policy may add or remove a finalizer, so it comes before
-	// the choice between marking and removing.
-	m.SetFinalizers(propagationFinalizers(m, o))
-	isBlocked := len(m.GetFinalizers()) > 0 || waitsForContentDeletion(next.Object())
-	gone := grace == 0 && !isBlocked
-	graceful = graceful && !(gone && d.oneStep)
-	switch {
-	case graceful:
-		markGracefulDeletion(m, grace)
-	case isBlocked:
-		markDeleting(next.Object(), m)
-	case d.beforeRemoval != nil && !d.dryRun():
+	case storeMarked:
+		version, err = s.commitIfChanged(t, record, next.Object(), d.dryRun())
+		return version, false, err
+	case storeMarkedThenRemove:
+		version, err = s.commitThenRemove(t, record, next.Object(), d)
+		return version, true, err
+	default: // removeAtOnce
+		if d.beforeRemoval == nil || d.dryRun() {
+			return old, true, s.removeUnlessDryRun(t, record, d.dryRun())
+		}
 		d.beforeRemoval()
-		version, err := s.removeNewest(t, o.Preconditions)
-		return version, true, err
-	default:
-		version, err := s.removeRecord(t, record, old, d.dryRun())
+		version, err = s.removeNewest(t, d.options.Preconditions)
 		return version, true, err
 	}
-
-	version, err := s.storeIfChanged(t, record, next.Object(), d.dryRun())
-	if err != nil || !gone || d.dryRun() {
-		return version, gone, err
-	}
-
-	// The API always marks a pod before it removes it.
-	if old.Meta().GetDeletionTimestamp() == nil {
-		time.Sleep(markedFor)
-	}
-	return s.removeMarked(t, version)
 }
 
-// removeMarked removes an object that has just been marked. mvcc.ErrConflict asks
-// for a retry.
-func (s *Service) removeMarked(t Target, marked *object.Version) (*object.Version, bool, error) {
-	record := s.store.Get(t.Kind.StorageName(), t.Key())
-	if record == nil || record.Value.Meta().GetUID() != marked.Meta().GetUID() {
-		return marked, true, nil // another request has removed it
+// markedPodLifetime is the time between the marking of a pod and its removal,
+// if one request does both. A real server takes a moment between the two
+// writes, in which controllers can see the mark.
+const markedPodLifetime = time.Millisecond
+
+// commitThenRemove replaces a record with a marked object, removes it in a
+// second write, and returns its last version.
+func (s *Service) commitThenRemove(
+	t Target, record *Record, marked runtime.Object, d deleteRequest,
+) (*object.Version, error) {
+	version, err := s.commitIfChanged(t, record, marked, d.dryRun())
+	if err != nil || d.dryRun() {
+		return version, err
 	}
 
-	version, err := s.commitRemoval(t, record)
-	return version, true, err
+	if isNewMark := record.Value.Meta().GetDeletionTimestamp() == nil; isNewMark {
+		time.Sleep(markedPodLifetime)
+	}
+
+	current := s.currentRecord(t)
+	if current == nil || current.Value.Meta().GetUID() != version.Meta().GetUID() {
+		return version, nil // another request removed it
+	}
+	return s.commitRemoval(t, current)
 }
 
 // removeNewest removes the object that has the name now. Like a real server it
 // checks only the preconditions.
 func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Version, error) {
 	for {
-		record := s.store.Get(t.Kind.StorageName(), t.Key())
+		record := s.currentRecord(t)
 		if record == nil {
 			return nil, t.notFoundError()
 		}
@@ -186,6 +172,8 @@ func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Versi
 	}
 }
 
+// checkDeletePreconditions returns a conflict if p, which may be nil, names a
+// UID or resourceVersion other than that of m.
 func checkDeletePreconditions(t Target, m metav1.Object, p *metav1.Preconditions) error {
 	if p == nil {
 		return nil

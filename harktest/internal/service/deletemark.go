@@ -8,14 +8,60 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
 )
 
-// isReadyForRemoval reports whether an object that is being deleted can be
-// removed.
+// A deletionAction is what Delete must do with an object. An object that waits
+// for finalizers or a grace period is not removed, but marked: it gets a
+// deletionTimestamp, and a later request removes it. This file makes that
+// decision and sets the marks, without touching the store.
+type deletionAction int
+
+const (
+	leaveUnchanged        deletionAction = iota // its grace period is already running
+	storeMarked                                 // it has something to wait for
+	storeMarkedThenRemove                       // it is a pod with nothing to wait for
+	removeAtOnce                                // it needs no mark
+)
+
+// markForDeletion gives obj the finalizers and marks that a request calls for,
+// and returns what to do with it.
+func markForDeletion(obj runtime.Object, d deleteRequest) deletionAction {
+	m := metadataOf(obj)
+
+	// Only a shorter grace period changes a graceful deletion that is under way.
+	graceful, seconds := gracePeriod(obj, d.options)
+	current := m.GetDeletionGracePeriodSeconds()
+	isSamePeriod := graceful && current != nil && *current == seconds
+	if isSamePeriod && m.GetDeletionTimestamp() != nil {
+		return leaveUnchanged
+	}
+
+	// The propagation policy may add or remove a finalizer, so it comes before
+	// the choice between marking and removing.
+	m.SetFinalizers(propagationFinalizers(m, d.options))
+	mustWait := seconds != 0 || len(m.GetFinalizers()) > 0 || waitsForContentDeletion(obj)
+
+	switch {
+	case mustWait && graceful:
+		markGracefulDeletion(m, seconds)
+		return storeMarked
+	case mustWait:
+		markDeleting(obj)
+		return storeMarked
+	case graceful && !d.oneStep:
+		// The API always marks a pod before it removes it.
+		markGracefulDeletion(m, seconds)
+		return storeMarkedThenRemove
+	}
+	return removeAtOnce
+}
+
+// isReadyForRemoval reports whether an object is marked, and has neither
+// finalizers nor a grace period left.
 func isReadyForRemoval(m metav1.Object) bool {
-	grace := m.GetDeletionGracePeriodSeconds()
-	return m.GetDeletionTimestamp() != nil && len(m.GetFinalizers()) == 0 &&
-		(grace == nil || *grace == 0)
+	hasGracePeriod := ptr.Deref(m.GetDeletionGracePeriodSeconds(), 0) != 0
+	return m.GetDeletionTimestamp() != nil && len(m.GetFinalizers()) == 0 && !hasGracePeriod
 }
 
 // waitsForContentDeletion reports whether an object waits for a controller that
@@ -25,22 +71,25 @@ func waitsForContentDeletion(obj runtime.Object) bool {
 	return ok && len(namespace.Spec.Finalizers) > 0
 }
 
-// gracePeriod returns the object's grace period in seconds, and whether its kind
-// has one, as pods do. It is 0 for a pod without a node.
-func gracePeriod(
-	obj runtime.Object, m metav1.Object, o metav1.DeleteOptions,
-) (graceful bool, seconds int64) {
+// negativeGraceSeconds is the grace period that the API substitutes for a
+// negative one.
+const negativeGraceSeconds = 1
+
+// gracePeriod returns whether a deletion is graceful, which only that of a pod
+// can be, and its grace period. The period is 0 if the deletion is not
+// graceful, or if the pod has no containers to stop.
+func gracePeriod(obj runtime.Object, o metav1.DeleteOptions) (graceful bool, seconds int64) {
 	pod, ok := obj.(*corev1.Pod)
 	if !ok {
 		return false, 0
 	}
-	if m.GetDeletionTimestamp() != nil {
-		return shortenedGracePeriod(m, o.GracePeriodSeconds)
+	if pod.DeletionTimestamp != nil {
+		return shortenedGracePeriod(pod, o.GracePeriodSeconds)
 	}
 
+	hasEnded := pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
 	switch {
-	case pod.Spec.NodeName == "" || pod.Status.Phase == corev1.PodFailed ||
-		pod.Status.Phase == corev1.PodSucceeded:
+	case pod.Spec.NodeName == "" || hasEnded:
 		seconds = 0
 	case o.GracePeriodSeconds != nil:
 		seconds = *o.GracePeriodSeconds
@@ -50,62 +99,57 @@ func gracePeriod(
 		seconds = corev1.DefaultTerminationGracePeriodSeconds
 	}
 	if seconds < 0 {
-		seconds = 1
+		seconds = negativeGraceSeconds
 	}
 	return true, seconds
 }
 
 // shortenedGracePeriod returns the grace period of an object that is already
 // being deleted. Another deletion can only shorten it.
-func shortenedGracePeriod(m metav1.Object, wish *int64) (graceful bool, seconds int64) {
-	current := int64(0)
-	if m.GetDeletionGracePeriodSeconds() != nil {
-		current = *m.GetDeletionGracePeriodSeconds()
-	}
-
+func shortenedGracePeriod(m metav1.Object, requested *int64) (graceful bool, seconds int64) {
+	current := ptr.Deref(m.GetDeletionGracePeriodSeconds(), 0)
 	switch {
 	case current <= 0:
 		return false, 0
-	case wish == nil || *wish >= current:
+	case requested == nil || *requested >= current:
 		return true, current
-	case *wish < 0:
-		return true, 1
+	case *requested < 0:
+		return true, negativeGraceSeconds
 	}
-	return true, *wish
+	return true, *requested
 }
 
 // markGracefulDeletion sets the deletionTimestamp to the end of the grace
 // period. A shortened period counts from the first request: if a pod was
 // deleted at 12:00:00 with 30 seconds, a second request with 10 seconds moves
 // the timestamp from 12:00:30 to 12:00:10.
-func markGracefulDeletion(m metav1.Object, grace int64) {
-	requested := time.Now()
-	if at := m.GetDeletionTimestamp(); at != nil {
-		if current := m.GetDeletionGracePeriodSeconds(); current != nil {
-			requested = at.Add(-time.Duration(*current) * time.Second)
-		}
-	} else if m.GetGeneration() > 0 {
-		m.SetGeneration(m.GetGeneration() + 1)
+func markGracefulDeletion(m metav1.Object, seconds int64) {
+	bumpGenerationIfUnmarked(m)
+
+	start := time.Now()
+	oldEnd := m.GetDeletionTimestamp()
+	oldSeconds := m.GetDeletionGracePeriodSeconds()
+	if oldEnd != nil && oldSeconds != nil {
+		start = oldEnd.Add(-time.Duration(*oldSeconds) * time.Second)
 	}
 
-	at := metav1.Time{
-		Time: requested.Add(time.Duration(grace) * time.Second).UTC().Truncate(time.Second),
-	}
-	m.SetDeletionTimestamp(&at)
-	m.SetDeletionGracePeriodSeconds(&grace)
+	end := timestamp(start.Add(time.Duration(seconds) * time.Second))
+	m.SetDeletionTimestamp(&end)
+	m.SetDeletionGracePeriodSeconds(&seconds)
 }
 
 // markDeleting marks an object that waits for finalizers, but not for a grace
 // period.
-func markDeleting(obj runtime.Object, m metav1.Object) {
-	now := metav1.Time{Time: time.Now().UTC().Truncate(time.Second)}
-	if m.GetDeletionTimestamp() == nil && m.GetGeneration() > 0 {
-		m.SetGeneration(m.GetGeneration() + 1)
-	}
+func markDeleting(obj runtime.Object) {
+	m := metadataOf(obj)
+	bumpGenerationIfUnmarked(m)
+
+	now := timestamp(time.Now())
 	if at := m.GetDeletionTimestamp(); at == nil || at.After(now.Time) {
 		m.SetDeletionTimestamp(&now)
 	}
 
+	// A namespace changes its phase. Other objects get a grace period of 0.
 	if namespace, ok := obj.(*corev1.Namespace); ok {
 		namespace.Status.Phase = corev1.NamespaceTerminating
 		return
@@ -113,26 +157,32 @@ func markDeleting(obj runtime.Object, m metav1.Object) {
 	m.SetDeletionGracePeriodSeconds(new(int64))
 }
 
-// propagationFinalizers adds the finalizers of the propagation policy. A garbage
-// collector removes them again.
+// bumpGenerationIfUnmarked counts the start of a deletion as a new generation,
+// if the object has generations. It must be called before the mark is set.
+func bumpGenerationIfUnmarked(m metav1.Object) {
+	if m.GetDeletionTimestamp() == nil && m.GetGeneration() > 0 {
+		m.SetGeneration(m.GetGeneration() + 1)
+	}
+}
+
+// propagationFinalizers returns the finalizers that an object should have under
+// the propagation policy of a request. The policies Foreground and Orphan each
+// have a finalizer, which the garbage collector removes when it is done.
 func propagationFinalizers(m metav1.Object, o metav1.DeleteOptions) []string {
-	// OrphanDependents is deprecated, but a real server still reads it.
-	var want string
-	switch {
-	case o.PropagationPolicy != nil && *o.PropagationPolicy == metav1.DeletePropagationForeground:
-		want = metav1.FinalizerDeleteDependents
-	case o.PropagationPolicy != nil && *o.PropagationPolicy == metav1.DeletePropagationOrphan,
-		o.PropagationPolicy == nil && o.OrphanDependents != nil && *o.OrphanDependents:
-		want = metav1.FinalizerOrphanDependents
-	case o.PropagationPolicy == nil && o.OrphanDependents == nil:
+	policy, ok := propagationPolicy(o)
+	if !ok {
 		return m.GetFinalizers()
 	}
 
+	// The policy replaces that of an earlier request.
 	finalizers := slices.DeleteFunc(slices.Clone(m.GetFinalizers()), func(f string) bool {
 		return f == metav1.FinalizerDeleteDependents || f == metav1.FinalizerOrphanDependents
 	})
-	if want != "" {
-		finalizers = append(finalizers, want)
+	switch policy {
+	case metav1.DeletePropagationForeground:
+		finalizers = append(finalizers, metav1.FinalizerDeleteDependents)
+	case metav1.DeletePropagationOrphan:
+		finalizers = append(finalizers, metav1.FinalizerOrphanDependents)
 	}
 
 	// Keep the original order if the set is the same, so that the object does not
@@ -141,4 +191,18 @@ func propagationFinalizers(m metav1.Object, o metav1.DeleteOptions) []string {
 		return m.GetFinalizers()
 	}
 	return finalizers
+}
+
+// propagationPolicy returns the policy of a request, and whether it has one.
+// OrphanDependents is deprecated, but a real server still reads it.
+func propagationPolicy(o metav1.DeleteOptions) (metav1.DeletionPropagation, bool) {
+	switch {
+	case o.PropagationPolicy != nil:
+		return *o.PropagationPolicy, true
+	case o.OrphanDependents == nil:
+		return "", false
+	case *o.OrphanDependents:
+		return metav1.DeletePropagationOrphan, true
+	}
+	return metav1.DeletePropagationBackground, true
 }

@@ -13,9 +13,16 @@ import (
 	"github.com/gocampus/hark/harktest/internal/mvcc"
 )
 
+// This file contains the errors that several verbs share. Their codes and
+// messages imitate those of a real API server.
+
 // ErrModified is the API's error for an update of an old version.
 var ErrModified = errors.New(
 	"the object has been modified; please apply your changes to the latest version and try again")
+
+// retryAfterSeconds is the delay that errors suggest to the client if the same
+// request may succeed later.
+const retryAfterSeconds = 1
 
 // BadRequest returns the API's error for an invalid request.
 func BadRequest(format string, args ...any) error {
@@ -25,9 +32,12 @@ func BadRequest(format string, args ...any) error {
 // GenericStatusError returns the API's standard Status for a code, with a
 // message that is not about an object.
 func GenericStatusError(code int, message string) error {
-	return apierrors.NewGenericServerResponse(code, "", schema.GroupResource{}, "", message, 0, false)
+	return apierrors.NewGenericServerResponse(
+		code, "", schema.GroupResource{}, "", message, 0, false /* isUnexpectedResponse */)
 }
 
+// unprocessableError returns the API's error for a patch that is well-formed
+// but cannot be applied.
 func unprocessableError(message string) error {
 	return GenericStatusError(http.StatusUnprocessableEntity, message)
 }
@@ -41,8 +51,18 @@ func invalidError(t Target, name string, errs field.ErrorList) error {
 	return apierrors.NewInvalid(t.Kind.GVK.GroupKind(), name, errs)
 }
 
+// invalidOptionsError returns the API's Invalid error for the options of a
+// request. optionsKind is their kind, such as "ListOptions".
+func invalidOptionsError(optionsKind string, errs field.ErrorList) error {
+	groupKind := schema.GroupKind{Group: metav1.GroupName, Kind: optionsKind}
+	return apierrors.NewInvalid(groupKind, "", errs)
+}
+
+// notFoundError returns the API's error for a target that does not exist.
 func (t Target) notFoundError() error { return apierrors.NewNotFound(t.Kind.Resource(), t.Name) }
 
+// conflictError returns the API's Conflict error for the target, with err as
+// its explanation.
 func (t Target) conflictError(err error) error {
 	return apierrors.NewConflict(t.Kind.Resource(), t.Name, err)
 }
@@ -65,10 +85,15 @@ func storeErrorToAPI(err error) error {
 	return apierrors.NewInternalError(err)
 }
 
+// tooLargeVersionError returns the API's error for a resourceVersion that the
+// server has not reached. It is a timeout, which clients tell from other
+// timeouts by its cause.
 func tooLargeVersionError(version, current uint64) error {
-	e := apierrors.NewTimeoutError((&mvcc.FutureError{Version: version, Current: current}).Error(), 1)
-	e.ErrStatus.Details.Causes = []metav1.StatusCause{{
-		Type: metav1.CauseTypeResourceVersionTooLarge, Message: "Too large resource version",
+	future := &mvcc.FutureError{Version: version, Current: current}
+	err := apierrors.NewTimeoutError(future.Error(), retryAfterSeconds)
+	err.ErrStatus.Details.Causes = []metav1.StatusCause{{
+		Type:    metav1.CauseTypeResourceVersionTooLarge,
+		Message: "Too large resource version",
 	}}
-	return e
+	return err
 }

@@ -20,18 +20,22 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
+// A fieldManager maintains metadata.managedFields, which records the client
+// that owns each field, and merges the bodies of server-side applies. It is the
+// implementation that a real server uses. This file creates one for each kind
+// and subresource, and calls it for writes other than applies.
 type fieldManager = managedfields.FieldManager
 
 // managerKey identifies a field manager. Each subresource has its own, because
-// it ignores other fields.
+// each ignores a different set of fields.
 type managerKey struct {
 	kind        *kind.Kind
 	subresource string
 }
 
-// defaultAndTrack prunes and defaults the object of a request. Then it makes
-// the request's manager the owner of the fields that differ from old, which is
-// nil for a new object.
+// defaultAndTrack sets the defaults of next, the object of a request. Then it
+// makes the request's manager the owner of the fields that differ from old,
+// which is nil for a new object. It does nothing if o.tracked is set.
 func (s *Service) defaultAndTrack(
 	t Target, old *object.Version, next runtime.Object, o WriteOptions,
 ) (runtime.Object, error) {
@@ -40,12 +44,14 @@ func (s *Service) defaultAndTrack(
 	}
 	applyDefaults(t.Kind, next)
 
-	if !s.options.TrackFields && (old == nil || len(old.Meta().GetManagedFields()) == 0) {
+	// Without TrackFields, tracking begins with an object's first apply.
+	hasManagers := old != nil && len(old.Meta().GetManagedFields()) > 0
+	if !s.options.TrackFields && !hasManagers {
 		metadataOf(next).SetManagedFields(nil)
 		return next, nil
 	}
 
-	m, err := s.fieldManager(t)
+	manager, err := s.fieldManager(t)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
@@ -56,14 +62,15 @@ func (s *Service) defaultAndTrack(
 	}
 	live.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
 	next.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
-	return m.UpdateNoErrors(live, next, o.Manager), nil
+	return manager.UpdateNoErrors(live, next, o.Manager), nil
 }
 
 // restoreManagedFieldTimes restores the times of managedFields if nothing else
 // in the object has changed, so that the write makes no new version.
 func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
 	m := metadataOf(next)
-	before, after := old.Meta().GetManagedFields(), m.GetManagedFields()
+	before := old.Meta().GetManagedFields()
+	after := m.GetManagedFields()
 	sameButForTime := func(a, b metav1.ManagedFieldsEntry) bool {
 		a.Time = nil
 		b.Time = nil
@@ -83,24 +90,25 @@ func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
 // fieldManager returns the field manager of a kind. It is created on first use,
 // because that takes longer than the server's start.
 func (s *Service) fieldManager(t Target) (*fieldManager, error) {
-	k := managerKey{t.Kind, t.Subresource}
+	k := managerKey{kind: t.Kind, subresource: t.Subresource}
 
-	s.mu.Lock()
+	s.managersMu.Lock()
 	get := s.managers[k]
 	if get == nil {
 		get = sync.OnceValues(func() (*fieldManager, error) { return newFieldManager(s.kinds, t) })
 		s.managers[k] = get
 	}
-	s.mu.Unlock()
+	s.managersMu.Unlock()
 
 	// Creating a manager is slow, so it happens outside the lock.
 	return get()
 }
 
-// dropFieldManagers removes the field managers of kinds that are no longer served.
+// dropFieldManagers removes the field managers of kinds that are no longer
+// served.
 func (s *Service) dropFieldManagers(old []*kind.Kind) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.managersMu.Lock()
+	defer s.managersMu.Unlock()
 	maps.DeleteFunc(s.managers, func(k managerKey, _ func() (*fieldManager, error)) bool {
 		return slices.Contains(old, k.kind)
 	})
@@ -109,29 +117,42 @@ func (s *Service) dropFieldManagers(old []*kind.Kind) {
 // newFieldManager returns a field manager for the target's kind and
 // subresource.
 func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
-	c := fieldManagerScheme{kind: t.Kind}
+	// Without a schema, the manager deduces the structure from the object.
+	newManager := managedfields.NewDefaultCRDFieldManager
+	typeConverter := managedfields.NewDeducedTypeConverter()
+	if hasBuiltinSchema(t.Kind) {
+		newManager = managedfields.NewDefaultFieldManager
+		typeConverter = applyconfigurations.NewTypeConverter(scheme.Scheme)
+	}
+
+	// One value serves as the converter, defaulter and creator of objects.
+	objects := fieldManagerScheme{kind: t.Kind}
+	filters := excludeFilters(newManager, rootPath, ignoredFieldsByVersion(kinds, t))
+	return newManager(
+		typeConverter, objects, objects, objects,
+		t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource, filters)
+}
+
+// hasBuiltinSchema reports whether client-go has a schema for k. It has those
+// of the built-in kinds, but none for Scale.
+func hasBuiltinSchema(k *kind.Kind) bool {
+	return scheme.Scheme.Recognizes(k.GVK) && !k.IsUnstructured() && k != scaleKind
+}
+
+// ignoredFieldsByVersion returns, for each apiVersion, the fields that a client
+// does not come to own by writing to the target.
+func ignoredFieldsByVersion(kinds *kind.Registry, t Target) map[string][]string {
 	ignored := map[string][]string{}
 	for _, k := range kinds.VersionsOf(t.Kind) {
-		// The main endpoint of a custom resource knows only its own version, as in
-		// the API.
-		if k.GVK == t.Kind.GVK || !k.Custom || t.Subresource != "" {
-			ignored[k.GVK.GroupVersion().String()] = ignoredFields(k, t.Subresource)
+		// As in the API, the main endpoint of a custom resource knows only its own
+		// version.
+		ownVersionOnly := k.Custom && t.Subresource == ""
+		if ownVersionOnly && k.GVK != t.Kind.GVK {
+			continue
 		}
+		ignored[k.GVK.GroupVersion().String()] = ignoredFields(k, t.Subresource)
 	}
-
-	// Without a schema, the manager deduces the structure from the object.
-	// client-go has schemas for the built-in kinds, but not for Scale.
-	create, types := managedfields.NewDefaultCRDFieldManager, managedfields.NewDeducedTypeConverter()
-	hasSchema := scheme.Scheme.Recognizes(t.Kind.GVK) && !t.Kind.IsUnstructured() &&
-		t.Kind != scaleKind
-	if hasSchema {
-		create = managedfields.NewDefaultFieldManager
-		types = applyconfigurations.NewTypeConverter(scheme.Scheme)
-	}
-
-	return create(
-		types, c, c, c, t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource,
-		excludeFilters(create, rootPath, ignored))
+	return ignored
 }
 
 // fieldManagerScheme is the part of a scheme that the field manager of a kind
@@ -142,28 +163,30 @@ type fieldManagerScheme struct {
 
 // ConvertToVersion implements runtime.ObjectConvertor. The field manager
 // converts objects to the versions that their managers have used.
-func (c fieldManagerScheme) ConvertToVersion(
+func (s fieldManagerScheme) ConvertToVersion(
 	in runtime.Object, target runtime.GroupVersioner,
 ) (runtime.Object, error) {
 	from := in.GetObjectKind().GroupVersionKind()
 	to := target.(schema.GroupVersion).WithKind(from.Kind)
+
+	// The versions of a custom resource differ only in their apiVersion.
 	u, isUnstructured := in.(*unstructured.Unstructured)
-	if isUnstructured && c.kind.IsUnstructured() {
+	if isUnstructured && s.kind.IsUnstructured() {
 		if from == to {
 			return in, nil
 		}
 		converted := u.DeepCopy()
-		converted.SetGroupVersionKind(c.kind.GVK.GroupKind().WithVersion(to.Version))
+		converted.SetGroupVersionKind(s.kind.GVK.GroupKind().WithVersion(to.Version))
 		return converted, nil
 	}
 
 	// A kind with a Go type has only one version.
-	if from != c.kind.GVK || to != from {
+	if from != s.kind.GVK || to != from {
 		return nil, runtime.NewNotRegisteredErrForKind(kind.SchemeName, to)
 	}
 
 	if isUnstructured {
-		in = c.kind.New()
+		in = s.kind.New()
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, in); err != nil {
 			return nil, err
 		}
@@ -173,23 +196,23 @@ func (c fieldManagerScheme) ConvertToVersion(
 }
 
 // Convert implements runtime.ObjectConvertor.
-func (c fieldManagerScheme) Convert(in, out, context any) error {
+func (s fieldManagerScheme) Convert(in, out, context any) error {
 	return errors.New("service: conversion into a given object is not needed")
 }
 
 // ConvertFieldLabel implements runtime.ObjectConvertor.
-func (c fieldManagerScheme) ConvertFieldLabel(
+func (s fieldManagerScheme) ConvertFieldLabel(
 	gvk schema.GroupVersionKind, label, value string,
 ) (string, string, error) {
 	return label, value, nil
 }
 
 // Default implements runtime.ObjectDefaulter.
-func (c fieldManagerScheme) Default(in runtime.Object) { applyDefaults(c.kind, in) }
+func (s fieldManagerScheme) Default(in runtime.Object) { applyDefaults(s.kind, in) }
 
 // New implements runtime.ObjectCreater.
-func (c fieldManagerScheme) New(schema.GroupVersionKind) (runtime.Object, error) {
-	return emptyObject(c.kind), nil
+func (s fieldManagerScheme) New(schema.GroupVersionKind) (runtime.Object, error) {
+	return emptyObject(s.kind), nil
 }
 
 // emptyObject returns an object that has only apiVersion and kind.

@@ -9,13 +9,23 @@ import (
 	"k8s.io/apimachinery/pkg/util/managedfields"
 )
 
-// Package managedfields takes types of
-// sigs.k8s.io/structured-merge-diff/vN/fieldpath, and N depends on the user's
-// Kubernetes: it is 6 up to 0.37, and 7 in 0.38. So no file may import
-// fieldpath. The compiler infers its types instead, and the type parameters
-// here have their names.
+// This file builds the paths and filters that tell a field manager which fields
+// to ignore. Their types belong to
+// sigs.k8s.io/structured-merge-diff/vN/fieldpath, where N depends on the user's
+// version of apimachinery: it is 6 up to 0.37, and 7 in 0.38. To compile with
+// both, no file may import fieldpath.
+//
+// Instead, the compiler infers the types from the API of package managedfields.
+// Each type parameter here is named after the type that it stands for. With the
+// import, excludeFilters would just return something like this:
+//
+//	map[fieldpath.APIVersion]fieldpath.Filter{
+//		"apps/v1": fieldpath.NewExcludeSetFilter(
+//			fieldpath.NewSet(fieldpath.MakePathOrDie("status"))),
+//	}
 
-// rootPath is the empty fieldpath.Path.
+// rootPath is the empty fieldpath.Path. Looking up a missing key in a map of
+// paths yields it without naming its type.
 var rootPath = managedfields.ResourcePathMappings{}[""]
 
 // fieldSet is *fieldpath.Set.
@@ -34,9 +44,11 @@ func (f excludeFilter[Set, Path, SetPointer]) Filter(fields *Set) *Set {
 	return SetPointer(fields).RecursiveDifference(f.excluded)
 }
 
-// excludeFilters returns the last argument for a constructor of a field
-// manager, which it does not call. excluded has paths such as "metadata.labels"
-// for each API version. root is rootPath.
+// excludeFilters returns the filters to pass to the constructor of a field
+// manager. excluded lists paths such as "metadata.labels" for each API version.
+//
+// The first two arguments supply the types to infer. They must be that
+// constructor, which is not called, and rootPath.
 func excludeFilters[
 	APIVersion ~string,
 	Filter interface{ Filter(*Set) *Set },
@@ -58,7 +70,10 @@ func excludeFilters[
 		for _, path := range paths {
 			SetPointer(set).Insert(appendPath(root, path))
 		}
-		filters[APIVersion(version)] = any(excludeFilter[Set, Path, SetPointer]{set}).(Filter)
+
+		// The compiler cannot know that excludeFilter implements a type parameter.
+		var filter any = excludeFilter[Set, Path, SetPointer]{excluded: set}
+		filters[APIVersion(version)] = filter.(Filter)
 	}
 	return filters
 }

@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/internalversion"
 	internalvalidation "k8s.io/apimachinery/pkg/apis/meta/internalversion/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/mvcc"
@@ -22,29 +21,42 @@ import (
 // ListOptions are the API's options of lists and watches.
 type ListOptions = internalversion.ListOptions
 
-// List is the result of a list.
+// List is one page of a list. The service keeps no state between pages: the
+// continue token names the version of the first page, and the store's history
+// supplies the objects as they were then.
 type List struct {
-	Records         []*Record
+	// Records holds the objects in the order of their keys.
+	Records []*Record
+	// ResourceVersion is the version of the store that the page shows.
 	ResourceVersion string
-	Continue        string
-	// Remaining is the number of items that follow, or nil if it is unknown.
+	// Continue is the token for the next page, or "" on the last one.
+	Continue string
+	// Remaining is the number of objects after this page. It is nil on the last
+	// page, and for a list with a selector.
 	Remaining *int64
 }
+
+// storeSnapshot holds the objects of one kind at one resourceVersion.
+type storeSnapshot = mvcc.Snapshot[*object.Version]
 
 // List returns the objects of a kind. For the options see
 // https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-versions.
 func (s *Service) List(t Target, o ListOptions) (*List, error) {
-	const watchListEnabled = true
-	if errs := internalvalidation.ValidateListOptions(&o, watchListEnabled); len(errs) > 0 {
-		return nil, apierrors.NewInvalid(
-			schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
+	if err := validateListOptions(&o); err != nil {
+		return nil, err
 	}
-	sel, err := s.newObjectSelector(t, o)
+	sel, err := newObjectSelector(t, o)
 	if err != nil {
 		return nil, err
 	}
 
-	snapshot, start, err := s.snapshotForList(t.Kind, o)
+	var snapshot storeSnapshot
+	var start key.Key
+	if o.Continue == "" {
+		snapshot, err = s.snapshotForFirstPage(t.Kind, o)
+	} else {
+		snapshot, start, err = s.snapshotForContinue(t.Kind, o)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -61,17 +73,22 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 	return list, nil
 }
 
-// snapshotForList returns the state to list and the key after which to begin.
-func (s *Service) snapshotForList(
-	k *kind.Kind, o ListOptions,
-) (mvcc.Snapshot[*object.Version], key.Key, error) {
-	var none mvcc.Snapshot[*object.Version]
-	if o.Continue != "" {
-		return s.snapshotForContinue(k, o)
+// validateListOptions checks the options of a list or watch, like a server that
+// supports streaming lists.
+func validateListOptions(o *ListOptions) error {
+	errs := internalvalidation.ValidateListOptions(o, true /* isWatchListFeatureEnabled */)
+	if len(errs) > 0 {
+		return invalidOptionsError("ListOptions", errs)
 	}
+	return nil
+}
+
+// snapshotForFirstPage returns the state that the resourceVersion of a list
+// asks for.
+func (s *Service) snapshotForFirstPage(k *kind.Kind, o ListOptions) (storeSnapshot, error) {
 	version, err := parseResourceVersion(o.ResourceVersion)
 	if err != nil {
-		return none, key.Key{}, BadRequest("invalid resource version: %v", err)
+		return storeSnapshot{}, BadRequest("invalid resource version: %v", err)
 	}
 
 	// Without resourceVersionMatch, a paginated list asks for exactly its
@@ -79,29 +96,32 @@ func (s *Service) snapshotForList(
 	exact := o.ResourceVersionMatch == metav1.ResourceVersionMatchExact ||
 		o.ResourceVersionMatch == "" && o.Limit > 0
 	if exact && version > 0 {
-		snapshot, err := s.store.SnapshotAt(k.StorageName(), version)
-		if _, compacted := errors.AsType[*mvcc.CompactedError](err); compacted {
-			return none, key.Key{}, apierrors.NewResourceExpired(
-				"The resourceVersion for the provided list is too old.")
-		}
-		if err != nil {
-			return none, key.Key{}, storeErrorToAPI(err)
-		}
-		return snapshot, key.Key{}, nil
+		return s.exactSnapshot(k, version)
 	}
 
 	snapshot := s.store.LatestSnapshot(k.StorageName())
 	if version > snapshot.Version {
-		return none, key.Key{}, tooLargeVersionError(version, snapshot.Version)
+		return storeSnapshot{}, tooLargeVersionError(version, snapshot.Version)
 	}
-	return snapshot, key.Key{}, nil
+	return snapshot, nil
+}
+
+// exactSnapshot returns the state of a kind at exactly one version.
+func (s *Service) exactSnapshot(k *kind.Kind, version uint64) (storeSnapshot, error) {
+	snapshot, err := s.store.SnapshotAt(k.StorageName(), version)
+	if _, compacted := errors.AsType[*mvcc.CompactedError](err); compacted {
+		const message = "The resourceVersion for the provided list is too old."
+		return storeSnapshot{}, apierrors.NewResourceExpired(message)
+	}
+	if err != nil {
+		return storeSnapshot{}, storeErrorToAPI(err)
+	}
+	return snapshot, nil
 }
 
 // fillPage adds up to limit matching records that follow start. A limit of 0
 // means all of them.
-func (l *List) fillPage(
-	snapshot mvcc.Snapshot[*object.Version], sel objectSelector, start key.Key, limit int64,
-) {
+func (l *List) fillPage(snapshot storeSnapshot, sel objectSelector, start key.Key, limit int64) {
 	for record := range snapshot.All(sel.namespace, start) {
 		if !sel.matches(record) {
 			continue
@@ -122,19 +142,25 @@ func (l *List) fillPage(
 	}
 }
 
-// continueToken is a continue token: the version of the list and the last
-// returned key. Version -1 continues with the newest state.
+// continueToken says where the next page of a list begins. Clients receive it
+// as JSON in base64.
 type continueToken struct {
-	APIVersion string `json:"v"`
-	Version    int64  `json:"rv"`
-	Start      string `json:"start"`
+	APIVersion string `json:"v"`     // always tokenAPIVersion
+	Version    int64  `json:"rv"`    // the version of the list, or newestVersion
+	Start      string `json:"start"` // the last key returned, as "namespace/name"
 }
 
-const tokenVersion = "meta.k8s.io/v1"
+const (
+	// tokenAPIVersion names the format of a token.
+	tokenAPIVersion = "meta.k8s.io/v1"
+	// newestVersion makes a token continue with whatever state is the newest.
+	newestVersion = -1
+)
 
+// encodeContinue returns the token for the page that follows the key last.
 func encodeContinue(version int64, last key.Key) string {
 	data, err := json.Marshal(continueToken{
-		APIVersion: tokenVersion,
+		APIVersion: tokenAPIVersion,
 		Version:    version,
 		Start:      last.Namespace + "/" + last.Name,
 	})
@@ -157,16 +183,16 @@ func decodeContinue(text string) (continueToken, key.Key, error) {
 	}
 
 	namespace, name, ok := strings.Cut(t.Start, "/")
-	if t.APIVersion != tokenVersion || t.Version == 0 || !ok {
-		return t, key.Key{}, BadRequest(
-			"invalid continue token: continue key is not valid: incorrect encoded start "+
-				"resourceVersion (version %s)",
-			t.APIVersion)
+	isValid := ok && t.APIVersion == tokenAPIVersion && t.Version != 0
+	if !isValid {
+		return t, key.Key{}, BadRequest("invalid continue token: continue key is not valid: "+
+			"incorrect encoded start resourceVersion (version %s)", t.APIVersion)
 	}
 	return t, key.Key{Namespace: namespace, Name: name}, nil
 }
 
-// expiredContinue is the API's error for a token whose version is no longer kept.
+// expiredContinue is the API's error for a token whose version is no longer
+// kept.
 const expiredContinue = "The provided continue parameter is too old to display a consistent list " +
 	"result. You can start a new list without the continue parameter, or use " +
 	"the continue token in this response to retrieve the remainder of the " +
@@ -174,29 +200,27 @@ const expiredContinue = "The provided continue parameter is too old to display a
 	"list - objects that were created, modified, or deleted between the time " +
 	"the first chunk was returned and now may show up in the list."
 
-// snapshotForContinue is snapshotForList for the pages after the first.
-func (s *Service) snapshotForContinue(
-	k *kind.Kind, o ListOptions,
-) (mvcc.Snapshot[*object.Version], key.Key, error) {
-	var none mvcc.Snapshot[*object.Version]
+// snapshotForContinue returns the state that a continue token refers to, and
+// the key after which its page begins.
+func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (storeSnapshot, key.Key, error) {
 	if o.ResourceVersion != "" && o.ResourceVersion != "0" {
-		return none, key.Key{}, BadRequest(
-			"specifying resource version is not allowed when using continue")
+		err := BadRequest("specifying resource version is not allowed when using continue")
+		return storeSnapshot{}, key.Key{}, err
 	}
-	t, start, err := decodeContinue(o.Continue)
+	token, start, err := decodeContinue(o.Continue)
 	if err != nil {
-		return none, key.Key{}, err
+		return storeSnapshot{}, key.Key{}, err
 	}
 
-	if t.Version < 0 {
+	if token.Version <= newestVersion {
 		return s.store.LatestSnapshot(k.StorageName()), start, nil
 	}
-	snapshot, err := s.store.SnapshotAt(k.StorageName(), uint64(t.Version))
+	snapshot, err := s.store.SnapshotAt(k.StorageName(), uint64(token.Version))
 	if err != nil {
 		// Offer a token that goes on from the same key in the newest state.
 		expired := apierrors.NewResourceExpired(expiredContinue)
-		expired.ErrStatus.ListMeta.Continue = encodeContinue(-1, start)
-		return none, key.Key{}, expired
+		expired.ErrStatus.ListMeta.Continue = encodeContinue(newestVersion, start)
+		return storeSnapshot{}, key.Key{}, expired
 	}
 	return snapshot, start, nil
 }

@@ -11,7 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/validate/content"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/uuid"
 
@@ -21,12 +20,29 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// Load stores an object unchecked, after setting defaults and the metadata that
-// every object has. An existing namespace is replaced, because the server creates
-// namespaces itself.
+// This file lets tests arrange the store directly, without the rules of the
+// API. A loaded object keeps the status, UID and timestamps that Create would
+// discard.
+
+// ifExists says what to do if a loaded object exists already.
+type ifExists int
+
+const (
+	failIfExists ifExists = iota
+	replaceIfExists
+)
+
+// Load stores an object almost without validation, and takes ownership of it.
+// It fills in defaults and missing metadata, and creates the object's namespace
+// if necessary. It fails if the object exists, unless that is a namespace.
 func (s *Service) Load(t Target, obj runtime.Object) error {
-	_, isNamespace := obj.(*corev1.Namespace)
-	err := s.seedObject(t, obj, isNamespace)
+	mode := failIfExists
+	if _, isNamespace := obj.(*corev1.Namespace); isNamespace {
+		// The server may have created it, at its start or for an earlier object.
+		mode = replaceIfExists
+	}
+
+	err := s.tryLoad(t, obj, mode)
 	if errors.Is(err, mvcc.ErrConflict) {
 		return apierrors.NewAlreadyExists(t.Kind.StorageKind().Resource(), t.Name)
 	}
@@ -36,18 +52,17 @@ func (s *Service) Load(t Target, obj runtime.Object) error {
 // LoadOrReplace is like Load, but replaces an existing object.
 func (s *Service) LoadOrReplace(t Target, obj runtime.Object) error {
 	for {
-		const replace = true
-		err := s.seedObject(t, obj.DeepCopyObject(), replace)
+		err := s.tryLoad(t, obj.DeepCopyObject(), replaceIfExists)
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return err
 		}
 	}
 }
 
-// seedObject stores an object under the next resourceVersion. It returns
-// mvcc.ErrConflict if the object exists or, when replace is set, if another
-// request has changed it in the meantime.
-func (s *Service) seedObject(t Target, obj runtime.Object, replace bool) error {
+// tryLoad makes one attempt to load an object. It returns mvcc.ErrConflict if
+// the object exists or, with replaceIfExists, if another request wrote it in
+// the meantime.
+func (s *Service) tryLoad(t Target, obj runtime.Object, mode ifExists) error {
 	if err := object.CheckMeta(obj); err != nil {
 		return err
 	}
@@ -61,26 +76,51 @@ func (s *Service) seedObject(t Target, obj runtime.Object, replace bool) error {
 	if err != nil {
 		return err
 	}
-	if m.GetName() == "" {
+	if err := checkAddressable(m.GetName()); err != nil {
+		return err
+	}
+	m.SetNamespace(t.Namespace)
+	if err := s.ensureNamespace(t); err != nil {
+		return err
+	}
+
+	fillMissingFields(t.Kind, obj)
+	return s.commitPacked(t, obj, mode)
+}
+
+// checkAddressable rejects a name that could not appear in the path of a URL.
+func checkAddressable(name string) error {
+	if name == "" {
 		return errors.New("metadata.name is required")
 	}
-	if wrong := content.IsPathSegmentName(m.GetName()); len(wrong) > 0 {
-		return fmt.Errorf("metadata.name: %q %s", m.GetName(), strings.Join(wrong, ", "))
+	if problems := content.IsPathSegmentName(name); len(problems) > 0 {
+		return fmt.Errorf("metadata.name: %q %s", name, strings.Join(problems, ", "))
+	}
+	return nil
+}
+
+// ensureNamespace creates the target's namespace if it is needed and missing.
+func (s *Service) ensureNamespace(t Target) error {
+	if !t.Kind.Namespaced || s.store.Get("namespaces", key.Key{Name: t.Namespace}) != nil {
+		return nil
 	}
 
-	m.SetNamespace(t.Namespace)
-	if t.Kind.Namespaced && s.store.Get("namespaces", key.Key{Name: t.Namespace}) == nil {
-		if err := s.CreateNamespaces(t.Namespace); err != nil && !apierrors.IsAlreadyExists(err) {
-			return err
-		}
+	err := s.CreateNamespaces(t.Namespace)
+	if apierrors.IsAlreadyExists(err) {
+		return nil // another request was faster
 	}
+	return err
+}
 
-	fillRequiredMetadata(t.Kind, m, obj)
+// commitPacked stores a loaded object and packs it: if it has a protobuf
+// encoding, only that and the metadata stay in memory.
+func (s *Service) commitPacked(t Target, obj runtime.Object, mode ifExists) error {
 	version := object.New(t.Kind, obj)
 	version.PrepareForPack()
+
 	c := storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version}
-	if there := s.store.Get(c.Resource, c.Key); there != nil && replace {
-		c.Expect = there.Version
+	if existing := s.store.Get(c.Resource, c.Key); existing != nil && mode == replaceIfExists {
+		c.Expect = existing.Version
 	}
 	if err := s.commit(t, c); err != nil {
 		return err
@@ -97,27 +137,30 @@ func (s *Service) seedObject(t Target, obj runtime.Object, replace bool) error {
 func (s *Service) ForceRemove(t Target) error {
 	t.Kind = t.Kind.StorageKind()
 	for {
-		there := s.store.Get(t.Kind.StorageName(), t.Key())
-		if there == nil {
+		record := s.currentRecord(t)
+		if record == nil {
 			return nil
 		}
-		if _, err := s.commitRemoval(t, there); !errors.Is(err, mvcc.ErrConflict) {
+		if _, err := s.commitRemoval(t, record); !errors.Is(err, mvcc.ErrConflict) {
 			return err
 		}
 	}
 }
 
-// fillRequiredMetadata sets the metadata that every stored object has.
-func fillRequiredMetadata(k *kind.Kind, m metav1.Object, obj runtime.Object) {
+// fillMissingFields sets the fields that clients expect in a stored object,
+// where obj lacks them: the server's metadata, a pod's phase, and the defaults.
+func fillMissingFields(k *kind.Kind, obj runtime.Object) {
+	m := metadataOf(obj)
 	if m.GetUID() == "" {
 		m.SetUID(uuid.NewUUID())
 	}
 	if created := m.GetCreationTimestamp(); created.IsZero() {
-		m.SetCreationTimestamp(metav1.Time{Time: time.Now().UTC().Truncate(time.Second)})
+		m.SetCreationTimestamp(timestamp(time.Now()))
 	}
 	if k.Generation && m.GetGeneration() == 0 {
 		m.SetGeneration(1)
 	}
+
 	if pod, ok := obj.(*corev1.Pod); ok {
 		pod.Status.Phase = cmp.Or(pod.Status.Phase, corev1.PodPending)
 	}

@@ -19,8 +19,17 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
+// This file maintains the metadata that belongs to the server, such as the UID,
+// the timestamps and the generation. Create discards what the client sent and
+// sets these fields, and Update carries them over from the stored object.
+
 // metadataOf returns the metadata of an object of a served kind.
 func metadataOf(obj runtime.Object) metav1.Object { return obj.(metav1.Object) }
+
+// timestamp returns t as the API stores it: in UTC, and in whole seconds.
+func timestamp(t time.Time) metav1.Time {
+	return metav1.Time{Time: t.UTC().Truncate(time.Second)}
+}
 
 // clearSystemMetadata removes the metadata that clients cannot set.
 func clearSystemMetadata(m metav1.Object) {
@@ -31,17 +40,20 @@ func clearSystemMetadata(m metav1.Object) {
 	m.SetSelfLink("")
 }
 
-// generatedLength is the length to which generateName is cut, so that the name
-// with its suffix of five characters is a valid label.
-const generatedLength = 58
+// A generated name is generateName followed by a random suffix. The prefix is
+// cut so that the name fits the 63 characters of a DNS label.
+const (
+	nameSuffixLength    = 5
+	maxNamePrefixLength = 63 - nameSuffixLength
+)
 
 // setSystemMetadata sets the UID, creation time, generated name and generation
 // of a new object.
 func setSystemMetadata(k *kind.Kind, m metav1.Object) {
 	m.SetUID(uuid.NewUUID())
-	m.SetCreationTimestamp(metav1.Time{Time: time.Now().UTC().Truncate(time.Second)})
+	m.SetCreationTimestamp(timestamp(time.Now()))
 	if base := m.GetGenerateName(); base != "" && m.GetName() == "" {
-		m.SetName(base[:min(len(base), generatedLength)] + utilrand.String(5))
+		m.SetName(base[:min(len(base), maxNamePrefixLength)] + utilrand.String(nameSuffixLength))
 	}
 	if k.Generation {
 		m.SetGeneration(1)
@@ -82,7 +94,8 @@ func specChanged(k *kind.Kind, next, old runtime.Object) bool {
 		return customSpecChanged(k, u.Object, old.(*unstructured.Unstructured).Object)
 	}
 
-	to, from := reflect.ValueOf(next).Elem(), reflect.ValueOf(old).Elem()
+	to := reflect.ValueOf(next).Elem()
+	from := reflect.ValueOf(old).Elem()
 	for i := range to.NumField() {
 		name := to.Type().Field(i).Name
 		if isTypeOrObjectMeta(name) || name == "Status" {
@@ -144,10 +157,9 @@ func deduplicateOwners(m metav1.Object, o WriteOptions) {
 	}
 	m.SetOwnerReferences(unique)
 
-	when := ""
-
 	// A real server looks at the result of a patch only after its webhooks have
-	// run, and its warning says so.
+	// run, and its warning says so. o.tracked marks that late stage here.
+	when := ""
 	if o.tracked {
 		when = " after mutating admission happens"
 	}

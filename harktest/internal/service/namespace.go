@@ -2,6 +2,8 @@ package service
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -13,16 +15,23 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-var schemaNamespaces = schema.GroupResource{Resource: "namespaces"}
+// This file contains the special rules for namespaces. A namespace must exist
+// before objects are created in it, and accepts no more once it is being
+// deleted. The service does not delete its contents: a controller does that,
+// and then removes its finalizer through FinalizeNamespace.
 
-// undeletableNamespaces are the namespaces that cannot be deleted.
+// namespacesResource names the resource in errors about a namespace.
+var namespacesResource = schema.GroupResource{Resource: "namespaces"}
+
+// undeletableNamespaces are the namespaces that a real server protects from
+// deletion.
 var undeletableNamespaces = []string{
 	metav1.NamespaceDefault, metav1.NamespaceSystem, metav1.NamespacePublic,
 }
 
-// CreateNamespaces creates namespaces with these names. They have no
-// managedFields: creating the first field manager of a process would take
-// longer than the rest of the start.
+// CreateNamespaces creates the named namespaces on the server's own behalf.
+// They get no managedFields, because creating the first field manager of a
+// process would take longer than the rest of the server's start.
 func (s *Service) CreateNamespaces(names ...string) error {
 	for _, name := range names {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -46,26 +55,35 @@ func (s *Service) setAndAdmitNamespace(t Target, m metav1.Object) error {
 	return s.admitNamespace(t, m.GetName())
 }
 
-// admitNamespace rejects writes to a namespace that is missing or being deleted.
+// admitNamespace rejects a new object if the target's namespace is missing or
+// being deleted. name is the object's name, for the error.
 func (s *Service) admitNamespace(t Target, name string) error {
 	record := s.store.Get("namespaces", key.Key{Name: t.Namespace})
 	if record == nil {
-		return apierrors.NewNotFound(schemaNamespaces, t.Namespace)
+		return apierrors.NewNotFound(namespacesResource, t.Namespace)
 	}
 	if record.Value.Meta().GetDeletionTimestamp() == nil {
 		return nil
 	}
 
-	err := apierrors.NewForbidden(
-		t.Kind.Resource(), name,
-		errors.New("unable to create new content in namespace "+t.Namespace+
-			" because it is being terminated"))
+	reason := fmt.Errorf(
+		"unable to create new content in namespace %s because it is being terminated", t.Namespace)
+	err := apierrors.NewForbidden(t.Kind.Resource(), name, reason)
 	err.ErrStatus.Details.Causes = append(err.ErrStatus.Details.Causes, metav1.StatusCause{
 		Type:    "NamespaceTerminating",
 		Message: "namespace " + t.Namespace + " is being terminated",
 		Field:   "metadata.namespace",
 	})
 	return err
+}
+
+// checkDeletable rejects the deletion of the undeletableNamespaces.
+func checkDeletable(t Target) error {
+	if t.Kind.StorageName() == "namespaces" && slices.Contains(undeletableNamespaces, t.Name) {
+		reason := errors.New("this namespace may not be deleted")
+		return apierrors.NewForbidden(namespacesResource, t.Name, reason)
+	}
+	return nil
 }
 
 // FinalizeNamespace replaces a namespace's spec.finalizers. A namespace that is

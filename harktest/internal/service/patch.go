@@ -19,19 +19,23 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
+// This file implements the patches other than server-side apply. The current
+// object is encoded as JSON, patched, and decoded again. The result then goes
+// through Update like any other new object.
+
 // maxPatchOperations is the API's limit for the operations of a JSON patch.
 const maxPatchOperations = 10_000
 
-// maxPatchCopies is the API's limit for the total size of the copy operations of a
-// JSON patch, in bytes. Without it a few lines that copy the whole object could
-// make gigabytes.
-const maxPatchCopies = 3 << 20
+// maxPatchCopyBytes is the API's limit for the total size of the copy
+// operations of a JSON patch. Without it, a few operations that each copy the
+// whole object could produce gigabytes.
+const maxPatchCopyBytes = 3 << 20
 
-// The library has the limit only as a global variable. It is set here, before any
-// patch, and only if the program has not set it.
+// Package jsonpatch offers the limit only as a global variable. It is set here,
+// before any patch, unless the program has set it already.
 func init() {
 	if jsonpatch.AccumulatedCopySizeLimit == 0 {
-		jsonpatch.AccumulatedCopySizeLimit = maxPatchCopies
+		jsonpatch.AccumulatedCopySizeLimit = maxPatchCopyBytes
 	}
 }
 
@@ -53,7 +57,8 @@ func (s *Service) Patch(t Target, p Patch, o WriteOptions) (*object.Version, err
 	}, o)
 }
 
-// patchObject returns a patched object of a kind.
+// patchObject returns the result of applying p to current, which is of kind
+// gvk. It sets the apiVersion and kind of current.
 func (s *Service) patchObject(
 	gvk schema.GroupVersionKind, current runtime.Object, p Patch,
 ) (runtime.Object, error) {
@@ -87,15 +92,17 @@ func (s *Service) patchObject(
 	return obj, nil
 }
 
+// invalidPatchError returns the API's error for a patch whose result is not a
+// valid object. The message quotes value.
 func invalidPatchError(value string, err error) error {
 	return apierrors.NewInvalid(schema.GroupKind{}, "", field.ErrorList{
 		field.Invalid(field.NewPath("patch"), value, err.Error()),
 	})
 }
 
-// invalidStrategicResultError returns the API's error for an invalid result of
-// a strategic merge patch. The API does not convert these to JSON, so the words
-// differ.
+// invalidStrategicResultError is invalidPatchError for a strategic merge patch.
+// A real server converts the result of such a patch from a map instead of
+// decoding it from JSON. This function does the same, to get the same message.
 func invalidStrategicResultError(after []byte, current runtime.Object, p Patch, err error) error {
 	var result, patch map[string]any
 	if json.Unmarshal(after, &result) != nil || json.Unmarshal(p.Data, &patch) != nil {
@@ -116,19 +123,7 @@ func applyPatch(before []byte, prototype runtime.Object, p Patch) ([]byte, error
 	case types.JSONPatchType:
 		return applyJSONPatch(before, p.Data)
 	case types.MergePatchType:
-		if !json.Valid(p.Data) {
-			return nil, BadRequest("invalid JSON patch")
-		}
-		var fields map[string]any
-		if err := json.Unmarshal(p.Data, &fields); err != nil {
-			return nil, BadRequest("error decoding patch: %v", err)
-		}
-
-		after, err := jsonpatch.MergePatch(before, p.Data)
-		if err != nil {
-			return nil, BadRequest("error decoding patch: %v", err)
-		}
-		return after, nil
+		return applyMergePatch(before, p.Data)
 	case types.StrategicMergePatchType:
 		after, err := strategicpatch.StrategicMergePatch(before, p.Data, prototype)
 		return after, strategicPatchError(err)
@@ -136,16 +131,35 @@ func applyPatch(before []byte, prototype runtime.Object, p Patch) ([]byte, error
 	return nil, fmt.Errorf("service: unknown patch type %q", p.Type)
 }
 
+// applyMergePatch applies a JSON merge patch (RFC 7386).
+func applyMergePatch(before, data []byte) ([]byte, error) {
+	if !json.Valid(data) {
+		return nil, BadRequest("invalid JSON patch")
+	}
+
+	// The patch is decoded only to reject arrays and scalars.
+	var fields map[string]any
+	if err := json.Unmarshal(data, &fields); err != nil {
+		return nil, BadRequest("error decoding patch: %v", err)
+	}
+
+	after, err := jsonpatch.MergePatch(before, data)
+	if err != nil {
+		return nil, BadRequest("error decoding patch: %v", err)
+	}
+	return after, nil
+}
+
+// applyJSONPatch applies a JSON patch (RFC 6902).
 func applyJSONPatch(before, data []byte) ([]byte, error) {
 	operations, err := jsonpatch.DecodePatch(data)
 	if err != nil {
 		return nil, BadRequest("error decoding patch: %v", err)
 	}
 	if len(operations) > maxPatchOperations {
-		return nil, apierrors.NewRequestEntityTooLargeError(
-			fmt.Sprintf(
-				"The allowed maximum operations in a JSON patch is %d, got %d",
-				maxPatchOperations, len(operations)))
+		return nil, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf(
+			"The allowed maximum operations in a JSON patch is %d, got %d",
+			maxPatchOperations, len(operations)))
 	}
 
 	after, err := operations.Apply(before)
@@ -168,7 +182,8 @@ func strategicPatchError(err error) error {
 	return BadRequest("error decoding patch: %v", err)
 }
 
-// PatchTypes returns the media types of the patches that a kind supports.
+// PatchTypes returns the media types of the patches that a kind supports. A
+// strategic merge patch needs a Go type, whose tags contain the merge keys.
 func PatchTypes(k *kind.Kind) []string {
 	accepted := []string{string(types.JSONPatchType), string(types.MergePatchType)}
 	if !k.IsUnstructured() {

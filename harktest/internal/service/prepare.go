@@ -11,6 +11,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
+// This file sets the fields that a real server adds to certain kinds after the
+// defaults, in its admission plugins and storage strategies. It runs after
+// managedFields are computed, so the client does not own these fields.
+
 // prepareForCreate sets the fields that the API sets in new objects of some
 // kinds: the first status, and labels with the object's own name.
 func prepareForCreate(t Target, obj runtime.Object) error {
@@ -47,6 +51,8 @@ func generateJobSelector(j *batchv1.Job) {
 		return
 	}
 
+	// The labels without a prefix are the legacy names, which the API still sets.
+	// Labels from the client take precedence.
 	uid := string(j.UID)
 	generated := labels.Set{
 		batchv1.JobNameLabel:       j.Name,
@@ -55,9 +61,10 @@ func generateJobSelector(j *batchv1.Job) {
 		"controller-uid":           uid,
 	}
 	j.Spec.Template.Labels = labels.Merge(generated, j.Spec.Template.Labels)
+
+	byUID := labels.Set{batchv1.ControllerUidLabel: uid}
 	setDefaultPointer(&j.Spec.Selector, metav1.LabelSelector{})
-	j.Spec.Selector.MatchLabels = labels.Merge(
-		labels.Set{batchv1.ControllerUidLabel: uid}, j.Spec.Selector.MatchLabels)
+	j.Spec.Selector.MatchLabels = labels.Merge(byUID, j.Spec.Selector.MatchLabels)
 
 	if len(j.Labels) == 0 {
 		j.Labels = maps.Clone(j.Spec.Template.Labels)
@@ -71,41 +78,45 @@ func prepareKindForUpdate(t Target, next, old runtime.Object) error {
 		return prepareDefinitionUpdate(next)
 	}
 
-	if o, ok := next.(*corev1.Pod); ok {
+	if pod, ok := next.(*corev1.Pod); ok {
 		// Admission sets the priority only once, so a pod keeps it.
 		before := old.(*corev1.Pod)
-		if o.Spec.Priority == nil {
-			o.Spec.Priority = before.Spec.Priority
-		}
-		if o.Spec.PreemptionPolicy == nil {
-			o.Spec.PreemptionPolicy = before.Spec.PreemptionPolicy
-		}
-		addDefaultTolerations(o)
+		setDefault(&pod.Spec.Priority, before.Spec.Priority)
+		setDefault(&pod.Spec.PreemptionPolicy, before.Spec.PreemptionPolicy)
+		addDefaultTolerations(pod)
 	}
 	return nil
 }
 
-// qosClass is the pod's quality of service, computed from cpu and memory.
+// qosClass returns a pod's quality of service class, which depends on the CPU
+// and memory of its containers.
 func qosClass(p *corev1.PodSpec) corev1.PodQOSClass {
-	set, guaranteed := false, true
+	anySpecified := false
+	allGuaranteed := true
 	for _, c := range slices.Concat(p.InitContainers, p.Containers) {
 		for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
-			request, limit := c.Resources.Requests[name], c.Resources.Limits[name]
-			set = set || !request.IsZero() || !limit.IsZero()
-			guaranteed = guaranteed && !limit.IsZero() && request.Cmp(limit) == 0
+			request := c.Resources.Requests[name]
+			limit := c.Resources.Limits[name]
+			if !request.IsZero() || !limit.IsZero() {
+				anySpecified = true
+			}
+			if limit.IsZero() || request.Cmp(limit) != 0 {
+				allGuaranteed = false
+			}
 		}
 	}
 
 	switch {
-	case !set:
+	case !anySpecified:
 		return corev1.PodQOSBestEffort
-	case guaranteed:
+	case allGuaranteed:
 		return corev1.PodQOSGuaranteed
 	}
 	return corev1.PodQOSBurstable
 }
 
-// notReadySeconds is how long pods stay on a node that is not ready.
+// notReadySeconds is the default of the admission plugin
+// DefaultTolerationSeconds.
 const notReadySeconds = 300
 
 // addDefaultTolerations lets a pod stay for notReadySeconds on a node that is
@@ -113,8 +124,10 @@ const notReadySeconds = 300
 func addDefaultTolerations(p *corev1.Pod) {
 	for _, taint := range []string{corev1.TaintNodeNotReady, corev1.TaintNodeUnreachable} {
 		tolerated := slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
-			return (t.Key == taint || t.Key == "") &&
-				(t.Effect == corev1.TaintEffectNoExecute || t.Effect == "")
+			// An empty key or effect matches all.
+			matchesKey := t.Key == taint || t.Key == ""
+			matchesEffect := t.Effect == corev1.TaintEffectNoExecute || t.Effect == ""
+			return matchesKey && matchesEffect
 		})
 		if !tolerated {
 			seconds := int64(notReadySeconds)

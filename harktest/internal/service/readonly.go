@@ -12,6 +12,12 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
+// This file keeps a write within the part of an object that its endpoint
+// covers. A client always sends the whole object, but an update of a Deployment
+// cannot change its status, and one of deployments/status cannot change its
+// spec. Like a real server, the service does not reject such changes, but
+// overwrites them with the stored values.
+
 // clearStatus empties the status of a new object.
 func clearStatus(obj runtime.Object) {
 	if u, ok := obj.(*unstructured.Unstructured); ok {
@@ -23,16 +29,16 @@ func clearStatus(obj runtime.Object) {
 	}
 }
 
-// restoreReadOnlyFields restores the fields that a request cannot change. An
-// update of the object keeps the status. An update of a subresource keeps
-// everything outside it. next gets parts of old, so old must be a copy.
+// restoreReadOnlyFields copies the fields that a request cannot change from old
+// to next. The two then share memory, so old must be a copy of the stored
+// object.
 func restoreReadOnlyFields(t Target, next, old runtime.Object) {
 	switch {
 	case t.Subresource == "status":
 		restoreAllFieldsExcept(next, old, "status")
 		restoreStatusMetadata(t.Kind, next, old)
 		defaultStatus(next, old)
-	case t.Subresource == "approval":
+	case t.Subresource == "approval": // of a CertificateSigningRequest
 		restoreAllFieldsExcept(next, old, "status")
 	case t.Subresource == "" && t.Kind.Status, t.Subresource == "finalize":
 		restoreField(next, old, "status")
@@ -55,27 +61,31 @@ func defaultStatus(next, old runtime.Object) {
 	}
 }
 
-// statusKeepsMetadata reports whether an update of the status ignores all
+// statusIgnoresMetadata reports whether an update of the status ignores all
 // metadata. Most older kinds accept metadata together with a status.
-func statusKeepsMetadata(k *kind.Kind) bool {
+func statusIgnoresMetadata(k *kind.Kind) bool {
+	if k.Custom {
+		return true
+	}
 	switch k.GVK.Group {
 	case "", "apps", "autoscaling", "batch", "policy":
-		return k.Custom
+		return false
 	}
-	return k.Custom || k.Plural != "ingresses" && k.Plural != "certificatesigningrequests"
+	return k.Plural != "ingresses" && k.Plural != "certificatesigningrequests"
 }
 
 // restoreStatusMetadata restores the metadata that an update of the status
-// cannot change.
+// cannot change. The differences between kinds are those of a real server.
 func restoreStatusMetadata(k *kind.Kind, next, old runtime.Object) {
-	m, from := metadataOf(next), metadataOf(old)
+	m := metadataOf(next)
+	from := metadataOf(old)
 	switch {
 	case k.Custom:
 		m.SetUID(from.GetUID())
 		m.SetGenerateName(from.GetGenerateName())
 		m.SetDeletionGracePeriodSeconds(from.GetDeletionGracePeriodSeconds())
 		metav1.ResetObjectMetaForStatus(m, from)
-	case statusKeepsMetadata(k):
+	case statusIgnoresMetadata(k):
 		metav1.ResetObjectMetaForStatus(m, from)
 	case k.StorageName() == "deployments.apps":
 		m.SetLabels(from.GetLabels())
@@ -95,7 +105,7 @@ func ignoredFields(k *kind.Kind, subresource string) []string {
 		return []string{"spec"}
 	case subresource != "status":
 		return []string{"status"}
-	case statusKeepsMetadata(k):
+	case statusIgnoresMetadata(k):
 		return []string{"spec", "metadata"}
 	case k.StorageName() == "deployments.apps":
 		return []string{"spec", "metadata.labels"}
@@ -117,6 +127,7 @@ func restoreField(next, old runtime.Object, part string) {
 		return
 	}
 
+	// The Go name is the capitalized JSON name.
 	name := strings.ToUpper(part[:1]) + part[1:]
 	if field := reflect.ValueOf(next).Elem().FieldByName(name); field.IsValid() {
 		field.Set(reflect.ValueOf(old).Elem().FieldByName(name))
@@ -140,7 +151,8 @@ func restoreAllFieldsExcept(next, old runtime.Object, part string) {
 		return
 	}
 
-	to, from := reflect.ValueOf(next).Elem(), reflect.ValueOf(old).Elem()
+	to := reflect.ValueOf(next).Elem()
+	from := reflect.ValueOf(old).Elem()
 	for i := range to.NumField() {
 		name := to.Type().Field(i).Name
 		if !isTypeOrObjectMeta(name) && !strings.EqualFold(name, part) {

@@ -19,6 +19,11 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
+// This file implements the scale subresource, through which kubectl scale and
+// autoscalers change the replicas of any kind. A Scale is never stored. A read
+// derives it from the object, using the paths in kind.Scale. A write derives
+// it, changes it, and copies the number of replicas back.
+
 // GetScale returns the scale subresource of an object.
 func (s *Service) GetScale(t Target) (*autoscalingv1.Scale, error) {
 	version, err := s.Get(t)
@@ -34,10 +39,11 @@ func (s *Service) GetScale(t Target) (*autoscalingv1.Scale, error) {
 	return scale, err
 }
 
-// noReplicas is the number of replicas of a custom resource that lacks the
-// field, as in the API.
+// noReplicas stands for the replicas of a custom resource that lacks the field.
+// A real server uses the same sentinel.
 const noReplicas = math.MinInt32
 
+// scaleOfVersion is scaleOf for a stored object, which it converts to kind k.
 func scaleOfVersion(k *kind.Kind, v *object.Version) (*autoscalingv1.Scale, error) {
 	obj, err := v.ObjectAs(k)
 	if err != nil {
@@ -57,8 +63,11 @@ func scaleOf(k *kind.Kind, obj runtime.Object) (*autoscalingv1.Scale, error) {
 	scale := &autoscalingv1.Scale{
 		TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling/v1", Kind: "Scale"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: m.GetName(), Namespace: m.GetNamespace(), UID: m.GetUID(),
-			ResourceVersion: m.GetResourceVersion(), CreationTimestamp: m.GetCreationTimestamp(),
+			Name:              m.GetName(),
+			Namespace:         m.GetNamespace(),
+			UID:               m.GetUID(),
+			ResourceVersion:   m.GetResourceVersion(),
+			CreationTimestamp: m.GetCreationTimestamp(),
 		},
 	}
 
@@ -91,29 +100,38 @@ func selectorText(fields map[string]any, path string) (string, error) {
 		return "", nil
 	}
 
-	switch s := value.(type) {
+	switch selector := value.(type) {
 	case string:
-		return s, nil
+		return selector, nil
 	case map[string]any:
-		if s["matchLabels"] == nil && s["matchExpressions"] == nil {
-			set := labels.Set{}
-			for name, label := range s {
-				set[name] = kind.FormatValue(label)
-			}
-			return labels.FormatLabels(set), nil
+		if selector["matchLabels"] == nil && selector["matchExpressions"] == nil {
+			return formatLabels(selector), nil
 		}
-
-		var selector metav1.LabelSelector
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(s, &selector); err != nil {
-			return "", err
-		}
-		parsed, err := metav1.LabelSelectorAsSelector(&selector)
-		if err != nil {
-			return "", err
-		}
-		return parsed.String(), nil
+		return formatLabelSelector(selector)
 	}
 	return "", nil
+}
+
+// formatLabels formats the decoded JSON of a set of labels as a selector.
+func formatLabels(fields map[string]any) string {
+	set := labels.Set{}
+	for name, value := range fields {
+		set[name] = kind.FormatValue(value)
+	}
+	return labels.FormatLabels(set)
+}
+
+// formatLabelSelector formats the decoded JSON of a LabelSelector.
+func formatLabelSelector(fields map[string]any) (string, error) {
+	var selector metav1.LabelSelector
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &selector); err != nil {
+		return "", err
+	}
+	parsed, err := metav1.LabelSelectorAsSelector(&selector)
+	if err != nil {
+		return "", err
+	}
+	return parsed.String(), nil
 }
 
 // scaleKind is the kind of the scale subresource's objects.
@@ -132,39 +150,41 @@ func (t Target) scaleTarget() Target {
 func (s *Service) ReplaceScale(
 	t Target, wanted runtime.Object, o WriteOptions,
 ) (*autoscalingv1.Scale, error) {
-	return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
-		return wanted.DeepCopyObject(),
-			t.checkUID(metadataOf(wanted).GetUID(), metadataOf(current).GetUID())
-	}, o)
+	return s.updateScale(t, replaceWith(t, wanted), o)
 }
 
 // PatchScale changes the number of replicas by a patch of any type.
 func (s *Service) PatchScale(t Target, p Patch, o WriteOptions) (*autoscalingv1.Scale, error) {
-	if p.Type != types.ApplyYAMLPatchType {
-		return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
-			return s.patchObject(scaleKind.GVK, current, p)
-		}, o)
+	if p.Type == types.ApplyYAMLPatchType {
+		return s.applyScale(t, p.Data, o)
 	}
+	return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
+		return s.patchObject(scaleKind.GVK, current, p)
+	}, o)
+}
 
-	wanted, err := parseApplyBody(t.scaleTarget(), p.Data, o)
+// applyScale performs a server-side apply on the Scale of an object.
+func (s *Service) applyScale(t Target, body []byte, o WriteOptions) (*autoscalingv1.Scale, error) {
+	wanted, err := parseApplyBody(t.scaleTarget(), body, o)
 	if err != nil {
 		return nil, err
 	}
-	const rejectUnknown = true
+
+	// The field manager has no schema for Scale, so check the fields here.
 	err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(
-		wanted.Object, &autoscalingv1.Scale{}, rejectUnknown)
+		wanted.Object, &autoscalingv1.Scale{}, true /* returnUnknownFields */)
 	if err != nil {
 		// A real server also answers this with code 500.
 		return nil, fmt.Errorf("failed to create typed patch object (/; %v): %w", scaleKind.GVK, err)
 	}
 
-	m, err := s.fieldManager(t.scaleTarget())
+	manager, err := s.fieldManager(t.scaleTarget())
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
 	o.tracked = true
 	return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
-		return m.Apply(current, wanted.DeepCopy(), o.Manager, o.Force)
+		return manager.Apply(current, wanted.DeepCopy(), o.Manager, o.Force)
 	}, o)
 }
 
@@ -194,27 +214,16 @@ func (s *Service) changeReplicas(
 	owners := managedfields.NewScaleHandler(
 		metadataOf(obj).GetManagedFields(), t.Kind.GVK.GroupVersion(), s.replicasPaths(t.Kind))
 	old, err := scaleOf(t.Kind, obj)
-	if err == nil {
-		old.ManagedFields, err = owners.ToSubresource()
+	if err != nil {
+		return nil, err
 	}
+	old.ManagedFields, err = owners.ToSubresource()
 	if err != nil {
 		return nil, err
 	}
 
-	changed, err := change(old.DeepCopy())
-	if err == nil {
-		changed, err = s.defaultAndTrack(t.scaleTarget(), object.New(scaleKind, old), changed, o)
-	}
+	scale, err := s.nextScale(t, old, change, o)
 	if err != nil {
-		return nil, err
-	}
-
-	scale := changed.(*autoscalingv1.Scale)
-	if scale.Spec.Replicas == noReplicas {
-		return nil, BadRequest("the spec replicas field %q cannot be empty", "."+t.Kind.Scale.Spec)
-	}
-	errs := validateReplicas(scale.Spec.Replicas)
-	if err := invalidError(t.scaleTarget(), t.Name, errs); err != nil {
 		return nil, err
 	}
 	if err := setReplicas(obj, t.Kind.Scale.Spec, scale.Spec.Replicas); err != nil {
@@ -228,6 +237,30 @@ func (s *Service) changeReplicas(
 	entries, err := owners.ToParent(scale.ManagedFields)
 	m.SetManagedFields(entries)
 	return obj, err
+}
+
+// nextScale returns the result of changing old, validated and with up-to-date
+// managedFields.
+func (s *Service) nextScale(
+	t Target, old *autoscalingv1.Scale, change Transform, o WriteOptions,
+) (*autoscalingv1.Scale, error) {
+	changed, err := change(old.DeepCopy())
+	if err != nil {
+		return nil, err
+	}
+	changed, err = s.defaultAndTrack(t.scaleTarget(), object.New(scaleKind, old), changed, o)
+	if err != nil {
+		return nil, err
+	}
+
+	scale := changed.(*autoscalingv1.Scale)
+	if scale.Spec.Replicas == noReplicas {
+		return nil, BadRequest("the spec replicas field %q cannot be empty", "."+t.Kind.Scale.Spec)
+	}
+	if errs := validateReplicas(scale.Spec.Replicas); len(errs) > 0 {
+		return nil, invalidError(t.scaleTarget(), t.Name, errs)
+	}
+	return scale, nil
 }
 
 // replicasPaths returns the path of the replicas in each version of a kind.

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"errors"
 	"strconv"
 
 	"k8s.io/apimachinery/pkg/fields"
@@ -12,15 +11,24 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// objectSelector selects the objects of a list or watch.
+// objectSelector decides which objects a list returns and which changes a watch
+// sends. An object must match all of its fields.
 type objectSelector struct {
+	// namespace is that of the request, or "" for all namespaces.
 	namespace string
-	name      string // from a field selector metadata.name=…, or ""
-	labels    labels.Selector
-	fields    fields.Selector
+
+	// labels and fields are the selectors of the request. They are never nil.
+	labels labels.Selector
+	fields fields.Selector
+
+	// name is the metadata.name that fields requires, or "". It rules out other
+	// objects by their key, without computing their fields.
+	name string
 }
 
-func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, error) {
+// newObjectSelector returns the selector of a request. It fails if the field
+// selector names a field that the kind does not support.
+func newObjectSelector(t Target, o ListOptions) (objectSelector, error) {
 	sel := objectSelector{
 		namespace: t.Namespace,
 		labels:    labels.Everything(),
@@ -36,7 +44,7 @@ func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, er
 	transformed, err := o.FieldSelector.Transform(func(name, value string) (string, string, error) {
 		known, ok := object.FieldName(t.Kind, name)
 		if !ok {
-			return "", "", errors.New(object.UnknownFieldError(t.Kind, name))
+			return "", "", object.UnknownFieldError(t.Kind, name)
 		}
 		return known, value, nil
 	})
@@ -49,6 +57,8 @@ func (s *Service) newObjectSelector(t Target, o ListOptions) (objectSelector, er
 	return sel, nil
 }
 
+// empty reports whether there is neither a label nor a field selector. The
+// namespace may still be restricted.
 func (sel *objectSelector) empty() bool {
 	return sel.labels.Empty() && sel.fields.Empty()
 }
@@ -60,32 +70,35 @@ func (sel *objectSelector) matches(r *Record) bool {
 	if isOtherNamespace || isOtherName {
 		return false
 	}
-	return (sel.labels.Empty() || sel.labels.Matches(r.Value.Labels())) &&
-		(sel.fields.Empty() || sel.fields.Matches(r.Value.Fields()))
+
+	if !sel.labels.Empty() && !sel.labels.Matches(r.Value.Labels()) {
+		return false
+	}
+	return sel.fields.Empty() || sel.fields.Matches(r.Value.Fields())
 }
 
-// eventFor returns the event that a watch with this selection sends for a
-// change. An object that begins to match is ADDED. An object that no longer
+// eventFor returns the event that a watch sends for a change, and whether it
+// sends one. An object that begins to match is ADDED, and one that no longer
 // matches is DELETED.
 func (sel *objectSelector) eventFor(e *mvcc.Event[*object.Version]) (Event, bool) {
 	if sel.namespace != "" && e.Current.Key.Namespace != sel.namespace {
 		return Event{}, false
 	}
 
-	before := e.Prev != nil && (sel.empty() || sel.matches(e.Prev))
-	after := e.Type != mvcc.Deleted && (sel.empty() || sel.matches(e.Current))
+	matchedBefore := e.Prev != nil && (sel.empty() || sel.matches(e.Prev))
+	matchesNow := e.Type != mvcc.Deleted && (sel.empty() || sel.matches(e.Current))
 	switch {
-	case before && after:
-		return Event{watch.Modified, e.Current.Value}, true
-	case after:
-		return Event{watch.Added, e.Current.Value}, true
-	case before && e.Type == mvcc.Deleted:
-		return Event{watch.Deleted, e.Current.Value}, true
-	case before:
-		// The object still exists, but has left the selection. The event has the
+	case matchedBefore && matchesNow:
+		return Event{Type: watch.Modified, Version: e.Current.Value}, true
+	case matchesNow:
+		return Event{Type: watch.Added, Version: e.Current.Value}, true
+	case matchedBefore && e.Type == mvcc.Deleted:
+		return Event{Type: watch.Deleted, Version: e.Current.Value}, true
+	case matchedBefore:
+		// The object still exists, but no longer matches. The event carries the
 		// last state that matched, with the version of the change.
-		version := strconv.FormatUint(e.Version(), 10)
-		return Event{watch.Deleted, e.Prev.Value.WithResourceVersion(version)}, true
+		last := e.Prev.Value.WithResourceVersion(strconv.FormatUint(e.Version(), 10))
+		return Event{Type: watch.Deleted, Version: last}, true
 	}
 	return Event{}, false
 }

@@ -13,50 +13,63 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// Record is a stored version with its key.
+// Record is a version of an object as the store holds it, with its key.
 type Record = mvcc.Record[*object.Version]
 
 // Options configures a Service.
 type Options struct {
-	// TrackFields records managedFields for every write, as a real server does. By
-	// default only objects changed by server-side apply have them.
+	// TrackFields records managedFields for every write, as a real server does.
+	// By default, only objects changed by server-side apply have them.
 	TrackFields bool
-	// BeforeStore may change each object that is created or updated. old is nil
-	// for a creation, and must not be changed. BeforeStore may be nil.
+
+	// BeforeStore, if not nil, may change each object that is created or updated,
+	// like a mutating webhook. It is not called for subresources. old is nil for
+	// a creation, and must not be changed.
 	BeforeStore func(next, old runtime.Object)
-	// OnChange is called after each change of an object, by the goroutine that
-	// has made it. old is nil for a creation, and new for a removal. OnChange may
-	// be nil.
+
+	// OnChange, if not nil, is called after each change of an object other than a
+	// CRD, by the goroutine that made the change. old is nil for a creation, and
+	// new is nil for a removal.
 	OnChange func(t Target, old, new *object.Version)
-	// BeforeDelete may change the options of each deletion. It may be nil.
+
+	// BeforeDelete, if not nil, may change the options of each deletion.
 	BeforeDelete func(Target, *metav1.DeleteOptions)
 }
 
-// Service holds the objects of all kinds. It is safe for concurrent use.
+// Service implements the verbs of the Kubernetes API for all kinds. It is safe
+// for concurrent use.
+//
+// Writes take no lock on their object. Each reads the current record, computes
+// the next version, and commits it on the condition that the record is still
+// current. If it is not, the write starts over.
 type Service struct {
+	// These fields do not change after New.
 	kinds   *kind.Registry
 	store   *mvcc.Store[*object.Version]
 	options Options
 	decoder *object.Decoder
 
-	mu       sync.Mutex // guards managers
-	managers map[managerKey]func() (*fieldManager, error)
+	// managersMu guards managers, each of whose functions creates its field
+	// manager on the first call. It may be taken under definitionsMu.
+	managersMu sync.Mutex
+	managers   map[managerKey]func() (*fieldManager, error)
 
-	// publishing guards defined. Changes of definitions hold it for writing, and
-	// creations of custom resources for reading.
-	publishing sync.RWMutex
-	defined    map[string]*servedDefinition // by the name of their definition
+	// definitionsMu guards definitions, which has an entry for each stored CRD,
+	// by name. It is held for writing while a CRD is stored, and for reading
+	// while a new custom resource is stored.
+	definitionsMu sync.RWMutex
+	definitions   map[string]*servedDefinition
 }
 
-// New returns a service over a store.
+// New returns a service that serves kinds and keeps their objects in store.
 func New(kinds *kind.Registry, store *mvcc.Store[*object.Version], o Options) *Service {
 	return &Service{
-		kinds:    kinds,
-		store:    store,
-		options:  o,
-		decoder:  object.NewDecoder(kinds),
-		managers: map[managerKey]func() (*fieldManager, error){},
-		defined:  map[string]*servedDefinition{},
+		kinds:       kinds,
+		store:       store,
+		options:     o,
+		decoder:     object.NewDecoder(kinds),
+		managers:    map[managerKey]func() (*fieldManager, error){},
+		definitions: map[string]*servedDefinition{},
 	}
 }
 
@@ -71,14 +84,14 @@ func (s *Service) Store() *mvcc.Store[*object.Version] { return s.store }
 
 // Get returns the newest version of an object.
 func (s *Service) Get(t Target) (*object.Version, error) {
-	record := s.store.Get(t.Kind.StorageName(), t.Key())
+	record := s.currentRecord(t)
 	if record == nil {
 		return nil, t.notFoundError()
 	}
 	return record.Value, nil
 }
 
-// GetAt is Get with a minimum resourceVersion, which the server must have reached.
+// GetAt is like Get, but fails if the server has not reached resourceVersion.
 func (s *Service) GetAt(t Target, resourceVersion string) (*object.Version, error) {
 	version, err := parseResourceVersion(resourceVersion)
 	if err != nil {
@@ -91,7 +104,14 @@ func (s *Service) GetAt(t Target, resourceVersion string) (*object.Version, erro
 	return s.Get(t)
 }
 
-// parseResourceVersion parses the resourceVersion of a request.
+// currentRecord returns the newest record of the target, or nil if the object
+// does not exist.
+func (s *Service) currentRecord(t Target) *Record {
+	return s.store.Get(t.Kind.StorageName(), t.Key())
+}
+
+// parseResourceVersion parses the resourceVersion of a request. It returns 0 if
+// the request has none.
 func parseResourceVersion(text string) (uint64, error) {
 	if text == "" {
 		return 0, nil
@@ -119,6 +139,7 @@ type WriteOptions struct {
 	tracked bool
 }
 
+// warn sends warnings to the client, if it accepts them.
 func (o WriteOptions) warn(warnings ...string) {
 	for _, warning := range warnings {
 		if o.Warn != nil {
@@ -127,6 +148,7 @@ func (o WriteOptions) warn(warnings ...string) {
 	}
 }
 
+// beforeStore calls Options.BeforeStore, if it is set.
 func (s *Service) beforeStore(next, old runtime.Object) {
 	if s.options.BeforeStore != nil {
 		s.options.BeforeStore(next, old)

@@ -11,16 +11,21 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// Target identifies the object or the objects of a request.
+// Target identifies the object or the objects of a request, as the path of its
+// URL does:
+//
+//	/apis/apps/v1/namespaces/NAMESPACE/deployments/NAME/SUBRESOURCE
 type Target struct {
-	Kind        *kind.Kind
-	Namespace   string
-	Name        string
-	Subresource string
-	Author      Author
+	Kind        *kind.Kind // in the API version of the request
+	Namespace   string     // "" for a cluster-scoped kind, or for all namespaces
+	Name        string     // "" for a collection
+	Subresource string     // "" for the object itself
+
+	// Author is who makes the request.
+	Author Author
 }
 
-// Key returns the target's key.
+// Key returns the namespace and name of the target.
 func (t Target) Key() key.Key { return key.Key{Namespace: t.Namespace, Name: t.Name} }
 
 // CheckName rejects an object whose name or namespace differs from the target's.
@@ -40,7 +45,9 @@ func CheckName(obj runtime.Object, t Target) error {
 			"the name of the object (%s) does not match the name on the URL (%s)",
 			m.GetName(), t.Name)
 	}
-	if m.GetNamespace() != "" && t.Namespace != "" && m.GetNamespace() != t.Namespace {
+
+	bothHaveNamespace := m.GetNamespace() != "" && t.Namespace != ""
+	if bothHaveNamespace && m.GetNamespace() != t.Namespace {
 		return BadRequest(
 			"the namespace of the object (%s) does not match the namespace on the request (%s)",
 			m.GetNamespace(), t.Namespace)
@@ -51,7 +58,8 @@ func CheckName(obj runtime.Object, t Target) error {
 // setOrCheckNamespace sets the namespace of the request, and rejects an object
 // with another one. Cluster-scoped objects lose their namespace.
 func setOrCheckNamespace(t Target, m metav1.Object) error {
-	if t.Kind.Namespaced && m.GetNamespace() != "" && m.GetNamespace() != t.Namespace {
+	hasOtherNamespace := m.GetNamespace() != "" && m.GetNamespace() != t.Namespace
+	if t.Kind.Namespaced && hasOtherNamespace {
 		return BadRequest(
 			"the namespace of the provided object does not match the namespace sent on the request")
 	}
@@ -67,10 +75,11 @@ type Author uint8
 const (
 	User       Author = iota // the test itself
 	Cluster                  // the simulated controllers of package story
-	Controller               // the controller that a check runs
-	Others                   // the stand-ins for other controllers in a check
+	Controller               // the controller that harktest.Check tests
+	Others                   // the stand-ins for other controllers in harktest.Check
 )
 
+// authorKey is the context key of the Author.
 type authorKey struct{}
 
 // WithAuthor returns a context for the requests of an author.
@@ -78,8 +87,7 @@ func WithAuthor(ctx context.Context, a Author) context.Context {
 	return context.WithValue(ctx, authorKey{}, a)
 }
 
-// AuthorOf returns the author that WithAuthor has set, or User if there is
-// none.
+// AuthorOf returns the author set by WithAuthor, or User if there is none.
 func AuthorOf(ctx context.Context) Author {
 	a, _ := ctx.Value(authorKey{}).(Author)
 	return a

@@ -15,16 +15,18 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// Transform computes the new object from a copy of the current one. Both have the
-// target's kind. It is called again after a conflict.
+// Transform computes the new object from a copy of the current one. Both have
+// the target's kind. It is called again after a conflict.
 type Transform func(current runtime.Object) (runtime.Object, error)
 
-// Update changes an object, or the part that the target's subresource covers. If
-// the new object has a resourceVersion, it must be the current one. An update
-// without changes makes no new version.
+// Update changes an object, or the part that the target's subresource covers.
+// Replacements and patches are built on it, and differ in their Transform.
+//
+// If the new object has a resourceVersion, it must be the current one. An
+// update that changes nothing creates no new version.
 func (s *Service) Update(t Target, change Transform, o WriteOptions) (*object.Version, error) {
 	for {
-		record := s.store.Get(t.Kind.StorageName(), t.Key())
+		record := s.currentRecord(t)
 		if record == nil {
 			return nil, t.notFoundError()
 		}
@@ -39,10 +41,18 @@ func (s *Service) Update(t Target, change Transform, o WriteOptions) (*object.Ve
 // must be the current one.
 func (s *Service) Replace(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
 	deduplicateOwners(metadataOf(obj), o)
-	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
-		return obj.DeepCopyObject(),
-			t.checkUID(metadataOf(obj).GetUID(), metadataOf(current).GetUID())
-	}, o)
+	return s.Update(t, replaceWith(t, obj), o)
+}
+
+// replaceWith returns a Transform that replaces the target with a copy of obj.
+// It fails if obj has the UID of another object.
+func replaceWith(t Target, obj runtime.Object) Transform {
+	return func(current runtime.Object) (runtime.Object, error) {
+		if err := t.checkUID(metadataOf(obj).GetUID(), metadataOf(current).GetUID()); err != nil {
+			return nil, err
+		}
+		return obj.DeepCopyObject(), nil
+	}
 }
 
 // Put is like Replace, but for some kinds it creates a missing object; created
@@ -50,12 +60,16 @@ func (s *Service) Replace(t Target, obj runtime.Object, o WriteOptions) (*object
 func (s *Service) Put(
 	t Target, obj runtime.Object, o WriteOptions,
 ) (version *object.Version, created bool, err error) {
+	mayCreate := t.Subresource == "" && t.Kind.CreatedByUpdate()
+
+	// Start over if another client creates the object in the meantime.
 	for {
 		version, err = s.Replace(t, obj, o)
-		if t.Subresource != "" || !t.Kind.CreatedByUpdate() || !apierrors.IsNotFound(err) {
+		if !mayCreate || !apierrors.IsNotFound(err) {
 			return version, false, err
 		}
 
+		// A client that sends a UID means an object that no longer exists.
 		if err := t.checkUID(metadataOf(obj).GetUID(), ""); err != nil {
 			return nil, false, err
 		}
@@ -67,7 +81,7 @@ func (s *Service) Put(
 }
 
 // createMissing creates the object of an update or apply. Unlike Create, it
-// accepts any resourceVersion. A dry run returns that version.
+// accepts any resourceVersion, which a dry run returns unchanged.
 func (s *Service) createMissing(
 	t Target, obj runtime.Object, o WriteOptions,
 ) (*object.Version, error) {
@@ -77,7 +91,8 @@ func (s *Service) createMissing(
 	return s.Create(t, obj, o)
 }
 
-// tryUpdate makes one attempt. mvcc.ErrConflict asks for a retry.
+// tryUpdate makes one attempt at Update. It returns mvcc.ErrConflict if the
+// record is out of date.
 //
 // The steps have the order of k8s.io/apiserver. Defaults and managedFields come
 // first, in the version of the request. Then the server restores and sets its
@@ -104,6 +119,10 @@ func (s *Service) tryUpdate(
 	o.tracked = true
 	deduplicateOwners(metadataOf(next), o)
 
+	sentVersion := metadataOf(next).GetResourceVersion()
+	if err := t.checkResourceVersion(sentVersion, old.Meta().GetResourceVersion()); err != nil {
+		return nil, err
+	}
 	if err := s.prepareUpdate(t, next, old); err != nil {
 		return nil, err
 	}
@@ -114,20 +133,15 @@ func (s *Service) tryUpdate(
 
 	// An update that removes the last finalizer completes the deletion.
 	if isReadyForRemoval(metadataOf(next)) && !waitsForContentDeletion(next) {
-		return s.removeRecord(t, record, object.New(t.Kind, next), o.DryRun)
+		return object.New(t.Kind, next), s.removeUnlessDryRun(t, record, o.DryRun)
 	}
-	return s.storeIfChanged(t, record, next, o.DryRun)
+	return s.commitIfChanged(t, record, next, o.DryRun)
 }
 
 // prepareUpdate restores the fields that the request cannot change, and sets
 // those of the server.
 func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Version) error {
 	m := metadataOf(next)
-	err := t.checkResourceVersion(m.GetResourceVersion(), old.Meta().GetResourceVersion())
-	if err != nil {
-		return err
-	}
-
 	m.SetResourceVersion(old.Meta().GetResourceVersion())
 	restoreReadOnlyFields(t, next, old.Copy())
 	restoreSystemMetadata(m, old.Meta())
@@ -149,7 +163,8 @@ func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Versi
 	return nil
 }
 
-// checkUID checks the UID of a replacement, if it has one.
+// checkUID returns a conflict, in the words of a real server, if the client
+// sent a UID other than the current one.
 func (t Target) checkUID(sent, current types.UID) error {
 	if sent == "" || sent == current {
 		return nil
@@ -161,34 +176,33 @@ func (t Target) checkUID(sent, current types.UID) error {
 		t.Kind.Plural, t.Key(), sent, current))
 }
 
-// checkResourceVersion checks the resourceVersion of an update.
+// checkResourceVersion rejects an update that is based on an old version. Most
+// built-in kinds also allow an unconditional update, which names no version.
 func (t Target) checkResourceVersion(sent, current string) error {
 	switch unconditional := sent == "" || sent == "0"; {
 	case unconditional && t.Kind.UpdateNeedsVersion():
-		errs := field.ErrorList{
-			field.Invalid(
-				metadataPath.Child("resourceVersion"), 0, "must be specified for an update"),
-		}
+		path := metadataPath.Child("resourceVersion")
+		errs := field.ErrorList{field.Invalid(path, 0, "must be specified for an update")}
 
 		// A real server names the resource here, in place of the kind.
-		return apierrors.NewInvalid(
-			schema.GroupKind{Group: t.Kind.GVK.Group, Kind: t.Kind.Plural}, t.Name, errs)
+		resource := schema.GroupKind{Group: t.Kind.GVK.Group, Kind: t.Kind.Plural}
+		return apierrors.NewInvalid(resource, t.Name, errs)
 	case !unconditional && sent != current:
 		return t.conflictError(ErrModified)
 	}
 	return nil
 }
 
-// Touch gives an object a new resourceVersion, even if change leaves it as it is.
+// Touch applies change to an object's metadata, and stores the result under a
+// new resourceVersion even if nothing changed. harktest uses it to provoke
+// conflicts. Unlike Update, it neither validates nor retries.
 func (s *Service) Touch(t Target, change func(metav1.Object)) error {
-	record := s.store.Get(t.Kind.StorageName(), t.Key())
+	record := s.currentRecord(t)
 	if record == nil {
 		return t.notFoundError()
 	}
 
 	changed := record.Value.Copy()
-	change(changed.(metav1.Object))
-	const dryRun = false
-	_, err := s.commitUpdate(t, record, object.New(record.Value.Kind(), changed), dryRun)
-	return err
+	change(metadataOf(changed))
+	return s.commitUpdate(t, record, object.New(record.Value.Kind(), changed))
 }

@@ -16,7 +16,17 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-var metadataPath = field.NewPath("metadata")
+// This file validates objects for Create and Update. It deliberately checks
+// only their metadata, and the few fields without which the server cannot work.
+// The full rules are in k8s.io/kubernetes, which a library cannot depend on,
+// and a partial copy would make a passing test seem to prove more than it does.
+// See decision 17 in contributing/decisions.
+
+// The roots of the paths in validation errors.
+var (
+	metadataPath = field.NewPath("metadata")
+	specPath     = field.NewPath("spec")
+)
 
 // validateCreate checks a new object.
 func validateCreate(t Target, obj runtime.Object) error {
@@ -29,15 +39,15 @@ func validateCreate(t Target, obj runtime.Object) error {
 	return invalidError(t, m.GetName(), errs)
 }
 
-// validateUpdate checks an object that replaces old.
+// validateUpdate checks an object that replaces old. The name cannot change, so
+// the kind's rules for new names do not apply.
 func validateUpdate(t Target, next runtime.Object, old *object.Version) error {
 	m := metadataOf(next)
-	return invalidError(t, m.GetName(), slices.Concat(
-		validation.ValidateObjectMetaAccessor(
-			m, t.Kind.Namespaced, validatePathSegment, metadataPath),
-		validation.ValidateObjectMetaAccessorUpdate(m, old.Meta(), metadataPath),
-		validateContent(t, next, old.Object()),
-	))
+	errs := validation.ValidateObjectMetaAccessor(
+		m, t.Kind.Namespaced, validatePathSegment, metadataPath)
+	errs = append(errs, validation.ValidateObjectMetaAccessorUpdate(m, old.Meta(), metadataPath)...)
+	errs = append(errs, validateContent(t, next, old.Object())...)
+	return invalidError(t, m.GetName(), errs)
 }
 
 // nameValidator returns the validation function for a kind's names.
@@ -76,12 +86,13 @@ func validateContent(t Target, obj, old runtime.Object) field.ErrorList {
 	return nil
 }
 
-// validateReplicas rejects a number of pods that no controller can reach.
+// validateReplicas rejects a negative number of replicas.
 func validateReplicas(replicas int32) field.ErrorList {
-	return validation.ValidateNonnegativeField(int64(replicas), field.NewPath("spec", "replicas"))
+	return validation.ValidateNonnegativeField(int64(replicas), specPath.Child("replicas"))
 }
 
-// validateDefinition checks only that a definition can be served. old may be nil.
+// validateDefinition checks only that a definition can be served. old may be
+// nil.
 func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 	d, err := readDefinition(next)
 	if err != nil {
@@ -98,49 +109,60 @@ func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 	before, err := readDefinition(old)
 	if err == nil && before.Status.isConditionTrue(conditionEstablished) {
 		errs = append(errs, validation.ValidateImmutableField(
-			d.Spec.Scope, before.Spec.Scope, field.NewPath("spec", "scope"))...)
+			d.Spec.Scope, before.Spec.Scope, specPath.Child("scope"))...)
 		errs = append(errs, validation.ValidateImmutableField(
-			d.Spec.Names.Kind, before.Spec.Names.Kind, field.NewPath("spec", "names", "kind"))...)
+			d.Spec.Names.Kind, before.Spec.Names.Kind, specPath.Child("names", "kind"))...)
 	}
 	return errs
 }
 
-// validateServable checks the fields from which the paths and the storage of a
-// kind follow.
+// validateServable checks the fields of a CRD that determine the URLs and the
+// storage of its kind.
 func (d *definition) validateServable() field.ErrorList {
 	var errs field.ErrorList
-	spec := field.NewPath("spec")
-	checkLabel := func(path *field.Path, name string) {
-		for _, problem := range utilvalidation.IsDNS1035Label(strings.ToLower(name)) {
-			errs = append(errs, field.Invalid(path, name, problem))
-		}
-	}
-
 	if d.Metadata.Name != d.Spec.Names.Plural+"."+d.Spec.Group {
-		errs = append(errs, field.Invalid(
-			metadataPath.Child("name"), d.Metadata.Name, `must be spec.names.plural+"."+spec.group`))
+		const rule = `must be spec.names.plural+"."+spec.group`
+		errs = append(errs, field.Invalid(metadataPath.Child("name"), d.Metadata.Name, rule))
 	}
-	checkLabel(spec.Child("names", "plural"), d.Spec.Names.Plural)
-	checkLabel(spec.Child("names", "kind"), d.Spec.Names.Kind)
-	if scopes := []string{"Cluster", "Namespaced"}; !slices.Contains(scopes, d.Spec.Scope) {
-		errs = append(errs, field.NotSupported(spec.Child("scope"), d.Spec.Scope, scopes))
-	}
+	errs = append(errs, validateDNSLabel(specPath.Child("names", "plural"), d.Spec.Names.Plural)...)
+	errs = append(errs, validateDNSLabel(specPath.Child("names", "kind"), d.Spec.Names.Kind)...)
 
+	if scopes := []string{"Cluster", "Namespaced"}; !slices.Contains(scopes, d.Spec.Scope) {
+		errs = append(errs, field.NotSupported(specPath.Child("scope"), d.Spec.Scope, scopes))
+	}
+	return append(errs, d.validateVersions()...)
+}
+
+// validateVersions checks that the versions of a CRD have valid and distinct
+// names, and that exactly one is the storage version.
+func (d *definition) validateVersions() field.ErrorList {
+	var errs field.ErrorList
 	var names, stored []string
 	for i, v := range d.Spec.Versions {
-		path := spec.Child("versions").Index(i).Child("name")
-		checkLabel(path, v.Name)
+		path := specPath.Child("versions").Index(i).Child("name")
+		errs = append(errs, validateDNSLabel(path, v.Name)...)
 		if slices.Contains(names, v.Name) {
 			errs = append(errs, field.Duplicate(path, v.Name))
 		}
+
 		names = append(names, v.Name)
 		if v.Storage {
 			stored = append(stored, v.Name)
 		}
 	}
+
 	if len(stored) != 1 {
-		errs = append(errs, field.Invalid(
-			spec.Child("versions"), stored, "must have exactly one version marked as storage version"))
+		const rule = "must have exactly one version marked as storage version"
+		errs = append(errs, field.Invalid(specPath.Child("versions"), stored, rule))
+	}
+	return errs
+}
+
+// validateDNSLabel checks that name is a DNS label, ignoring case.
+func validateDNSLabel(path *field.Path, name string) field.ErrorList {
+	var errs field.ErrorList
+	for _, problem := range utilvalidation.IsDNS1035Label(strings.ToLower(name)) {
+		errs = append(errs, field.Invalid(path, name, problem))
 	}
 	return errs
 }

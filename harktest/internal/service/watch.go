@@ -1,10 +1,6 @@
 package service
 
 import (
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	internalvalidation "k8s.io/apimachinery/pkg/apis/meta/internalversion/validation"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/gocampus/hark/harktest/internal/mvcc"
@@ -18,29 +14,31 @@ type Event struct {
 	Version *object.Version
 }
 
-// Watch returns the changes of the selected objects. It is not safe for concurrent
-// use.
+// A Watch reads the changes of the selected objects from the store's history.
+// Its user first sends the InitialObjects to the client, and then calls Poll in
+// a loop. A Watch has no goroutine and needs no closing. It is not safe for
+// concurrent use.
 type Watch struct {
-	selection objectSelector
-	cursor    *mvcc.Cursor[*object.Version]
-	// initial holds the objects to send first.
-	initial []*Record
-	// marksEnd is set if a bookmark must end the initial events.
-	marksEnd bool
-	// at is the version of the initial events.
-	at uint64
+	selector objectSelector
+	cursor   *mvcc.Cursor[*object.Version]
+
+	// initial holds the objects that existed at initialVersion, if the client
+	// wants them. The first Poll drops them.
+	initial        []*Record
+	initialVersion uint64
+	// needsBookmark is set if a bookmark must follow the initial objects, as it
+	// does in a streaming list.
+	needsBookmark bool
 }
 
-// Watch opens a watch. lag is the maximum number of unread events; 0 means as many
-// as the history keeps. If the version is too old, the error has the code 410, and
-// a server sends it as an event.
+// Watch opens a watch. lag is the maximum number of unread events; 0 means as
+// many as the history keeps. If the resourceVersion is too old, the error has
+// the code 410, and the caller should send it as an event.
 func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
-	const watchListEnabled = true
-	if errs := internalvalidation.ValidateListOptions(&o, watchListEnabled); len(errs) > 0 {
-		return nil, apierrors.NewInvalid(
-			schema.GroupKind{Group: metav1.GroupName, Kind: "ListOptions"}, "", errs)
+	if err := validateListOptions(&o); err != nil {
+		return nil, err
 	}
-	sel, err := s.newObjectSelector(t, o)
+	sel, err := newObjectSelector(t, o)
 	if err != nil {
 		return nil, err
 	}
@@ -49,11 +47,11 @@ func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 		return nil, err
 	}
 
-	w := &Watch{selection: sel}
+	w := &Watch{selector: sel}
 	streaming := o.SendInitialEvents != nil && *o.SendInitialEvents
 	switch {
 	case streaming:
-		w.marksEnd = o.AllowWatchBookmarks
+		w.needsBookmark = o.AllowWatchBookmarks
 		return w, w.startWithInitialEvents(s, t, version, lag)
 	case o.SendInitialEvents == nil && version == 0:
 		// By default, a watch without a version begins with the existing objects.
@@ -79,23 +77,23 @@ func (w *Watch) startWithInitialEvents(s *Service, t Target, version uint64, lag
 		return tooLargeVersionError(version, snapshot.Version)
 	}
 
-	for record := range snapshot.All(w.selection.namespace, key.Key{}) {
-		if w.selection.matches(record) {
+	for record := range snapshot.All(w.selector.namespace, key.Key{}) {
+		if w.selector.matches(record) {
 			w.initial = append(w.initial, record)
 		}
 	}
 	w.cursor = cursor
-	w.at = snapshot.Version
+	w.initialVersion = snapshot.Version
 	return nil
 }
 
 // InitialObjects returns the objects to be sent first, the version that they
 // show, and whether a bookmark must end them.
-func (w *Watch) InitialObjects() (records []*Record, version uint64, marksEnd bool) {
-	return w.initial, w.at, w.marksEnd
+func (w *Watch) InitialObjects() (records []*Record, version uint64, needsBookmark bool) {
+	return w.initial, w.initialVersion, w.needsBookmark
 }
 
-// Batch has some events, and the state of the watch after them.
+// Batch is the result of one Poll.
 type Batch struct {
 	Events []Event
 	// Version is the version up to which the watch has read all changes.
@@ -107,19 +105,24 @@ type Batch struct {
 // pollLimit is the maximum number of events in a batch.
 const pollLimit = 512
 
-// Poll returns the next events without blocking. After an error the watch must be
-// closed: it was too slow, or the store was renumbered.
+// Poll returns the next events without blocking. An error ends the watch: its
+// reader was too slow, or the store simulated a restore from a backup.
 func (w *Watch) Poll() (Batch, error) {
 	// The caller is done with the initial objects, so release them.
 	w.initial = nil
+
 	read, err := w.cursor.Poll(pollLimit)
 	if err != nil {
 		return Batch{}, err
 	}
 
-	batch := Batch{Version: read.Version, Wake: read.Wake, Events: make([]Event, 0, len(read.Events))}
+	batch := Batch{
+		Events:  make([]Event, 0, len(read.Events)),
+		Version: read.Version,
+		Wake:    read.Wake,
+	}
 	for i := range read.Events {
-		if event, ok := w.selection.eventFor(&read.Events[i]); ok {
+		if event, ok := w.selector.eventFor(&read.Events[i]); ok {
 			batch.Events = append(batch.Events, event)
 		}
 	}
