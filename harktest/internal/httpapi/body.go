@@ -5,17 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime"
 	"net/http"
 	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -95,71 +93,45 @@ func adviseJSON(err error, gvk schema.GroupVersionKind) error {
 	return err
 }
 
-// parseFieldValidation reads the parameter fieldValidation. Unknown fields are
-// an error, cause a warning (the default), or are ignored. parseWriteOptions
-// has already refused other values.
-func parseFieldValidation(w http.ResponseWriter, r *http.Request) object.FieldValidation {
-	switch r.URL.Query().Get("fieldValidation") {
-	case metav1.FieldValidationStrict:
-		return object.FieldValidation{Strict: true}
-	case metav1.FieldValidationIgnore:
-		return object.FieldValidation{}
+// readAs reads the body as an object of a built-in kind, whose Go type is T.
+func readAs[T runtime.Object](
+	h *Handler, w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind,
+) (typed T, err error) {
+	obj, err := h.readObjectOfKind(w, r, gvk, supportedMediaTypes(nil))
+	if err != nil {
+		return typed, err
 	}
-	return object.FieldValidation{Warn: newWarningFunc(w)}
+	return castObject[T](obj, gvk.Kind)
 }
 
-// newWarningFunc returns a function that adds a warning to the response, once.
-func newWarningFunc(w http.ResponseWriter) func(string) {
-	return func(warning string) {
-		value := fmt.Sprintf("299 - %q", warning)
-		if !slices.Contains(w.Header().Values("Warning"), value) {
-			w.Header().Add("Warning", value)
-		}
+func castObject[T runtime.Object](obj runtime.Object, kind string) (T, error) {
+	typed, ok := obj.(T)
+	if !ok {
+		return typed, service.BadRequest("expected input object type to be %s, but %T", kind, obj)
 	}
+	return typed, nil
 }
 
-// parseWriteOptions reads the parameters that all writes share.
-func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOptions, error) {
-	query := r.URL.Query()
-	o := service.WriteOptions{
-		Manager: query.Get("fieldManager"),
-		Force:   isTrue(query, "force"),
-		Warn:    newWarningFunc(w),
+// requestMediaType returns the media type of a request's body; none means JSON.
+func requestMediaType(r *http.Request, types []string) (string, error) {
+	header := r.Header.Get("Content-Type")
+	if header == "" {
+		return object.MediaJSON, nil
 	}
-	if o.Manager == "" {
-		o.Manager, _, _ = strings.Cut(r.UserAgent(), "/")
+
+	mediaType, _, err := mime.ParseMediaType(header)
+	if err != nil || !slices.Contains(types, mediaType) {
+		return "", unsupportedMediaError(types)
 	}
-	o.DryRun = len(query["dryRun"]) > 0
-	return o, validateWriteOptions(r)
+	return mediaType, nil
 }
 
-// validateWriteOptions checks the parameters that all writes share.
-func validateWriteOptions(r *http.Request) error {
-	query := r.URL.Query()
-	dryRun := query["dryRun"]
-	fields := query.Get("fieldValidation")
-	manager := query.Get("fieldManager")
-
-	switch r.Method {
-	case http.MethodPost:
-		o := metav1.CreateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
-		return invalidOptionsError("CreateOptions", metavalidation.ValidateCreateOptions(&o))
-	case http.MethodPatch:
-		o := metav1.PatchOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
-		if query.Has("force") {
-			o.Force = new(isTrue(query, "force"))
-		}
-		patchType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
-		return invalidOptionsError(
-			"PatchOptions", metavalidation.ValidatePatchOptions(&o, types.PatchType(patchType)))
-	}
-	o := metav1.UpdateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
-	return invalidOptionsError("UpdateOptions", metavalidation.ValidateUpdateOptions(&o))
-}
-
-func invalidOptionsError(kind string, errs field.ErrorList) error {
-	if len(errs) == 0 {
-		return nil
-	}
-	return apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: kind}, "", errs)
+func unsupportedMediaError(types []string) error {
+	return &apierrors.StatusError{ErrStatus: metav1.Status{
+		Status: metav1.StatusFailure,
+		Code:   http.StatusUnsupportedMediaType,
+		Reason: metav1.StatusReasonUnsupportedMediaType,
+		Message: "the body of the request was in an unknown format - " +
+			"accepted media types include: " + strings.Join(types, ", "),
+	}}
 }

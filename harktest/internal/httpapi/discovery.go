@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net/http"
-	"strings"
 
 	discoveryv2 "k8s.io/api/apidiscovery/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -11,35 +10,6 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
-
-// serveNonResource answers requests whose path names no resource.
-func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error {
-	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
-	switch {
-	case r.URL.Path == "/version":
-		return h.writePlainJSON(w, r, h.options.Version)
-	case parts[0] == "healthz" || parts[0] == "livez" || parts[0] == "readyz":
-		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-		_, _ = w.Write([]byte("ok"))
-	case parts[0] == "api" && len(parts) == 1:
-		return h.serveGroups(w, r, true /* core */)
-	case parts[0] == "apis" && len(parts) == 1:
-		return h.serveGroups(w, r, false /* core */)
-	case parts[0] == "api" && len(parts) == 2:
-		return h.serveResources(w, r, "", parts[1])
-	case parts[0] == "apis" && len(parts) == 2:
-		return h.serveGroup(w, r, parts[1])
-	case parts[0] == "apis" && len(parts) == 3:
-		return h.serveResources(w, r, parts[1], parts[2])
-	case parts[0] == "openapi":
-		return h.serveOpenAPI(w, r, parts[1:])
-	case r.URL.Path == "/":
-		return h.writePlainJSON(w, r, map[string][]string{"paths": h.rootPaths()})
-	default:
-		http.NotFound(w, r)
-	}
-	return nil
-}
 
 // rootPaths returns the paths that a request for "/" lists.
 func (h *Handler) rootPaths() []string {

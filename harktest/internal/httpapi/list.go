@@ -222,19 +222,3 @@ func writeMetadataList(w http.ResponseWriter, list *service.List, m responseForm
 	writeBody(w, http.StatusOK, m, body)
 	return nil
 }
-
-func writeTable(
-	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat,
-) error {
-	t := &tableInput{columns: true, meta: listMeta(list)}
-	for _, record := range list.Records {
-		t.versions = append(t.versions, record.Value)
-	}
-
-	body, err := encodeTable(r, k, t)
-	if err != nil {
-		return err
-	}
-	writeBody(w, http.StatusOK, m, body)
-	return nil
-}

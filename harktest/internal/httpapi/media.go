@@ -11,7 +11,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
@@ -89,6 +88,27 @@ func parseAccept(header string) []acceptClause {
 	return clauses
 }
 
+// representation reads the parameters as, g and v of an Accept clause.
+func (c acceptClause) representation() (objectRepresentation, bool) {
+	as, named := c.params["as"]
+	if !named {
+		return asWhole, true
+	}
+	if c.params["g"] != metav1.GroupName || c.params["v"] != "v1" && c.params["v"] != "v1beta1" {
+		return asWhole, false
+	}
+
+	switch as {
+	case "Table":
+		return asTable, c.mediaType != object.MediaProtobuf
+	case "PartialObjectMetadata":
+		return asPartial, true
+	case "PartialObjectMetadataList":
+		return asPartials, true
+	}
+	return asWhole, false
+}
+
 // negotiate chooses the form of a response. objects is true if the response
 // contains objects, which are also available as a table or as metadata only.
 func negotiate(r *http.Request, k *kind.Kind, objects bool) (responseFormat, error) {
@@ -153,38 +173,6 @@ func negotiateList(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	return m, err
 }
 
-// listFormMismatchError returns the API's error if the client wants the form of
-// a list for one object, or the reverse.
-func listFormMismatchError(wanted, is string, k *kind.Kind, suffix string) error {
-	group, _, _ := strings.Cut(k.GVK.Group, ".")
-	err := notAcceptableError(nil).(*apierrors.StatusError)
-	err.ErrStatus.Message = fmt.Sprintf(
-		"you requested %s, but the requested object is %s (*%s.%s%s)",
-		wanted, is, cmp.Or(group, "core"), k.GVK.Kind, suffix)
-	return err
-}
-
-// representation reads the parameters as, g and v of an Accept clause.
-func (c acceptClause) representation() (objectRepresentation, bool) {
-	as, named := c.params["as"]
-	if !named {
-		return asWhole, true
-	}
-	if c.params["g"] != metav1.GroupName || c.params["v"] != "v1" && c.params["v"] != "v1beta1" {
-		return asWhole, false
-	}
-
-	switch as {
-	case "Table":
-		return asTable, c.mediaType != object.MediaProtobuf
-	case "PartialObjectMetadata":
-		return asPartial, true
-	case "PartialObjectMetadataList":
-		return asPartials, true
-	}
-	return asWhole, false
-}
-
 // negotiateStream is negotiate for a watch, which does not support YAML.
 func negotiateStream(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	m, err := negotiate(r, k, true /* objects */)
@@ -204,6 +192,17 @@ func negotiateStream(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	return m, err
 }
 
+// listFormMismatchError returns the API's error if the client wants the form of
+// a list for one object, or the reverse.
+func listFormMismatchError(wanted, is string, k *kind.Kind, suffix string) error {
+	group, _, _ := strings.Cut(k.GVK.Group, ".")
+	err := notAcceptableError(nil).(*apierrors.StatusError)
+	err.ErrStatus.Message = fmt.Sprintf(
+		"you requested %s, but the requested object is %s (*%s.%s%s)",
+		wanted, is, cmp.Or(group, "core"), k.GVK.Kind, suffix)
+	return err
+}
+
 func notAcceptableError(types []string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
 		Status:  metav1.StatusFailure,
@@ -211,30 +210,6 @@ func notAcceptableError(types []string) error {
 		Reason:  metav1.StatusReasonNotAcceptable,
 		Message: "only the following media types are accepted: " + strings.Join(types, ", "),
 	}}
-}
-
-func unsupportedMediaError(types []string) error {
-	return &apierrors.StatusError{ErrStatus: metav1.Status{
-		Status: metav1.StatusFailure,
-		Code:   http.StatusUnsupportedMediaType,
-		Reason: metav1.StatusReasonUnsupportedMediaType,
-		Message: "the body of the request was in an unknown format - " +
-			"accepted media types include: " + strings.Join(types, ", "),
-	}}
-}
-
-// requestMediaType returns the media type of a request's body; none means JSON.
-func requestMediaType(r *http.Request, types []string) (string, error) {
-	header := r.Header.Get("Content-Type")
-	if header == "" {
-		return object.MediaJSON, nil
-	}
-
-	mediaType, _, err := mime.ParseMediaType(header)
-	if err != nil || !slices.Contains(types, mediaType) {
-		return "", unsupportedMediaError(types)
-	}
-	return mediaType, nil
 }
 
 // wantsPretty reports whether the client wants indented JSON, as kubectl, curl and
@@ -248,5 +223,3 @@ func wantsPretty(r *http.Request) bool {
 	return strings.HasPrefix(agent, "curl/") || strings.HasPrefix(agent, "Wget") ||
 		strings.HasPrefix(agent, "Mozilla/")
 }
-
-var statusKind = schema.GroupVersionKind{Version: "v1", Kind: "Status"}

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,18 +9,6 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/openapi"
 )
-
-// writePlainJSON writes a JSON document that is not an API object.
-func (h *Handler) writePlainJSON(w http.ResponseWriter, r *http.Request, value any) error {
-	body, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	writeBody(
-		w, http.StatusOK, responseFormat{encoding: "application/json", pretty: wantsPretty(r)},
-		body)
-	return nil
-}
 
 // serveOpenAPI serves the OpenAPI documents that kubectl reads before it writes:
 // the kinds, and whether the server validates fields.

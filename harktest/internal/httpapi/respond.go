@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -17,6 +18,10 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
 )
+
+var statusKind = schema.GroupVersionKind{Version: "v1", Kind: "Status"}
+
+var partialKind = metav1.SchemeGroupVersion.WithKind("PartialObjectMetadata")
 
 // protobufTail ends an Unknown message: an empty content encoding and type.
 const protobufTail = "\x1a\x00\x22\x00"
@@ -109,6 +114,18 @@ func (h *Handler) writeObject(
 	return nil
 }
 
+// writePlainJSON writes a JSON document that is not an API object.
+func (h *Handler) writePlainJSON(w http.ResponseWriter, r *http.Request, value any) error {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	writeBody(
+		w, http.StatusOK, responseFormat{encoding: "application/json", pretty: wantsPretty(r)},
+		body)
+	return nil
+}
+
 // writeBody sends a body. It converts JSON to the form that m asks for.
 func writeBody(w http.ResponseWriter, code int, m responseFormat, body []byte) {
 	switch {
@@ -172,4 +189,12 @@ func retryAfter(status *metav1.Status) int32 {
 	return status.Details.RetryAfterSeconds
 }
 
-var partialKind = metav1.SchemeGroupVersion.WithKind("PartialObjectMetadata")
+// newWarningFunc returns a function that adds a warning to the response, once.
+func newWarningFunc(w http.ResponseWriter) func(string) {
+	return func(warning string) {
+		value := fmt.Sprintf("299 - %q", warning)
+		if !slices.Contains(w.Header().Values("Warning"), value) {
+			w.Header().Add("Warning", value)
+		}
+	}
+}

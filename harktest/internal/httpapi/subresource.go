@@ -8,8 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/service"
 )
@@ -80,25 +78,6 @@ func (h *Handler) getOrUpdateScale(
 		return nil, err
 	}
 	return h.service.ReplaceScale(t, wanted, o)
-}
-
-// readAs reads the body as an object of a built-in kind, whose Go type is T.
-func readAs[T runtime.Object](
-	h *Handler, w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind,
-) (typed T, err error) {
-	obj, err := h.readObjectOfKind(w, r, gvk, supportedMediaTypes(nil))
-	if err != nil {
-		return typed, err
-	}
-	return castObject[T](obj, gvk.Kind)
-}
-
-func castObject[T runtime.Object](obj runtime.Object, kind string) (T, error) {
-	typed, ok := obj.(T)
-	if !ok {
-		return typed, service.BadRequest("expected input object type to be %s, but %T", kind, obj)
-	}
-	return typed, nil
 }
 
 // writeSuccess answers with a Status that contains only the success.

@@ -23,6 +23,22 @@ type tableInput struct {
 	columns bool
 }
 
+func writeTable(
+	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat,
+) error {
+	t := &tableInput{columns: true, meta: listMeta(list)}
+	for _, record := range list.Records {
+		t.versions = append(t.versions, record.Value)
+	}
+
+	body, err := encodeTable(r, k, t)
+	if err != nil {
+		return err
+	}
+	writeBody(w, http.StatusOK, m, body)
+	return nil
+}
+
 // encodeTable returns a metav1.Table in JSON.
 func encodeTable(r *http.Request, k *kind.Kind, t *tableInput) ([]byte, error) {
 	result := metav1.Table{

@@ -6,10 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	metainternal "k8s.io/apimachinery/pkg/apis/meta/internalversion"
-	internalscheme "k8s.io/apimachinery/pkg/apis/meta/internalversion/scheme"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -135,36 +132,6 @@ func readPatch(
 	return p, o, err
 }
 
-// readDeleteOptions reads the options of a delete from the body or the query.
-func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, error) {
-	var o metav1.DeleteOptions
-	body, err := readBody(r)
-	if err != nil {
-		return o, err
-	}
-
-	if len(body) > 0 {
-		mediaType, err := requestMediaType(r, supportedMediaTypes(nil))
-		if err != nil {
-			return o, err
-		}
-		options, err := h.service.Decoder().DecodeDeleteOptions(body, mediaType)
-		if err != nil {
-			return o, service.BadRequest("%v", err)
-		}
-		o = *options
-	} else if err := internalscheme.ParameterCodec.DecodeParameters(
-		r.URL.Query(), metav1.SchemeGroupVersion, &o,
-	); err != nil {
-		return o, service.BadRequest("%v", err)
-	}
-
-	if errs := validation.ValidateDeleteOptions(&o); len(errs) > 0 {
-		return o, invalidOptionsError("DeleteOptions", errs)
-	}
-	return o, nil
-}
-
 func (h *Handler) serveDelete(
 	w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault,
 ) error {
@@ -219,16 +186,6 @@ func (h *Handler) serveDeleteCollection(
 		return err
 	}
 	return h.writeList(w, r, t.Kind, list)
-}
-
-func parseListOptions(r *http.Request) (metainternal.ListOptions, error) {
-	var o metainternal.ListOptions
-	err := internalscheme.ParameterCodec.DecodeParameters(
-		r.URL.Query(), metav1.SchemeGroupVersion, &o)
-	if err != nil {
-		return o, service.BadRequest("%v", err)
-	}
-	return o, nil
 }
 
 func formatResourceVersion(v uint64) string { return strconv.FormatUint(v, 10) }
