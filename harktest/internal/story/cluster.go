@@ -3,6 +3,7 @@ package story
 import (
 	"maps"
 	"reflect"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -244,3 +245,6 @@ func update[T metav1.Object](s *Story, ref Ref, subresource string, change func(
 		change(obj.(T))
 	}))
 }
+
+// now returns the current time as the API stores it: in UTC and whole seconds.
+func now() metav1.Time { return metav1.Time{Time: time.Now().UTC().Truncate(time.Second)} }

@@ -93,6 +93,3 @@ func (s *Story) hostIP(index int) string {
 	}
 	return fmt.Sprintf("172.18.0.%d", index+2)
 }
-
-// now returns the current time as the API stores it: in UTC and whole seconds.
-func now() metav1.Time { return metav1.Time{Time: time.Now().UTC().Truncate(time.Second)} }

@@ -1,7 +1,6 @@
 package story
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -118,63 +117,6 @@ func (s *Story) nextIP() string {
 	return fmt.Sprintf("10.244.%d.%d", s.address>>8, s.address&0xff)
 }
 
-// setRunningStatus sets the status of a running pod.
-func setRunningStatus(p *corev1.Pod, ip, host string) {
-	at := now()
-	p.Status.Phase = corev1.PodRunning
-	p.Status.StartTime = &at
-	p.Status.PodIP = ip
-	p.Status.PodIPs = []corev1.PodIP{{IP: ip}}
-	p.Status.HostIP = host
-	p.Status.HostIPs = []corev1.HostIP{{IP: host}}
-	p.Status.ObservedGeneration = p.Generation
-
-	for _, t := range []corev1.PodConditionType{
-		corev1.PodReadyToStartContainers, corev1.PodInitialized,
-		corev1.PodReady, corev1.ContainersReady, corev1.PodScheduled,
-	} {
-		hasType := func(c corev1.PodCondition) bool { return c.Type == t }
-		if !slices.ContainsFunc(p.Status.Conditions, hasType) {
-			p.Status.Conditions = append(p.Status.Conditions, corev1.PodCondition{
-				Type:               t,
-				Status:             corev1.ConditionTrue,
-				LastTransitionTime: at,
-				ObservedGeneration: p.Generation,
-			})
-		}
-	}
-
-	p.Status.InitContainerStatuses = containerStatuses(p, p.Spec.InitContainers,
-		corev1.ContainerState{
-			Terminated: &corev1.ContainerStateTerminated{
-				Reason:     "Completed",
-				StartedAt:  at,
-				FinishedAt: at,
-			},
-		})
-	p.Status.ContainerStatuses = containerStatuses(p, p.Spec.Containers, corev1.ContainerState{
-		Running: &corev1.ContainerStateRunning{StartedAt: at},
-	})
-}
-
-func containerStatuses(
-	p *corev1.Pod, containers []corev1.Container, state corev1.ContainerState,
-) []corev1.ContainerStatus {
-	var list []corev1.ContainerStatus
-	for _, c := range containers {
-		list = append(list, corev1.ContainerStatus{
-			Name:        c.Name,
-			Image:       c.Image,
-			ImageID:     "harktest://" + c.Image,
-			ContainerID: fmt.Sprintf("harktest://%s/%s", p.UID, c.Name),
-			Ready:       true,
-			Started:     new(state.Running != nil),
-			State:       state,
-		})
-	}
-	return list
-}
-
 func belongsToJob(pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOf(pod)
 	return owner != nil && schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind) == jobKind
@@ -187,30 +129,6 @@ func (s *Story) completePod(it Ref, pod *corev1.Pod) time.Duration {
 	}
 	update(s, it, "status", setSucceededStatus)
 	return 0
-}
-
-func setSucceededStatus(p *corev1.Pod) {
-	at := now()
-	p.Status.Phase = corev1.PodSucceeded
-	for i := range p.Status.Conditions {
-		c := &p.Status.Conditions[i]
-		if c.Type == corev1.PodReady || c.Type == corev1.ContainersReady {
-			c.Status = corev1.ConditionFalse
-			c.Reason = "PodCompleted"
-			c.LastTransitionTime = at
-		}
-	}
-
-	p.Status.ContainerStatuses = containerStatuses(p, p.Spec.Containers, corev1.ContainerState{
-		Terminated: &corev1.ContainerStateTerminated{
-			Reason:     "Completed",
-			StartedAt:  *cmp.Or(p.Status.StartTime, &at),
-			FinishedAt: at,
-		},
-	})
-	for i := range p.Status.ContainerStatuses {
-		p.Status.ContainerStatuses[i].Ready = false
-	}
 }
 
 // stopPod ends a pod that is being deleted, within its grace period.
@@ -258,15 +176,6 @@ func (s *Story) deletePod(pod *corev1.Pod) {
 	if pod.DeletionTimestamp == nil {
 		s.recordWrite(s.cluster.Delete(refTo(podResource, pod), metav1.DeleteOptions{}))
 	}
-}
-
-func hasEnded(pod *corev1.Pod) bool {
-	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-}
-
-// isActive reports whether a pod has not ended, and is not being deleted.
-func isActive(pod *corev1.Pod) bool {
-	return pod.DeletionTimestamp == nil && !hasEnded(pod)
 }
 
 // recordPodEvent records an Event about a pod. kubectl describe shows it.

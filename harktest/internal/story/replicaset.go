@@ -64,12 +64,6 @@ func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 	return pods
 }
 
-func isReady(p *corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
-}
-
 // scalePods creates or deletes pods. It stops at the first pod that is rejected.
 func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
 	// A preloaded set was not validated, so its replicas may be negative.

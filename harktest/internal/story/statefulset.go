@@ -189,11 +189,6 @@ func (s *Story) replaceOutdatedPod(set *appsv1.StatefulSet, pods map[int]*corev1
 	}
 }
 
-// isHealthy reports whether a pod exists, is ready and is not being deleted.
-func isHealthy(pod *corev1.Pod) bool {
-	return pod != nil && isActive(pod) && isReady(pod)
-}
-
 func setStatefulSetStatus(
 	status *appsv1.StatefulSetStatus, set *appsv1.StatefulSet, pods map[int]*corev1.Pod,
 ) {
