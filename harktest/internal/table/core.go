@@ -232,19 +232,3 @@ func claimCells(c *corev1.PersistentVolumeClaim, m metav1.Object) []any {
 		string(deref(c.Spec.VolumeMode, "<unset>")),
 	}
 }
-
-// deref returns *p, or missing if p is nil.
-func deref[T any](p *T, missing T) T {
-	if p == nil {
-		return missing
-	}
-	return *p
-}
-
-func orNone(text string) string { return cmp.Or(text, "<none>") }
-
-func orUnknown(text string) string { return cmp.Or(text, "<unknown>") }
-
-func formatLabels(set map[string]string) string {
-	return orNone(metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: set}))
-}

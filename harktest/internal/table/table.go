@@ -2,11 +2,9 @@ package table
 
 import (
 	"reflect"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
@@ -107,14 +105,4 @@ func Cells(k *kind.Kind, obj runtime.Object, m metav1.Object) []any {
 		return p.cells(obj, m)
 	}
 	return []any{m.GetName(), age(m)}
-}
-
-// age is the time since an object's creation, as kubectl shows it.
-func age(m metav1.Object) string { return formatTimeSince(m.GetCreationTimestamp()) }
-
-func formatTimeSince(t metav1.Time) string {
-	if t.IsZero() {
-		return "<unknown>"
-	}
-	return duration.HumanDuration(time.Since(t.Time))
 }

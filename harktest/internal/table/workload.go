@@ -115,17 +115,6 @@ func addWorkloadPrinters(add func(reflect.Type, printer)) {
 		"+Containers", "+Images", "+Selector"))
 }
 
-// formatBool formats a boolean as the API does.
-func formatBool(value *bool) string {
-	switch {
-	case value == nil:
-		return "<unset>"
-	case *value:
-		return "True"
-	}
-	return "False"
-}
-
 func containerNamesAndImages(t *corev1.PodTemplateSpec) (names, images string) {
 	var n, i []string
 	for _, c := range t.Spec.Containers {
