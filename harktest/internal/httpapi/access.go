@@ -12,15 +12,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// checkAccess returns an error for a request that is refused: one from a web
-// page, or one without the token.
+// checkAccess returns an error if a request must be refused. ServeHTTP calls it
+// before it serves anything.
+//
+// A server on localhost is within reach of every page that is open in the
+// user's browser, so requests from foreign pages are always refused. Other
+// requests need the bearer token, if one is configured. There is no
+// authorization beyond that.
 func (h *Handler) checkAccess(r *http.Request) error {
 	switch {
 	case isCrossOrigin(r):
 		return forbiddenError("requests of web pages are refused")
 	case isDNSRebinding(r):
-		return forbiddenError(
-			fmt.Sprintf("the host %q is not this server: use 127.0.0.1 or localhost", r.Host))
+		message := fmt.Sprintf("the host %q is not this server: use 127.0.0.1 or localhost", r.Host)
+		return forbiddenError(message)
 	case h.options.Token == "" || isPublic(r.URL.Path):
 		return nil
 	}
@@ -33,27 +38,34 @@ func (h *Handler) checkAccess(r *http.Request) error {
 	return nil
 }
 
+// forbiddenError returns the error 403 with a message that names no object.
 func forbiddenError(message string) error {
-	const isUnexpectedResponse = true
 	return apierrors.NewGenericServerResponse(
-		http.StatusForbidden, "", schema.GroupResource{}, "", message, 0, isUnexpectedResponse)
+		http.StatusForbidden, "", schema.GroupResource{}, "", message,
+		0 /* retryAfterSeconds */, true, /* isUnexpectedResponse */
+	)
 }
 
 // isCrossOrigin reports whether a browser sent a request for a page of another
 // origin.
 func isCrossOrigin(r *http.Request) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
+		// "none" means that the user started the request, as by typing its URL.
 		return site != "same-origin" && site != "none"
 	}
 
 	// Not every browser sends Sec-Fetch-Site, so fall back on the origin.
 	origin := r.Header.Get("Origin")
+	if origin == "" {
+		return false
+	}
 	u, err := url.Parse(origin)
-	return origin != "" && (err != nil || u.Host != r.Host)
+	return err != nil || u.Host != r.Host
 }
 
 // isDNSRebinding reports whether a request to a loopback address names another
-// host. A web page of that host could send it (DNS rebinding).
+// host. A web page can send such a request by making its own host name resolve
+// to 127.0.0.1, and the browser then regards it as same-origin.
 func isDNSRebinding(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if !ok || !local.IP.IsLoopback() {
@@ -61,11 +73,12 @@ func isDNSRebinding(r *http.Request) bool {
 	}
 
 	name := (&url.URL{Host: r.Host}).Hostname()
-	return name != "localhost" && !strings.HasSuffix(name, ".localhost") && net.ParseIP(name) == nil
+	isLocalhost := name == "localhost" || strings.HasSuffix(name, ".localhost")
+	return !isLocalhost && net.ParseIP(name) == nil
 }
 
 // isPublic reports whether a real server answers a path without credentials.
 func isPublic(path string) bool {
 	first, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	return first == "healthz" || first == "livez" || first == "readyz" || path == "/version"
+	return isHealthCheck(first) || path == "/version"
 }

@@ -20,31 +20,37 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// maxBody is the API's size limit of a request's body, in bytes.
-const maxBody = 3 << 20
+// This file reads the bodies of requests, and decodes the objects in them. The
+// functions that take a ResponseWriter use it only to add warnings, such as
+// those about unknown fields.
+
+// maxBodySize is the API's size limit of a request's body, in bytes.
+const maxBodySize = 3 << 20
 
 // readBody reads the body of a request. It fails if that is longer than
-// maxBody.
+// maxBodySize.
 func readBody(r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxBodySize+1))
 	if err != nil {
 		return nil, service.BadRequest("reading the body: %v", err)
 	}
-	if len(body) > maxBody {
-		return nil, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf("limit is %d", maxBody))
+	if len(body) > maxBodySize {
+		return nil, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf("limit is %d", maxBodySize))
 	}
 	return body, nil
 }
 
-// bufferBody reads the whole body of a request that a fault delays. Only then does
-// net/http notice that an HTTP/1.1 client has disconnected. bufferBody keeps as
-// many bytes as readBody needs. It fails if the connection breaks.
+// bufferBody reads the whole body of a request, and replaces r.Body with a copy
+// of as many bytes as readBody needs. It fails if the connection breaks.
+//
+// It is called before a request waits, because net/http notices that an
+// HTTP/1.1 client disconnected only once the body was read.
 func bufferBody(r *http.Request) error {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil
 	}
 
-	kept, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	kept, err := io.ReadAll(io.LimitReader(r.Body, maxBodySize+1))
 	if err == nil {
 		_, err = io.Copy(io.Discard, r.Body)
 	}
@@ -61,8 +67,8 @@ func (h *Handler) readObject(
 	return h.readObjectOfKind(w, r, k.GVK, object.AcceptedMediaTypes(k))
 }
 
-// readObjectOfKind reads the body, which must have one of the given media
-// types.
+// readObjectOfKind reads the body as an object of the kind gvk. The body must
+// have one of the given media types.
 func (h *Handler) readObjectOfKind(
 	w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string,
 ) (runtime.Object, error) {
@@ -101,18 +107,17 @@ func readAs[T runtime.Object](
 	if err != nil {
 		return typed, err
 	}
-	return castObject[T](obj, gvk.Kind)
-}
 
-func castObject[T runtime.Object](obj runtime.Object, kind string) (T, error) {
 	typed, ok := obj.(T)
 	if !ok {
-		return typed, service.BadRequest("expected input object type to be %s, but %T", kind, obj)
+		const message = "expected input object type to be %s, but %T"
+		return typed, service.BadRequest(message, gvk.Kind, obj)
 	}
 	return typed, nil
 }
 
-// requestMediaType returns the media type of a request's body; none means JSON.
+// requestMediaType returns the media type of a request's body, which must be
+// one of types. A body without a Content-Type is taken to be JSON.
 func requestMediaType(r *http.Request, types []string) (string, error) {
 	header := r.Header.Get("Content-Type")
 	if header == "" {
@@ -126,6 +131,7 @@ func requestMediaType(r *http.Request, types []string) (string, error) {
 	return mediaType, nil
 }
 
+// unsupportedMediaError returns the error 415, which lists the accepted types.
 func unsupportedMediaError(types []string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
 		Status: metav1.StatusFailure,

@@ -2,14 +2,21 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
 
 	discoveryv2 "k8s.io/api/apidiscovery/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
+	"github.com/gocampus/hark/harktest/internal/object"
 )
+
+// This file serves discovery, from which clients learn the server's groups,
+// versions and resources. There are two formats. In the aggregated one, /api
+// describes the whole core group, and /apis all other groups. In the older one,
+// these paths list only groups and versions, and the client asks for the
+// resources of each version separately.
 
 // rootPaths returns the paths that a request for "/" lists.
 func (h *Handler) rootPaths() []string {
@@ -24,6 +31,7 @@ func (h *Handler) rootPaths() []string {
 	return paths
 }
 
+// versionPath returns the path of a group's version, without a leading slash.
 func versionPath(group, version string) string {
 	if group == "" {
 		return "api/" + version
@@ -31,67 +39,88 @@ func versionPath(group, version string) string {
 	return "apis/" + group + "/" + version
 }
 
-// serveGroups answers /api and /apis. The response is aggregated if the client
-// accepts that.
-func (h *Handler) serveGroups(w http.ResponseWriter, r *http.Request, core bool) error {
-	aggregatedType := aggregatedContentType(r)
-	if aggregatedType != "" && !h.options.NoAggregatedDiscovery {
-		list := &discoveryv2.APIGroupDiscoveryList{
-			TypeMeta: metav1.TypeMeta{
-				APIVersion: "apidiscovery.k8s.io/v2",
-				Kind:       "APIGroupDiscoveryList",
-			},
-		}
-		for _, g := range h.service.Kinds().Groups() {
-			if (g.Name == "") == core {
-				list.Items = append(list.Items, aggregatedGroup(g))
+// kindsAt returns the kinds that are served at a path such as "apis/apps/v1".
+func (h *Handler) kindsAt(path string) (kinds []*kind.Kind, found bool) {
+	for _, g := range h.service.Kinds().Groups() {
+		for _, v := range g.Versions {
+			if versionPath(g.Name, v.Name) == path {
+				return v.Kinds, true
 			}
 		}
-		return writeAggregated(w, list, aggregatedType)
+	}
+	return nil, false
+}
+
+// serveCoreVersions answers /api.
+func (h *Handler) serveCoreVersions(w http.ResponseWriter, r *http.Request) error {
+	if h.usesAggregatedDiscovery(r) {
+		return h.writeAggregated(w, isCoreGroup)
 	}
 
-	if core {
-		versions := &metav1.APIVersions{
-			Versions: []string{"v1"},
-			ServerAddressByClientCIDRs: []metav1.ServerAddressByClientCIDR{
-				{ClientCIDR: "0.0.0.0/0", ServerAddress: r.Host},
-			},
-		}
-		return h.writeObject(
-			w, r, http.StatusOK, schema.GroupVersionKind{Kind: "APIVersions"}, versions)
+	versions := &metav1.APIVersions{
+		Versions: []string{"v1"},
+		ServerAddressByClientCIDRs: []metav1.ServerAddressByClientCIDR{
+			{ClientCIDR: "0.0.0.0/0", ServerAddress: r.Host},
+		},
+	}
+	gvk := schema.GroupVersionKind{Kind: "APIVersions"}
+	return h.writeObject(w, r, http.StatusOK, gvk, versions)
+}
+
+// serveNamedGroups answers /apis.
+func (h *Handler) serveNamedGroups(w http.ResponseWriter, r *http.Request) error {
+	if h.usesAggregatedDiscovery(r) {
+		return h.writeAggregated(w, isNamedGroup)
 	}
 
 	list := &metav1.APIGroupList{Groups: []metav1.APIGroup{}}
 	for _, g := range h.service.Kinds().Groups() {
-		if g.Name != "" {
+		if isNamedGroup(g) {
 			list.Groups = append(list.Groups, apiGroup(g))
 		}
 	}
-	return h.writeObject(
-		w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroupList"}, list)
+	gvk := schema.GroupVersionKind{Version: "v1", Kind: "APIGroupList"}
+	return h.writeObject(w, r, http.StatusOK, gvk, list)
 }
 
-// aggregatedContentType returns the content type of an aggregated response, or "".
-func aggregatedContentType(r *http.Request) string {
-	for _, c := range parseAccept(r.Header.Get("Accept")) {
-		wantsAggregated := c.params["as"] == "APIGroupDiscoveryList" &&
-			c.params["g"] == "apidiscovery.k8s.io" && c.params["v"] == "v2"
-		if wantsAggregated && c.mediaType == "application/json" {
-			return "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+func isCoreGroup(g kind.Group) bool  { return g.Name == "" }
+func isNamedGroup(g kind.Group) bool { return g.Name != "" }
+
+// aggregatedContentType is the content type of aggregated discovery.
+const aggregatedContentType = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+
+var aggregatedKind = discoveryv2.SchemeGroupVersion.WithKind("APIGroupDiscoveryList")
+
+// usesAggregatedDiscovery reports whether both the server and the client
+// support the aggregated format.
+func (h *Handler) usesAggregatedDiscovery(r *http.Request) bool {
+	if h.options.NoAggregatedDiscovery {
+		return false
+	}
+	return slices.ContainsFunc(parseAccept(r.Header.Get("Accept")), func(c acceptClause) bool {
+		gvk := schema.GroupVersionKind{
+			Group:   c.params["g"],
+			Version: c.params["v"],
+			Kind:    c.params["as"],
+		}
+		return c.mediaType == object.MediaJSON && gvk == aggregatedKind
+	})
+}
+
+// writeAggregated describes the included groups in the aggregated format.
+func (h *Handler) writeAggregated(w http.ResponseWriter, include func(kind.Group) bool) error {
+	list := &discoveryv2.APIGroupDiscoveryList{}
+	for _, g := range h.service.Kinds().Groups() {
+		if include(g) {
+			list.Items = append(list.Items, aggregatedGroup(g))
 		}
 	}
-	return ""
-}
-
-func writeAggregated(w http.ResponseWriter, list runtime.Object, contentType string) error {
-	const protobuf = false
-	body, err := encodeObject(
-		discoveryv2.SchemeGroupVersion.WithKind("APIGroupDiscoveryList"), list, protobuf)
+	body, err := encodeObject(aggregatedKind, list, object.MediaJSON)
 	if err != nil {
 		return err
 	}
 
-	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Content-Type", aggregatedContentType)
 	w.Header().Add("Vary", "Accept")
 	_, _ = w.Write(body)
 	return nil
@@ -113,6 +142,8 @@ func aggregatedGroup(g kind.Group) discoveryv2.APIGroupDiscovery {
 	return group
 }
 
+// aggregatedResource describes a kind and its subresources in the format of
+// aggregated discovery.
 func aggregatedResource(k *kind.Kind) discoveryv2.APIResourceDiscovery {
 	resource := discoveryv2.APIResourceDiscovery{
 		Resource:         k.Plural,
@@ -135,8 +166,8 @@ func aggregatedResource(k *kind.Kind) discoveryv2.APIResourceDiscovery {
 	return resource
 }
 
-// responseKind returns the kind that discovery lists for a resource. The group and
-// version are empty if they are those of the resource's list.
+// responseKind returns gvk as discovery lists it for k or a subresource of k.
+// The group and version are left out if they are those of k.
 func responseKind(k *kind.Kind, gvk schema.GroupVersionKind) *metav1.GroupVersionKind {
 	if gvk.GroupVersion() == k.GVK.GroupVersion() {
 		return &metav1.GroupVersionKind{Kind: gvk.Kind}
@@ -153,18 +184,17 @@ func apiGroup(g kind.Group) metav1.APIGroup {
 			Version:      v.Name,
 		})
 	}
-	group.PreferredVersion = group.Versions[0]
+	group.PreferredVersion = group.Versions[0] // kind.Group lists it first
 	return group
 }
 
 // serveGroup answers /apis/GROUP.
 func (h *Handler) serveGroup(w http.ResponseWriter, r *http.Request, name string) error {
 	for _, g := range h.service.Kinds().Groups() {
-		if g.Name == name && name != "" {
+		if g.Name == name && isNamedGroup(g) {
 			group := apiGroup(g)
-			return h.writeObject(
-				w, r, http.StatusOK, schema.GroupVersionKind{Version: "v1", Kind: "APIGroup"},
-				&group)
+			gvk := schema.GroupVersionKind{Version: "v1", Kind: "APIGroup"}
+			return h.writeObject(w, r, http.StatusOK, gvk, &group)
 		}
 	}
 	http.NotFound(w, r)
@@ -175,33 +205,36 @@ func (h *Handler) serveGroup(w http.ResponseWriter, r *http.Request, name string
 func (h *Handler) serveResources(
 	w http.ResponseWriter, r *http.Request, group, version string,
 ) error {
-	for _, g := range h.service.Kinds().Groups() {
-		for _, v := range g.Versions {
-			if g.Name == group && v.Name == version {
-				list := &metav1.APIResourceList{
-					GroupVersion: schema.GroupVersion{Group: group, Version: version}.String(),
-				}
-				for _, k := range v.Kinds {
-					list.APIResources = append(list.APIResources, apiResources(k)...)
-				}
-				gvk := schema.GroupVersionKind{Version: "v1", Kind: "APIResourceList"}
-				if group == "" {
-					gvk.Version = "" // this list has no version in the old format
-				}
-				return h.writeObject(w, r, http.StatusOK, gvk, list)
-			}
-		}
+	kinds, found := h.kindsAt(versionPath(group, version))
+	if !found {
+		return h.serveUnknownResource(w, r, RequestInfo{Group: group})
 	}
 
-	return h.serveUnknownResource(w, r, RequestInfo{Group: group})
+	list := &metav1.APIResourceList{
+		GroupVersion: schema.GroupVersion{Group: group, Version: version}.String(),
+	}
+	for _, k := range kinds {
+		list.APIResources = append(list.APIResources, apiResources(k)...)
+	}
+
+	gvk := schema.GroupVersionKind{Version: "v1", Kind: "APIResourceList"}
+	if group == "" {
+		gvk.Version = "" // a real server sends /api/v1 without an apiVersion
+	}
+	return h.writeObject(w, r, http.StatusOK, gvk, list)
 }
 
 // apiResources describes a kind and its subresources in the format of
 // unaggregated discovery.
 func apiResources(k *kind.Kind) []metav1.APIResource {
 	resources := []metav1.APIResource{{
-		Name: k.Plural, SingularName: k.Singular, Namespaced: k.Namespaced, Kind: k.GVK.Kind,
-		Verbs: k.AllVerbs(), ShortNames: k.Short, Categories: k.Categories,
+		Name:         k.Plural,
+		SingularName: k.Singular,
+		Namespaced:   k.Namespaced,
+		Kind:         k.GVK.Kind,
+		Verbs:        k.AllVerbs(),
+		ShortNames:   k.Short,
+		Categories:   k.Categories,
 	}}
 
 	for _, s := range k.Subresources() {

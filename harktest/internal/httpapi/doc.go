@@ -1,4 +1,13 @@
-// Package httpapi serves the API over HTTP: it reads requests, asks package
-// service, and writes responses in the encoding and form that the client accepts.
-// It also carries out the faults that package fault decides on.
+// Package httpapi is the HTTP layer of harktest's API server. It reads requests,
+// calls package service, and writes responses in the format that the client
+// accepts. It also carries out the faults that package fault decides on.
+//
+// A request passes through these files:
+//
+//	handler.go, request.go        parse its path, and record it
+//	access.go                     check its origin and its token
+//	faults.go                     delay it or let it fail, if a test asked for that
+//	route.go                      find the function that serves it
+//	verbs.go, list.go, watch.go   call the service
+//	media.go, respond.go          choose a format, and write the response
 package httpapi

@@ -11,7 +11,12 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// appliedFault is a fault and the request that it applies to.
+// appliedFault is a fault that a test injected, together with a request that it
+// matches. harktest.Fault documents its fields. A fault is "lifted" when the
+// test removes it.
+//
+// This file carries out the faults that delay, fail or throttle a request.
+// Those that change the events of a watch are in watchfaults.go.
 type appliedFault struct {
 	fault.Effect
 	info RequestInfo
@@ -20,54 +25,60 @@ type appliedFault struct {
 // serveWithFaults carries out the faults that apply to a request. It serves the
 // request unless a fault has answered it.
 func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info RequestInfo) {
-	effects := h.matchFaults(r, info)
-	if slices.ContainsFunc(effects, appliedFault.delaysResponse) && bufferBody(r) != nil {
-		return // the client went away
+	faults := h.takeFaults(info)
+	if slices.ContainsFunc(faults, appliedFault.delaysResponse) {
+		// An unread body would hide that the client disconnects during the delay.
+		if err := bufferBody(r); err != nil {
+			return // the client went away
+		}
 	}
 
-	for i := range effects {
-		e := &effects[i]
-		if e.Delay > 0 && sleep.For(r.Context(), e.Delay) != nil {
-			return
+	for i := range faults {
+		f := &faults[i]
+		if f.Delay > 0 {
+			if err := sleep.For(r.Context(), f.Delay); err != nil {
+				return
+			}
 		}
 
 		// Silent watches and error events are left to applyInterruptFault, because
 		// they may begin after some events.
 		switch {
-		case e.Refuse:
-			abortConnection(w)
-		case e.Silent && info.Verb != "watch":
-			hangUntilLifted(r, e)
-		case e.status() != nil && !e.EventError:
-			h.writeError(w, r, &apierrors.StatusError{ErrStatus: *e.status()})
+		case f.Refuse:
+			abortConnection()
+		case f.Silent && info.Verb != "watch":
+			hangUntilLifted(r, f)
+		case f.status() != nil && !f.EventError:
+			h.writeError(w, r, &apierrors.StatusError{ErrStatus: *f.status()})
 			return
 		}
 
-		if e.BytesPerSecond > 0 || e.CutAfterBytes > 0 {
+		if f.BytesPerSecond > 0 || f.CutAfterBytes > 0 {
 			w = &throttledWriter{
 				ResponseWriter: w,
 				request:        r,
-				effect:         &e.Rule,
-				left:           e.CutAfterBytes,
+				rule:           &f.Rule,
+				left:           f.CutAfterBytes,
 			}
 		}
 	}
 
-	h.serve(w, r, info, effects)
+	h.serve(w, r, info, faults)
 }
 
-// matchFaults returns the faults that apply to a request.
-func (h *Handler) matchFaults(r *http.Request, info RequestInfo) []appliedFault {
+// takeFaults returns the faults that apply to a request. It counts the request
+// against their Skip and Times, so it must be called only once.
+func (h *Handler) takeFaults(info RequestInfo) []appliedFault {
 	if h.options.Faults == nil {
 		return nil
 	}
 
 	matched := h.options.Faults.Apply(info.faultRequest())
-	effects := make([]appliedFault, len(matched))
-	for i, m := range matched {
-		effects[i] = appliedFault{m, info}
+	faults := make([]appliedFault, len(matched))
+	for i, effect := range matched {
+		faults[i] = appliedFault{Effect: effect, info: info}
 	}
-	return effects
+	return faults
 }
 
 // faultRequest returns the properties of the request that a fault can select.
@@ -83,39 +94,43 @@ func (i RequestInfo) faultRequest() fault.Request {
 }
 
 // delaysResponse reports whether the fault delays the response.
-func (e appliedFault) delaysResponse() bool { return e.Silent || e.Delay > 0 || e.BytesPerSecond > 0 }
+func (f appliedFault) delaysResponse() bool {
+	return f.Silent || f.Delay > 0 || f.BytesPerSecond > 0
+}
 
-// abortConnection closes the connection without a response.
-func abortConnection(http.ResponseWriter) { panic(http.ErrAbortHandler) }
+// abortConnection breaks off the response. It does not return, but panics with
+// the value that tells net/http to do so without logging.
+func abortConnection() { panic(http.ErrAbortHandler) }
 
 // hangUntilLifted blocks until the client gives up or the fault is lifted, and
 // then closes the connection.
-func hangUntilLifted(r *http.Request, e *appliedFault) {
+func hangUntilLifted(r *http.Request, f *appliedFault) {
 	select {
 	case <-r.Context().Done():
-	case <-e.Lifted():
+	case <-f.Lifted():
 	}
-	panic(http.ErrAbortHandler)
+	abortConnection()
 }
 
 // removalDelay returns a function that waits for the RemovalDelay of the
-// faults, or nil if they have none. If the client gives up, the function closes
-// the connection, and the object stays.
-func removalDelay(r *http.Request, effects []appliedFault) func() {
-	if !slices.ContainsFunc(effects, func(e appliedFault) bool { return e.RemovalDelay > 0 }) {
+// faults, or nil if they have none. The service calls it before it removes an
+// object. If the client gives up, the function aborts the request, and the
+// object stays.
+func removalDelay(r *http.Request, faults []appliedFault) func() {
+	if !slices.ContainsFunc(faults, func(f appliedFault) bool { return f.RemovalDelay > 0 }) {
 		return nil
 	}
 
 	return func() {
-		for _, e := range effects {
-			if e.RemovalDelay == 0 {
+		for _, f := range faults {
+			if f.RemovalDelay == 0 {
 				continue
 			}
 			select {
-			case <-time.After(e.RemovalDelay):
-			case <-e.Lifted():
+			case <-time.After(f.RemovalDelay):
+			case <-f.Lifted():
 			case <-r.Context().Done():
-				panic(http.ErrAbortHandler)
+				abortConnection()
 			}
 		}
 	}
@@ -125,8 +140,8 @@ func removalDelay(r *http.Request, effects []appliedFault) func() {
 type throttledWriter struct {
 	http.ResponseWriter
 	request *http.Request
-	effect  *fault.Rule
-	left    int // bytes until the connection breaks
+	rule    *fault.Rule
+	left    int // bytes until the connection breaks, if CutAfterBytes is set
 }
 
 // Unwrap lets http.ResponseController reach the connection.
@@ -135,38 +150,57 @@ func (w *throttledWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter
 // ticksPerSecond is the number of pieces in which a second's bytes are sent.
 const ticksPerSecond = 20
 
-// Write implements io.Writer.
+// Write sends data in pieces, at the rate that the rule allows.
 func (w *throttledWriter) Write(data []byte) (int, error) {
 	written := 0
 	for len(data) > 0 {
-		piece := data
-		if rate := w.effect.BytesPerSecond; rate > 0 {
-			piece = data[:min(len(data), max(rate/ticksPerSecond, 1))]
-			pause := time.Duration(len(piece)) * time.Second / time.Duration(rate)
-			if sleep.For(w.request.Context(), pause) != nil {
-				return written, w.request.Context().Err()
-			}
-		}
-
-		cut := w.effect.CutAfterBytes > 0 && len(piece) >= w.left
-		if cut {
-			piece = piece[:w.left]
-		}
-		n, err := w.ResponseWriter.Write(piece)
-		written += n
-		w.left -= n
-		data = data[len(piece):]
-
-		// Without a flush, the piece would wait in the buffer of net/http.
-		if cut || w.effect.BytesPerSecond > 0 {
-			_ = http.NewResponseController(w.ResponseWriter).Flush()
-		}
-		if cut {
-			panic(http.ErrAbortHandler)
-		}
+		piece, err := w.waitForPiece(data)
 		if err != nil {
 			return written, err
 		}
+
+		n, err := w.writePiece(piece)
+		written += n
+		if err != nil {
+			return written, err
+		}
+		data = data[len(piece):]
 	}
 	return written, nil
+}
+
+// waitForPiece returns the prefix of data to send next, after sleeping for as
+// long as its transfer would take. It fails if the client gives up.
+func (w *throttledWriter) waitForPiece(data []byte) ([]byte, error) {
+	rate := w.rule.BytesPerSecond
+	if rate <= 0 {
+		return data, nil
+	}
+
+	size := min(len(data), max(rate/ticksPerSecond, 1))
+	pause := time.Duration(size) * time.Second / time.Duration(rate)
+	ctx := w.request.Context()
+	if err := sleep.For(ctx, pause); err != nil {
+		return nil, ctx.Err()
+	}
+	return data[:size], nil
+}
+
+// writePiece sends a piece, and breaks the connection at CutAfterBytes.
+func (w *throttledWriter) writePiece(piece []byte) (int, error) {
+	cut := w.rule.CutAfterBytes > 0 && len(piece) >= w.left
+	if cut {
+		piece = piece[:w.left]
+	}
+	n, err := w.ResponseWriter.Write(piece)
+	w.left -= n
+
+	// Without a flush, the piece would wait in the buffer of net/http.
+	if cut || w.rule.BytesPerSecond > 0 {
+		_ = http.NewResponseController(w.ResponseWriter).Flush()
+	}
+	if cut {
+		abortConnection()
+	}
+	return n, err
 }

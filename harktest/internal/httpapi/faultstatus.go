@@ -14,15 +14,21 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// status returns the Status to answer, or nil.
-func (e *appliedFault) status() *metav1.Status {
-	code := e.Code
-	if code == 0 && (e.Status != nil || e.EventError) {
-		code = http.StatusInternalServerError
+// This file builds the errors of injected faults. A test usually specifies only
+// a status code, but clients also look at the reason, the message and the
+// details. So these are filled in as a real server would.
+
+// status returns the Status with which the fault answers its request, or nil if
+// it causes no error. The fault's own Status takes precedence over its Code,
+// and the default code is 500.
+func (f *appliedFault) status() *metav1.Status {
+	code := f.Code
+	if f.Status != nil || f.EventError {
+		code = cmp.Or(code, http.StatusInternalServerError)
 	}
 
-	if e.Status != nil {
-		status := e.Status.DeepCopy()
+	if f.Status != nil {
+		status := f.Status.DeepCopy()
 		status.Code = cmp.Or(status.Code, int32(code))
 		return status
 	}
@@ -31,14 +37,10 @@ func (e *appliedFault) status() *metav1.Status {
 	}
 
 	// Retry-After counts whole seconds, so round up.
-	seconds := int((e.RetryAfter + time.Second - 1) / time.Second)
-	status := e.statusFor(code, seconds)
-	if e.Message != "" {
-		status.Message = e.Message
-	}
-	if e.Reason != "" {
-		status.Reason = e.Reason
-	}
+	seconds := int((f.RetryAfter + time.Second - 1) / time.Second)
+	status := &f.info.typicalError(code, seconds).ErrStatus
+	status.Message = cmp.Or(f.Message, status.Message)
+	status.Reason = cmp.Or(f.Reason, status.Reason)
 	if seconds > 0 {
 		if status.Details == nil {
 			status.Details = &metav1.StatusDetails{}
@@ -48,44 +50,45 @@ func (e *appliedFault) status() *metav1.Status {
 	return status
 }
 
-// statusFor returns the API's Status for a code.
-func (e *appliedFault) statusFor(code, seconds int) *metav1.Status {
-	i := e.info
+// typicalError returns an error with the given code that a real server might
+// send for the request. seconds is the time after which the client may retry.
+func (i RequestInfo) typicalError(code, seconds int) *apierrors.StatusError {
 	resource := schema.GroupResource{Group: i.Group, Resource: i.Resource}
-	var err *apierrors.StatusError
+
 	switch {
 	case code == http.StatusUnauthorized:
-		err = apierrors.NewUnauthorized("Unauthorized")
+		return apierrors.NewUnauthorized("Unauthorized")
 	case code == http.StatusForbidden:
-		err = apierrors.NewForbidden(resource, i.Name, i.forbiddenMessage())
+		return apierrors.NewForbidden(resource, i.Name, i.authorizerError())
 	case code == http.StatusNotFound && i.Name != "":
-		err = apierrors.NewNotFound(resource, i.Name)
+		return apierrors.NewNotFound(resource, i.Name)
 	case code == http.StatusConflict && i.Verb == "create":
-		err = apierrors.NewAlreadyExists(resource, i.Name)
+		return apierrors.NewAlreadyExists(resource, i.Name)
 	case code == http.StatusConflict:
-		err = apierrors.NewConflict(resource, i.Name, service.ErrModified)
+		return apierrors.NewConflict(resource, i.Name, service.ErrModified)
 	case code == http.StatusGone:
-		err = apierrors.NewResourceExpired("The resourceVersion for the provided list is too old.")
+		return apierrors.NewResourceExpired("The resourceVersion for the provided list is too old.")
 	case code == http.StatusTooManyRequests:
-		err = apierrors.NewTooManyRequests("please try again later", seconds)
+		return apierrors.NewTooManyRequests("please try again later", seconds)
 	case code == http.StatusInternalServerError:
-		err = apierrors.NewInternalError(errInjected)
+		return apierrors.NewInternalError(errInjected)
 	case code == http.StatusServiceUnavailable:
-		err = apierrors.NewServiceUnavailable("apiserver is shutting down")
+		return apierrors.NewServiceUnavailable("apiserver is shutting down")
 	case code == http.StatusGatewayTimeout:
-		err = apierrors.NewTimeoutError(
-			"request did not complete within the allotted timeout", seconds)
-	default:
-		err = apierrors.NewGenericServerResponse(code, i.Verb, resource, i.Name, "", seconds, false)
+		const message = "request did not complete within the allotted timeout"
+		return apierrors.NewTimeoutError(message, seconds)
 	}
-	return &err.ErrStatus
+	return apierrors.NewGenericServerResponse(
+		code, i.Verb, resource, i.Name, "", seconds, false, /* isUnexpectedResponse */
+	)
 }
 
+// errInjected is the cause that an injected error 500 names.
 var errInjected = errors.New("injected fault")
 
-// forbiddenMessage returns the message of the API's authorizer for a forbidden
-// request.
-func (i RequestInfo) forbiddenMessage() error {
+// authorizerError returns the reason that the API's authorizer states for a
+// forbidden request.
+func (i RequestInfo) authorizerError() error {
 	resource := i.Resource
 	if i.Subresource != "" {
 		resource += "/" + i.Subresource

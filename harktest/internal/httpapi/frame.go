@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/binary"
 	"net/http"
+	"strconv"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -12,56 +13,66 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// frameEncoder encodes the events of one watch.
+// frameEncoder encodes the events of one watch for watchWriter. A frame is one
+// event on the wire. In JSON it is a line:
+//
+//	{"type":"ADDED","object":{…}}
+//
+// In protobuf it is a metav1.WatchEvent, preceded by its length in four bytes.
+// Each method appends a frame to dst and returns the extended slice.
 type frameEncoder struct {
 	request *http.Request
 	kind    *kind.Kind
-	media   responseFormat
-
-	// columnsSent is set after the first event. Only that one has the column
-	// definitions of a table.
-	columnsSent bool
+	format  responseFormat // appendEvent sets its omitColumns
 }
 
-// appendEvent appends the frame of a change.
-func (f *frameEncoder) appendEvent(dst []byte, t watch.EventType, v *object.Version) ([]byte, error) {
-	body, err := encodeNegotiated(f.request, f.media, f.kind, v, !f.columnsSent)
+// appendEvent appends an event that carries an object of the watched kind.
+func (f *frameEncoder) appendEvent(
+	dst []byte, t watch.EventType, v *object.Version,
+) ([]byte, error) {
+	body, err := encodeNegotiated(f.request, f.format, f.kind, v)
 	if err != nil {
 		return dst, err
 	}
-	f.columnsSent = true
+
+	// Only the first event contains the column definitions of a table.
+	f.format.omitColumns = true
 	return f.appendFrame(dst, t, body)
 }
 
-// appendFrame appends the frame of an encoded document. In protobuf it begins
-// with its length.
+// appendFrame appends an event whose object is already encoded.
 func (f *frameEncoder) appendFrame(dst []byte, t watch.EventType, body []byte) ([]byte, error) {
-	if f.media.isProtobuf() {
+	if f.format.isProtobuf() {
 		event := metav1.WatchEvent{Type: string(t), Object: runtime.RawExtension{Raw: body}}
 		raw, err := event.Marshal()
-		return append(binary.BigEndian.AppendUint32(dst, uint32(len(raw))), raw...), err
+		dst = binary.BigEndian.AppendUint32(dst, uint32(len(raw)))
+		return append(dst, raw...), err
 	}
 
-	dst = append(append(dst, `{"type":"`...), t...)
-	dst = append(append(dst, `","object":`...), body...)
+	dst = append(dst, `{"type":"`...)
+	dst = append(dst, t...)
+	dst = append(dst, `","object":`...)
+	dst = append(dst, body...)
 	return append(dst, '}', '\n'), nil
 }
 
-// appendBookmark appends a bookmark at a version; end marks the end of the
-// initial events (KEP-3157).
-func (f *frameEncoder) appendBookmark(dst []byte, version uint64, end bool) ([]byte, error) {
+// appendBookmark appends a BOOKMARK event. Its object is empty, except for the
+// resourceVersion and the annotations, which may be nil.
+func (f *frameEncoder) appendBookmark(
+	dst []byte, version uint64, annotations map[string]string,
+) ([]byte, error) {
 	obj := f.kind.New()
-	m := obj.(metav1.Object) // every registered kind has metadata
-	m.SetResourceVersion(formatResourceVersion(version))
-	if end {
-		m.SetAnnotations(map[string]string{metav1.InitialEventsAnnotationKey: "true"})
+	meta := obj.(metav1.Object) // every registered kind has metadata
+	meta.SetResourceVersion(strconv.FormatUint(version, 10))
+	if annotations != nil {
+		meta.SetAnnotations(annotations)
 	}
 	return f.appendEvent(dst, watch.Bookmark, object.New(f.kind, obj))
 }
 
 // appendError appends an ERROR event.
 func (f *frameEncoder) appendError(dst []byte, status *metav1.Status) ([]byte, error) {
-	body, err := encodeObject(statusKind, status, f.media.isProtobuf())
+	body, err := encodeObject(statusKind, status, f.format.encoding)
 	if err != nil {
 		return dst, err
 	}

@@ -21,26 +21,30 @@ type Options struct {
 	// WatchLag is the maximum number of unread events of a watch; 0 means as many as
 	// the history keeps.
 	WatchLag int
+
 	// NoCompression turns off the compression of lists.
 	NoCompression bool
 	// NoStreamingLists refuses sendInitialEvents, as servers before 1.32 did.
 	NoStreamingLists bool
-	// Token is the bearer token that requests must carry; "" for none.
-	Token string
 	// NoAggregatedDiscovery answers discovery by group and version only.
 	NoAggregatedDiscovery bool
+
+	// Token is the bearer token that requests must carry; "" for none.
+	Token string
 	// Version is the response to /version.
 	Version version.Info
+
 	// Faults holds the faults to inject. It may be nil.
 	Faults *fault.Set
-	// Record is called when a request arrives. It returns a function that is
-	// called when the response begins, and again with ended set when the request
-	// is complete. code is the response's status code, or 0 if there was no
-	// response. All calls come from the goroutine that serves the request.
+	// Record, if set, is called when a request arrives. It returns a function that
+	// is called when the response begins, and again with ended set when the
+	// request is complete. code is the response's status code, or 0 if there was
+	// no response. All calls come from the goroutine that serves the request.
 	Record func(r *http.Request, info RequestInfo) func(code int, ended bool)
 }
 
-// Handler serves the API. It is safe for concurrent use.
+// Handler serves the Kubernetes API from a service.Service, which holds the
+// objects. It is safe for concurrent use.
 type Handler struct {
 	service *service.Service
 	options Options
@@ -51,7 +55,7 @@ type Handler struct {
 	closing chan struct{}
 }
 
-// New returns a handler over a service.
+// New returns a Handler that serves the objects of s.
 func New(s *service.Service, o Options) *Handler {
 	return &Handler{service: s, options: o, closing: make(chan struct{})}
 }
@@ -73,16 +77,17 @@ func (h *Handler) watchesClosed() <-chan struct{} {
 	return h.closing
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP records a request, checks that it is allowed, and serves it with
+// the injected faults that match it.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	info := parseRequestInfo(r, r.URL.Query())
+	info := InfoOf(r)
 	recorder := &statusRecorder{ResponseWriter: w, onStatus: func(int, bool) {}}
 	if h.options.Record != nil {
 		recorder.onStatus = h.options.Record(r, info)
 	}
 
 	// The call is deferred because faults abort a request by panicking.
-	defer func() { recorder.onStatus(recorder.code, true /* ended */) }()
+	defer recorder.end()
 
 	if err := h.checkAccess(r); err != nil {
 		h.writeError(recorder, r, err)
@@ -91,17 +96,26 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.serveWithFaults(recorder, r, info)
 }
 
-// statusRecorder notes the status code of a response.
+// statusRecorder is a ResponseWriter that reports the progress of a response to
+// the function that Options.Record returned.
 type statusRecorder struct {
 	http.ResponseWriter
-	code     int
 	onStatus func(code int, ended bool)
+
+	code  int  // 0 until the header is written
+	ended bool // the request is complete
+}
+
+// end records that the request is complete.
+func (w *statusRecorder) end() {
+	w.ended = true
+	w.onStatus(w.code, w.ended)
 }
 
 // WriteHeader implements http.ResponseWriter.
 func (w *statusRecorder) WriteHeader(code int) {
 	w.code = code
-	w.onStatus(code, false /* ended */)
+	w.onStatus(w.code, w.ended)
 	w.ResponseWriter.WriteHeader(code)
 }
 

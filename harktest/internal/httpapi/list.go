@@ -19,6 +19,11 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// This file serves lists. Each stored object caches its encodings, so a list in
+// compact JSON or protobuf is not marshaled as a whole. The cached bytes of its
+// items are streamed to the client, with the rest of the list written around
+// them.
+
 func (h *Handler) serveList(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	o, err := parseListOptions(r)
 	if err != nil {
@@ -31,31 +36,32 @@ func (h *Handler) serveList(w http.ResponseWriter, r *http.Request, t service.Ta
 	return h.writeList(w, r, t.Kind, list)
 }
 
-// writeList writes a list from the encoded bytes of its items.
+// writeList writes a list in the format that the client accepts.
 func (h *Handler) writeList(
 	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List,
 ) error {
-	m, err := negotiateList(r, k)
+	format, err := negotiateList(r, k)
 	if err != nil {
 		return err
 	}
 
 	switch {
-	case m.form == asTable:
-		return writeTable(w, r, k, list, m)
-	case m.form == asPartials:
-		return writeMetadataList(w, list, m)
-	case m.isProtobuf():
-		return h.streamProtobuf(w, r, k, list, m)
-	case m.encoding == object.MediaYAML || m.pretty:
+	case format.form == asTable:
+		return writeTable(w, r, k, list, format)
+	case format.form == asMetadataList:
+		return writeMetadataList(w, list, format)
+	case format.isProtobuf():
+		return h.streamProtobuf(w, r, k, list, format)
+	case format.encoding == object.MediaYAML || format.pretty:
+		// writeBody needs the whole document to convert or indent it.
 		var body bytes.Buffer
 		if err := writeJSONList(&body, k, list); err != nil {
 			return err
 		}
-		writeBody(w, http.StatusOK, m, body.Bytes())
+		writeBody(w, http.StatusOK, format, body.Bytes())
 		return nil
 	}
-	return h.streamJSON(w, r, k, list, m)
+	return h.streamJSON(w, r, k, list, format)
 }
 
 func listMeta(list *service.List) metav1.ListMeta {
@@ -72,7 +78,7 @@ func listKind(k *kind.Kind) schema.GroupVersionKind {
 
 // streamJSON writes a list item by item, without assembling it in memory.
 func (h *Handler) streamJSON(
-	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat,
+	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, format responseFormat,
 ) error {
 	// Encode all items before the header is sent, while an error can still be
 	// reported. The size decides on compression, and the encodings are cached.
@@ -85,7 +91,7 @@ func (h *Handler) streamJSON(
 		size += len(raw)
 	}
 
-	out, finish := h.beginCompressibleResponse(w, r, m, size)
+	out, finish := h.beginCompressibleResponse(w, r, format, size)
 	// All items were encoded above, so an error means that the client has
 	// disconnected.
 	_ = writeJSONList(out, k, list)
@@ -96,18 +102,10 @@ func (h *Handler) streamJSON(
 
 // writeJSONList writes a list as compact JSON.
 func writeJSONList(out io.Writer, k *kind.Kind, list *service.List) error {
-	head, err := json.Marshal(listMeta(list))
+	opening, err := jsonListOpening(k, list)
 	if err != nil {
 		return err
 	}
-
-	// A real server includes the empty token in lists of custom resources.
-	if k.Custom && list.Continue == "" {
-		head = append([]byte(`{"continue":"",`), head[1:]...)
-	}
-	gvk := listKind(k)
-	opening := `{"kind":"` + gvk.Kind + `","apiVersion":"` + gvk.GroupVersion().String() +
-		`","metadata":` + string(head) + `,"items":[`
 	if _, err := io.WriteString(out, opening); err != nil {
 		return err
 	}
@@ -129,36 +127,59 @@ func writeJSONList(out io.Writer, k *kind.Kind, list *service.List) error {
 	return err
 }
 
-// streamProtobuf writes a list as the message that all lists share: metadata in
-// field 1, items in field 2.
+// jsonListOpening returns the JSON that precedes the first item of a list.
+func jsonListOpening(k *kind.Kind, list *service.List) (string, error) {
+	meta, err := json.Marshal(listMeta(list))
+	if err != nil {
+		return "", err
+	}
+
+	// A real server includes the empty token in lists of custom resources.
+	if k.Custom && list.Continue == "" {
+		meta = append([]byte(`{"continue":"",`), meta[len("{"):]...)
+	}
+
+	gvk := listKind(k)
+	return `{"kind":"` + gvk.Kind + `","apiVersion":"` + gvk.GroupVersion().String() +
+		`","metadata":` + string(meta) + `,"items":[`, nil
+}
+
+// The protobuf field numbers that the lists of all kinds share.
+const (
+	listMetadataField = 1
+	listItemsField    = 2
+)
+
+// streamProtobuf is like streamJSON, for protobuf.
 func (h *Handler) streamProtobuf(
-	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat,
+	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, format responseFormat,
 ) error {
 	meta := listMeta(list)
-	head, err := meta.Marshal()
+	rawMeta, err := meta.Marshal()
 	if err != nil {
 		return err
 	}
 
 	// The envelope states the size of the list, so all items are encoded first.
-	size := protowire.SizeTag(1) + protowire.SizeBytes(len(head))
+	size := protowire.SizeTag(listMetadataField) + protowire.SizeBytes(len(rawMeta))
 	for _, record := range list.Records {
 		raw, err := record.Value.Protobuf(k)
 		if err != nil {
 			return err
 		}
-		size += protowire.SizeTag(2) + protowire.SizeBytes(len(raw))
+		size += protowire.SizeTag(listItemsField) + protowire.SizeBytes(len(raw))
 	}
 
-	out, finish := h.beginCompressibleResponse(w, r, m, size)
+	out, finish := h.beginCompressibleResponse(w, r, format, size)
 	prefix := object.AppendEnvelopeHeader(nil, listKind(k), size)
-	prefix = protowire.AppendBytes(protowire.AppendTag(prefix, 1, protowire.BytesType), head)
+	prefix = protowire.AppendTag(prefix, listMetadataField, protowire.BytesType)
+	prefix = protowire.AppendBytes(prefix, rawMeta)
 	_, _ = out.Write(prefix)
 
 	for _, record := range list.Records {
 		raw, _ := record.Value.Protobuf(k) // it was encoded above
-		prefix = protowire.AppendVarint(
-			protowire.AppendTag(prefix[:0], 2, protowire.BytesType), uint64(len(raw)))
+		prefix = protowire.AppendTag(prefix[:0], listItemsField, protowire.BytesType)
+		prefix = protowire.AppendVarint(prefix, uint64(len(raw)))
 		_, _ = out.Write(prefix)
 		if _, err := out.Write(raw); err != nil {
 			return nil // the client went away
@@ -170,18 +191,23 @@ func (h *Handler) streamProtobuf(
 	return nil
 }
 
-// compressAbove is the size in bytes from which the API compresses a response.
+// compressAbove is the size in bytes above which the API compresses a response.
 const compressAbove = 128 << 10
 
-// beginCompressibleResponse begins a response of about size bytes, compressed
-// when it is large and the client accepts it.
+// listBufferSize is the size in bytes of the writes of an uncompressed list.
+const listBufferSize = 64 << 10
+
+// beginCompressibleResponse sends the header of a response of about size bytes,
+// which is compressed if it is large and the client accepts that. The caller
+// writes the body to out, and then calls finish.
 func (h *Handler) beginCompressibleResponse(
-	w http.ResponseWriter, r *http.Request, m responseFormat, size int,
+	w http.ResponseWriter, r *http.Request, format responseFormat, size int,
 ) (out io.Writer, finish func()) {
-	w.Header().Set("Content-Type", m.encoding)
+	w.Header().Set("Content-Type", format.encoding)
 	w.Header().Set("Cache-Control", "no-cache, private")
 
-	if size > compressAbove && !h.options.NoCompression && acceptsGzip(r) {
+	compress := size > compressAbove && !h.options.NoCompression && acceptsGzip(r)
+	if compress {
 		w.Header().Set("Content-Encoding", "gzip")
 		w.Header().Add("Vary", "Accept-Encoding")
 		w.WriteHeader(http.StatusOK)
@@ -193,7 +219,7 @@ func (h *Handler) beginCompressibleResponse(
 	}
 
 	w.WriteHeader(http.StatusOK)
-	buffered := bufio.NewWriterSize(w, 64<<10)
+	buffered := bufio.NewWriterSize(w, listBufferSize)
 	return buffered, func() { _ = buffered.Flush() }
 }
 
@@ -205,7 +231,8 @@ func acceptsGzip(r *http.Request) bool {
 	})
 }
 
-func writeMetadataList(w http.ResponseWriter, list *service.List, m responseFormat) error {
+// writeMetadataList writes a list with only the metadata of its items.
+func writeMetadataList(w http.ResponseWriter, list *service.List, format responseFormat) error {
 	partials := &metav1.PartialObjectMetadataList{
 		ListMeta: listMeta(list),
 		Items:    []metav1.PartialObjectMetadata{},
@@ -214,11 +241,11 @@ func writeMetadataList(w http.ResponseWriter, list *service.List, m responseForm
 		partials.Items = append(partials.Items, *object.PartialMetadata(record.Value.Meta()))
 	}
 
-	body, err := encodeObject(
-		metav1.SchemeGroupVersion.WithKind("PartialObjectMetadataList"), partials, m.isProtobuf())
+	gvk := metav1.SchemeGroupVersion.WithKind("PartialObjectMetadataList")
+	body, err := encodeObject(gvk, partials, format.encoding)
 	if err != nil {
 		return err
 	}
-	writeBody(w, http.StatusOK, m, body)
+	writeBody(w, http.StatusOK, format, body)
 	return nil
 }

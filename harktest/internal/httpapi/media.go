@@ -17,34 +17,46 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// This file chooses the format of a response from the request's Accept header.
+// A clause of that header names an encoding, and may ask for another
+// representation of the objects. For example, this asks for a table, or else
+// for whole objects:
+//
+//	application/json;as=Table;g=meta.k8s.io;v=v1, application/json
+
 // objectRepresentation is the form in which a response presents its objects.
 type objectRepresentation uint8
 
 const (
-	asWhole    objectRepresentation = iota // as they are
-	asTable                                // as rows of a metav1.Table
-	asPartial                              // as metav1.PartialObjectMetadata
-	asPartials                             // as metav1.PartialObjectMetadataList
+	asWhole        objectRepresentation = iota // as they are
+	asTable                                    // as rows of a metav1.Table
+	asMetadata                                 // as metav1.PartialObjectMetadata
+	asMetadataList                             // as metav1.PartialObjectMetadataList
 )
 
 // responseFormat is the negotiated form of a response.
 type responseFormat struct {
 	encoding string // object.MediaJSON, MediaYAML or MediaProtobuf
 	form     objectRepresentation
-	pretty   bool
+	pretty   bool // indent JSON
+
+	// omitColumns leaves out the column definitions of a table. It is not
+	// negotiated: a watch sets it after its first event.
+	omitColumns bool
 }
 
-func (m responseFormat) isProtobuf() bool { return m.encoding == object.MediaProtobuf }
+func (f responseFormat) isProtobuf() bool { return f.encoding == object.MediaProtobuf }
 
-// watchContentType returns the header of a watch.
-func (m responseFormat) watchContentType() string {
-	if m.isProtobuf() {
-		return m.encoding + ";stream=watch"
+// watchContentType returns the Content-Type of a watch in this format.
+func (f responseFormat) watchContentType() string {
+	if f.isProtobuf() {
+		return f.encoding + ";stream=watch"
 	}
-	return m.encoding
+	return f.encoding
 }
 
-// supportedMediaTypes lists the media types that answers about a kind can have.
+// supportedMediaTypes returns the encodings of a kind, or all encodings if k is
+// nil.
 func supportedMediaTypes(k *kind.Kind) []string {
 	types := []string{object.MediaJSON, object.MediaYAML}
 	if k != nil && !k.HasProtobuf() {
@@ -57,7 +69,12 @@ func supportedMediaTypes(k *kind.Kind) []string {
 type acceptClause struct {
 	mediaType string
 	params    map[string]string
-	quality   float64
+	quality   float64 // the parameter q; the highest is preferred
+}
+
+// isWildcard reports whether the clause accepts all of the server's encodings.
+func (c acceptClause) isWildcard() bool {
+	return c.mediaType == "*/*" || c.mediaType == "application/*"
 }
 
 // parseAccept returns the valid clauses of an Accept header, the most preferred
@@ -69,11 +86,12 @@ func parseAccept(header string) []acceptClause {
 		if err != nil {
 			continue
 		}
-		quality := 1.0
+
+		clause := acceptClause{mediaType: mediaType, params: params, quality: 1}
 		if q, err := strconv.ParseFloat(params["q"], 64); err == nil {
-			quality = q
+			clause.quality = q
 		}
-		clauses = append(clauses, acceptClause{mediaType, params, quality})
+		clauses = append(clauses, clause)
 	}
 
 	slices.SortStableFunc(clauses, func(a, b acceptClause) int {
@@ -88,13 +106,17 @@ func parseAccept(header string) []acceptClause {
 	return clauses
 }
 
-// representation reads the parameters as, g and v of an Accept clause.
+// representation returns the form that the clause asks for with its parameters
+// as, g and v, and whether the server supports it. Tables are not available in
+// protobuf.
 func (c acceptClause) representation() (objectRepresentation, bool) {
 	as, named := c.params["as"]
 	if !named {
 		return asWhole, true
 	}
-	if c.params["g"] != metav1.GroupName || c.params["v"] != "v1" && c.params["v"] != "v1beta1" {
+
+	isKnownVersion := c.params["v"] == "v1" || c.params["v"] == "v1beta1"
+	if c.params["g"] != metav1.GroupName || !isKnownVersion {
 		return asWhole, false
 	}
 
@@ -102,85 +124,100 @@ func (c acceptClause) representation() (objectRepresentation, bool) {
 	case "Table":
 		return asTable, c.mediaType != object.MediaProtobuf
 	case "PartialObjectMetadata":
-		return asPartial, true
+		return asMetadata, true
 	case "PartialObjectMetadataList":
-		return asPartials, true
+		return asMetadataList, true
 	}
 	return asWhole, false
 }
 
-// negotiate chooses the form of a response. objects is true if the response
-// contains objects, which are also available as a table or as metadata only.
-func negotiate(r *http.Request, k *kind.Kind, objects bool) (responseFormat, error) {
-	types := supportedMediaTypes(k)
-	m := responseFormat{encoding: object.MediaJSON, pretty: wantsPretty(r)}
+// encodingFor returns the encoding that the clause asks for, and whether form
+// is available in it. types are the encodings of the objects' kind.
+func (c acceptClause) encodingFor(form objectRepresentation, types []string) (string, bool) {
+	isMetadata := form == asMetadata || form == asMetadataList
+	switch {
+	case c.isWildcard():
+		return object.MediaJSON, true
+	case isMetadata && c.mediaType == object.MediaProtobuf:
+		// Metadata has a protobuf encoding even if its kind has none.
+		return c.mediaType, true
+	}
+	return c.mediaType, slices.Contains(types, c.mediaType)
+}
+
+// negotiate chooses the format of a response with objects of kind k. k is nil
+// for other responses, such as a Status, which are only available whole.
+func negotiate(r *http.Request, k *kind.Kind) (responseFormat, error) {
+	format := responseFormat{encoding: object.MediaJSON, pretty: wantsPretty(r)}
 	header := r.Header.Get("Accept")
 	if header == "" {
-		return m, nil
+		return format, nil
 	}
 
 	clauses := parseAccept(header)
-
-	// The router of a real server checks the media types before it looks at their
-	// parameters, and has an error message of its own.
-	isSupported := func(c acceptClause) bool {
-		return c.mediaType == "*/*" || slices.Contains(types, c.mediaType)
-	}
-	if k != nil && !k.IsUnstructured() && !slices.ContainsFunc(clauses, isSupported) {
-		return m, service.GenericStatusError(
-			http.StatusNotAcceptable,
-			"406: Not Acceptable\n\nAvailable representations: "+strings.Join(types, ", "))
+	types := supportedMediaTypes(k)
+	if k != nil && !k.IsUnstructured() {
+		if err := checkMediaTypes(clauses, types); err != nil {
+			return format, err
+		}
 	}
 
 	// The first clause that can be served wins.
 	for _, c := range clauses {
 		form, ok := c.representation()
-		if !ok || form != asWhole && !objects {
+		isAvailable := ok && (form == asWhole || k != nil)
+		if !isAvailable {
 			continue
 		}
 
-		m.form = form
-		switch {
-		case c.mediaType == "*/*" || c.mediaType == "application/*":
-			return m, nil
-		case form != asWhole && c.mediaType == object.MediaProtobuf && form != asTable:
-			// Metadata has a protobuf encoding even if its kind has none.
-			m.encoding = c.mediaType
-			return m, nil
-		case slices.Contains(types, c.mediaType):
-			m.encoding = c.mediaType
-			return m, nil
+		if encoding, ok := c.encodingFor(form, types); ok {
+			format.form = form
+			format.encoding = encoding
+			return format, nil
 		}
 	}
-	return m, notAcceptableError(supportedMediaTypes(nil))
+	return format, notAcceptableError(supportedMediaTypes(nil))
+}
+
+// checkMediaTypes returns an error if no clause accepts one of types. For
+// built-in kinds, the router of a real server makes this check before it looks
+// at any parameters, and has an error message of its own.
+func checkMediaTypes(clauses []acceptClause, types []string) error {
+	for _, c := range clauses {
+		if c.mediaType == "*/*" || slices.Contains(types, c.mediaType) {
+			return nil
+		}
+	}
+	message := "406: Not Acceptable\n\nAvailable representations: " + strings.Join(types, ", ")
+	return service.GenericStatusError(http.StatusNotAcceptable, message)
 }
 
 // negotiateOne is negotiate for a response of one object.
 func negotiateOne(r *http.Request, k *kind.Kind) (responseFormat, error) {
-	m, err := negotiate(r, k, true /* objects */)
-	if err == nil && m.form == asPartials {
-		err = listFormMismatchError("PartialObjectMetadataList", "not a list", k, "")
+	format, err := negotiate(r, k)
+	if err == nil && format.form == asMetadataList {
+		err = listFormMismatchError("PartialObjectMetadataList", "not a list", goTypeName(k))
 	}
-	return m, err
+	return format, err
 }
 
 // negotiateList is negotiate for a list.
 func negotiateList(r *http.Request, k *kind.Kind) (responseFormat, error) {
-	m, err := negotiate(r, k, true /* objects */)
-	if err == nil && m.form == asPartial {
-		err = listFormMismatchError("PartialObjectMetadata", "a list", k, "List")
+	format, err := negotiate(r, k)
+	if err == nil && format.form == asMetadata {
+		err = listFormMismatchError("PartialObjectMetadata", "a list", goTypeName(k)+"List")
 	}
-	return m, err
+	return format, err
 }
 
-// negotiateStream is negotiate for a watch, which does not support YAML.
-func negotiateStream(r *http.Request, k *kind.Kind) (responseFormat, error) {
-	m, err := negotiate(r, k, true /* objects */)
-	if m.form == asPartials {
-		m.form = asPartial
+// negotiateWatch is negotiate for a watch, which does not support YAML.
+func negotiateWatch(r *http.Request, k *kind.Kind) (responseFormat, error) {
+	format, err := negotiate(r, k)
+	if format.form == asMetadataList {
+		format.form = asMetadata // each event carries a single object
 	}
 
-	if err == nil && m.encoding == object.MediaYAML {
+	if err == nil && format.encoding == object.MediaYAML {
 		types := slices.DeleteFunc(supportedMediaTypes(k), func(t string) bool {
 			return t == object.MediaYAML
 		})
@@ -189,20 +226,26 @@ func negotiateStream(r *http.Request, k *kind.Kind) (responseFormat, error) {
 		}
 		err = notAcceptableError(types)
 	}
-	return m, err
+	return format, err
 }
 
 // listFormMismatchError returns the API's error if the client wants the form of
 // a list for one object, or the reverse.
-func listFormMismatchError(wanted, is string, k *kind.Kind, suffix string) error {
-	group, _, _ := strings.Cut(k.GVK.Group, ".")
+func listFormMismatchError(wanted, actual, goType string) error {
+	const message = "you requested %s, but the requested object is %s (%s)"
 	err := notAcceptableError(nil).(*apierrors.StatusError)
-	err.ErrStatus.Message = fmt.Sprintf(
-		"you requested %s, but the requested object is %s (*%s.%s%s)",
-		wanted, is, cmp.Or(group, "core"), k.GVK.Kind, suffix)
+	err.ErrStatus.Message = fmt.Sprintf(message, wanted, actual, goType)
 	return err
 }
 
+// goTypeName returns the name of a kind in the messages of a real server, such
+// as "*core.Pod".
+func goTypeName(k *kind.Kind) string {
+	group, _, _ := strings.Cut(k.GVK.Group, ".")
+	return "*" + cmp.Or(group, "core") + "." + k.GVK.Kind
+}
+
+// notAcceptableError returns the error 406, which lists the available types.
 func notAcceptableError(types []string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
 		Status:  metav1.StatusFailure,
@@ -212,8 +255,9 @@ func notAcceptableError(types []string) error {
 	}}
 }
 
-// wantsPretty reports whether the client wants indented JSON, as kubectl, curl and
-// browsers do.
+// wantsPretty reports whether to indent JSON. Unless the parameter pretty
+// decides, it is indented for curl, Wget and browsers, whose output people
+// read.
 func wantsPretty(r *http.Request) bool {
 	if pretty := r.URL.Query().Get("pretty"); pretty != "" {
 		return pretty == "true" || pretty == "1"

@@ -7,39 +7,20 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/openapi"
 )
 
-// serveOpenAPI serves the OpenAPI documents that kubectl reads before it writes:
-// the kinds, and whether the server validates fields.
+// serveOpenAPI serves the OpenAPI documents that kubectl reads before it
+// writes, to learn the schemas of the kinds and whether the server validates
+// fields. Only version 3 describes the kinds; version 2 is valid but empty.
+// parts holds the segments of the path after /openapi.
 func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []string) error {
 	switch {
 	case slices.Equal(parts, []string{"v2"}):
-		if r.Header.Get("Accept") == openAPIProtobuf {
-			w.Header().Set("Content-Type", "application/octet-stream")
-			_, _ = w.Write(h.openAPIV2Protobuf())
-			return nil
-		}
-		if !acceptsJSON(r) {
-			return notAcceptableError([]string{"application/json"})
-		}
-		return h.writePlainJSON(w, r, map[string]any{
-			"swagger":     "2.0",
-			"info":        h.openAPIInfo(),
-			"paths":       map[string]any{},
-			"definitions": map[string]any{},
-		})
-
+		return h.serveOpenAPIV2(w, r)
 	case slices.Equal(parts, []string{"v3"}):
-		paths := map[string]any{}
-		for _, g := range h.service.Kinds().Groups() {
-			for _, v := range g.Versions {
-				path := versionPath(g.Name, v.Name)
-				paths[path] = map[string]any{"serverRelativeURL": "/openapi/v3/" + path}
-			}
-		}
-		return h.writePlainJSON(w, r, map[string]any{"paths": paths})
-
+		return h.serveOpenAPIIndex(w, r)
 	case len(parts) > 1 && parts[0] == "v3":
 		return h.serveOpenAPIGroupVersion(w, r, strings.Join(parts[1:], "/"))
 	}
@@ -48,32 +29,16 @@ func (h *Handler) serveOpenAPI(w http.ResponseWriter, r *http.Request, parts []s
 	return nil
 }
 
-// openAPIProtobuf is the media type that kubectl asks for if version 3 of the
-// document is missing.
-const openAPIProtobuf = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
-
-// openAPIV2Protobuf returns version 2 of the document in protobuf. Field 1 is
-// swagger, field 2 is info with a title and a version, and field 8 is paths. The
-// document describes no kind.
-func (h *Handler) openAPIV2Protobuf() []byte {
-	text := func(dst []byte, number protowire.Number, value string) []byte {
-		return protowire.AppendString(protowire.AppendTag(dst, number, protowire.BytesType), value)
+// serveOpenAPIIndex answers /openapi/v3 with the URL of each v3 document.
+func (h *Handler) serveOpenAPIIndex(w http.ResponseWriter, r *http.Request) error {
+	paths := map[string]any{}
+	for _, g := range h.service.Kinds().Groups() {
+		for _, v := range g.Versions {
+			path := versionPath(g.Name, v.Name)
+			paths[path] = map[string]any{"serverRelativeURL": "/openapi/v3/" + path}
+		}
 	}
-
-	info := text(text(nil, 1, "Kubernetes"), 2, h.options.Version.GitVersion)
-	return text(text(text(nil, 1, "2.0"), 2, string(info)), 8, "")
-}
-
-func acceptsJSON(r *http.Request) bool {
-	header := r.Header.Get("Accept")
-	return header == "" || slices.ContainsFunc(parseAccept(header), func(c acceptClause) bool {
-		return c.mediaType == "application/json" || c.mediaType == "*/*" ||
-			c.mediaType == "application/*"
-	})
-}
-
-func (h *Handler) openAPIInfo() map[string]any {
-	return map[string]any{"title": "Kubernetes", "version": h.options.Version.GitVersion}
+	return h.writePlainJSON(w, r, map[string]any{"paths": paths})
 }
 
 // serveOpenAPIGroupVersion serves the OpenAPI v3 document for a path such as
@@ -81,13 +46,69 @@ func (h *Handler) openAPIInfo() map[string]any {
 func (h *Handler) serveOpenAPIGroupVersion(
 	w http.ResponseWriter, r *http.Request, path string,
 ) error {
-	for _, g := range h.service.Kinds().Groups() {
-		for _, v := range g.Versions {
-			if versionPath(g.Name, v.Name) == path {
-				return h.writePlainJSON(w, r, openapi.Document(h.openAPIInfo(), "/"+path, v.Kinds))
-			}
-		}
+	kinds, found := h.kindsAt(path)
+	if !found {
+		http.NotFound(w, r)
+		return nil
 	}
-	http.NotFound(w, r)
-	return nil
+	return h.writePlainJSON(w, r, openapi.Document(h.openAPIInfo(), "/"+path, kinds))
+}
+
+// serveOpenAPIV2 answers /openapi/v2, in protobuf or in JSON.
+func (h *Handler) serveOpenAPIV2(w http.ResponseWriter, r *http.Request) error {
+	if r.Header.Get("Accept") == openAPIProtobuf {
+		w.Header().Set("Content-Type", "application/octet-stream")
+		_, _ = w.Write(h.openAPIV2Protobuf())
+		return nil
+	}
+
+	if !acceptsJSON(r) {
+		return notAcceptableError([]string{object.MediaJSON})
+	}
+	return h.writePlainJSON(w, r, map[string]any{
+		"swagger":     "2.0",
+		"info":        h.openAPIInfo(),
+		"paths":       map[string]any{},
+		"definitions": map[string]any{},
+	})
+}
+
+// openAPIProtobuf is the media type that kubectl asks for if version 3 of the
+// document is missing.
+const openAPIProtobuf = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
+
+// openAPIV2Protobuf returns the empty v2 document in protobuf.
+func (h *Handler) openAPIV2Protobuf() []byte {
+	// The field numbers of the messages Info and Document.
+	const (
+		infoTitle   = 1
+		infoVersion = 2
+
+		documentSwagger = 1
+		documentInfo    = 2
+		documentPaths   = 8
+	)
+	appendField := func(dst []byte, number protowire.Number, value string) []byte {
+		dst = protowire.AppendTag(dst, number, protowire.BytesType)
+		return protowire.AppendString(dst, value)
+	}
+
+	info := appendField(nil, infoTitle, "Kubernetes")
+	info = appendField(info, infoVersion, h.options.Version.GitVersion)
+
+	document := appendField(nil, documentSwagger, "2.0")
+	document = appendField(document, documentInfo, string(info))
+	return appendField(document, documentPaths, "")
+}
+
+func acceptsJSON(r *http.Request) bool {
+	header := r.Header.Get("Accept")
+	return header == "" || slices.ContainsFunc(parseAccept(header), func(c acceptClause) bool {
+		return c.mediaType == object.MediaJSON || c.isWildcard()
+	})
+}
+
+// openAPIInfo returns the "info" section that all documents share.
+func (h *Handler) openAPIInfo() map[string]any {
+	return map[string]any{"title": "Kubernetes", "version": h.options.Version.GitVersion}
 }

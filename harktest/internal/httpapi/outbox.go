@@ -8,38 +8,47 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// outbox holds the events that a watch has read from the store but not yet
-// sent. It is empty between two polls unless events are delayed, and then holds
-// those that arrived during the delay.
+// outbox delays the events of one watch, so that a test can make a client's
+// cache stale. watchStream adds what it reads from the store, and sendDue
+// passes it on in the same order once the delay is over. Without a delay, each
+// call of sendDue empties the outbox.
 type outbox struct {
+	// The delay is the longest EventDelay of the faults that match the request,
+	// but at least minDelay.
 	faults   *fault.Set // may be nil
 	request  fault.Request
-	minDelay time.Duration   // see WithEventDelay
-	batches  []outgoingBatch // the oldest first
+	minDelay time.Duration // see WithEventDelay
+
+	// batches holds what was read but not sent yet, the oldest first.
+	batches []outgoingBatch
 }
 
-// outgoingBatch has the events of one poll, and the bookmark that follows them.
+// outgoingBatch holds the events of one poll of the store, and the bookmark
+// that follows them.
 type outgoingBatch struct {
-	read     time.Time
+	readAt   time.Time
 	events   []service.Event
-	bookmark uint64 // 0 for none
+	bookmark uint64 // its resourceVersion, or 0 for none
 }
 
 // add queues the result of a poll, unless there is nothing to send.
 func (o *outbox) add(events []service.Event, bookmark uint64) {
 	if len(events) > 0 || bookmark > 0 {
 		o.batches = append(o.batches, outgoingBatch{
-			read:     time.Now(),
+			readAt:   time.Now(),
 			events:   events,
 			bookmark: bookmark,
 		})
 	}
 }
 
-// sendDue writes the batches that have waited long enough. ok is false when the
-// watch is over. If batches are left, due or lifted fires when the next one may
-// be due. Otherwise both are nil.
-func (o *outbox) sendDue(s *watchWriter) (due <-chan time.Time, lifted <-chan struct{}, ok bool) {
+// sendDue writes the batches that have waited long enough. ok is false if the
+// watch must end.
+//
+// If batches are left, the caller must call again when due fires, or when
+// lifted is closed because the delaying fault was removed. Otherwise both are
+// nil.
+func (o *outbox) sendDue(w *watchWriter) (due <-chan time.Time, lifted <-chan struct{}, ok bool) {
 	// The delay is looked up each time, so that lifting a fault also releases the
 	// events that are already waiting.
 	var delay time.Duration
@@ -50,17 +59,17 @@ func (o *outbox) sendDue(s *watchWriter) (due <-chan time.Time, lifted <-chan st
 
 	for len(o.batches) > 0 {
 		batch := o.batches[0]
-		if left := delay - time.Since(batch.read); left > 0 {
+		if left := delay - time.Since(batch.readAt); left > 0 {
 			return time.After(left), lifted, true
 		}
 
 		// Clear the slot, so that the array does not keep the events alive.
 		o.batches[0] = outgoingBatch{}
 		o.batches = o.batches[1:]
-		if !s.writeEvents(batch.events) {
+		if !w.writeEvents(batch.events) {
 			return nil, nil, false
 		}
-		if batch.bookmark > 0 && !s.writeBookmark(batch.bookmark) {
+		if batch.bookmark > 0 && !w.writeBookmark(batch.bookmark) {
 			return nil, nil, false
 		}
 	}
@@ -75,6 +84,7 @@ func WithEventDelay(ctx context.Context, delay time.Duration) context.Context {
 	return context.WithValue(ctx, eventDelayKey{}, delay)
 }
 
+// eventDelayOf returns the delay that WithEventDelay set, or 0.
 func eventDelayOf(ctx context.Context) time.Duration {
 	delay, _ := ctx.Value(eventDelayKey{}).(time.Duration)
 	return delay

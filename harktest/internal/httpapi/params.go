@@ -8,8 +8,8 @@ import (
 	metainternal "k8s.io/apimachinery/pkg/apis/meta/internalversion"
 	internalscheme "k8s.io/apimachinery/pkg/apis/meta/internalversion/scheme"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -18,32 +18,46 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// This file reads the options of requests, such as ListOptions and
+// DeleteOptions. The options of writes are checked by apimachinery's
+// validation, so the errors are those of a real server.
+
+// parseListOptions reads the options of a list, watch or deletecollection.
 func parseListOptions(r *http.Request) (metainternal.ListOptions, error) {
 	var o metainternal.ListOptions
-	err := internalscheme.ParameterCodec.DecodeParameters(
-		r.URL.Query(), metav1.SchemeGroupVersion, &o)
-	if err != nil {
-		return o, service.BadRequest("%v", err)
-	}
-	return o, nil
+	err := decodeQuery(r, &o)
+	return o, err
 }
 
-// parseWriteOptions reads the parameters that all writes share.
+// decodeQuery sets the fields of options from the parameters of a request.
+func decodeQuery(r *http.Request, options runtime.Object) error {
+	query := r.URL.Query()
+	err := internalscheme.ParameterCodec.DecodeParameters(query, metav1.SchemeGroupVersion, options)
+	if err != nil {
+		return service.BadRequest("%v", err)
+	}
+	return nil
+}
+
+// parseWriteOptions reads and checks the options of a create, update or patch.
+// The warnings of the write will be added to w.
 func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOptions, error) {
 	query := r.URL.Query()
 	o := service.WriteOptions{
 		Manager: query.Get("fieldManager"),
 		Force:   isTrue(query, "force"),
+		DryRun:  len(query["dryRun"]) > 0,
 		Warn:    newWarningFunc(w),
 	}
 	if o.Manager == "" {
+		// The default is the client's name, such as "kubectl" for "kubectl/v1.37".
 		o.Manager, _, _ = strings.Cut(r.UserAgent(), "/")
 	}
-	o.DryRun = len(query["dryRun"]) > 0
 	return o, validateWriteOptions(r)
 }
 
-// validateWriteOptions checks the parameters that all writes share.
+// validateWriteOptions checks the parameters of a write by the rules for its
+// method.
 func validateWriteOptions(r *http.Request) error {
 	query := r.URL.Query()
 	dryRun := query["dryRun"]
@@ -60,11 +74,12 @@ func validateWriteOptions(r *http.Request) error {
 			o.Force = new(isTrue(query, "force"))
 		}
 		patchType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
-		return invalidOptionsError(
-			"PatchOptions", metavalidation.ValidatePatchOptions(&o, types.PatchType(patchType)))
+		errs := metavalidation.ValidatePatchOptions(&o, types.PatchType(patchType))
+		return invalidOptionsError("PatchOptions", errs)
+	default:
+		o := metav1.UpdateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
+		return invalidOptionsError("UpdateOptions", metavalidation.ValidateUpdateOptions(&o))
 	}
-	o := metav1.UpdateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
-	return invalidOptionsError("UpdateOptions", metavalidation.ValidateUpdateOptions(&o))
 }
 
 // parseFieldValidation reads the parameter fieldValidation. Unknown fields are
@@ -80,7 +95,8 @@ func parseFieldValidation(w http.ResponseWriter, r *http.Request) object.FieldVa
 	return object.FieldValidation{Warn: newWarningFunc(w)}
 }
 
-// readDeleteOptions reads the options of a delete from the body or the query.
+// readDeleteOptions reads and checks the options of a deletion. They are in the
+// body or, if that is empty, in the query.
 func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, error) {
 	var o metav1.DeleteOptions
 	body, err := readBody(r)
@@ -89,27 +105,31 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 	}
 
 	if len(body) > 0 {
-		mediaType, err := requestMediaType(r, supportedMediaTypes(nil))
-		if err != nil {
-			return o, err
-		}
-		options, err := h.service.Decoder().DecodeDeleteOptions(body, mediaType)
-		if err != nil {
-			return o, service.BadRequest("%v", err)
-		}
-		o = *options
-	} else if err := internalscheme.ParameterCodec.DecodeParameters(
-		r.URL.Query(), metav1.SchemeGroupVersion, &o,
-	); err != nil {
-		return o, service.BadRequest("%v", err)
+		o, err = h.decodeDeleteBody(r, body)
+	} else {
+		err = decodeQuery(r, &o)
 	}
-
-	if errs := validation.ValidateDeleteOptions(&o); len(errs) > 0 {
-		return o, invalidOptionsError("DeleteOptions", errs)
+	if err != nil {
+		return o, err
 	}
-	return o, nil
+	return o, invalidOptionsError("DeleteOptions", metavalidation.ValidateDeleteOptions(&o))
 }
 
+func (h *Handler) decodeDeleteBody(r *http.Request, body []byte) (metav1.DeleteOptions, error) {
+	mediaType, err := requestMediaType(r, supportedMediaTypes(nil))
+	if err != nil {
+		return metav1.DeleteOptions{}, err
+	}
+
+	options, err := h.service.Decoder().DecodeDeleteOptions(body, mediaType)
+	if err != nil {
+		return metav1.DeleteOptions{}, service.BadRequest("%v", err)
+	}
+	return *options, nil
+}
+
+// invalidOptionsError returns the API's error for invalid options of a kind
+// such as "PatchOptions", or nil if errs is empty.
 func invalidOptionsError(kind string, errs field.ErrorList) error {
 	if len(errs) == 0 {
 		return nil

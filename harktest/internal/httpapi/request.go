@@ -8,16 +8,24 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// RequestInfo describes a request, from its method and path.
+// RequestInfo describes a request in the terms of the Kubernetes API. Requests
+// are routed, recorded and matched against faults by it. For example:
+//
+//	PUT /apis/apps/v1/namespaces/shop/deployments/web/scale
+//
+// has the verb "update", the group "apps", the version "v1", the namespace
+// "shop", the resource "deployments", the name "web" and the subresource
+// "scale".
 type RequestInfo struct {
 	// Verb is get, list, watch, create, update, patch, delete or
 	// deletecollection. For any other request it is the method in lower case.
-	Verb        string
-	Group       string
+	Verb string
+
+	Group       string // "" for the core group
 	Version     string
 	Resource    string // "" for paths that name no resource
-	Namespace   string
-	Name        string
+	Namespace   string // "" for all namespaces, or a cluster-scoped resource
+	Name        string // "" for a collection
 	Subresource string
 	// Rest is the path after the subresource, as for a proxy.
 	Rest string
@@ -26,7 +34,7 @@ type RequestInfo struct {
 // IsResourceRequest reports whether the request names a resource.
 func (i RequestInfo) IsResourceRequest() bool { return i.Resource != "" }
 
-// GVR returns group, version and resource.
+// GVR returns the group, version and resource of the request.
 func (i RequestInfo) GVR() schema.GroupVersionResource {
 	return schema.GroupVersionResource{Group: i.Group, Version: i.Version, Resource: i.Resource}
 }
@@ -35,6 +43,7 @@ func (i RequestInfo) GVR() schema.GroupVersionResource {
 func InfoOf(r *http.Request) RequestInfo { return parseRequestInfo(r, r.URL.Query()) }
 
 // parseRequestInfo parses the paths /api/VERSION/… and /apis/GROUP/VERSION/….
+// For any other path it sets only the verb.
 func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 	info := RequestInfo{Verb: strings.ToLower(r.Method)}
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
@@ -51,25 +60,28 @@ func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 	}
 
 	// A watch also has an older path, such as /api/v1/watch/pods.
-	old := parts[0] == "watch" && len(parts) > 1
-	if old {
+	hasWatchPath := parts[0] == "watch" && len(parts) > 1
+	if hasWatchPath {
 		parts = parts[1:]
 	}
 
-	info.parsePathSegments(parts)
-	isWatch := old || info.Name == "" && isTrue(query, "watch")
+	info.setFromPath(parts)
+
+	// The watch parameter is ignored in a request for a single object.
+	hasWatchParameter := info.Name == "" && isTrue(query, "watch")
+	isWatch := hasWatchPath || hasWatchParameter
 	info.Verb = verbOf(r.Method, info.Name, isWatch)
 	return info
 }
 
-// parsePathSegments reads the part of a path that follows the version:
+// setFromPath sets the fields from the segments that follow the version:
 //
 //	[namespaces/NAMESPACE/]RESOURCE[/NAME[/SUBRESOURCE[/REST]]]
-func (i *RequestInfo) parsePathSegments(parts []string) {
+func (i *RequestInfo) setFromPath(parts []string) {
 	// In namespaces/a/status, the last segment is a subresource of the namespace,
 	// and not a resource within it. The same goes for finalize.
-	isInNamespace := parts[0] == "namespaces" && len(parts) > 2 && parts[2] != "status" &&
-		parts[2] != "finalize"
+	isInNamespace := parts[0] == "namespaces" && len(parts) > 2 &&
+		parts[2] != "status" && parts[2] != "finalize"
 	if isInNamespace {
 		i.Namespace = parts[1]
 		parts = parts[2:]

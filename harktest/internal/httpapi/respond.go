@@ -19,21 +19,28 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-var statusKind = schema.GroupVersionKind{Version: "v1", Kind: "Status"}
+// This file writes the responses that consist of one object or one error. An
+// object is first encoded in protobuf or compact JSON. If the client wants YAML
+// or indentation, writeBody converts the JSON.
 
-var partialKind = metav1.SchemeGroupVersion.WithKind("PartialObjectMetadata")
+var (
+	statusKind  = schema.GroupVersionKind{Version: "v1", Kind: "Status"}
+	partialKind = metav1.SchemeGroupVersion.WithKind("PartialObjectMetadata")
+)
 
-// protobufTail ends an Unknown message: an empty content encoding and type.
+// protobufTail ends the envelope around an object in protobuf. It consists of
+// the empty fields contentEncoding (3) and contentType (4) of runtime.Unknown.
 const protobufTail = "\x1a\x00\x22\x00"
 
-// encodeStoredObject encodes one object as kind k sees it, with its apiVersion
-// and kind.
-func encodeStoredObject(k *kind.Kind, v *object.Version, protobuf bool) ([]byte, error) {
-	if protobuf {
+// encodeStoredObject encodes an object in the API version of k, with its
+// apiVersion and kind. The result is JSON unless encoding is protobuf.
+func encodeStoredObject(k *kind.Kind, v *object.Version, encoding string) ([]byte, error) {
+	if encoding == object.MediaProtobuf {
 		raw, err := v.Protobuf(k)
 		return wrapInEnvelope(k.GVK, raw), err
 	}
 
+	// Only the JSON of an unstructured object already names its kind.
 	raw, err := v.JSON(k)
 	if err != nil || k.IsUnstructured() {
 		return raw, err
@@ -41,15 +48,20 @@ func encodeStoredObject(k *kind.Kind, v *object.Version, protobuf bool) ([]byte,
 	return object.AppendTypedJSON(nil, k.GVK, raw), nil
 }
 
-// wrapInEnvelope returns a protobuf document with a message.
+// wrapInEnvelope wraps a protobuf message in the runtime.Unknown that tells the
+// client its kind.
 func wrapInEnvelope(gvk schema.GroupVersionKind, raw []byte) []byte {
-	return append(append(object.AppendEnvelopeHeader(nil, gvk, len(raw)), raw...), protobufTail...)
+	envelope := object.AppendEnvelopeHeader(nil, gvk, len(raw))
+	envelope = append(envelope, raw...)
+	return append(envelope, protobufTail...)
 }
 
-// encodeObject is encodeStoredObject for an object that has no version, such as a
-// Status or a Scale.
-func encodeObject(gvk schema.GroupVersionKind, obj runtime.Object, protobuf bool) ([]byte, error) {
-	if message, ok := obj.(interface{ Marshal() ([]byte, error) }); ok && protobuf {
+// encodeObject is like encodeStoredObject for an object that is not stored,
+// such as a Status or a Scale. For JSON, it sets the apiVersion and kind of
+// obj.
+func encodeObject(gvk schema.GroupVersionKind, obj runtime.Object, encoding string) ([]byte, error) {
+	message, hasProtobuf := obj.(interface{ Marshal() ([]byte, error) })
+	if hasProtobuf && encoding == object.MediaProtobuf {
 		raw, err := message.Marshal()
 		return wrapInEnvelope(gvk, raw), err
 	}
@@ -58,36 +70,35 @@ func encodeObject(gvk schema.GroupVersionKind, obj runtime.Object, protobuf bool
 	return json.Marshal(obj)
 }
 
-// writeStoredObject writes one object.
+// writeStoredObject writes an object in the format that the client accepts.
 func (h *Handler) writeStoredObject(
 	w http.ResponseWriter, r *http.Request, code int, k *kind.Kind, v *object.Version,
 ) error {
-	m, err := negotiateOne(r, k)
+	format, err := negotiateOne(r, k)
 	if err != nil {
 		return err
 	}
 
-	const columns = true
-	body, err := encodeNegotiated(r, m, k, v, columns)
+	body, err := encodeNegotiated(r, format, k, v)
 	if err != nil {
 		return apierrors.NewInternalError(err)
 	}
-	writeBody(w, code, m, body)
+	writeBody(w, code, format, body)
 	return nil
 }
 
-// encodeNegotiated encodes one object in the negotiated form. If columns is
-// set, a table includes its column definitions.
+// encodeNegotiated encodes a stored object as a table, as metadata, or whole.
 func encodeNegotiated(
-	r *http.Request, m responseFormat, k *kind.Kind, v *object.Version, columns bool,
+	r *http.Request, format responseFormat, k *kind.Kind, v *object.Version,
 ) ([]byte, error) {
-	switch m.form {
+	switch format.form {
 	case asTable:
-		return encodeTable(r, k, &tableInput{versions: []*object.Version{v}, columns: columns})
-	case asPartial:
-		return encodeObject(partialKind, object.PartialMetadata(v.Meta()), m.isProtobuf())
+		input := &tableInput{objects: []*object.Version{v}, omitColumns: format.omitColumns}
+		return encodeTable(r, k, input)
+	case asMetadata:
+		return encodeObject(partialKind, object.PartialMetadata(v.Meta()), format.encoding)
 	}
-	return encodeStoredObject(k, v, m.isProtobuf())
+	return encodeStoredObject(k, v, format.encoding)
 }
 
 // writeObject writes an object that is not stored.
@@ -100,17 +111,16 @@ func (h *Handler) writeObject(
 ) error {
 	// Fall back on JSON, because even the error about an Accept header has to be
 	// sent in some form.
-	const objects = false
-	m, err := negotiate(r, nil, objects)
+	format, err := negotiate(r, nil)
 	if err != nil {
-		m = responseFormat{encoding: object.MediaJSON}
+		format = responseFormat{encoding: object.MediaJSON}
 	}
 
-	body, err := encodeObject(gvk, obj, m.isProtobuf())
+	body, err := encodeObject(gvk, obj, format.encoding)
 	if err != nil {
 		return err
 	}
-	writeBody(w, code, m, body)
+	writeBody(w, code, format, body)
 	return nil
 }
 
@@ -120,30 +130,17 @@ func (h *Handler) writePlainJSON(w http.ResponseWriter, r *http.Request, value a
 	if err != nil {
 		return err
 	}
-	writeBody(
-		w, http.StatusOK, responseFormat{encoding: "application/json", pretty: wantsPretty(r)},
-		body)
+
+	format := responseFormat{encoding: object.MediaJSON, pretty: wantsPretty(r)}
+	writeBody(w, http.StatusOK, format, body)
 	return nil
 }
 
-// writeBody sends a body. It converts JSON to the form that m asks for.
-func writeBody(w http.ResponseWriter, code int, m responseFormat, body []byte) {
-	switch {
-	case m.encoding == object.MediaYAML:
-		if converted, err := yaml.JSONToYAML(body); err == nil {
-			body = converted
-		}
-	case m.encoding == object.MediaJSON && m.pretty:
-		var indented bytes.Buffer
-		if json.Indent(&indented, body, "", "  ") == nil {
-			body = indented.Bytes()
-		}
-	}
-	if m.encoding == object.MediaJSON {
-		body = append(slices.Clip(body), '\n')
-	}
+// writeBody sends a complete response. body is protobuf or compact JSON.
+func writeBody(w http.ResponseWriter, code int, format responseFormat, body []byte) {
+	body = convertBody(body, format)
 
-	w.Header().Set("Content-Type", m.encoding)
+	w.Header().Set("Content-Type", format.encoding)
 	w.Header().Set("Cache-Control", "no-cache, private")
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(code)
@@ -152,7 +149,29 @@ func writeBody(w http.ResponseWriter, code int, m responseFormat, body []byte) {
 	_, _ = w.Write(body)
 }
 
-// writeError answers an error as a Status.
+// convertBody converts compact JSON to YAML or indents it, if the format asks
+// for that, and ends JSON with a newline. It returns protobuf unchanged.
+func convertBody(body []byte, format responseFormat) []byte {
+	switch format.encoding {
+	case object.MediaYAML:
+		if converted, err := yaml.JSONToYAML(body); err == nil {
+			return converted
+		}
+	case object.MediaJSON:
+		if format.pretty {
+			var indented bytes.Buffer
+			if err := json.Indent(&indented, body, "", "  "); err == nil {
+				body = indented.Bytes()
+			}
+		}
+
+		// body may be an object's cached encoding, so append must copy it.
+		return append(slices.Clip(body), '\n')
+	}
+	return body
+}
+
+// writeError sends an error as a Status.
 func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	status := statusOf(err)
 	if seconds := retryAfter(status); seconds > 0 {
@@ -182,6 +201,7 @@ func statusOf(err error) *metav1.Status {
 	}
 }
 
+// retryAfter returns the seconds that a Status tells the client to wait, or 0.
 func retryAfter(status *metav1.Status) int32 {
 	if status.Details == nil {
 		return 0
@@ -192,6 +212,8 @@ func retryAfter(status *metav1.Status) int32 {
 // newWarningFunc returns a function that adds a warning to the response, once.
 func newWarningFunc(w http.ResponseWriter) func(string) {
 	return func(warning string) {
+		// 299 is a "miscellaneous persistent warning", and "-" stands for an
+		// unknown agent (RFC 7234, section 5.5).
 		value := fmt.Sprintf("299 - %q", warning)
 		if !slices.Contains(w.Header().Values("Warning"), value) {
 			w.Header().Add("Warning", value)

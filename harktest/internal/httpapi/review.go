@@ -14,28 +14,32 @@ import (
 // userName is the user of all requests.
 const userName = "harktest-admin"
 
-// serveReview answers the kinds that can only be created, such as
-// SelfSubjectAccessReview. Everything is allowed. Use a Fault to test a denial.
-func (h *Handler) serveReview(
-	w http.ResponseWriter, r *http.Request, t service.Target, obj runtime.Object,
+// serveCreateOnly answers a POST of a kind that can only be created and is
+// never stored. Except for Binding, these are reviews such as
+// SelfSubjectAccessReview: questions that the server answers in their status.
+//
+// The server has no authorization, so every access review says "allowed". A
+// test that needs a forbidden request injects a fault.
+func (h *Handler) serveCreateOnly(
+	w http.ResponseWriter, r *http.Request, target service.Target, obj runtime.Object,
 ) error {
-	switch o := obj.(type) {
+	switch obj := obj.(type) {
 	case *authenticationv1.SelfSubjectReview:
-		o.Status.UserInfo = authenticationv1.UserInfo{
+		obj.Status.UserInfo = authenticationv1.UserInfo{
 			Username: userName,
 			Groups:   []string{"system:masters", "system:authenticated"},
 		}
 	case *authenticationv1.TokenReview:
-		o.Status.Error = "invalid bearer token" // the server issues no tokens
+		obj.Status.Error = "invalid bearer token" // the server issues no tokens
 	case *authorizationv1.SelfSubjectAccessReview:
-		o.Status = authorizationv1.SubjectAccessReviewStatus{Allowed: true}
+		obj.Status = authorizationv1.SubjectAccessReviewStatus{Allowed: true}
 	case *authorizationv1.LocalSubjectAccessReview:
-		o.Status = authorizationv1.SubjectAccessReviewStatus{Allowed: true}
+		obj.Status = authorizationv1.SubjectAccessReviewStatus{Allowed: true}
 	case *authorizationv1.SubjectAccessReview:
-		o.Status = authorizationv1.SubjectAccessReviewStatus{Allowed: true}
+		obj.Status = authorizationv1.SubjectAccessReviewStatus{Allowed: true}
 	case *authorizationv1.SelfSubjectRulesReview:
 		all := []string{"*"}
-		o.Status = authorizationv1.SubjectRulesReviewStatus{
+		obj.Status = authorizationv1.SubjectRulesReviewStatus{
 			ResourceRules: []authorizationv1.ResourceRule{
 				{Verbs: all, APIGroups: all, Resources: all},
 			},
@@ -44,10 +48,14 @@ func (h *Handler) serveReview(
 	case *corev1.Binding:
 		// This has the same effect as a request to the pod's binding subresource.
 		pods := h.service.Kinds().ByResource(corev1.SchemeGroupVersion.WithResource("pods"))
-		return h.bindPod(
-			w, r,
-			service.Target{Kind: pods, Namespace: t.Namespace, Name: o.Name, Author: t.Author}, o)
+		pod := service.Target{
+			Kind:      pods,
+			Namespace: target.Namespace,
+			Name:      obj.Name,
+			Author:    target.Author,
+		}
+		return h.bindPod(w, r, pod, obj)
 	}
 
-	return h.writeObject(w, r, http.StatusCreated, t.Kind.GVK, obj)
+	return h.writeObject(w, r, http.StatusCreated, target.Kind.GVK, obj)
 }

@@ -9,17 +9,23 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// serve answers a request that no fault has answered.
+// serve routes a request to the function that answers it. Each of those
+// functions either writes a response or returns an error, which serve sends as
+// a Status.
+//
+// faults are the injected faults that match the request. serveWithFaults
+// already carried them out, except for what is specific to watches and
+// deletions.
 func (h *Handler) serve(
-	w http.ResponseWriter, r *http.Request, info RequestInfo, effects []appliedFault,
+	w http.ResponseWriter, r *http.Request, info RequestInfo, faults []appliedFault,
 ) {
-	do := h.serveNonResource
+	var err error
 	if info.IsResourceRequest() {
-		do = func(w http.ResponseWriter, r *http.Request) error {
-			return h.serveResource(w, r, info, effects)
-		}
+		err = h.serveResource(w, r, info, faults)
+	} else {
+		err = h.serveNonResource(w, r)
 	}
-	if err := do(w, r); err != nil {
+	if err != nil {
 		h.writeError(w, r, err)
 	}
 }
@@ -30,13 +36,13 @@ func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error
 	switch {
 	case r.URL.Path == "/version":
 		return h.writePlainJSON(w, r, h.options.Version)
-	case parts[0] == "healthz" || parts[0] == "livez" || parts[0] == "readyz":
+	case isHealthCheck(parts[0]):
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		_, _ = w.Write([]byte("ok"))
 	case parts[0] == "api" && len(parts) == 1:
-		return h.serveGroups(w, r, true /* core */)
+		return h.serveCoreVersions(w, r)
 	case parts[0] == "apis" && len(parts) == 1:
-		return h.serveGroups(w, r, false /* core */)
+		return h.serveNamedGroups(w, r)
 	case parts[0] == "api" && len(parts) == 2:
 		return h.serveResources(w, r, "", parts[1])
 	case parts[0] == "apis" && len(parts) == 2:
@@ -53,17 +59,22 @@ func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error
 	return nil
 }
 
-// serveResource answers a request for a resource. Like the functions that it
-// calls, it writes no response if it returns an error.
+// isHealthCheck reports whether the first segment of a path is a health check.
+func isHealthCheck(segment string) bool {
+	return segment == "healthz" || segment == "livez" || segment == "readyz"
+}
+
+// serveResource finds the kind that a request names, checks that the path and
+// the method fit it, and serves the resource or its subresource.
 func (h *Handler) serveResource(
-	w http.ResponseWriter, r *http.Request, info RequestInfo, effects []appliedFault,
+	w http.ResponseWriter, r *http.Request, info RequestInfo, faults []appliedFault,
 ) error {
 	k := h.service.ServedKind(info.GVR())
 	if k == nil || k.Unserved {
 		return h.serveUnknownResource(w, r, info)
 	}
 
-	t := service.Target{
+	target := service.Target{
 		Kind:        k,
 		Namespace:   info.Namespace,
 		Name:        info.Name,
@@ -81,13 +92,13 @@ func (h *Handler) serveResource(
 	}
 
 	if info.Subresource != "" {
-		return h.serveSubresource(w, r, info, t)
+		return h.serveSubresource(w, r, info, target)
 	}
-	return h.serveMainResource(w, r, info, t, effects)
+	return h.serveMainResource(w, r, info, target, faults)
 }
 
-// pathMatchesScope reports whether the path has a namespace if the kind needs
-// one. Lists may omit it.
+// pathMatchesScope reports whether the path contains a namespace exactly if the
+// kind is namespaced. A collection may omit it, to mean all namespaces.
 func pathMatchesScope(k *kind.Kind, info RequestInfo) bool {
 	if !k.Namespaced {
 		return info.Namespace == ""
@@ -98,15 +109,18 @@ func pathMatchesScope(k *kind.Kind, info RequestInfo) bool {
 // supportsMethod reports whether a path, of one object or of a collection,
 // supports the request's method.
 func supportsMethod(k *kind.Kind, info RequestInfo) bool {
+	isCollection := info.Name == ""
+	spansNamespaces := k.Namespaced && info.Namespace == ""
+
 	switch info.Verb {
 	case "create":
 		// A POST goes either to a collection, or to a subresource of one object.
-		return (info.Name == "") == (info.Subresource == "") &&
-			(info.Namespace != "" || !k.Namespaced)
+		isSubresource := info.Subresource != ""
+		return isCollection != isSubresource && !spansNamespaces
 	case "update", "patch":
-		return info.Name != ""
+		return !isCollection
 	case "deletecollection":
-		return info.Namespace != "" || !k.Namespaced
+		return !spansNamespaces
 	case "get", "list", "watch", "delete":
 		return true
 	}
@@ -119,7 +133,7 @@ func (h *Handler) serveMainResource(
 	r *http.Request,
 	info RequestInfo,
 	t service.Target,
-	effects []appliedFault,
+	faults []appliedFault,
 ) error {
 	if !t.Kind.SupportsVerb(info.Verb) {
 		return methodNotAllowedError()
@@ -131,7 +145,7 @@ func (h *Handler) serveMainResource(
 	case "list":
 		return h.serveList(w, r, t)
 	case "watch":
-		return h.serveWatch(w, r, info, t, effects)
+		return h.serveWatch(w, r, info, t, faults)
 	case "create":
 		return h.serveCreate(w, r, t)
 	case "update":
@@ -139,9 +153,9 @@ func (h *Handler) serveMainResource(
 	case "patch":
 		return h.servePatch(w, r, t)
 	case "delete":
-		return h.serveDelete(w, r, t, effects)
+		return h.serveDelete(w, r, t, faults)
 	}
-	return h.serveDeleteCollection(w, r, t, effects)
+	return h.serveDeleteCollection(w, r, t, faults)
 }
 
 // serveUnknownResource answers a request for a resource that is not served. The
@@ -149,10 +163,10 @@ func (h *Handler) serveMainResource(
 func (h *Handler) serveUnknownResource(
 	w http.ResponseWriter, r *http.Request, info RequestInfo,
 ) error {
-	known := slices.ContainsFunc(h.service.Kinds().All(), func(k *kind.Kind) bool {
+	isBuiltInGroup := slices.ContainsFunc(h.service.Kinds().All(), func(k *kind.Kind) bool {
 		return !k.Custom && !k.Unserved && k.GVK.Group == info.Group
 	})
-	if known {
+	if isBuiltInGroup {
 		return notFoundError()
 	}
 	http.NotFound(w, r)

@@ -12,6 +12,13 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// The kinds that subresources take in place of the object itself.
+var (
+	scaleKind    = autoscalingv1.SchemeGroupVersion.WithKind("Scale")
+	bindingKind  = corev1.SchemeGroupVersion.WithKind("Binding")
+	evictionKind = policyv1.SchemeGroupVersion.WithKind("Eviction")
+)
+
 // serveSubresource answers a request for a subresource. Those that return the
 // object itself, such as status, share the handlers of the main resource.
 func (h *Handler) serveSubresource(
@@ -23,64 +30,70 @@ func (h *Handler) serveSubresource(
 		return notFoundError()
 	case !slices.Contains(sub.Verbs, info.Verb):
 		return methodNotAllowedError()
-	case sub.Name == "scale":
+	}
+
+	switch sub.Name {
+	case "scale":
 		return h.serveScale(w, r, info, t)
-	case sub.Name == "binding":
+	case "binding":
 		return h.createBinding(w, r, t)
-	case sub.Name == "eviction":
+	case "eviction":
 		return h.createEviction(w, r, t)
-	case sub.Name == "log":
+	case "log":
 		return h.serveLog(w, r, t)
-	case info.Verb == "get":
+	}
+
+	switch info.Verb {
+	case "get":
 		return h.serveGet(w, r, t)
-	case info.Verb == "update":
+	case "update":
 		return h.serveUpdate(w, r, t)
 	}
 	return h.servePatch(w, r, t)
 }
 
+// serveScale answers a request for the scale subresource.
 func (h *Handler) serveScale(
 	w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target,
 ) error {
-	scale, err := h.getOrUpdateScale(w, r, info, t)
+	scale, err := h.executeScaleRequest(w, r, info, t)
 	if err != nil {
 		return err
 	}
-	return h.writeObject(w, r, http.StatusOK, scaleGVK, scale)
+	return h.writeObject(w, r, http.StatusOK, scaleKind, scale)
 }
 
-var scaleGVK = autoscalingv1.SchemeGroupVersion.WithKind("Scale")
-
-// getOrUpdateScale carries out a get, patch or update of the scale subresource.
-func (h *Handler) getOrUpdateScale(
+// executeScaleRequest carries out a get, patch or update, and returns the
+// resulting Scale.
+func (h *Handler) executeScaleRequest(
 	w http.ResponseWriter, r *http.Request, info RequestInfo, t service.Target,
 ) (*autoscalingv1.Scale, error) {
 	switch info.Verb {
 	case "get":
 		return h.service.GetScale(t)
 	case "patch":
-		p, o, err := readPatch(w, r, t.Kind)
+		patch, options, err := readPatch(w, r, t.Kind)
 		if err != nil {
 			return nil, err
 		}
-		return h.service.PatchScale(t, p, o)
+		return h.service.PatchScale(t, patch, options)
 	}
 
-	o, err := parseWriteOptions(w, r)
+	options, err := parseWriteOptions(w, r)
 	if err != nil {
 		return nil, err
 	}
-	wanted, err := readAs[*autoscalingv1.Scale](h, w, r, scaleGVK)
-	if err == nil {
-		err = service.CheckName(wanted, t)
-	}
+	wanted, err := readAs[*autoscalingv1.Scale](h, w, r, scaleKind)
 	if err != nil {
 		return nil, err
 	}
-	return h.service.ReplaceScale(t, wanted, o)
+	if err := service.CheckName(wanted, t); err != nil {
+		return nil, err
+	}
+	return h.service.ReplaceScale(t, wanted, options)
 }
 
-// writeSuccess answers with a Status that contains only the success.
+// writeSuccess sends the Status 201 that answers a binding or an eviction.
 func (h *Handler) writeSuccess(w http.ResponseWriter, r *http.Request) error {
 	return h.writeObject(w, r, http.StatusCreated, statusKind, &metav1.Status{
 		Status: metav1.StatusSuccess,
@@ -88,8 +101,9 @@ func (h *Handler) writeSuccess(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
+// createBinding answers a POST to the binding subresource of a pod.
 func (h *Handler) createBinding(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	binding, err := readAs[*corev1.Binding](h, w, r, corev1.SchemeGroupVersion.WithKind("Binding"))
+	binding, err := readAs[*corev1.Binding](h, w, r, bindingKind)
 	if err != nil {
 		return err
 	}
@@ -101,20 +115,19 @@ func (h *Handler) bindPod(
 	w http.ResponseWriter, r *http.Request, t service.Target, b *corev1.Binding,
 ) error {
 	o, err := parseWriteOptions(w, r)
-	if err == nil {
-		_, err = h.service.Bind(t, b, o)
-	}
 	if err != nil {
+		return err
+	}
+	if _, err := h.service.Bind(t, b, o); err != nil {
 		return err
 	}
 	return h.writeSuccess(w, r)
 }
 
-// createEviction deletes the pod t. Unlike a real server it does not ask the
+// createEviction deletes the pod t. Unlike a real server, it does not check
 // disruption budgets.
 func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	eviction, err := readAs[*policyv1.Eviction](
-		h, w, r, policyv1.SchemeGroupVersion.WithKind("Eviction"))
+	eviction, err := readAs[*policyv1.Eviction](h, w, r, evictionKind)
 	if err != nil {
 		return err
 	}
@@ -128,7 +141,7 @@ func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t servi
 	}
 	o.DryRun = append(o.DryRun, r.URL.Query()["dryRun"]...)
 
-	t.Subresource = ""
+	t.Subresource = "" // the deletion is of the pod itself
 	if _, _, err := h.service.Delete(t, o, nil); err != nil {
 		return err
 	}

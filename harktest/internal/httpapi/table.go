@@ -13,48 +13,52 @@ import (
 	"github.com/gocampus/hark/harktest/internal/table"
 )
 
-// tableInput holds the input of a Table response.
+// tableInput is the content of a metav1.Table, the form in which kubectl get
+// asks for objects. Package table computes the columns and cells, and this file
+// assembles the response.
 type tableInput struct {
-	versions []*object.Version
-	meta     metav1.ListMeta
+	objects []*object.Version // one for each row
+	meta    metav1.ListMeta   // empty unless the table shows a list
 
-	// columns includes the column definitions. A watch sends them only with its
-	// first event.
-	columns bool
+	// omitColumns leaves out the column definitions, which a watch sends only with
+	// its first event.
+	omitColumns bool
 }
 
+// writeTable writes a list as a table.
 func writeTable(
-	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, m responseFormat,
+	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, format responseFormat,
 ) error {
-	t := &tableInput{columns: true, meta: listMeta(list)}
+	input := &tableInput{meta: listMeta(list)}
 	for _, record := range list.Records {
-		t.versions = append(t.versions, record.Value)
+		input.objects = append(input.objects, record.Value)
 	}
 
-	body, err := encodeTable(r, k, t)
+	body, err := encodeTable(r, k, input)
 	if err != nil {
 		return err
 	}
-	writeBody(w, http.StatusOK, m, body)
+	writeBody(w, http.StatusOK, format, body)
 	return nil
 }
 
 // encodeTable returns a metav1.Table in JSON.
-func encodeTable(r *http.Request, k *kind.Kind, t *tableInput) ([]byte, error) {
+func encodeTable(r *http.Request, k *kind.Kind, input *tableInput) ([]byte, error) {
 	result := metav1.Table{
 		TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "Table"},
-		ListMeta: t.meta, Rows: []metav1.TableRow{},
+		ListMeta: input.meta,
+		Rows:     []metav1.TableRow{},
 	}
-	if t.columns {
+	if !input.omitColumns {
 		result.ColumnDefinitions = table.Columns(k)
 	}
 
 	// A table of a single object has the resourceVersion of that object.
-	if len(t.versions) == 1 && result.ResourceVersion == "" {
-		result.ResourceVersion = t.versions[0].Meta().GetResourceVersion()
+	if len(input.objects) == 1 && result.ResourceVersion == "" {
+		result.ResourceVersion = input.objects[0].Meta().GetResourceVersion()
 	}
 
-	for _, v := range t.versions {
+	for _, v := range input.objects {
 		row, err := tableRow(k, v, r.URL.Query().Get("includeObject"))
 		if err != nil {
 			return nil, err
@@ -72,26 +76,25 @@ func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow,
 		return metav1.TableRow{}, err
 	}
 
-	switch metav1.IncludeObjectPolicy(include) {
-	case "", metav1.IncludeNone, metav1.IncludeMetadata, metav1.IncludeObject:
-	default:
-		return metav1.TableRow{}, service.BadRequest(
-			"Unable to convert to Table as requested: includeObject: Invalid value: %q: "+
-				"must be 'Metadata', 'Object', 'None', or empty",
-			include)
-	}
-
-	row := metav1.TableRow{Cells: table.Cells(k, obj, v.Meta())}
 	var raw []byte
 	switch metav1.IncludeObjectPolicy(include) {
 	case metav1.IncludeNone:
-		return row, nil
-	case metav1.IncludeObject:
-		const protobuf = false
-		raw, err = encodeStoredObject(k, v, protobuf)
-	default:
+		// The row consists of its cells alone.
+	case metav1.IncludeMetadata, "":
 		raw, err = json.Marshal(object.PartialMetadata(v.Meta()))
+	case metav1.IncludeObject:
+		raw, err = encodeStoredObject(k, v, object.MediaJSON)
+	default:
+		const message = "Unable to convert to Table as requested: includeObject: " +
+			"Invalid value: %q: must be 'Metadata', 'Object', 'None', or empty"
+		err = service.BadRequest(message, include)
 	}
-	row.Object = runtime.RawExtension{Raw: raw}
-	return row, err
+	if err != nil {
+		return metav1.TableRow{}, err
+	}
+
+	return metav1.TableRow{
+		Cells:  table.Cells(k, obj, v.Meta()),
+		Object: runtime.RawExtension{Raw: raw},
+	}, nil
 }

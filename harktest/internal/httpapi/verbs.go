@@ -4,26 +4,28 @@ import (
 	"mime"
 	"net/http"
 	"slices"
-	"strconv"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// This file serves the verbs other than list and watch. Each function reads the
+// request, lets the service carry it out on the target t, and writes the
+// result. If it returns an error instead, Handler.serve sends that as a Status.
+
 func (h *Handler) serveGet(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	version, err := h.service.GetAt(t, r.URL.Query().Get("resourceVersion"))
+	stored, err := h.service.GetAt(t, r.URL.Query().Get("resourceVersion"))
 	if err != nil {
 		return err
 	}
-	return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
+	return h.writeStoredObject(w, r, http.StatusOK, t.Kind, stored)
 }
 
 func (h *Handler) serveCreate(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	o, err := parseWriteOptions(w, r)
+	options, err := parseWriteOptions(w, r)
 	if err != nil {
 		return err
 	}
@@ -34,44 +36,38 @@ func (h *Handler) serveCreate(w http.ResponseWriter, r *http.Request, t service.
 
 	// Kinds that can only be created are never stored.
 	if slices.Equal(t.Kind.AllVerbs(), []string{"create"}) {
-		return h.serveReview(w, r, t, obj)
+		return h.serveCreateOnly(w, r, t, obj)
 	}
 
-	version, err := h.service.Create(t, obj, o)
+	stored, err := h.service.Create(t, obj, options)
 	if err != nil {
 		return err
 	}
-	return h.writeStoredObject(w, r, http.StatusCreated, t.Kind, version)
+	return h.writeStoredObject(w, r, http.StatusCreated, t.Kind, stored)
 }
 
 func (h *Handler) serveUpdate(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	obj, o, err := h.readUpdate(w, r, t)
+	options, err := parseWriteOptions(w, r)
 	if err != nil {
 		return err
-	}
-
-	version, created, err := h.service.Put(t, obj, o)
-	if err != nil {
-		return err
-	}
-	return h.writeStoredObject(w, r, successCode(created), t.Kind, version)
-}
-
-// readUpdate reads the options of an update, and the object, which must be t.
-func (h *Handler) readUpdate(
-	w http.ResponseWriter, r *http.Request, t service.Target,
-) (runtime.Object, service.WriteOptions, error) {
-	o, err := parseWriteOptions(w, r)
-	if err != nil {
-		return nil, o, err
 	}
 	obj, err := h.readObject(w, r, t.Kind)
-	if err == nil {
-		err = service.CheckName(obj, t)
+	if err != nil {
+		return err
 	}
-	return obj, o, err
+	if err := service.CheckName(obj, t); err != nil {
+		return err
+	}
+
+	stored, created, err := h.service.Put(t, obj, options)
+	if err != nil {
+		return err
+	}
+	return h.writeStoredObject(w, r, successCode(created), t.Kind, stored)
 }
 
+// successCode returns the status code of an update or apply, which may have
+// created its object.
 func successCode(created bool) int {
 	if created {
 		return http.StatusCreated
@@ -79,84 +75,100 @@ func successCode(created bool) int {
 	return http.StatusOK
 }
 
+// servePatch answers all types of patches, including server-side apply.
 func (h *Handler) servePatch(w http.ResponseWriter, r *http.Request, t service.Target) error {
-	p, o, err := readPatch(w, r, t.Kind)
+	patch, options, err := readPatch(w, r, t.Kind)
 	if err != nil {
 		return err
 	}
 
-	if p.Type == types.ApplyYAMLPatchType {
-		version, created, err := h.service.Apply(t, p.Data, o)
+	if patch.Type == types.ApplyYAMLPatchType {
+		stored, created, err := h.service.Apply(t, patch.Data, options)
 		if err != nil {
 			return err
 		}
-		return h.writeStoredObject(w, r, successCode(created), t.Kind, version)
+		return h.writeStoredObject(w, r, successCode(created), t.Kind, stored)
 	}
 
-	version, err := h.service.Patch(t, p, o)
+	stored, err := h.service.Patch(t, patch, options)
 	if err != nil {
 		return err
 	}
-	return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
+	return h.writeStoredObject(w, r, http.StatusOK, t.Kind, stored)
 }
 
 // readPatch reads the type, the body and the options of a patch request.
 func readPatch(
 	w http.ResponseWriter, r *http.Request, k *kind.Kind,
 ) (service.Patch, service.WriteOptions, error) {
-	var p service.Patch
-	o, err := parseWriteOptions(w, r)
+	var patch service.Patch
+	options, err := parseWriteOptions(w, r)
 	if err != nil {
-		return p, o, err
+		return patch, options, err
 	}
 
-	accepted := service.PatchTypes(k)
-	mediaType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	if err != nil || !slices.Contains(accepted, mediaType) {
-		if k.IsUnstructured() {
-			return p, o, unsupportedMediaError(accepted)
-		}
-
-		// This is the wording of a real server.
-		return p, o, service.GenericStatusError(
-			http.StatusUnsupportedMediaType, "415: Unsupported Media Type")
+	patch.Type, err = parsePatchType(r, k)
+	if err != nil {
+		return patch, options, err
 	}
-
-	p.FieldValidation = parseFieldValidation(w, r)
-	p.Type = types.PatchType(mediaType)
-	if p.Type == types.ApplyYAMLPatchType {
+	if patch.Type == types.ApplyYAMLPatchType {
 		// An apply must name its manager. The user agent is no substitute.
-		o.Manager = r.URL.Query().Get("fieldManager")
+		options.Manager = r.URL.Query().Get("fieldManager")
 	}
-	p.Data, err = readBody(r)
-	return p, o, err
+
+	patch.FieldValidation = parseFieldValidation(w, r)
+	patch.Data, err = readBody(r)
+	return patch, options, err
 }
 
+// parsePatchType returns the type of a patch from its Content-Type. It fails if
+// the kind does not support that type.
+func parsePatchType(r *http.Request, k *kind.Kind) (types.PatchType, error) {
+	accepted := service.PatchTypes(k)
+	mediaType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	if err == nil && slices.Contains(accepted, mediaType) {
+		return types.PatchType(mediaType), nil
+	}
+
+	// A real server words the error differently for custom resources.
+	if k.IsUnstructured() {
+		return "", unsupportedMediaError(accepted)
+	}
+	const message = "415: Unsupported Media Type"
+	return "", service.GenericStatusError(http.StatusUnsupportedMediaType, message)
+}
+
+// serveDelete deletes an object. If a finalizer or a grace period keeps it, the
+// response is the object. Otherwise it is, for most kinds, a Status.
 func (h *Handler) serveDelete(
-	w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault,
+	w http.ResponseWriter, r *http.Request, t service.Target, faults []appliedFault,
 ) error {
-	o, err := h.readDeleteOptions(r)
+	options, err := h.readDeleteOptions(r)
 	if err != nil {
 		return err
 	}
-	version, gone, err := h.service.Delete(t, o, removalDelay(r, effects))
+	stored, gone, err := h.service.Delete(t, options, removalDelay(r, faults))
 	if err != nil {
 		return err
 	}
 
 	if !gone || deleteReturnsObject(t.Kind) {
-		return h.writeStoredObject(w, r, http.StatusOK, t.Kind, version)
+		return h.writeStoredObject(w, r, http.StatusOK, t.Kind, stored)
 	}
 	return h.writeObject(w, r, http.StatusOK, statusKind, &metav1.Status{
 		Status: metav1.StatusSuccess,
 		Details: &metav1.StatusDetails{
-			Name: t.Name, Group: t.Kind.GVK.Group, Kind: t.Kind.Plural, UID: version.Meta().GetUID(),
+			Name:  t.Name,
+			Group: t.Kind.GVK.Group,
+			Kind:  t.Kind.Plural, // a real server also puts the resource here
+			UID:   stored.Meta().GetUID(),
 		},
 	})
 }
 
-// deleteReturnsObject reports whether the response to a deletion is the object
-// and not a Status.
+// deleteReturnsObject reports whether the response to a completed deletion is
+// the object and not a Status. A real server decides this for each resource,
+// with ReturnDeletedObject in its registry.
 func deleteReturnsObject(k *kind.Kind) bool {
 	switch k.StorageName() {
 	case "pods", "services", "namespaces", "persistentvolumes", "persistentvolumeclaims",
@@ -169,23 +181,23 @@ func deleteReturnsObject(k *kind.Kind) bool {
 	return k.GVK.Group == "resource.k8s.io"
 }
 
+// serveDeleteCollection deletes the selected objects, and responds with their
+// list.
 func (h *Handler) serveDeleteCollection(
-	w http.ResponseWriter, r *http.Request, t service.Target, effects []appliedFault,
+	w http.ResponseWriter, r *http.Request, t service.Target, faults []appliedFault,
 ) error {
-	o, err := h.readDeleteOptions(r)
+	options, err := h.readDeleteOptions(r)
 	if err != nil {
 		return err
 	}
-	listed, err := parseListOptions(r)
+	selection, err := parseListOptions(r)
 	if err != nil {
 		return err
 	}
 
-	list, err := h.service.DeleteCollection(t, listed, o, removalDelay(r, effects))
+	list, err := h.service.DeleteCollection(t, selection, options, removalDelay(r, faults))
 	if err != nil {
 		return err
 	}
 	return h.writeList(w, r, t.Kind, list)
 }
-
-func formatResourceVersion(v uint64) string { return strconv.FormatUint(v, 10) }

@@ -6,74 +6,103 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metainternal "k8s.io/apimachinery/pkg/apis/meta/internalversion"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/internal/chans"
 )
 
-// serveWatch opens a watch, and streams its events until it ends.
+// serveWatch opens a watch, and streams its events until it ends. An event
+// takes this path:
+//
+//	service.Watch   reads it from the store
+//	outbox          holds it back, if events are to be delayed
+//	watchWriter     applies the other faults, encodes it and sends it
 func (h *Handler) serveWatch(
 	w http.ResponseWriter,
 	r *http.Request,
 	info RequestInfo,
 	t service.Target,
-	effects []appliedFault,
+	faults []appliedFault,
 ) error {
-	o, err := parseListOptions(r)
-	if err == nil {
-		err = h.refuseStreamingList(o)
-	}
-	metainternal.SetListOptionsDefaults(&o, !h.options.NoStreamingLists)
+	options, err := h.parseWatchOptions(r, t.Name)
 	if err != nil {
 		return err
 	}
-	m, err := negotiateStream(r, t.Kind)
+	format, err := negotiateWatch(r, t.Kind)
 	if err != nil {
 		return err
-	}
-
-	// Only the older form of the path, /watch/…/NAME, has a name.
-	if t.Name != "" {
-		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", t.Name)
 	}
 
 	// A watch needs no body, but an unread one would hide that the client has
 	// disconnected.
-	if bufferBody(r) != nil {
-		return nil
+	if err := bufferBody(r); err != nil {
+		return nil // the client went away
 	}
 
-	faults := newWatchFaults(effects)
-	if faults.ignoreVersion && o.SendInitialEvents == nil {
-		o.ResourceVersion = ""
+	combined := newWatchFaults(faults)
+	if combined.ignoreVersion && options.SendInitialEvents == nil {
+		options.ResourceVersion = ""
 	}
-	changes, err := h.service.Watch(t, o, h.options.WatchLag)
+	changes, err := h.service.Watch(t, options, h.options.WatchLag)
 	if err != nil && !isSentAsEvent(err) {
 		return err
 	}
 
-	s := &watchWriter{
-		frameEncoder: frameEncoder{request: r, kind: t.Kind, media: m},
-		w:            w,
-		control:      http.NewResponseController(w),
-		effects:      faults,
+	writer := newWatchWriter(w, frameEncoder{request: r, kind: t.Kind, format: format}, combined)
+	writer.writeHeader()
+	if err != nil {
+		writer.writeError(statusOf(err))
+		return nil
+	}
+
+	stream := &watchStream{
+		changes: changes,
 		outbox: outbox{
 			faults:   h.options.Faults,
 			request:  info.faultRequest(),
 			minDelay: eventDelayOf(r.Context()),
 		},
+		writer:          writer,
+		allowsBookmarks: options.AllowWatchBookmarks,
+		closed:          h.watchesClosed(),
+		timers:          newWatchTimers(&h.options, options),
+		removed:         t.Kind.Removed(),
 	}
-	s.writeHeader()
-	if err != nil {
-		s.writeError(statusOf(err))
-		return nil
-	}
-	h.streamEvents(r, t.Kind, changes, o, s)
+	defer stream.timers.stop()
+	stream.run()
 	return nil
+}
+
+// parseWatchOptions returns the options of a watch, with their defaults. name
+// is the object in the path. Only the older form, /watch/…/NAME, contains one.
+func (h *Handler) parseWatchOptions(
+	r *http.Request, name string,
+) (metainternal.ListOptions, error) {
+	o, err := parseListOptions(r)
+	if err != nil {
+		return o, err
+	}
+	if h.options.NoStreamingLists && o.SendInitialEvents != nil {
+		return o, noStreamingListsError()
+	}
+
+	metainternal.SetListOptionsDefaults(&o, !h.options.NoStreamingLists)
+	if name != "" {
+		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", name)
+	}
+	return o, nil
+}
+
+// noStreamingListsError returns the error with which a server refuses
+// sendInitialEvents if the feature is turned off.
+func noStreamingListsError() error {
+	const detail = "sendInitialEvents is forbidden for watch " +
+		"unless the WatchList feature gate is enabled"
+	return invalidOptionsError("ListOptions", field.ErrorList{
+		field.Forbidden(field.NewPath("sendInitialEvents"), detail),
+	})
 }
 
 // isSentAsEvent reports whether an error is sent as a watch event, as errors
@@ -82,88 +111,98 @@ func isSentAsEvent(err error) bool {
 	return apierrors.IsResourceExpired(err) || apierrors.IsTimeout(err)
 }
 
-// refuseStreamingList answers as a server without the feature does.
-func (h *Handler) refuseStreamingList(o metainternal.ListOptions) error {
-	if !h.options.NoStreamingLists || o.SendInitialEvents == nil {
-		return nil
-	}
-	optionsKind := metav1.SchemeGroupVersion.WithKind("ListOptions").GroupKind()
-	return apierrors.NewInvalid(optionsKind, "", field.ErrorList{
-		field.Forbidden(
-			field.NewPath("sendInitialEvents"),
-			"sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"),
-	})
+// watchStream is an open watch. Only the goroutine of its request uses it.
+type watchStream struct {
+	changes *service.Watch
+	outbox  outbox
+	writer  *watchWriter
+
+	allowsBookmarks bool // the client asked for bookmarks
+	wantsBookmark   bool // a timer fired, and its bookmark is not queued yet
+
+	timers watchTimers
+	closed <-chan struct{} // closed by CloseWatches
+
+	// removed is closed when the kind is no longer served. wait then sets
+	// isRemoved, and sets the channel to nil so that it does not fire again.
+	removed   <-chan struct{}
+	isRemoved bool
 }
 
-// streamEvents sends the events of a watch until it ends.
-func (h *Handler) streamEvents(
-	r *http.Request,
-	k *kind.Kind,
-	changes *service.Watch,
-	o metainternal.ListOptions,
-	s *watchWriter,
-) {
-	ends := h.watchesClosed()
-	clock := newWatchTimers(&h.options, o)
-	defer clock.stop()
-
-	if !s.applyInterruptFault() || !s.writeInitialEvents(changes) {
+// run sends the initial events, and then each change. It returns at the
+// timeout, when the client disconnects or falls too far behind, when the kind
+// is removed, or when CloseWatches or a fault ends the watch.
+func (s *watchStream) run() {
+	// A fault may interrupt the watch even before its first event.
+	if !s.writer.applyInterruptFault() {
+		return
+	}
+	if !s.writer.writeInitialEvents(s.changes) {
 		return
 	}
 
-	wantsBookmark := false
-	isRemoved := false
-	removed := k.Removed()
 	for {
-		batch, err := changes.Poll()
-		if err != nil || chans.IsClosed(ends) {
+		batch, err := s.changes.Poll()
+		if err != nil || chans.IsClosed(s.closed) {
 			return
 		}
 
 		// A bookmark is held back until the watch has caught up with the store.
 		hasReadAll := batch.Wake != nil
 		var bookmark uint64
-		if hasReadAll && wantsBookmark {
+		if hasReadAll && s.wantsBookmark {
 			bookmark = batch.Version // 0 while the watch is at a future version
+			s.wantsBookmark = false
 		}
 
 		s.outbox.add(batch.Events, bookmark)
-		due, lifted, ok := s.outbox.sendDue(s)
+		due, lifted, ok := s.outbox.sendDue(s.writer)
 		if !ok {
 			return
 		}
 		if !hasReadAll {
 			continue
 		}
-
-		// The watch of a removed kind ends once no delayed events are left.
-		isComplete := isRemoved && due == nil
-		if !s.flush() || isComplete {
+		if !s.writer.flush() {
 			return
 		}
 
-		wantsBookmark = false
-		select {
-		case <-batch.Wake:
-		case <-due:
-		case <-lifted:
-		case <-clock.bookmarks.C:
-			wantsBookmark = o.AllowWatchBookmarks
-		case <-clock.finalBookmark.C:
-			wantsBookmark = o.AllowWatchBookmarks
-		case <-removed:
-			// Go round once more to send the remaining events. The closed channel
-			// must not wake the loop again.
-			isRemoved = true
-			removed = nil
-		case <-ends:
+		// The watch of a removed kind ends once no delayed events are left.
+		if s.isRemoved && due == nil {
 			return
-		case <-clock.deadline.C:
-			return
-		case <-r.Context().Done():
+		}
+		if !s.wait(batch.Wake, due, lifted) {
 			return
 		}
 	}
+}
+
+// wait blocks until there may be more to send, and notes if that is a bookmark
+// or the last events of a removed kind. It returns false if the watch must end.
+// changed comes from the store, and due and lifted from outbox.sendDue.
+func (s *watchStream) wait(
+	changed <-chan struct{}, due <-chan time.Time, lifted <-chan struct{},
+) bool {
+	select {
+	case <-changed:
+	case <-due:
+	case <-lifted:
+	case <-s.timers.bookmarks.C:
+		s.wantsBookmark = s.allowsBookmarks
+	case <-s.timers.finalBookmark.C:
+		s.wantsBookmark = s.allowsBookmarks
+	case <-s.removed:
+		s.isRemoved = true
+		s.removed = nil
+
+	case <-s.closed:
+		return false
+	case <-s.timers.deadline.C:
+		return false
+	case <-s.writer.request.Context().Done():
+		return false
+	}
+	return true
 }
 
 // watchTimers says when a watch sends bookmarks and when it ends.
@@ -173,28 +212,30 @@ type watchTimers struct {
 	deadline      *time.Timer
 }
 
-// bookmarkLead is how long before its timeout a watch sends a last bookmark.
+// bookmarkLead is how long before its timeout a watch sends a last bookmark, so
+// that the client can resume from a recent resourceVersion.
 const bookmarkLead = 2 * time.Second
 
+// newWatchTimers starts the timers of a watch. The caller must stop them.
 func newWatchTimers(options *Options, o metainternal.ListOptions) watchTimers {
 	timeout := options.WatchTimeout
 	if o.TimeoutSeconds != nil && *o.TimeoutSeconds > 0 {
 		timeout = time.Duration(*o.TimeoutSeconds) * time.Second
 	}
 
-	c := watchTimers{
+	timers := watchTimers{
 		bookmarks:     time.NewTicker(options.BookmarkInterval),
 		finalBookmark: time.NewTimer(timeout - bookmarkLead),
 		deadline:      time.NewTimer(timeout),
 	}
 	if timeout <= bookmarkLead {
-		c.finalBookmark.Stop()
+		timers.finalBookmark.Stop()
 	}
-	return c
+	return timers
 }
 
-func (c watchTimers) stop() {
-	c.bookmarks.Stop()
-	c.finalBookmark.Stop()
-	c.deadline.Stop()
+func (t watchTimers) stop() {
+	t.bookmarks.Stop()
+	t.finalBookmark.Stop()
+	t.deadline.Stop()
 }

@@ -10,134 +10,162 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// watchWriter writes the events of one watch. Its methods return false when the
-// watch is over.
+// watchWriter writes the events of one watch to its response. It collects their
+// frames in a buffer, which it writes when it is full or when flush is called.
+// Only the goroutine that serves the request uses it.
+//
+// The methods that return a bool return false if the watch must end: the client
+// disconnected, an event could not be encoded, or a fault interrupted it. Those
+// that carry out faults are in watchfaults.go.
 type watchWriter struct {
 	frameEncoder
-	w       http.ResponseWriter
-	control *http.ResponseController
-	effects watchFaults
-	outbox  outbox
+	response http.ResponseWriter
+	control  *http.ResponseController // flushes response
+	faults   watchFaults
 
-	// buffer holds the frames that have not been written to w yet.
+	// buffer holds the frames that are not written to response yet.
 	buffer []byte
-	seen   int // number of events so far, for Fault.AfterEvents
+	// eventCount is the number of completed calls of writeEvent, even if a fault
+	// dropped or repeated the event. It is compared with a fault's AfterEvents.
+	eventCount int
 }
 
-// writeAbove is the number of buffered bytes above which events are written.
-const writeAbove = 64 << 10
+// watchBufferSize is the size in bytes at which the buffer counts as full.
+const watchBufferSize = 64 << 10
+
+func newWatchWriter(w http.ResponseWriter, encoder frameEncoder, faults watchFaults) *watchWriter {
+	return &watchWriter{
+		frameEncoder: encoder,
+		response:     w,
+		control:      http.NewResponseController(w),
+		faults:       faults,
+	}
+}
 
 // writeHeader sends the header at once, so that the client need not wait for
 // the first event.
-func (s *watchWriter) writeHeader() {
-	s.w.Header().Set("Content-Type", s.media.watchContentType())
-	s.w.Header().Set("Cache-Control", "no-cache, private")
-	s.w.WriteHeader(http.StatusOK)
-	_ = s.control.Flush()
+func (w *watchWriter) writeHeader() {
+	w.response.Header().Set("Content-Type", w.format.watchContentType())
+	w.response.Header().Set("Cache-Control", "no-cache, private")
+	w.response.WriteHeader(http.StatusOK)
+	_ = w.control.Flush()
 }
 
 // writeInitialEvents writes the existing objects and, for a streaming list, the
-// bookmark that ends them.
-func (s *watchWriter) writeInitialEvents(changes *service.Watch) bool {
+// bookmark that ends them (KEP-3157).
+func (w *watchWriter) writeInitialEvents(changes *service.Watch) bool {
 	records, version, marksEnd := changes.InitialObjects()
-	if !s.effects.noInitial {
+	if !w.faults.noInitial {
 		for _, record := range records {
-			if !s.writeEvent(service.Event{Type: watch.Added, Version: record.Value}) {
+			if !w.writeEvent(service.Event{Type: watch.Added, Version: record.Value}) {
 				return false
 			}
 		}
 	}
 
-	if !marksEnd || s.effects.noInitialEnd || s.effects.noBookmarks {
+	isSuppressed := w.faults.noInitialEnd || w.faults.noBookmarks
+	if !marksEnd || isSuppressed {
 		return true
 	}
-	const endsInitialEvents = true
-	frame, err := s.appendBookmark(s.buffer, version, endsInitialEvents)
-	s.buffer = frame
-	return s.writeBufferIfLarge(err)
+	return w.writeAnnotatedBookmark(version, map[string]string{
+		metav1.InitialEventsAnnotationKey: "true",
+	})
 }
 
-func (s *watchWriter) writeEvents(events []service.Event) bool {
+func (w *watchWriter) writeEvents(events []service.Event) bool {
 	for _, e := range events {
-		if !s.writeEvent(e) {
+		if !w.writeEvent(e) {
 			return false
 		}
 	}
 	return true
 }
 
-// writeEvent writes one event, with the changes that faults make.
-func (s *watchWriter) writeEvent(e service.Event) bool {
-	for _, copied := range s.effects.eventsToSend(s.seen, e) {
-		start := len(s.buffer)
-		frame, err := s.appendEvent(s.buffer, copied.Type, copied.Version)
+// writeEvent writes one event. Faults may drop, repeat or corrupt it, or
+// interrupt the watch after it.
+func (w *watchWriter) writeEvent(e service.Event) bool {
+	for _, sent := range w.faults.applyToEvent(w.eventCount, e) {
+		start := len(w.buffer)
+		extended, err := w.appendEvent(w.buffer, sent.Type, sent.Version)
 		if err != nil {
-			return s.writeBufferIfLarge(err)
+			w.reportEncodingError(err)
+			return false
 		}
-		s.buffer = frame
-		s.applyCorruptionFault(start)
-		if !s.writeBufferIfLarge(nil) {
+
+		w.buffer = extended
+		w.applyCorruptionFault(start)
+		if !w.writeBufferIfFull() {
 			return false
 		}
 	}
 
-	s.seen++
-	return s.applyInterruptFault()
+	w.eventCount++
+	return w.applyInterruptFault()
 }
 
-func (s *watchWriter) writeBookmark(version uint64) bool {
-	if s.effects.noBookmarks {
+// writeBookmark writes an ordinary bookmark, unless a fault suppresses it.
+func (w *watchWriter) writeBookmark(version uint64) bool {
+	if w.faults.noBookmarks {
 		return true
 	}
-	const endsInitialEvents = false
-	frame, err := s.appendBookmark(s.buffer, version, endsInitialEvents)
-	s.buffer = frame
-	return s.writeBufferIfLarge(err)
+	return w.writeAnnotatedBookmark(version, nil)
 }
 
-func (s *watchWriter) writeError(status *metav1.Status) {
-	frame, err := s.appendError(s.buffer, status)
-	s.buffer = frame
-	if s.writeBufferIfLarge(err) {
-		s.flush()
-	}
-}
-
-// writeBufferIfLarge writes the buffer if it is large. err is the result of
-// encoding the last frame. If it is not nil, the watch ends with an error
-// event.
-func (s *watchWriter) writeBufferIfLarge(err error) bool {
+func (w *watchWriter) writeAnnotatedBookmark(version uint64, annotations map[string]string) bool {
+	var err error
+	w.buffer, err = w.appendBookmark(w.buffer, version, annotations)
 	if err != nil {
-		if frame, failed := s.appendError(s.buffer, statusOf(err)); failed == nil {
-			s.buffer = frame
-		}
-		s.flush()
+		w.reportEncodingError(err)
 		return false
 	}
-
-	if len(s.buffer) < writeAbove {
-		return true
-	}
-	return s.writeBuffer()
+	return w.writeBufferIfFull()
 }
 
-func (s *watchWriter) writeBuffer() bool {
-	if len(s.buffer) == 0 {
+// writeError sends an ERROR event. The caller must then end the watch.
+func (w *watchWriter) writeError(status *metav1.Status) {
+	var err error
+	w.buffer, err = w.appendError(w.buffer, status)
+	if err != nil {
+		w.reportEncodingError(err)
+		return
+	}
+	if w.writeBufferIfFull() {
+		w.flush()
+	}
+}
+
+// reportEncodingError sends an ERROR event in place of a frame that could not
+// be encoded. If that event cannot be encoded either, it is left out.
+func (w *watchWriter) reportEncodingError(cause error) {
+	if extended, err := w.appendError(w.buffer, statusOf(cause)); err == nil {
+		w.buffer = extended
+	}
+	w.flush()
+}
+
+func (w *watchWriter) writeBufferIfFull() bool {
+	if len(w.buffer) < watchBufferSize {
 		return true
 	}
-	_, err := s.w.Write(s.buffer)
-	s.buffer = s.buffer[:0]
+	return w.writeBuffer()
+}
+
+// writeBuffer empties the buffer into the response, without flushing it.
+func (w *watchWriter) writeBuffer() bool {
+	_, err := w.response.Write(w.buffer)
+	w.buffer = w.buffer[:0]
 	return err == nil
 }
 
-// flush writes the buffered frames, if any, and flushes the connection.
-func (s *watchWriter) flush() bool {
-	if len(s.buffer) == 0 {
+// flush writes the buffered frames and flushes the connection. It does nothing
+// if the buffer is empty.
+func (w *watchWriter) flush() bool {
+	if len(w.buffer) == 0 {
 		return true
 	}
-	if !s.writeBuffer() {
+	if !w.writeBuffer() {
 		return false
 	}
-	err := s.control.Flush()
+	err := w.control.Flush()
 	return err == nil || errors.Is(err, http.ErrNotSupported)
 }
