@@ -15,7 +15,11 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// enqueueBudgets schedules the disruption budgets of a namespace.
+// This file simulates the disruption controller, which keeps the status of each
+// PodDisruptionBudget up to date. For example, a budget with minAvailable 2
+// that selects 3 ready pods allows 1 disruption.
+
+// enqueueBudgets queues the budgets of a namespace in which a pod changed.
 func (s *Story) enqueueBudgets(namespace string) {
 	for _, budget := range s.cluster.List(budgetResource, namespace) {
 		s.queue.add(budget, time.Now())
@@ -24,8 +28,8 @@ func (s *Story) enqueueBudgets(namespace string) {
 
 // reconcileBudget updates the status of a disruption budget: how many pods may be
 // evicted.
-func (s *Story) reconcileBudget(it Ref) time.Duration {
-	budget := getObject[policyv1.PodDisruptionBudget](s, it)
+func (s *Story) reconcileBudget(ref Ref) time.Duration {
+	budget := getObject[policyv1.PodDisruptionBudget](s, ref)
 	if budget == nil {
 		return 0
 	}
@@ -35,86 +39,111 @@ func (s *Story) reconcileBudget(it Ref) time.Duration {
 		return 0
 	}
 
-	// A pod that was evicted but is not being deleted yet stays in DisruptedPods,
-	// and does not count as healthy.
-	var expected, healthy int32
-	leaving := map[string]metav1.Time{}
-	sets := map[types.UID]bool{}
-	for _, ref := range s.cluster.List(podResource, budget.Namespace) {
-		pod := getObject[corev1.Pod](s, ref)
-		if pod == nil || !selector.Matches(labels.Set(pod.Labels)) {
-			continue
-		}
-		expected += s.expectedPodsFor(pod, sets)
-		at, evicted := budget.Status.DisruptedPods[pod.Name]
-		switch {
-		case pod.DeletionTimestamp != nil:
-		case evicted:
-			leaving[pod.Name] = at
-		case isReady(pod):
-			healthy++
-		}
-	}
-
-	desired, err := desiredHealthy(budget, int(expected))
+	pods := s.countBudgetPods(budget, selector)
+	desired, err := desiredHealthy(budget, int(pods.expected))
 	if err != nil {
 		// As with an invalid selector, a retry would not help.
 		return 0
 	}
 
-	update(s, it, "status", func(b *policyv1.PodDisruptionBudget) {
-		allowed := metav1.Condition{
-			Type:               policyv1.DisruptionAllowedCondition,
-			Status:             metav1.ConditionTrue,
-			Reason:             policyv1.SufficientPodsReason,
-			ObservedGeneration: b.Generation,
-		}
-		if healthy <= desired {
-			allowed.Status = metav1.ConditionFalse
-			allowed.Reason = policyv1.InsufficientPodsReason
-		}
-		meta.SetStatusCondition(&b.Status.Conditions, allowed)
-
-		b.Status.ObservedGeneration = b.Generation
-		b.Status.DisruptedPods = leaving
-		b.Status.ExpectedPods = expected
-		b.Status.CurrentHealthy = healthy
-		b.Status.DesiredHealthy = desired
-		b.Status.DisruptionsAllowed = max(0, healthy-desired)
+	update(s, ref, "status", func(latest *policyv1.PodDisruptionBudget) {
+		setBudgetStatus(latest, pods, desired)
 	})
 	return 0
 }
 
-// expectedPodsFor returns the number of expected pods that a pod adds. The first pod
-// of a replica set adds all replicas of the set, and its other pods add none. A
-// pod without a replica set adds one.
-func (s *Story) expectedPodsFor(pod *corev1.Pod, sets map[types.UID]bool) int32 {
+// budgetPods sums up the pods that a budget selects.
+type budgetPods struct {
+	// expected is the number of pods that should exist: all replicas of the pods'
+	// replica sets, and one for each pod without a replica set.
+	expected int32
+	// healthy counts the ready pods that are neither evicted nor being deleted.
+	healthy int32
+	// disrupted holds the pods that were evicted but are not being deleted yet, by
+	// name, with the time of their eviction.
+	disrupted map[string]metav1.Time
+}
+
+func (s *Story) countBudgetPods(
+	budget *policyv1.PodDisruptionBudget, selector labels.Selector,
+) budgetPods {
+	pods := budgetPods{disrupted: map[string]metav1.Time{}}
+	countedSets := map[types.UID]bool{}
+	for _, ref := range s.cluster.List(podResource, budget.Namespace) {
+		pod := getObject[corev1.Pod](s, ref)
+		if pod == nil || !selector.Matches(labels.Set(pod.Labels)) {
+			continue
+		}
+
+		switch set := s.replicaSetOfPod(pod); {
+		case set == nil:
+			pods.expected++
+		case !countedSets[set.UID]:
+			countedSets[set.UID] = true
+			pods.expected += *set.Spec.Replicas
+		}
+
+		if pod.DeletionTimestamp != nil {
+			continue
+		}
+		if at, evicted := budget.Status.DisruptedPods[pod.Name]; evicted {
+			pods.disrupted[pod.Name] = at
+		} else if isReady(pod) {
+			pods.healthy++
+		}
+	}
+	return pods
+}
+
+// replicaSetOfPod returns the replica set that controls a pod, or nil.
+func (s *Story) replicaSetOfPod(pod *corev1.Pod) *appsv1.ReplicaSet {
 	owner := metav1.GetControllerOf(pod)
 	if owner == nil {
-		return 1
+		return nil
 	}
 
 	setKey := key.Key{Namespace: pod.Namespace, Name: owner.Name}
-	set := getObject[appsv1.ReplicaSet](s, Ref{replicaSetResource, setKey})
-	switch {
-	case set == nil || set.UID != owner.UID:
-		return 1
-	case sets[set.UID]:
-		return 0
+	set := getObject[appsv1.ReplicaSet](s, Ref{Resource: replicaSetResource, Key: setKey})
+	if set == nil || set.UID != owner.UID {
+		return nil
 	}
-	sets[set.UID] = true
-	return *set.Spec.Replicas
+	return set
 }
 
-// desiredHealthy returns the number of healthy pods that a budget requires.
-func desiredHealthy(b *policyv1.PodDisruptionBudget, expected int) (int32, error) {
-	const roundUp = true
-	if limit := b.Spec.MaxUnavailable; limit != nil {
-		unavailable, err := intstr.GetScaledValueFromIntOrPercent(limit, expected, roundUp)
-		return int32(max(0, expected-unavailable)), err
+// desiredHealthy returns the number of healthy pods that a budget requires. A
+// percentage refers to the expected pods, and is rounded up.
+func desiredHealthy(budget *policyv1.PodDisruptionBudget, expected int) (int32, error) {
+	toCount := func(value *intstr.IntOrString) (int, error) {
+		return intstr.GetScaledValueFromIntOrPercent(value, expected, true /* roundUp */)
 	}
 
-	minAvailable := intstr.ValueOrDefault(b.Spec.MinAvailable, intstr.FromInt32(1))
-	available, err := intstr.GetScaledValueFromIntOrPercent(minAvailable, expected, roundUp)
+	if limit := budget.Spec.MaxUnavailable; limit != nil {
+		unavailable, err := toCount(limit)
+		return int32(max(0, expected-unavailable)), err
+	}
+	available, err := toCount(intstr.ValueOrDefault(budget.Spec.MinAvailable, intstr.FromInt32(1)))
 	return int32(available), err
+}
+
+// setBudgetStatus sets the status of a budget that needs desired healthy pods.
+func setBudgetStatus(budget *policyv1.PodDisruptionBudget, pods budgetPods, desired int32) {
+	status := &budget.Status
+	status.ObservedGeneration = budget.Generation
+	status.DisruptedPods = pods.disrupted
+	status.ExpectedPods = pods.expected
+	status.CurrentHealthy = pods.healthy
+	status.DesiredHealthy = desired
+	status.DisruptionsAllowed = max(0, pods.healthy-desired)
+
+	allowed := metav1.Condition{
+		Type:               policyv1.DisruptionAllowedCondition,
+		Status:             metav1.ConditionTrue,
+		Reason:             policyv1.SufficientPodsReason,
+		ObservedGeneration: budget.Generation,
+	}
+	if pods.healthy <= desired {
+		allowed.Status = metav1.ConditionFalse
+		allowed.Reason = policyv1.InsufficientPodsReason
+	}
+	meta.SetStatusCondition(&status.Conditions, allowed)
 }

@@ -13,15 +13,20 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
+// This file simulates the life of PersistentVolumeClaims. Every claim is bound
+// at once. The controller of stateful sets also creates claims for its pods,
+// and sets their owners so that the garbage collector deletes them at the right
+// time.
+
 // reconcileClaim makes a claim Bound, with the capacity that it requests. It
 // creates no volume.
-func (s *Story) reconcileClaim(it Ref) time.Duration {
-	claim := getObject[corev1.PersistentVolumeClaim](s, it)
+func (s *Story) reconcileClaim(ref Ref) time.Duration {
+	claim := getObject[corev1.PersistentVolumeClaim](s, ref)
 	if claim == nil || claim.DeletionTimestamp != nil {
 		return 0
 	}
 
-	update(s, it, "status", func(claim *corev1.PersistentVolumeClaim) {
+	update(s, ref, "status", func(claim *corev1.PersistentVolumeClaim) {
 		claim.Status.Phase = corev1.ClaimBound
 		claim.Status.AccessModes = claim.Spec.AccessModes
 		claim.Status.Capacity = claim.Spec.Resources.Requests
@@ -29,64 +34,73 @@ func (s *Story) reconcileClaim(it Ref) time.Duration {
 	return 0
 }
 
-// claimOf returns the claim that a pod gets from a template.
+// claimOf returns the claim that a pod gets from a template, such as
+// "data-db-0" for the template "data" and the pod "db-0".
 func claimOf(pod *corev1.Pod, template *corev1.PersistentVolumeClaim) Ref {
-	return Ref{claimResource, key.Key{Namespace: pod.Namespace, Name: template.Name + "-" + pod.Name}}
+	name := template.Name + "-" + pod.Name
+	return Ref{Resource: claimResource, Key: key.Key{Namespace: pod.Namespace, Name: name}}
 }
 
-// createAndMountClaims creates the missing claims of a new pod, and adds them to
-// its volumes. It returns false if a write has failed, or if an earlier claim is
-// still being deleted.
+// createAndMountClaims creates the missing claims of a new pod, and adds all
+// its claims to its volumes. It returns false if the pod must not be created
+// yet, because a write failed or an earlier claim is still going away.
 func (s *Story) createAndMountClaims(set *appsv1.StatefulSet, pod *corev1.Pod) bool {
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		ref := claimOf(pod, &template)
-		switch old := s.cluster.Get(ref); {
-		case old == nil:
-			claim := template.DeepCopy()
-			claim.Namespace = ref.Key.Namespace
-			claim.Name = ref.Key.Name
-			if set.Spec.Selector != nil {
-				claim.Labels = labels.Merge(claim.Labels, set.Spec.Selector.MatchLabels)
-			}
-			s.recordWrite(s.cluster.Create(ref, claim))
-		case old.GetDeletionTimestamp() != nil ||
-			slices.ContainsFunc(old.GetOwnerReferences(), isPodReference):
-			// The old claim is being deleted, or will be with its pod. Ask for a
-			// retry, because its deletion does not queue the set.
-			s.failed = true
+		switch existing := s.cluster.Get(ref); {
+		case existing == nil:
+			s.createClaim(ref, set, &template)
+		case isGoingAway(existing):
+			// The deletion of the claim may not queue the set, so ask for a retry.
+			s.needsRetry = true
 		}
-
-		// The claim replaces a volume of the same name in the pod's template.
-		pod.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-			return v.Name == template.Name
-		})
-		source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: ref.Key.Name}
-		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
-			Name:         template.Name,
-			VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source},
-		})
+		mountClaim(pod, template.Name, ref.Key.Name)
 	}
-	return !s.failed
+	return !s.needsRetry
 }
 
-func isPodReference(ref metav1.OwnerReference) bool {
-	return ref.APIVersion == "v1" && ref.Kind == "Pod"
+// createClaim creates a claim from a template, with the labels that set selects.
+func (s *Story) createClaim(
+	ref Ref, set *appsv1.StatefulSet, template *corev1.PersistentVolumeClaim,
+) {
+	claim := template.DeepCopy()
+	claim.Namespace = ref.Key.Namespace
+	claim.Name = ref.Key.Name
+	if set.Spec.Selector != nil {
+		claim.Labels = labels.Merge(claim.Labels, set.Spec.Selector.MatchLabels)
+	}
+	s.recordWrite(s.cluster.Create(ref, claim))
 }
 
-// applyRetentionPolicy gives the claims of a pod the owner with which they are
-// to be deleted: the pod, the set, or none.
+// mountClaim adds a volume for a claim to a pod, replacing one of the same name.
+func mountClaim(pod *corev1.Pod, volumeName, claimName string) {
+	pod.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+		return v.Name == volumeName
+	})
+
+	source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimName}
+	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
+		Name:         volumeName,
+		VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source},
+	})
+}
+
+// isGoingAway reports whether a claim is being deleted, or will be deleted with
+// the earlier pod that owns it.
+func isGoingAway(claim metav1.Object) bool {
+	return claim.GetDeletionTimestamp() != nil ||
+		slices.ContainsFunc(claim.GetOwnerReferences(), isPodReference)
+}
+
+func isPodReference(owner metav1.OwnerReference) bool {
+	return owner.APIVersion == "v1" && owner.Kind == "Pod"
+}
+
+// applyRetentionPolicy sets the owner of a pod's claims as the set's retention
+// policy demands. It keeps their other owners, and leaves a claim alone if one
+// of those controls it.
 func (s *Story) applyRetentionPolicy(set *appsv1.StatefulSet, ordinal int, pod *corev1.Pod) {
-	const deleteClaims = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
-	var wanted []metav1.OwnerReference
-	switch policy := set.Spec.PersistentVolumeClaimRetentionPolicy; {
-	case policy == nil:
-	case policy.WhenScaled == deleteClaims && !wantsOrdinal(set, ordinal):
-		podKind := corev1.SchemeGroupVersion.WithKind("Pod")
-		wanted = append(wanted, *metav1.NewControllerRef(pod, podKind))
-	case policy.WhenDeleted == deleteClaims:
-		wanted = append(wanted, *metav1.NewControllerRef(set, statefulSetKind))
-	}
-
+	wanted := wantedClaimOwners(set, ordinal, pod)
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		ref := claimOf(pod, &template)
 		claim := s.cluster.Get(ref)
@@ -110,4 +124,21 @@ func (s *Story) applyRetentionPolicy(set *appsv1.StatefulSet, ordinal int, pod *
 			update(s, ref, "", func(claim metav1.Object) { claim.SetOwnerReferences(owners) })
 		}
 	}
+}
+
+// wantedClaimOwners returns the owner with which the claims of a pod are to be
+// deleted: the pod, the set, or none.
+func wantedClaimOwners(
+	set *appsv1.StatefulSet, ordinal int, pod *corev1.Pod,
+) []metav1.OwnerReference {
+	const deleteClaims = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
+	switch policy := set.Spec.PersistentVolumeClaimRetentionPolicy; {
+	case policy == nil:
+		return nil
+	case policy.WhenScaled == deleteClaims && !wantsOrdinal(set, ordinal):
+		return []metav1.OwnerReference{*metav1.NewControllerRef(pod, podKind)}
+	case policy.WhenDeleted == deleteClaims:
+		return []metav1.OwnerReference{*metav1.NewControllerRef(set, statefulSetKind)}
+	}
+	return nil
 }

@@ -19,20 +19,39 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
+// cluster is the client of the simulated controllers. It calls the server's
+// service directly, without HTTP or a cache, so every read sees all completed
+// writes. Objects of built-in kinds have their Go types, and errors are those
+// of the API. It is not safe for concurrent use.
+type cluster struct {
+	service *service.Service
+
+	// watches holds the open watches from which Poll reads.
+	watches map[*kind.Kind]*service.Watch
+	// kinds holds the kind in which each resource is stored, which a write needs.
+	// CRDs add kinds at any time, so refreshKinds and RegisterKind update it.
+	kinds map[schema.GroupResource]*kind.Kind
+}
+
 // Ref names an object.
 type Ref struct {
 	Resource schema.GroupResource
 	Key      key.Key
 }
 
-// Event is a change of an object. The object must not be changed.
-type Event struct {
+func refTo(resource schema.GroupResource, m metav1.Object) Ref {
+	return Ref{Resource: resource, Key: key.Key{Namespace: m.GetNamespace(), Name: m.GetName()}}
+}
+
+// Change is the creation, update or deletion of an object. Object is shared,
+// and must not be modified.
+type Change struct {
 	Resource schema.GroupVersionResource
 	Object   metav1.Object
 	Deleted  bool
 }
 
-// The resources that the story knows.
+// The resources that the simulated controllers work on.
 var (
 	podResource         = corev1.Resource("pods")
 	nodeResource        = corev1.Resource("nodes")
@@ -46,60 +65,50 @@ var (
 	budgetResource      = policyv1.Resource("poddisruptionbudgets")
 )
 
-func refTo(resource schema.GroupResource, m metav1.Object) Ref {
-	return Ref{resource, key.Key{Namespace: m.GetNamespace(), Name: m.GetName()}}
-}
-
-// cluster is the API server under a story, without HTTP. Every read sees all
-// writes that have returned. Objects of built-in kinds have their Go types.
-// Errors are those of the API.
-type cluster struct {
-	service *service.Service
-	watches map[*kind.Kind]*service.Watch
-
-	// stored has the kind as which the objects of each resource are stored.
-	// readKinds and ResourceOf keep it up to date.
-	stored map[schema.GroupResource]*kind.Kind
-}
-
 func newCluster(s *service.Service) *cluster {
 	c := &cluster{
 		service: s,
 		watches: map[*kind.Kind]*service.Watch{},
-		stored:  map[schema.GroupResource]*kind.Kind{},
+		kinds:   map[schema.GroupResource]*kind.Kind{},
 	}
-	c.readKinds()
+	c.refreshKinds()
 	return c
 }
 
+// writeOptions names the field manager of the simulated controllers.
 var writeOptions = service.WriteOptions{Manager: "kube-controller-manager"}
 
-// readKinds returns the kinds that objects are stored as, and remembers them.
-func (c *cluster) readKinds() (kinds []*kind.Kind) {
+// refreshKinds records the server's current kinds in c.kinds, and returns them.
+// It skips those that cannot be watched, and those whose objects are stored as
+// another kind (their Hub), so that each object is seen once.
+func (c *cluster) refreshKinds() (kinds []*kind.Kind) {
 	for _, k := range c.service.Kinds().All() {
 		if k.Hub == nil && k.SupportsVerb("watch") {
-			c.stored[k.Resource()] = k
+			c.kinds[k.Resource()] = k
 			kinds = append(kinds, k)
 		}
 	}
 	return kinds
 }
 
+// target returns the service's address of an object, for a write by the
+// cluster.
 func (c *cluster) target(ref Ref) service.Target {
 	return service.Target{
-		Kind:      c.stored[ref.Resource],
+		Kind:      c.kinds[ref.Resource],
 		Namespace: ref.Key.Namespace,
 		Name:      ref.Key.Name,
 		Author:    service.Cluster,
 	}
 }
 
-// Poll calls handle with each change since the last call; the first call has all
-// objects. The channel is closed at the next change.
-func (c *cluster) Poll(handle func(Event)) <-chan struct{} {
+// Poll calls handle with each change since the last call. The first call
+// reports all existing objects. The returned channel is closed at the next
+// change.
+func (c *cluster) Poll(handle func(Change)) <-chan struct{} {
 	// The channel is taken first, so that a change during the poll is not missed.
 	_, wake := c.service.Store().Changed()
-	for _, k := range c.readKinds() {
+	for _, k := range c.refreshKinds() {
 		c.pollKind(k, handle)
 	}
 
@@ -110,18 +119,11 @@ func (c *cluster) Poll(handle func(Event)) <-chan struct{} {
 	return wake
 }
 
-// pollKind calls handle with the unread changes of a kind. If the kind has no
-// watch yet, it opens one and begins with all existing objects.
-func (c *cluster) pollKind(k *kind.Kind, handle func(Event)) {
+// pollKind calls handle with the unread changes of a kind.
+func (c *cluster) pollKind(k *kind.Kind, handle func(Change)) {
 	if c.watches[k] == nil {
-		opened, err := c.service.Watch(service.Target{Kind: k}, service.ListOptions{}, 0)
-		if err != nil {
+		if err := c.openWatch(k, handle); err != nil {
 			return // try again at the next change
-		}
-		c.watches[k] = opened
-		initial, _, _ := opened.InitialObjects()
-		for _, record := range initial {
-			handle(Event{Resource: k.GVR(), Object: record.Value.Meta()})
 		}
 	}
 
@@ -135,28 +137,44 @@ func (c *cluster) pollKind(k *kind.Kind, handle func(Event)) {
 		}
 
 		for _, e := range batch.Events {
-			handle(Event{
+			handle(Change{
 				Resource: k.GVR(),
 				Object:   e.Version.Meta(),
 				Deleted:  e.Type == watch.Deleted,
 			})
 		}
 		if batch.Wake != nil {
-			return
+			return // the watch has caught up
 		}
 	}
 }
 
-// Resources returns the resources that can have objects in a namespace.
+// openWatch starts to watch a kind, and calls handle with its existing objects.
+func (c *cluster) openWatch(k *kind.Kind, handle func(Change)) error {
+	opened, err := c.service.Watch(service.Target{Kind: k}, service.ListOptions{}, 0)
+	if err != nil {
+		return err
+	}
+	c.watches[k] = opened
+
+	initial, _, _ := opened.InitialObjects()
+	for _, record := range initial {
+		handle(Change{Resource: k.GVR(), Object: record.Value.Meta()})
+	}
+	return nil
+}
+
+// Resources refreshes the known kinds, and returns their resources.
 func (c *cluster) Resources() (resources []schema.GroupResource) {
-	for _, k := range c.readKinds() {
+	for _, k := range c.refreshKinds() {
 		resources = append(resources, k.Resource())
 	}
 	return resources
 }
 
-// ResourceOf returns the resource of a kind. ok is false if the kind is not served.
-func (c *cluster) ResourceOf(
+// RegisterKind records a kind in c.kinds, so that its objects can be written,
+// and returns its resource. ok is false if the kind is not served.
+func (c *cluster) RegisterKind(
 	gvk schema.GroupVersionKind,
 ) (resource schema.GroupResource, namespaced, ok bool) {
 	k := c.service.Kinds().ByKind(gvk)
@@ -165,7 +183,7 @@ func (c *cluster) ResourceOf(
 	}
 
 	k = k.StorageKind()
-	c.stored[k.Resource()] = k
+	c.kinds[k.Resource()] = k
 	return k.Resource(), k.Namespaced, true
 }
 
@@ -232,18 +250,18 @@ func (c *cluster) Delete(ref Ref, o metav1.DeleteOptions) error {
 	return err
 }
 
-// getObject returns the newest object, or nil. It must not be changed.
+// getObject is cluster.Get for a Go type. It also returns nil if the object is
+// of another type.
 func getObject[T any](s *Story, ref Ref) *T {
 	obj, _ := any(s.cluster.Get(ref)).(*T)
 	return obj
 }
 
-// update is cluster.Update for an object of a Go type, with the result of
-// recordWrite.
+// update is cluster.Update for an object of a Go type. If the write fails, it
+// asks for a retry of the current reconcile and returns false.
 func update[T metav1.Object](s *Story, ref Ref, subresource string, change func(T)) bool {
-	return s.recordWrite(s.cluster.Update(ref, subresource, func(obj metav1.Object) {
-		change(obj.(T))
-	}))
+	err := s.cluster.Update(ref, subresource, func(obj metav1.Object) { change(obj.(T)) })
+	return s.recordWrite(err)
 }
 
 // now returns the current time as the API stores it: in UTC and whole seconds.

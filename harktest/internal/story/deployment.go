@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
-	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -12,76 +11,98 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
+// This file simulates the deployment controller. A deployment owns one replica
+// set for each pod template that it has had, and moves its replicas to the set
+// of the current one. The strategy in its spec is ignored; see scaleForRollout.
+
+var deploymentKind = appsv1.SchemeGroupVersion.WithKind("Deployment")
+
 // revisionAnnotation numbers the templates of a deployment.
 const revisionAnnotation = "deployment.kubernetes.io/revision"
 
-// reconcileDeployment keeps one replica set for the deployment's template. It scales
-// older replica sets down as the pods of this one become ready.
-func (s *Story) reconcileDeployment(it Ref) time.Duration {
-	d := getObject[appsv1.Deployment](s, it)
-	if d == nil || d.DeletionTimestamp != nil || d.Spec.Selector == nil {
+// reconcileDeployment takes the next step of a rollout. It never asks for a
+// requeue, because each change of a replica set queues its deployment.
+func (s *Story) reconcileDeployment(ref Ref) time.Duration {
+	deployment := getObject[appsv1.Deployment](s, ref)
+	if deployment == nil || deployment.DeletionTimestamp != nil {
 		return 0
 	}
+	if deployment.Spec.Selector == nil {
+		return 0 // invalid, but this server does not validate deployments
+	}
 
-	sets := s.replicaSetsOf(d)
-	hash := templateHash(&d.Spec.Template)
+	sets := s.replicaSetsOf(deployment)
+	hash := templateHash(&deployment.Spec.Template)
 	i := slices.IndexFunc(sets, func(set *appsv1.ReplicaSet) bool {
 		return set.Labels[appsv1.DefaultDeploymentUniqueLabelKey] == hash
 	})
 	if i < 0 {
-		if d.Spec.Paused {
-			return 0
+		if !deployment.Spec.Paused {
+			s.startRollout(ref, deployment, hash, nextRevision(sets))
 		}
-		s.createRolloutReplicaSet(it, d, hash, nextRevision(sets))
 		return 0
 	}
 
 	newest := sets[i]
 	old := slices.Delete(slices.Clone(sets), i, i+1)
 	if next := nextRevision(old); revision(newest) < next {
-		// A rollback has reused an old set, which now gets the highest revision. Its
-		// event queues the deployment again.
+		// A rollback reuses an old set, which now gets the highest revision.
 		update(s, refTo(replicaSetResource, newest), "", func(set *appsv1.ReplicaSet) {
 			metav1.SetMetaDataAnnotation(&set.ObjectMeta, revisionAnnotation, strconv.Itoa(next))
 		})
 		return 0
 	}
 
-	// The newest set gets all replicas at once, and old pods stand in for those
-	// that are not ready. With 3 replicas and 1 new pod ready, the old sets keep 2
-	// pods in total.
-	want := *d.Spec.Replicas
-	s.scaleReplicaSet(newest, want)
-	spare := max(0, want-newest.Status.ReadyReplicas)
-	for _, set := range old {
-		keep := min(*set.Spec.Replicas, spare)
-		spare -= keep
-		s.scaleReplicaSet(set, keep)
-	}
-
-	s.updateDeploymentStatus(it, newest, sets)
+	s.scaleForRollout(newest, old, *deployment.Spec.Replicas)
+	update(s, ref, "status", func(latest *appsv1.Deployment) {
+		setDeploymentStatus(latest, newest, sets)
+	})
 	return 0
 }
 
-// createRolloutReplicaSet creates the replica set of a new template. The event
-// of the new set schedules the deployment again. If the creation fails, the
-// deployment's status has the reason.
-func (s *Story) createRolloutReplicaSet(it Ref, d *appsv1.Deployment, hash string, revision int) {
+// startRollout creates the replica set for a new template. If that fails, it
+// reports the reason in the deployment's status.
+func (s *Story) startRollout(ref Ref, d *appsv1.Deployment, hash string, revision int) {
 	name := replicaSetName(d.Name, hash)
-	if err := s.createReplicaSet(d, name, hash, revision); !s.recordWrite(err) {
-		s.reportDeploymentFailure(it,
-			fmt.Sprintf("Failed to create new replica set %q: %v", name, err))
+	err := s.createReplicaSet(d, name, hash, revision)
+	s.recordWrite(err)
+	if err != nil {
+		message := fmt.Sprintf("Failed to create new replica set %q: %v", name, err)
+		s.reportDeploymentFailure(ref, message)
 	}
 }
 
-// replicaSetName returns the name of a replica set. It cuts the deployment's name if
-// there is no room for the hash, as the controller does.
+// scaleForRollout scales the newest set to all replicas at once. Old pods stand
+// in for those that are not ready: with 3 replicas and 1 new pod ready, the old
+// sets keep 2 pods in total.
+func (s *Story) scaleForRollout(newest *appsv1.ReplicaSet, old []*appsv1.ReplicaSet, want int32) {
+	s.scaleReplicaSet(newest, want)
+
+	missing := max(0, want-newest.Status.ReadyReplicas)
+	for _, set := range old {
+		keep := min(*set.Spec.Replicas, missing)
+		missing -= keep
+		s.scaleReplicaSet(set, keep)
+	}
+}
+
+func (s *Story) scaleReplicaSet(set *appsv1.ReplicaSet, replicas int32) {
+	if *set.Spec.Replicas != replicas {
+		update(s, refTo(replicaSetResource, set), "", func(set *appsv1.ReplicaSet) {
+			set.Spec.Replicas = &replicas
+		})
+	}
+}
+
+// replicaSetName returns the name of a replica set. Like the real controller,
+// it cuts the deployment's name if there is no room for the hash.
 func replicaSetName(deployment, hash string) string {
-	room := validation.DNS1123SubdomainMaxLength - len(hash) - 1
+	room := validation.DNS1123SubdomainMaxLength - len("-") - len(hash)
 	return deployment[:min(len(deployment), room)] + "-" + hash
 }
 
@@ -89,12 +110,13 @@ func replicaSetName(deployment, hash string) string {
 // not being deleted, the lowest revision first.
 func (s *Story) replicaSetsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
 	var sets []*appsv1.ReplicaSet
-	for dependent := range s.owned[d.UID] {
+	for dependent := range s.dependents[d.UID] {
 		if dependent.Resource != replicaSetResource {
 			continue
 		}
 		set := getObject[appsv1.ReplicaSet](s, dependent)
-		if set != nil && set.DeletionTimestamp == nil && metav1.IsControlledBy(set, d) {
+		isLive := set != nil && set.DeletionTimestamp == nil
+		if isLive && metav1.IsControlledBy(set, d) {
 			sets = append(sets, set)
 		}
 	}
@@ -112,6 +134,7 @@ func revision(set *appsv1.ReplicaSet) int {
 	return n
 }
 
+// nextRevision returns the revision that follows the highest one of sets.
 func nextRevision(sets []*appsv1.ReplicaSet) int {
 	last := 0
 	for _, set := range sets {
@@ -136,21 +159,16 @@ func templateHash(t *corev1.PodTemplateSpec) string {
 // into its labels, selector and template, which tells its pods from those of
 // other revisions.
 func (s *Story) createReplicaSet(d *appsv1.Deployment, name, hash string, revision int) error {
-	label := func(m map[string]string) map[string]string {
-		m = maps.Clone(m)
-		if m == nil {
-			m = map[string]string{}
-		}
-		m[appsv1.DefaultDeploymentUniqueLabelKey] = hash
-		return m
+	withHash := func(m map[string]string) map[string]string {
+		return labels.Merge(m, labels.Set{appsv1.DefaultDeploymentUniqueLabelKey: hash})
 	}
 
-	owner := metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment"))
+	owner := metav1.NewControllerRef(d, deploymentKind)
 	set := &appsv1.ReplicaSet{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:            name,
 			Namespace:       d.Namespace,
-			Labels:          label(d.Spec.Template.Labels),
+			Labels:          withHash(d.Spec.Template.Labels),
 			Annotations:     map[string]string{revisionAnnotation: strconv.Itoa(revision)},
 			OwnerReferences: []metav1.OwnerReference{*owner},
 		},
@@ -161,50 +179,58 @@ func (s *Story) createReplicaSet(d *appsv1.Deployment, name, hash string, revisi
 			MinReadySeconds: d.Spec.MinReadySeconds,
 		},
 	}
-	set.Spec.Selector.MatchLabels = label(set.Spec.Selector.MatchLabels)
-	set.Spec.Template.Labels = label(set.Spec.Template.Labels)
+	set.Spec.Selector.MatchLabels = withHash(set.Spec.Selector.MatchLabels)
+	set.Spec.Template.Labels = withHash(set.Spec.Template.Labels)
 
 	return s.cluster.Create(refTo(replicaSetResource, set), set)
 }
 
-func (s *Story) scaleReplicaSet(set *appsv1.ReplicaSet, replicas int32) {
-	if *set.Spec.Replicas != replicas {
-		update(s, refTo(replicaSetResource, set), "", func(set *appsv1.ReplicaSet) {
-			set.Spec.Replicas = &replicas
-		})
+// setDeploymentStatus sets the revision and the status of a deployment from its
+// replica sets, which include newest. A ready pod counts as available at once.
+func setDeploymentStatus(
+	d *appsv1.Deployment, newest *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet,
+) {
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, revisionAnnotation, strconv.Itoa(revision(newest)))
+
+	status := &d.Status
+	status.Replicas = 0
+	status.ReadyReplicas = 0
+	for _, set := range sets {
+		status.Replicas += set.Status.Replicas
+		status.ReadyReplicas += set.Status.ReadyReplicas
 	}
+	status.AvailableReplicas = status.ReadyReplicas
+	status.UpdatedReplicas = newest.Status.Replicas
+	status.UnavailableReplicas = max(0, *d.Spec.Replicas-status.AvailableReplicas)
+	status.ObservedGeneration = d.Generation
+
+	setRolloutConditions(d, newest)
 }
 
-func (s *Story) updateDeploymentStatus(it Ref, newest *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet) {
-	update(s, it, "status", func(d *appsv1.Deployment) {
-		metav1.SetMetaDataAnnotation(&d.ObjectMeta, revisionAnnotation,
-			strconv.Itoa(revision(newest)))
+// setRolloutConditions sets the conditions Available and Progressing. The
+// counts in the deployment's status must be up to date.
+func setRolloutConditions(d *appsv1.Deployment, newest *appsv1.ReplicaSet) {
+	available := appsv1.DeploymentCondition{
+		Type:   appsv1.DeploymentAvailable,
+		Status: corev1.ConditionFalse,
+		Reason: "MinimumReplicasUnavailable",
+	}
+	progressing := appsv1.DeploymentCondition{
+		Type:   appsv1.DeploymentProgressing,
+		Status: corev1.ConditionTrue,
+		Reason: "ReplicaSetUpdated",
+	}
 
-		status := &d.Status
-		status.Replicas = 0
-		status.ReadyReplicas = 0
-		for _, set := range sets {
-			status.Replicas += set.Status.Replicas
-			status.ReadyReplicas += set.Status.ReadyReplicas
+	if want := *d.Spec.Replicas; d.Status.AvailableReplicas >= want {
+		available.Status = corev1.ConditionTrue
+		available.Reason = "MinimumReplicasAvailable"
+		if newest.Status.ReadyReplicas == want {
+			progressing.Reason = "NewReplicaSetAvailable"
 		}
-		status.AvailableReplicas = status.ReadyReplicas
-		status.UpdatedReplicas = newest.Status.Replicas
-		status.UnavailableReplicas = max(0, *d.Spec.Replicas-status.AvailableReplicas)
-		status.ObservedGeneration = d.Generation
+	}
 
-		available := status.AvailableReplicas >= *d.Spec.Replicas
-		reason := "MinimumReplicasUnavailable"
-		if available {
-			reason = "MinimumReplicasAvailable"
-		}
-		setDeploymentCondition(status, appsv1.DeploymentAvailable, available, reason, "")
-
-		reason = "ReplicaSetUpdated"
-		if available && newest.Status.ReadyReplicas == *d.Spec.Replicas {
-			reason = "NewReplicaSetAvailable"
-		}
-		setDeploymentCondition(status, appsv1.DeploymentProgressing, true /* holds */, reason, "")
-	})
+	setDeploymentCondition(&d.Status, available)
+	setDeploymentCondition(&d.Status, progressing)
 }
 
 // reasonCreateError is the reason in a condition and an Event when a replica set
@@ -212,9 +238,10 @@ func (s *Story) updateDeploymentStatus(it Ref, newest *appsv1.ReplicaSet, sets [
 const reasonCreateError = "ReplicaSetCreateError"
 
 // reportDeploymentFailure writes the reason of a failure to the deployment's
-// status, and to one Event.
-func (s *Story) reportDeploymentFailure(it Ref, message string) {
-	d := getObject[appsv1.Deployment](s, it)
+// status and to an Event. A retry that fails in the same way is not reported
+// again.
+func (s *Story) reportDeploymentFailure(ref Ref, message string) {
+	d := getObject[appsv1.Deployment](s, ref)
 	isReported := func(c appsv1.DeploymentCondition) bool {
 		return c.Reason == reasonCreateError && c.Message == message
 	}
@@ -222,54 +249,43 @@ func (s *Story) reportDeploymentFailure(it Ref, message string) {
 		return
 	}
 
-	exists := update(s, it, "status", func(failed *appsv1.Deployment) {
-		setDeploymentCondition(&failed.Status, appsv1.DeploymentProgressing,
-			false /* holds */, reasonCreateError, message)
+	updated := update(s, ref, "status", func(failed *appsv1.Deployment) {
+		setDeploymentCondition(&failed.Status, appsv1.DeploymentCondition{
+			Type:    appsv1.DeploymentProgressing,
+			Status:  corev1.ConditionFalse,
+			Reason:  reasonCreateError,
+			Message: message,
+		})
 		failed.Status.ObservedGeneration = failed.Generation
 	})
-	if exists {
-		about := involvedObject{kind: appsv1.SchemeGroupVersion.WithKind("Deployment"), object: d}
-		s.recordEvent(about, corev1.EventTypeWarning, reasonCreateError,
-			"deployment-controller", message)
+	if updated {
+		about := involvedObject{kind: deploymentKind, object: d}
+		const source = "deployment-controller"
+		s.recordEvent(about, corev1.EventTypeWarning, reasonCreateError, source, message)
 	}
 }
 
-// setDeploymentCondition sets a condition. The times of the condition change
-// only if the condition changes.
-func setDeploymentCondition(
-	status *appsv1.DeploymentStatus, kind appsv1.DeploymentConditionType,
-	holds bool, reason, message string,
-) {
-	value := corev1.ConditionFalse
-	if holds {
-		value = corev1.ConditionTrue
-	}
-
+// setDeploymentCondition adds a condition, or replaces the one of its type. The
+// transition time changes only with the status, and the update time only with
+// the status or the reason.
+func setDeploymentCondition(status *appsv1.DeploymentStatus, condition appsv1.DeploymentCondition) {
 	at := now()
-	for i := range status.Conditions {
-		c := &status.Conditions[i]
-		if c.Type != kind {
-			continue
-		}
+	condition.LastTransitionTime = at
+	condition.LastUpdateTime = at
 
-		if c.Status != value {
-			c.LastTransitionTime = at
-		}
-		if c.Status != value || c.Reason != reason {
-			c.LastUpdateTime = at
-		}
-		c.Status = value
-		c.Reason = reason
-		c.Message = message
+	i := slices.IndexFunc(status.Conditions, func(c appsv1.DeploymentCondition) bool {
+		return c.Type == condition.Type
+	})
+	if i < 0 {
+		status.Conditions = append(status.Conditions, condition)
 		return
 	}
 
-	status.Conditions = append(status.Conditions, appsv1.DeploymentCondition{
-		Type:               kind,
-		Status:             value,
-		Reason:             reason,
-		Message:            message,
-		LastTransitionTime: at,
-		LastUpdateTime:     at,
-	})
+	if old := status.Conditions[i]; old.Status == condition.Status {
+		condition.LastTransitionTime = old.LastTransitionTime
+		if old.Reason == condition.Reason {
+			condition.LastUpdateTime = old.LastUpdateTime
+		}
+	}
+	status.Conditions[i] = condition
 }

@@ -11,6 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
+// This file records the Kubernetes Events of the simulated controllers, which
+// kubectl describe shows. Repeated Events are not merged: each is a new object.
+
 // involvedObject is the object that an Event refers to.
 type involvedObject struct {
 	kind   schema.GroupVersionKind
@@ -18,27 +21,27 @@ type involvedObject struct {
 	host   string // the node that reports it, or ""
 }
 
-// recordEvent creates an Event about an object. source is the reporting
-// component, such as "kubelet".
-func (s *Story) recordEvent(of involvedObject, severity, reason, source, message string) {
-	version, kind := of.kind.ToAPIVersionAndKind()
+// recordEvent creates an Event about an object. eventType is Normal or Warning,
+// and source is the reporting component, such as "kubelet".
+func (s *Story) recordEvent(about involvedObject, eventType, reason, source, message string) {
+	version, kind := about.kind.ToAPIVersionAndKind()
 	event := &corev1.Event{
 		ObjectMeta: metav1.ObjectMeta{
-			Name:      s.eventName(of.object.GetName()),
-			Namespace: of.object.GetNamespace(),
+			Name:      s.nextEventName(about.object.GetName()),
+			Namespace: about.object.GetNamespace(),
 		},
 		InvolvedObject: corev1.ObjectReference{
 			Kind:            kind,
 			APIVersion:      version,
-			Namespace:       of.object.GetNamespace(),
-			Name:            of.object.GetName(),
-			UID:             of.object.GetUID(),
-			ResourceVersion: of.object.GetResourceVersion(),
+			Namespace:       about.object.GetNamespace(),
+			Name:            about.object.GetName(),
+			UID:             about.object.GetUID(),
+			ResourceVersion: about.object.GetResourceVersion(),
 		},
 		Reason:              reason,
 		Message:             message,
-		Type:                severity,
-		Source:              corev1.EventSource{Component: source, Host: of.host},
+		Type:                eventType,
+		Source:              corev1.EventSource{Component: source, Host: about.host},
 		FirstTimestamp:      now(),
 		LastTimestamp:       now(),
 		Count:               1,
@@ -50,12 +53,12 @@ func (s *Story) recordEvent(of involvedObject, severity, reason, source, message
 	_ = s.cluster.Create(refTo(eventResource, event), event)
 }
 
-// eventName returns a unique name for an Event about an object. It begins with the
-// object's name unless that is too long, as in client-go's recorder.
-func (s *Story) eventName(object string) string {
+// nextEventName returns a new name for an Event about an object. It begins with
+// the object's name unless that is too long, as in client-go's recorder.
+func (s *Story) nextEventName(object string) string {
 	// The counter keeps two Events at the same instant apart.
-	s.events++
-	name := fmt.Sprintf("%s.%x", object, time.Now().UnixNano()+s.events)
+	s.eventCount++
+	name := fmt.Sprintf("%s.%x", object, time.Now().UnixNano()+s.eventCount)
 	if len(name) > validation.DNS1123SubdomainMaxLength {
 		return string(uuid.NewUUID())
 	}

@@ -11,96 +11,97 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// indexOwnersAndEnqueue updates the index of owned objects, and schedules the
-// objects that an event affects: old and new owners, and after a deletion the
-// owned objects.
-func (s *Story) indexOwnersAndEnqueue(it Ref, e Event) {
-	m := e.Object
-	for _, ref := range s.refs[it] {
-		delete(s.owned[ref.UID], it)
-		s.enqueueOwner(it, ref)
-	}
-	delete(s.refs, it)
+// This file simulates the garbage collector. An object with an owner reference
+// is a dependent of that owner. What happens when a replica set with a pod is
+// deleted depends on the propagation policy:
+//
+//	Background   The set is removed at once. Its pod is queued, and is deleted
+//	             because it has no owner left.
+//	Foreground   A finalizer keeps the set. The pod is deleted, which queues
+//	             the set, and then the finalizer is removed.
+//	Orphan       A finalizer keeps the set until the reference to it is
+//	             removed from the pod. The pod stays.
 
-	if e.Deleted {
-		s.enqueueDependents(m.GetUID())
-		delete(s.pods, m.GetUID())
-		delete(s.templates, m.GetUID())
-		delete(s.ended, m.GetUID())
+// indexDependent adds an object to the dependents of each of its owners.
+func (s *Story) indexDependent(ref Ref, owners []metav1.OwnerReference) {
+	if len(owners) == 0 {
 		return
 	}
 
-	refs := m.GetOwnerReferences()
-	if len(refs) > 0 {
-		s.refs[it] = refs
-	}
-	for _, ref := range refs {
-		if s.owned[ref.UID] == nil {
-			s.owned[ref.UID] = map[Ref]struct{}{}
+	s.ownerRefs[ref] = owners
+	for _, owner := range owners {
+		if s.dependents[owner.UID] == nil {
+			s.dependents[owner.UID] = map[Ref]struct{}{}
 		}
-		s.owned[ref.UID][it] = struct{}{}
-		s.enqueueOwner(it, ref)
+		s.dependents[owner.UID][ref] = struct{}{}
 	}
 }
 
-func (s *Story) enqueueOwner(it Ref, ref metav1.OwnerReference) {
-	if owner, served := s.ownerOf(it, ref); served {
-		s.queue.add(owner, time.Now())
+// unindexDependent undoes indexDependent.
+func (s *Story) unindexDependent(ref Ref) {
+	for _, owner := range s.ownerRefs[ref] {
+		delete(s.dependents[owner.UID], ref)
+	}
+	delete(s.ownerRefs, ref)
+}
+
+// enqueueOwners queues the owners under which an object is indexed.
+func (s *Story) enqueueOwners(ref Ref) {
+	for _, ownerRef := range s.ownerRefs[ref] {
+		if owner, served := s.resolveOwner(ref, ownerRef); served {
+			s.queue.add(owner, time.Now())
+		}
 	}
 }
 
 func (s *Story) enqueueDependents(owner types.UID) {
-	for dependent := range s.owned[owner] {
+	for dependent := range s.dependents[owner] {
 		s.queue.add(dependent, time.Now())
 	}
 }
 
-// ownerOf returns the object that ref, an owner reference of it, points to.
-// served is false for an unknown kind.
-func (s *Story) ownerOf(it Ref, ref metav1.OwnerReference) (owner Ref, served bool) {
-	gvk := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
-	resource, namespaced, served := s.cluster.ResourceOf(gvk)
-	owner = Ref{resource, key.Key{Name: ref.Name}}
+// resolveOwner returns the object that an owner reference of ref points to, and
+// registers its kind with the cluster. served is false for an unknown kind.
+func (s *Story) resolveOwner(ref Ref, ownerRef metav1.OwnerReference) (owner Ref, served bool) {
+	gvk := schema.FromAPIVersionAndKind(ownerRef.APIVersion, ownerRef.Kind)
+	resource, namespaced, served := s.cluster.RegisterKind(gvk)
+	owner = Ref{Resource: resource, Key: key.Key{Name: ownerRef.Name}}
 	if namespaced {
-		owner.Key.Namespace = it.Key.Namespace
+		owner.Key.Namespace = ref.Key.Namespace
 	}
 	return owner, served
 }
 
-// collectGarbage does the garbage collector's work for an object. It deletes the
-// object if its owners are gone or wait for its deletion. It also carries out
-// foreground and orphaning deletions. It returns true if the object does not
-// exist.
-func (s *Story) collectGarbage(it Ref) bool {
-	switch m := s.cluster.Get(it); {
-	case m == nil:
-		return true
-	case m.GetDeletionTimestamp() == nil:
-		s.collectDependent(it, m)
-	case slices.ContainsFunc(m.GetFinalizers(), isStorageProtectionFinalizer):
-		update(s, it, "", func(object metav1.Object) {
-			object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(),
-				isStorageProtectionFinalizer))
+// collectGarbage does the garbage collector's work for an object. One that is
+// not being deleted is checked against its owners. Otherwise, one kind of
+// finalizer is handled; its removal queues the object again for the next.
+func (s *Story) collectGarbage(ref Ref, obj metav1.Object) {
+	switch {
+	case obj.GetDeletionTimestamp() == nil:
+		s.collectDependent(ref, obj)
+	case slices.ContainsFunc(obj.GetFinalizers(), isStorageProtectionFinalizer):
+		update(s, ref, "", func(object metav1.Object) {
+			kept := slices.DeleteFunc(object.GetFinalizers(), isStorageProtectionFinalizer)
+			object.SetFinalizers(kept)
 		})
-	case slices.Contains(m.GetFinalizers(), metav1.FinalizerOrphanDependents):
+	case slices.Contains(obj.GetFinalizers(), metav1.FinalizerOrphanDependents):
 		// The finalizer stays until all dependents are released. Otherwise the rest
 		// would lose their owner, and be collected.
-		s.orphanDependents(m)
-		if !s.failed {
-			delete(s.owned, m.GetUID())
-			s.removeFinalizer(it, metav1.FinalizerOrphanDependents)
+		s.orphanDependents(obj)
+		if !s.needsRetry {
+			delete(s.dependents, obj.GetUID())
+			s.removeFinalizer(ref, metav1.FinalizerOrphanDependents)
 		}
-	case isDeletingInForeground(m):
-		s.enqueueDependents(m.GetUID())
-		if !s.hasBlockingDependents(m.GetUID()) {
-			s.removeFinalizer(it, metav1.FinalizerDeleteDependents)
+	case isDeletingInForeground(obj):
+		s.enqueueDependents(obj.GetUID())
+		if !s.hasBlockingDependents(obj.GetUID()) {
+			s.removeFinalizer(ref, metav1.FinalizerDeleteDependents)
 		}
 	}
-	return false
 }
 
 // isStorageProtectionFinalizer reports whether a finalizer protects a claim or
-// volume in use. The story removes it at once, because nothing is stored in
+// volume in use. It is removed at once, because nothing is stored in
 // volumes.
 func isStorageProtectionFinalizer(finalizer string) bool {
 	return finalizer == "kubernetes.io/pvc-protection" || finalizer == "kubernetes.io/pv-protection"
@@ -108,99 +109,103 @@ func isStorageProtectionFinalizer(finalizer string) bool {
 
 // isDeletingInForeground reports whether an object is being deleted in the
 // foreground, after the objects that it owns.
-func isDeletingInForeground(m metav1.Object) bool {
-	return m.GetDeletionTimestamp() != nil &&
-		slices.Contains(m.GetFinalizers(), metav1.FinalizerDeleteDependents)
+func isDeletingInForeground(obj metav1.Object) bool {
+	return obj.GetDeletionTimestamp() != nil &&
+		slices.Contains(obj.GetFinalizers(), metav1.FinalizerDeleteDependents)
 }
 
 // hasBlockingDependents reports whether an owner still waits for an owned
 // object. As with the real garbage collector, an object that blocks itself is
-// never deleted, nor is a ring of objects that are all being deleted in the
+// never deleted, nor is a cycle of objects that are all being deleted in the
 // foreground.
 func (s *Story) hasBlockingDependents(owner types.UID) bool {
-	blocksOwner := func(ref metav1.OwnerReference) bool {
-		return ref.UID == owner && blocksOwnerDeletion(ref)
+	blocksOwner := func(ownerRef metav1.OwnerReference) bool {
+		return ownerRef.UID == owner && blocksOwnerDeletion(ownerRef)
 	}
-	for dependent := range s.owned[owner] {
-		m := s.cluster.Get(dependent)
-		if m != nil && slices.ContainsFunc(m.GetOwnerReferences(), blocksOwner) {
+	for dependent := range s.dependents[owner] {
+		obj := s.cluster.Get(dependent)
+		if obj != nil && slices.ContainsFunc(obj.GetOwnerReferences(), blocksOwner) {
 			return true
 		}
 	}
 	return false
 }
 
-func blocksOwnerDeletion(ref metav1.OwnerReference) bool {
-	return ref.BlockOwnerDeletion != nil && *ref.BlockOwnerDeletion
+func blocksOwnerDeletion(ownerRef metav1.OwnerReference) bool {
+	return ownerRef.BlockOwnerDeletion != nil && *ownerRef.BlockOwnerDeletion
 }
 
-// collectDependent handles an owned object. If one owner remains, the object stays
-// and loses the references to the others. Otherwise it is deleted: in the
-// foreground if an owner waits for it, else in the background.
-func (s *Story) collectDependent(it Ref, m metav1.Object) {
-	refs := m.GetOwnerReferences()
-	if len(refs) == 0 {
+// collectDependent checks an object against its owners. If one of them lives
+// on, the object stays and loses the references to the others. Otherwise it is
+// deleted. That happens in the foreground if an owner waits for it and it has
+// dependents of its own.
+func (s *Story) collectDependent(ref Ref, obj metav1.Object) {
+	owners := obj.GetOwnerReferences()
+	if len(owners) == 0 {
 		return
 	}
 
-	living, waiting := s.existingOwners(it, refs)
-	uid := m.GetUID()
+	living, waiting := s.classifyOwners(ref, owners)
+	uid := obj.GetUID()
 	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}
 	switch {
-	case len(living) == len(refs):
+	case len(living) == len(owners):
 		return
 	case len(living) > 0:
-		update(s, it, "", func(object metav1.Object) { object.SetOwnerReferences(living) })
+		update(s, ref, "", func(object metav1.Object) { object.SetOwnerReferences(living) })
 		return
-	case waiting && len(s.owned[uid]) > 0:
+	case waiting && len(s.dependents[uid]) > 0:
 		// Suppose that A and B own each other, and A is deleted in the foreground.
 		// If B were now deleted in the same way, each would wait for the other. So B
-		// first stops blocking A, and the event of that write queues B again.
-		if s.mayFormOwnerCycle(uid) && slices.ContainsFunc(refs, blocksOwnerDeletion) {
-			s.unblockOwners(it)
+		// first stops blocking A, and the resulting change queues B again.
+		if s.mayFormOwnerCycle(uid) && slices.ContainsFunc(owners, blocksOwnerDeletion) {
+			s.unblockOwners(ref)
 			return
 		}
 		options.PropagationPolicy = new(metav1.DeletePropagationForeground)
 	}
-	s.recordWrite(s.cluster.Delete(it, options))
+	s.recordWrite(s.cluster.Delete(ref, options))
 }
 
-// existingOwners returns the references to existing owners, and whether another owner
-// waits for its owned objects. An owner of an unknown kind is assumed to exist.
-func (s *Story) existingOwners(
-	it Ref, refs []metav1.OwnerReference,
+// classifyOwners returns the owners that exist and are not being deleted in the
+// foreground. waiting reports whether any owner is, and so waits for its
+// dependents. An owner of an unknown kind counts as living.
+func (s *Story) classifyOwners(
+	ref Ref, owners []metav1.OwnerReference,
 ) (living []metav1.OwnerReference, waiting bool) {
-	for _, ref := range refs {
-		owner, served := s.ownerOf(it, ref)
+	for _, ownerRef := range owners {
+		owner, served := s.resolveOwner(ref, ownerRef)
 		if !served {
-			living = append(living, ref)
+			living = append(living, ownerRef)
 			continue
 		}
-		switch m := s.cluster.Get(owner); {
-		case m == nil || m.GetUID() != ref.UID:
-		case isDeletingInForeground(m):
+		switch obj := s.cluster.Get(owner); {
+		case obj == nil || obj.GetUID() != ownerRef.UID:
+			// The owner is gone, even if another object now has its name.
+		case isDeletingInForeground(obj):
 			waiting = true
 		default:
-			living = append(living, ref)
+			living = append(living, ownerRef)
 		}
 	}
 	return living, waiting
 }
 
-// mayFormOwnerCycle reports whether an object owns another one that waits for its own
-// owned objects, which may include the first.
+// mayFormOwnerCycle reports whether a dependent of an object is being deleted
+// in the foreground. It then waits for its own dependents, which may include
+// the object.
 func (s *Story) mayFormOwnerCycle(uid types.UID) bool {
-	for dependent := range s.owned[uid] {
-		if m := s.cluster.Get(dependent); m != nil && isDeletingInForeground(m) {
+	for dependent := range s.dependents[uid] {
+		if obj := s.cluster.Get(dependent); obj != nil && isDeletingInForeground(obj) {
 			return true
 		}
 	}
 	return false
 }
 
-// unblockOwners lets the owners be deleted before the object, which breaks a ring.
-func (s *Story) unblockOwners(it Ref) {
-	update(s, it, "", func(object metav1.Object) {
+// unblockOwners lets the owners be deleted before the object, to break a cycle.
+func (s *Story) unblockOwners(ref Ref) {
+	update(s, ref, "", func(object metav1.Object) {
 		refs := object.GetOwnerReferences()
 		for i := range refs {
 			refs[i].BlockOwnerDeletion = new(false)
@@ -210,19 +215,19 @@ func (s *Story) unblockOwners(it Ref) {
 }
 
 // orphanDependents removes an owner from the objects that it owns.
-func (s *Story) orphanDependents(m metav1.Object) {
-	uid := m.GetUID()
-	isOwner := func(ref metav1.OwnerReference) bool { return ref.UID == uid }
-	for dependent := range s.owned[uid] {
+func (s *Story) orphanDependents(obj metav1.Object) {
+	uid := obj.GetUID()
+	isOwner := func(ownerRef metav1.OwnerReference) bool { return ownerRef.UID == uid }
+	for dependent := range s.dependents[uid] {
 		update(s, dependent, "", func(object metav1.Object) {
 			object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), isOwner))
 		})
 	}
 }
 
-func (s *Story) removeFinalizer(it Ref, finalizer string) {
+func (s *Story) removeFinalizer(ref Ref, finalizer string) {
 	matches := func(f string) bool { return f == finalizer }
-	update(s, it, "", func(object metav1.Object) {
+	update(s, ref, "", func(object metav1.Object) {
 		object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), matches))
 	})
 }

@@ -14,59 +14,69 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
+// This file simulates the job controller, with parallelism, completions, the
+// backoff limit, suspension and Indexed jobs. The pods succeed on their own
+// after Options.Job; see completePod. The server sets the defaults of a job, so
+// the pointers in its spec that have a default are never nil.
+
 var jobKind = batchv1.SchemeGroupVersion.WithKind("Job")
 
-// jobPods are the pods of a job by their state.
+// jobPods holds the pods of a job by their state.
 type jobPods struct {
-	active, succeeded, failed []*corev1.Pod
+	active    []*corev1.Pod // neither ended nor being deleted, the oldest first
+	succeeded []*corev1.Pod // including deleted ones
+	failed    []*corev1.Pod // including deleted ones
 }
 
 // reconcileJob runs the pods of a job until enough have succeeded, or too many
 // have failed.
-func (s *Story) reconcileJob(it Ref) time.Duration {
-	job := getObject[batchv1.Job](s, it)
-	if job == nil || job.DeletionTimestamp != nil || !needsJobController(job) {
+func (s *Story) reconcileJob(ref Ref) time.Duration {
+	job := getObject[batchv1.Job](s, ref)
+	if job == nil || !needsJobController(job) {
 		return 0
 	}
 
-	pods := s.podsOfJob(job)
+	pods := s.trackJobPods(job)
 	want := wantedActivePods(job, pods)
-	for _, pod := range pods.active[min(want, len(pods.active)):] {
+	surplus := pods.active[min(want, len(pods.active)):]
+	for _, pod := range surplus {
 		s.deletePod(pod)
 	}
 	s.createJobPods(job, pods, want-len(pods.active))
 
-	update(s, it, "status", func(latest *batchv1.Job) { setJobStatus(&latest.Status, job, pods) })
+	update(s, ref, "status", func(latest *batchv1.Job) { setJobStatus(&latest.Status, job, pods) })
 	return 0
 }
 
-// needsJobController reports whether a job is unfinished, and not managed by
-// another controller.
+// needsJobController reports whether a job is unfinished, not being deleted,
+// and not managed by another controller.
 func needsJobController(job *batchv1.Job) bool {
-	if job.Spec.ManagedBy != nil && *job.Spec.ManagedBy != batchv1.JobControllerName {
+	isForeign := job.Spec.ManagedBy != nil && *job.Spec.ManagedBy != batchv1.JobControllerName
+	if isForeign || job.DeletionTimestamp != nil {
 		return false
 	}
 	return !hasJobCondition(&job.Status, batchv1.JobComplete) &&
 		!hasJobCondition(&job.Status, batchv1.JobFailed)
 }
 
-// podsOfJob returns the pods of a job. Those that have ended count even after
-// their deletion.
-func (s *Story) podsOfJob(job *batchv1.Job) (pods jobPods) {
-	if s.ended[job.UID] == nil {
-		s.ended[job.UID] = map[types.UID]*corev1.Pod{}
+// trackJobPods returns the pods of a job. It remembers those that ended, so
+// that they still count after their deletion.
+func (s *Story) trackJobPods(job *batchv1.Job) (pods jobPods) {
+	if s.endedPods[job.UID] == nil {
+		s.endedPods[job.UID] = map[types.UID]*corev1.Pod{}
 	}
-	for dependent := range s.owned[job.UID] {
+	for dependent := range s.dependents[job.UID] {
 		switch pod := getObject[corev1.Pod](s, dependent); {
 		case pod == nil || !metav1.IsControlledBy(pod, job):
+			// The dependent is not one of the job's pods.
 		case hasEnded(pod):
-			s.ended[job.UID][pod.UID] = pod
+			s.endedPods[job.UID][pod.UID] = pod
 		case isActive(pod):
 			pods.active = append(pods.active, pod)
 		}
 	}
 
-	for _, pod := range s.ended[job.UID] {
+	for _, pod := range s.endedPods[job.UID] {
 		if pod.Status.Phase == corev1.PodSucceeded {
 			pods.succeeded = append(pods.succeeded, pod)
 		} else {
@@ -76,10 +86,7 @@ func (s *Story) podsOfJob(job *batchv1.Job) (pods jobPods) {
 
 	// The oldest pods come first, so reconcileJob deletes the newest if there are
 	// too many.
-	slices.SortFunc(pods.active, func(a, b *corev1.Pod) int {
-		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time),
-			cmp.Compare(a.Name, b.Name))
-	})
+	slices.SortFunc(pods.active, compareByCreation)
 	return pods
 }
 
@@ -103,10 +110,11 @@ func exceedsBackoffLimit(job *batchv1.Job, pods jobPods) bool {
 	return len(pods.failed) > int(*job.Spec.BackoffLimit)
 }
 
-// createJobPods creates n pods. Those of an Indexed job get the lowest free indexes.
+// createJobPods creates n pods, and stops if a write fails. Those of an Indexed
+// job get the lowest free indexes.
 func (s *Story) createJobPods(job *batchv1.Job, pods jobPods, n int) {
 	taken := completionIndexes(slices.Concat(pods.active, pods.succeeded))
-	for index := 0; n > 0 && !s.failed; index++ {
+	for index := 0; n > 0 && !s.needsRetry; index++ {
 		if slices.Contains(taken, index) {
 			continue
 		}
@@ -120,6 +128,8 @@ func (s *Story) createJobPods(job *batchv1.Job, pods jobPods, n int) {
 	}
 }
 
+// setCompletionIndex puts the index of a new pod into its annotations, labels,
+// host name and name. The label has the same key as the annotation.
 func setCompletionIndex(pod *corev1.Pod, index string) {
 	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, batchv1.JobCompletionIndexAnnotation, index)
 	metav1.SetMetaDataLabel(&pod.ObjectMeta, batchv1.JobCompletionIndexAnnotation, index)
@@ -130,7 +140,8 @@ func setCompletionIndex(pod *corev1.Pod, index string) {
 // completionIndexes returns the sorted indexes of the pods that have one.
 func completionIndexes(pods []*corev1.Pod) (indexes []int) {
 	for _, pod := range pods {
-		if index, err := strconv.Atoi(pod.Annotations[batchv1.JobCompletionIndexAnnotation]); err == nil {
+		annotation := pod.Annotations[batchv1.JobCompletionIndexAnnotation]
+		if index, err := strconv.Atoi(annotation); err == nil {
 			indexes = append(indexes, index)
 		}
 	}
@@ -143,33 +154,29 @@ func completionIndexes(pods []*corev1.Pod) (indexes []int) {
 func formatIndexes(indexes []int) string {
 	var parts []string
 	for len(indexes) > 0 {
-		n := 1
-		for n < len(indexes) && indexes[n] == indexes[0]+n {
-			n++
+		run := 1
+		for run < len(indexes) && indexes[run] == indexes[0]+run {
+			run++
 		}
 
-		if n < 3 {
-			n = 1
+		if run < 3 {
+			run = 1
 			parts = append(parts, strconv.Itoa(indexes[0]))
 		} else {
-			parts = append(parts, fmt.Sprintf("%d-%d", indexes[0], indexes[n-1]))
+			parts = append(parts, fmt.Sprintf("%d-%d", indexes[0], indexes[run-1]))
 		}
-		indexes = indexes[n:]
+		indexes = indexes[run:]
 	}
 	return strings.Join(parts, ",")
 }
 
+// setJobStatus sets the counts, times and conditions in the status of a job.
 func setJobStatus(status *batchv1.JobStatus, job *batchv1.Job, pods jobPods) {
 	status.Active = int32(len(pods.active))
 	status.Succeeded = int32(len(pods.succeeded))
 	status.Failed = int32(len(pods.failed))
 	status.CompletedIndexes = formatIndexes(completionIndexes(pods.succeeded))
-	status.Ready = new(int32)
-	for _, pod := range pods.active {
-		if isReady(pod) {
-			*status.Ready++
-		}
-	}
+	status.Ready = new(countReady(pods.active))
 
 	if *job.Spec.Suspend {
 		status.StartTime = nil
@@ -184,26 +191,37 @@ func setJobStatus(status *batchv1.JobStatus, job *batchv1.Job, pods jobPods) {
 	status.StartTime = cmp.Or(status.StartTime, new(now()))
 
 	// A job neither fails nor completes while it has active pods.
-	switch needed := cmp.Or(job.Spec.Completions, new(int32(1))); {
-	case status.Active > 0:
-	case exceedsBackoffLimit(job, pods):
-		for _, kind := range []batchv1.JobConditionType{
-			batchv1.JobFailureTarget, batchv1.JobFailed,
-		} {
-			setJobCondition(status, kind, corev1.ConditionTrue,
-				batchv1.JobReasonBackoffLimitExceeded, "Job has reached the specified backoff limit")
-		}
-	case status.Succeeded >= *needed:
-		status.CompletionTime = new(now())
-		for _, kind := range []batchv1.JobConditionType{
-			batchv1.JobSuccessCriteriaMet, batchv1.JobComplete,
-		} {
-			setJobCondition(status, kind, corev1.ConditionTrue,
-				batchv1.JobReasonCompletionsReached, "Reached expected number of succeeded pods")
-		}
+	if status.Active == 0 {
+		setJobOutcome(status, job, pods)
 	}
 }
 
+// setJobOutcome marks a job as failed or complete, if it is. The real
+// controller announces each outcome with an interim condition, which is set
+// here together with the final one.
+func setJobOutcome(status *batchv1.JobStatus, job *batchv1.Job, pods jobPods) {
+	needed := int32(1) // without completions, one success is enough
+	if job.Spec.Completions != nil {
+		needed = *job.Spec.Completions
+	}
+
+	switch {
+	case exceedsBackoffLimit(job, pods):
+		const reason = batchv1.JobReasonBackoffLimitExceeded
+		const message = "Job has reached the specified backoff limit"
+		setJobCondition(status, batchv1.JobFailureTarget, corev1.ConditionTrue, reason, message)
+		setJobCondition(status, batchv1.JobFailed, corev1.ConditionTrue, reason, message)
+
+	case status.Succeeded >= needed:
+		const reason = batchv1.JobReasonCompletionsReached
+		const message = "Reached expected number of succeeded pods"
+		status.CompletionTime = new(now())
+		setJobCondition(status, batchv1.JobSuccessCriteriaMet, corev1.ConditionTrue, reason, message)
+		setJobCondition(status, batchv1.JobComplete, corev1.ConditionTrue, reason, message)
+	}
+}
+
+// hasJobCondition reports whether a condition is present and true.
 func hasJobCondition(status *batchv1.JobStatus, kind batchv1.JobConditionType) bool {
 	return slices.ContainsFunc(status.Conditions, func(c batchv1.JobCondition) bool {
 		return c.Type == kind && c.Status == corev1.ConditionTrue

@@ -9,15 +9,19 @@ import (
 	"github.com/gocampus/hark/internal/key"
 )
 
-// enqueueNamespace schedules a namespace, because an object in it was deleted.
+// This file simulates the namespace controller. A deleted namespace is kept by
+// the finalizer in its spec until the controller has emptied it.
+
+// enqueueNamespace queues a namespace in which an object was deleted.
 func (s *Story) enqueueNamespace(name string) {
-	s.queue.add(Ref{namespaceResource, key.Key{Name: name}}, time.Now())
+	s.queue.add(Ref{Resource: namespaceResource, Key: key.Key{Name: name}}, time.Now())
 }
 
-// reconcileNamespace deletes the contents of a namespace that is being deleted, and
-// then removes its finalizer.
-func (s *Story) reconcileNamespace(it Ref) time.Duration {
-	namespace := getObject[corev1.Namespace](s, it)
+// reconcileNamespace deletes the contents of a namespace that is being deleted,
+// and then removes its finalizer. It first waits for Options.Namespace, and
+// returns the remaining time until that is over.
+func (s *Story) reconcileNamespace(ref Ref) time.Duration {
+	namespace := getObject[corev1.Namespace](s, ref)
 	if namespace == nil || namespace.DeletionTimestamp == nil {
 		return 0
 	}
@@ -27,19 +31,25 @@ func (s *Story) reconcileNamespace(it Ref) time.Duration {
 		return wait
 	}
 
-	left := 0
-	for _, resource := range s.cluster.Resources() {
-		for _, ref := range s.cluster.List(resource, namespace.Name) {
-			s.recordWrite(s.cluster.Delete(ref, metav1.DeleteOptions{}))
-		}
-		left += len(s.cluster.List(resource, namespace.Name))
-	}
+	left := s.deleteContents(namespace.Name)
 	if left > 0 {
 		// Finalizers or grace periods keep some objects. The removal of each queues
 		// the namespace again.
 		return 0
 	}
 
-	update(s, it, "finalize", func(empty *corev1.Namespace) { empty.Spec.Finalizers = nil })
+	update(s, ref, "finalize", func(empty *corev1.Namespace) { empty.Spec.Finalizers = nil })
 	return 0
+}
+
+// deleteContents deletes all objects in a namespace, and returns how many still
+// exist afterwards.
+func (s *Story) deleteContents(namespace string) (left int) {
+	for _, resource := range s.cluster.Resources() {
+		for _, ref := range s.cluster.List(resource, namespace) {
+			s.recordWrite(s.cluster.Delete(ref, metav1.DeleteOptions{}))
+		}
+		left += len(s.cluster.List(resource, namespace))
+	}
+	return left
 }

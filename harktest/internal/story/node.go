@@ -12,7 +12,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// createNodes creates the nodes that do not exist yet.
+// This file simulates the nodes of the cluster. They are ready from the start,
+// and their capacity and system information are only for display: the simulated
+// scheduler ignores them.
+
+// createNodes creates node-1, node-2 and so on, unless they exist, and records
+// their names in s.nodes. Run calls it first.
 func (s *Story) createNodes() error {
 	for i := range cmp.Or(s.options.Nodes, 1) {
 		node := s.newNode(fmt.Sprintf("node-%d", i+1), i)
@@ -66,27 +71,35 @@ func (s *Story) newNode(name string, index int) *corev1.Node {
 	}
 }
 
-// reconcileNode removes the taint that a new node has, once it is ready.
-func (s *Story) reconcileNode(it Ref) time.Duration {
-	node := getObject[corev1.Node](s, it)
-	taint := corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule}
-	isTaint := func(t corev1.Taint) bool { return t.MatchTaint(&taint) }
-	ready := func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-	}
-
-	if node == nil || !slices.ContainsFunc(node.Spec.Taints, isTaint) ||
-		!slices.ContainsFunc(node.Status.Conditions, ready) {
+// reconcileNode removes the not-ready taint, which the server adds to a new
+// node, once the node is ready.
+func (s *Story) reconcileNode(ref Ref) time.Duration {
+	node := getObject[corev1.Node](s, ref)
+	if node == nil || !isNodeReady(node) {
 		return 0
 	}
 
-	update(s, it, "", func(node *corev1.Node) {
-		node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isTaint)
-	})
+	if slices.ContainsFunc(node.Spec.Taints, isNotReadyTaint) {
+		update(s, ref, "", func(node *corev1.Node) {
+			node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isNotReadyTaint)
+		})
+	}
 	return 0
 }
 
-// hostIP returns the address of the node with an index.
+func isNodeReady(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+func isNotReadyTaint(taint corev1.Taint) bool {
+	return taint.Key == corev1.TaintNodeNotReady && taint.Effect == corev1.TaintEffectNoSchedule
+}
+
+// hostIP returns the address of the node with the given index, counting from
+// 172.18.0.2. With IsUnroutable it is in a network that is reserved for
+// documentation (RFC 5737).
 func (s *Story) hostIP(index int) string {
 	if s.options.IsUnroutable {
 		return fmt.Sprintf("203.0.113.%d", index+2)

@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -11,35 +12,46 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
+// This file simulates the scheduler and the kubelets. No container runs: a pod
+// waits in each stage for the time that Options sets, and is then moved on by a
+// write. The functions that return a duration return how long the pod must
+// still wait, or 0 if it needs no requeue.
+
+var podKind = corev1.SchemeGroupVersion.WithKind("Pod")
+
 // podState is the stage of a pod and the time when the stage began.
 type podState struct {
 	stage podStage
 	since time.Time
 }
 
+// podStage says what a pod is waiting for.
 type podStage uint8
 
 const (
-	stageNew podStage = iota
-	stageScheduled
-	stageRunning
-	stageStopping
+	stageNew       podStage = iota // to be bound to a node
+	stageScheduled                 // to start
+	stageRunning                   // to succeed; only for the pods of jobs
+	stageStopping                  // to be removed, after its deletion
 )
 
 // enterStage moves a pod into a stage, unless it is there already, and returns
 // how much of the stage's whole duration is left.
 func (s *Story) enterStage(uid types.UID, stage podStage, whole time.Duration) time.Duration {
-	state := s.pods[uid]
-	if state == nil || state.stage != stage {
-		state = &podState{stage, time.Now()}
-		s.pods[uid] = state
+	if !s.isInStage(uid, stage) {
+		s.podStates[uid] = &podState{stage: stage, since: time.Now()}
 	}
-	return whole - time.Since(state.since)
+	return whole - time.Since(s.podStates[uid].since)
+}
+
+func (s *Story) isInStage(uid types.UID, stage podStage) bool {
+	state := s.podStates[uid]
+	return state != nil && state.stage == stage
 }
 
 // reconcilePod does the work of a scheduler and a kubelet for a pod.
-func (s *Story) reconcilePod(it Ref) time.Duration {
-	pod := getObject[corev1.Pod](s, it)
+func (s *Story) reconcilePod(ref Ref) time.Duration {
+	pod := getObject[corev1.Pod](s, ref)
 	switch {
 	case pod == nil:
 		return 0
@@ -50,23 +62,25 @@ func (s *Story) reconcilePod(it Ref) time.Duration {
 		if !isSchedulable {
 			return 0
 		}
-		return s.schedulePod(it, pod)
+		return s.schedulePod(ref, pod)
 	case !slices.Contains(s.nodes, pod.Spec.NodeName):
-		// Only the story's own nodes have a kubelet.
+		// Only the simulated nodes have a kubelet.
 		return 0
 	case pod.DeletionTimestamp != nil:
-		return s.stopPod(it, pod)
+		return s.stopPod(ref, pod)
 	case pod.Status.Phase == corev1.PodPending || pod.Status.Phase == "":
-		return s.startPod(it, pod)
+		return s.startPod(ref, pod)
 	case pod.Status.Phase == corev1.PodRunning && belongsToJob(pod):
-		return s.completePod(it, pod)
+		return s.completePod(ref, pod)
 	}
 	return 0
 }
 
-// schedulePod binds a pod to a node once its delay has passed. The nodes take turns.
-func (s *Story) schedulePod(it Ref, pod *corev1.Pod) time.Duration {
-	if left := s.enterStage(pod.UID, stageNew, s.options.Schedule); left > 0 {
+// schedulePod binds a pod to a node once its delay has passed. The nodes take
+// turns, regardless of the pod's requests and constraints.
+func (s *Story) schedulePod(ref Ref, pod *corev1.Pod) time.Duration {
+	left := s.enterStage(pod.UID, stageNew, s.options.Schedule)
+	if left > 0 {
 		return left
 	}
 
@@ -76,45 +90,48 @@ func (s *Story) schedulePod(it Ref, pod *corev1.Pod) time.Duration {
 		ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID},
 		Target:     corev1.ObjectReference{Kind: "Node", Name: node},
 	}
-	if !s.recordWrite(s.cluster.Bind(it, binding)) {
-		return 0
+	bound := s.recordWrite(s.cluster.Bind(ref, binding))
+	if bound {
+		message := fmt.Sprintf("Successfully assigned %s to %s", ref.Key, node)
+		s.recordPodEvent(pod, "Scheduled", "default-scheduler", message)
 	}
-
-	s.recordPodEvent(pod, "Scheduled", "default-scheduler",
-		fmt.Sprintf("Successfully assigned %s to %s", it.Key, node))
 	return 0
 }
 
 // startPod makes a scheduled pod Running once its delay has passed.
-func (s *Story) startPod(it Ref, pod *corev1.Pod) time.Duration {
-	if left := s.enterStage(pod.UID, stageScheduled, s.options.Start); left > 0 {
+func (s *Story) startPod(ref Ref, pod *corev1.Pod) time.Duration {
+	left := s.enterStage(pod.UID, stageScheduled, s.options.Start)
+	if left > 0 {
 		return left
 	}
 
-	ip := s.nextIP()
+	ip := s.allocatePodIP()
 	host := s.hostIP(slices.Index(s.nodes, pod.Spec.NodeName))
-	if !update(s, it, "status", func(started *corev1.Pod) { setRunningStatus(started, ip, host) }) {
+	started := update(s, ref, "status", func(latest *corev1.Pod) {
+		setRunningStatus(latest, ip, host)
+	})
+	if !started {
 		return 0
 	}
 
 	for _, c := range pod.Spec.Containers {
-		s.recordPodEvent(pod, "Pulled", "kubelet",
-			fmt.Sprintf("Container image %q already present on machine", c.Image))
+		pulled := fmt.Sprintf("Container image %q already present on machine", c.Image)
+		s.recordPodEvent(pod, "Pulled", "kubelet", pulled)
 		s.recordPodEvent(pod, "Created", "kubelet", "Container created")
 		s.recordPodEvent(pod, "Started", "kubelet", "Container started")
 	}
 	return 0
 }
 
-// nextIP allocates a pod address from 10.244.0.0/16, or with IsUnroutable from
-// 192.0.2.0/24.
-func (s *Story) nextIP() string {
+// allocatePodIP returns the next address of 10.244.0.0/16, or with IsUnroutable
+// of 192.0.2.1 to 192.0.2.254. After the last one it starts over.
+func (s *Story) allocatePodIP() string {
 	// The counter skips 0 when it wraps around.
-	s.address = max(s.address+1, 1)
+	s.lastPodIP = max(s.lastPodIP+1, 1)
 	if s.options.IsUnroutable {
-		return fmt.Sprintf("192.0.2.%d", (s.address-1)%254+1)
+		return fmt.Sprintf("192.0.2.%d", (s.lastPodIP-1)%254+1)
 	}
-	return fmt.Sprintf("10.244.%d.%d", s.address>>8, s.address&0xff)
+	return fmt.Sprintf("10.244.%d.%d", s.lastPodIP>>8, s.lastPodIP&0xff)
 }
 
 func belongsToJob(pod *corev1.Pod) bool {
@@ -123,16 +140,17 @@ func belongsToJob(pod *corev1.Pod) bool {
 }
 
 // completePod lets the pod of a job succeed when it has run for long enough.
-func (s *Story) completePod(it Ref, pod *corev1.Pod) time.Duration {
-	if left := s.enterStage(pod.UID, stageRunning, s.options.Job); left > 0 {
+func (s *Story) completePod(ref Ref, pod *corev1.Pod) time.Duration {
+	left := s.enterStage(pod.UID, stageRunning, s.options.Job)
+	if left > 0 {
 		return left
 	}
-	update(s, it, "status", setSucceededStatus)
+	update(s, ref, "status", setSucceededStatus)
 	return 0
 }
 
 // stopPod ends a pod that is being deleted, within its grace period.
-func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
+func (s *Story) stopPod(ref Ref, pod *corev1.Pod) time.Duration {
 	grace := s.options.Stop
 	if pod.DeletionGracePeriodSeconds != nil {
 		grace = min(grace, time.Duration(*pod.DeletionGracePeriodSeconds)*time.Second)
@@ -140,7 +158,7 @@ func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 
 	// The Events are recorded only when the pod enters the stage, which must be
 	// checked before the next call moves it there.
-	first := s.pods[pod.UID] == nil || s.pods[pod.UID].stage != stageStopping
+	first := !s.isInStage(pod.UID, stageStopping)
 	left := s.enterStage(pod.UID, stageStopping, grace)
 	if first {
 		for _, c := range pod.Spec.Containers {
@@ -151,8 +169,10 @@ func (s *Story) stopPod(it Ref, pod *corev1.Pod) time.Duration {
 		return left
 	}
 
-	s.recordWrite(s.cluster.Delete(it, metav1.DeleteOptions{
-		GracePeriodSeconds: new(int64),
+	// Like a kubelet, remove the pod with a grace period of 0. The precondition
+	// protects a new pod of the same name.
+	s.recordWrite(s.cluster.Delete(ref, metav1.DeleteOptions{
+		GracePeriodSeconds: new(int64(0)),
 		Preconditions:      metav1.NewUIDPreconditions(string(pod.UID)),
 	}))
 	return 0
@@ -178,8 +198,15 @@ func (s *Story) deletePod(pod *corev1.Pod) {
 	}
 }
 
+// compareByCreation orders pods from the oldest to the newest. Creation times
+// count whole seconds, so the name breaks ties.
+func compareByCreation(a, b *corev1.Pod) int {
+	byTime := a.CreationTimestamp.Compare(b.CreationTimestamp.Time)
+	return cmp.Or(byTime, cmp.Compare(a.Name, b.Name))
+}
+
 // recordPodEvent records an Event about a pod. kubectl describe shows it.
 func (s *Story) recordPodEvent(pod *corev1.Pod, reason, source, message string) {
-	about := involvedObject{corev1.SchemeGroupVersion.WithKind("Pod"), pod, pod.Spec.NodeName}
+	about := involvedObject{kind: podKind, object: pod, host: pod.Spec.NodeName}
 	s.recordEvent(about, corev1.EventTypeNormal, reason, source, message)
 }

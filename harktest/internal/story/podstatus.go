@@ -6,8 +6,13 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// This file reads the status of pods for the simulated controllers, and sets it
+// for the simulated kubelets.
+
+// hasEnded reports whether a pod succeeded or failed.
 func hasEnded(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 }
@@ -17,61 +22,80 @@ func isActive(pod *corev1.Pod) bool {
 	return pod.DeletionTimestamp == nil && !hasEnded(pod)
 }
 
-func isReady(p *corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+// isReady reports whether a pod's Ready condition is true, which it may still
+// be while the pod is being deleted.
+func isReady(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 	})
 }
 
-// isHealthy reports whether a pod exists, is ready and is not being deleted.
+// isHealthy reports whether a pod exists, and is both active and ready.
 func isHealthy(pod *corev1.Pod) bool {
 	return pod != nil && isActive(pod) && isReady(pod)
 }
 
-// setRunningStatus sets the status of a running pod.
-func setRunningStatus(p *corev1.Pod, ip, host string) {
-	at := now()
-	p.Status.Phase = corev1.PodRunning
-	p.Status.StartTime = &at
-	p.Status.PodIP = ip
-	p.Status.PodIPs = []corev1.PodIP{{IP: ip}}
-	p.Status.HostIP = host
-	p.Status.HostIPs = []corev1.HostIP{{IP: host}}
-	p.Status.ObservedGeneration = p.Generation
+func countReady(pods []*corev1.Pod) (ready int32) {
+	for _, pod := range pods {
+		if isReady(pod) {
+			ready++
+		}
+	}
+	return ready
+}
 
-	for _, t := range []corev1.PodConditionType{
-		corev1.PodReadyToStartContainers, corev1.PodInitialized,
-		corev1.PodReady, corev1.ContainersReady, corev1.PodScheduled,
-	} {
-		hasType := func(c corev1.PodCondition) bool { return c.Type == t }
-		if !slices.ContainsFunc(p.Status.Conditions, hasType) {
-			p.Status.Conditions = append(p.Status.Conditions, corev1.PodCondition{
-				Type:               t,
+// setRunningStatus sets the status of a pod whose init containers completed and
+// whose other containers started just now. host is the IP address of its node.
+func setRunningStatus(pod *corev1.Pod, ip, host string) {
+	at := now()
+	pod.Status.Phase = corev1.PodRunning
+	pod.Status.StartTime = &at
+	pod.Status.PodIP = ip
+	pod.Status.PodIPs = []corev1.PodIP{{IP: ip}}
+	pod.Status.HostIP = host
+	pod.Status.HostIPs = []corev1.HostIP{{IP: host}}
+	pod.Status.ObservedGeneration = pod.Generation
+
+	addRunningConditions(pod, at)
+
+	completed := completedState(at, at)
+	running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: at}}
+	pod.Status.InitContainerStatuses = containerStatuses(pod, pod.Spec.InitContainers, completed)
+	pod.Status.ContainerStatuses = containerStatuses(pod, pod.Spec.Containers, running)
+}
+
+// runningConditions lists the conditions that are true of a running pod.
+var runningConditions = []corev1.PodConditionType{
+	corev1.PodReadyToStartContainers,
+	corev1.PodInitialized,
+	corev1.PodReady,
+	corev1.ContainersReady,
+	corev1.PodScheduled,
+}
+
+// addRunningConditions adds the runningConditions that a pod lacks. Those that
+// it already has are kept, even if they are false.
+func addRunningConditions(pod *corev1.Pod, at metav1.Time) {
+	for _, conditionType := range runningConditions {
+		hasType := func(c corev1.PodCondition) bool { return c.Type == conditionType }
+		if !slices.ContainsFunc(pod.Status.Conditions, hasType) {
+			pod.Status.Conditions = append(pod.Status.Conditions, corev1.PodCondition{
+				Type:               conditionType,
 				Status:             corev1.ConditionTrue,
 				LastTransitionTime: at,
-				ObservedGeneration: p.Generation,
+				ObservedGeneration: pod.Generation,
 			})
 		}
 	}
-
-	p.Status.InitContainerStatuses = containerStatuses(p, p.Spec.InitContainers,
-		corev1.ContainerState{
-			Terminated: &corev1.ContainerStateTerminated{
-				Reason:     "Completed",
-				StartedAt:  at,
-				FinishedAt: at,
-			},
-		})
-	p.Status.ContainerStatuses = containerStatuses(p, p.Spec.Containers, corev1.ContainerState{
-		Running: &corev1.ContainerStateRunning{StartedAt: at},
-	})
 }
 
-func setSucceededStatus(p *corev1.Pod) {
+// setSucceededStatus sets the status of a pod whose containers completed just
+// now. Neither the pod nor its containers are ready any longer.
+func setSucceededStatus(pod *corev1.Pod) {
 	at := now()
-	p.Status.Phase = corev1.PodSucceeded
-	for i := range p.Status.Conditions {
-		c := &p.Status.Conditions[i]
+	pod.Status.Phase = corev1.PodSucceeded
+	for i := range pod.Status.Conditions {
+		c := &pod.Status.Conditions[i]
 		if c.Type == corev1.PodReady || c.Type == corev1.ContainersReady {
 			c.Status = corev1.ConditionFalse
 			c.Reason = "PodCompleted"
@@ -79,20 +103,29 @@ func setSucceededStatus(p *corev1.Pod) {
 		}
 	}
 
-	p.Status.ContainerStatuses = containerStatuses(p, p.Spec.Containers, corev1.ContainerState{
-		Terminated: &corev1.ContainerStateTerminated{
-			Reason:     "Completed",
-			StartedAt:  *cmp.Or(p.Status.StartTime, &at),
-			FinishedAt: at,
-		},
-	})
-	for i := range p.Status.ContainerStatuses {
-		p.Status.ContainerStatuses[i].Ready = false
+	startedAt := *cmp.Or(pod.Status.StartTime, &at)
+	completed := completedState(startedAt, at)
+	pod.Status.ContainerStatuses = containerStatuses(pod, pod.Spec.Containers, completed)
+	for i := range pod.Status.ContainerStatuses {
+		pod.Status.ContainerStatuses[i].Ready = false
 	}
 }
 
+// completedState returns the state of a container that exited successfully.
+func completedState(startedAt, finishedAt metav1.Time) corev1.ContainerState {
+	return corev1.ContainerState{
+		Terminated: &corev1.ContainerStateTerminated{
+			Reason:     "Completed",
+			StartedAt:  startedAt,
+			FinishedAt: finishedAt,
+		},
+	}
+}
+
+// containerStatuses returns a status for each container, which is ready and in
+// the given state.
 func containerStatuses(
-	p *corev1.Pod, containers []corev1.Container, state corev1.ContainerState,
+	pod *corev1.Pod, containers []corev1.Container, state corev1.ContainerState,
 ) []corev1.ContainerStatus {
 	var list []corev1.ContainerStatus
 	for _, c := range containers {
@@ -100,7 +133,7 @@ func containerStatuses(
 			Name:        c.Name,
 			Image:       c.Image,
 			ImageID:     "harktest://" + c.Image,
-			ContainerID: fmt.Sprintf("harktest://%s/%s", p.UID, c.Name),
+			ContainerID: fmt.Sprintf("harktest://%s/%s", pod.UID, c.Name),
 			Ready:       true,
 			Started:     new(state.Running != nil),
 			State:       state,

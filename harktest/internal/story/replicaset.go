@@ -1,7 +1,6 @@
 package story
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -10,10 +9,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// This file simulates the replica set controller. Unlike the real one, it finds
+// the pods of a set by their owner references alone. It ignores the selector,
+// and neither adopts nor releases pods.
+
+var replicaSetKind = appsv1.SchemeGroupVersion.WithKind("ReplicaSet")
+
 // reconcileReplicaSet creates or deletes pods until a replica set has the number
 // in its spec.
-func (s *Story) reconcileReplicaSet(it Ref) time.Duration {
-	set := getObject[appsv1.ReplicaSet](s, it)
+func (s *Story) reconcileReplicaSet(ref Ref) time.Duration {
+	set := getObject[appsv1.ReplicaSet](s, ref)
 	if set == nil {
 		return 0
 	}
@@ -23,13 +28,9 @@ func (s *Story) reconcileReplicaSet(it Ref) time.Duration {
 		s.scalePods(set, pods)
 	}
 
-	ready := 0
-	for _, p := range pods {
-		if isReady(p) {
-			ready++
-		}
-	}
-	s.updateReplicaSetStatus(it, int32(len(pods)), int32(ready))
+	// These are the counts from before the scaling. Each created or deleted pod
+	// queues the set again, which corrects them.
+	s.updateReplicaSetStatus(ref, int32(len(pods)), countReady(pods))
 	return 0
 }
 
@@ -38,7 +39,7 @@ func (s *Story) reconcileReplicaSet(it Ref) time.Duration {
 // first.
 func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 	var pods []*corev1.Pod
-	for dependent := range s.owned[set.UID] {
+	for dependent := range s.dependents[set.UID] {
 		if dependent.Resource != podResource {
 			continue
 		}
@@ -58,31 +59,33 @@ func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 		case !isReady(a) && isReady(b):
 			return -1
 		}
-		return cmp.Or(b.CreationTimestamp.Compare(a.CreationTimestamp.Time),
-			cmp.Compare(b.Name, a.Name))
+		return compareByCreation(b, a)
 	})
 	return pods
 }
 
-// scalePods creates or deletes pods. It stops at the first pod that is rejected.
+// scalePods creates the missing pods of a set, or deletes the surplus from the
+// front of pods. It stops creating at the first pod that is rejected.
 func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
-	// A preloaded set was not validated, so its replicas may be negative.
+	// The server does not validate a set, so its replicas may be negative.
 	want := max(0, int(*set.Spec.Replicas))
 	for range want - len(pods) {
-		pod := podFromTemplate(&set.Spec.Template, set,
-			appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
+		pod := podFromTemplate(&set.Spec.Template, set, replicaSetKind)
 		if !s.recordWrite(s.cluster.Create(refTo(podResource, pod), pod)) {
 			return
 		}
 	}
 
-	for _, pod := range pods[:max(0, len(pods)-want)] {
+	surplus := max(0, len(pods)-want)
+	for _, pod := range pods[:surplus] {
 		s.deletePod(pod)
 	}
 }
 
-func (s *Story) updateReplicaSetStatus(it Ref, replicas, ready int32) {
-	update(s, it, "status", func(set *appsv1.ReplicaSet) {
+// updateReplicaSetStatus writes the counts of a set. A ready pod counts as
+// available at once.
+func (s *Story) updateReplicaSetStatus(ref Ref, replicas, ready int32) {
+	update(s, ref, "status", func(set *appsv1.ReplicaSet) {
 		set.Status.Replicas = replicas
 		set.Status.FullyLabeledReplicas = replicas
 		set.Status.ReadyReplicas = ready

@@ -15,12 +15,20 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
+// This file simulates the stateful set controller. The pods of a set are
+// numbered by ordinals: "db" with 3 replicas has db-0, db-1 and db-2. They are
+// created from the lowest up, and deleted or replaced from the highest down.
+//
+// A revision names a pod template. As in the set's status, the update revision
+// is that of the template in the spec, and the current revision is the one that
+// a rollout started from.
+
 var statefulSetKind = appsv1.SchemeGroupVersion.WithKind("StatefulSet")
 
 // reconcileStatefulSet gives a stateful set one pod for each ordinal, and
 // replaces the pods of older templates.
-func (s *Story) reconcileStatefulSet(it Ref) time.Duration {
-	set := getObject[appsv1.StatefulSet](s, it)
+func (s *Story) reconcileStatefulSet(ref Ref) time.Duration {
+	set := getObject[appsv1.StatefulSet](s, ref)
 	if set == nil || set.DeletionTimestamp != nil {
 		return 0
 	}
@@ -31,26 +39,37 @@ func (s *Story) reconcileStatefulSet(it Ref) time.Duration {
 		s.applyRetentionPolicy(set, ordinal, pod)
 	}
 
-	// Scaling up, scaling down and updating come in this order, and each may have
-	// to wait for the one before.
-	if s.createOrdinalPods(set, pods) && s.deleteSurplusPods(set, pods) {
-		s.replaceOutdatedPod(set, pods)
-	}
+	s.advanceStatefulSet(set, pods)
 
-	update(s, it, "status", func(latest *appsv1.StatefulSet) {
+	update(s, ref, "status", func(latest *appsv1.StatefulSet) {
 		setStatefulSetStatus(&latest.Status, set, pods)
 	})
 	return 0
 }
 
-// updateRevision returns the name of the revision for a set's newest template.
-func updateRevision(set *appsv1.StatefulSet) string {
+// advanceStatefulSet scales a set up, scales it down, and updates its pods, in
+// this order. It stops at a step that must wait for a pod, whose next change
+// queues the set again.
+func (s *Story) advanceStatefulSet(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) {
+	if !s.createOrdinalPods(set, pods) {
+		return
+	}
+	if !s.deleteSurplusPods(set, pods) {
+		return
+	}
+	s.replaceOutdatedPod(set, pods)
+}
+
+// updateRevisionOf returns the revision of the template in a set's spec.
+func updateRevisionOf(set *appsv1.StatefulSet) string {
 	return set.Name + "-" + templateHash(&set.Spec.Template)
 }
 
-// rememberTemplates keeps the templates of a set's current and update revision.
+// rememberTemplates keeps the templates of a set's current and update revision,
+// and forgets the others. The spec no longer contains the former, but
+// createOrdinalPod may still need it.
 func (s *Story) rememberTemplates(set *appsv1.StatefulSet) {
-	templates := map[string]*corev1.PodTemplateSpec{updateRevision(set): &set.Spec.Template}
+	templates := map[string]*corev1.PodTemplateSpec{updateRevisionOf(set): &set.Spec.Template}
 	if current := s.templates[set.UID][set.Status.CurrentRevision]; current != nil {
 		templates[set.Status.CurrentRevision] = current
 	}
@@ -70,10 +89,16 @@ func wantsOrdinal(set *appsv1.StatefulSet, ordinal int) bool {
 	return start <= ordinal && ordinal < end
 }
 
+// scalesInOrder reports whether a set creates and deletes one pod at a time.
+func scalesInOrder(set *appsv1.StatefulSet) bool {
+	return set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
+}
+
 // partition returns the lowest ordinal that gets the newest template.
 func partition(set *appsv1.StatefulSet) int {
 	start, _ := ordinals(set)
-	if rolling := set.Spec.UpdateStrategy.RollingUpdate; rolling != nil && rolling.Partition != nil {
+	rolling := set.Spec.UpdateStrategy.RollingUpdate
+	if rolling != nil && rolling.Partition != nil {
 		return start + int(*rolling.Partition)
 	}
 	return start
@@ -84,7 +109,7 @@ func partition(set *appsv1.StatefulSet) int {
 func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
 	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
 	if err != nil {
-		selector = labels.Nothing()
+		selector = labels.Nothing() // an invalid selector adopts no pods
 	}
 
 	pods := map[int]*corev1.Pod{}
@@ -97,43 +122,44 @@ func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
 
 		switch pod := getObject[corev1.Pod](s, ref); {
 		case pod == nil:
+			// It was deleted after the list.
 		case metav1.IsControlledBy(pod, set):
 			pods[ordinal] = pod
 		case metav1.GetControllerOf(pod) == nil && selector.Matches(labels.Set(pod.Labels)):
 			pods[ordinal] = pod
 			update(s, ref, "", func(orphan *corev1.Pod) {
-				orphan.OwnerReferences = append(orphan.OwnerReferences,
-					*metav1.NewControllerRef(set, statefulSetKind))
+				owner := metav1.NewControllerRef(set, statefulSetKind)
+				orphan.OwnerReferences = append(orphan.OwnerReferences, *owner)
 			})
 		}
 	}
 	return pods
 }
 
-// createOrdinalPods creates the missing pods, the lowest first. It returns false
-// if the set must wait for one of them.
+// createOrdinalPods creates the missing pods, the lowest first. It returns
+// false if the set must wait for one of them, or for a retry.
 func (s *Story) createOrdinalPods(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) bool {
 	start, end := ordinals(set)
-	for ordinal := start; ordinal < end && !s.failed; ordinal++ {
+	for ordinal := start; ordinal < end && !s.needsRetry; ordinal++ {
 		pod := pods[ordinal]
 		switch {
 		case pod == nil:
 			s.createOrdinalPod(set, ordinal)
 		case hasEnded(pod):
-			s.deletePod(pod)
+			s.deletePod(pod) // a later reconcile creates it again
 		}
 
-		if !isHealthy(pod) && set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
+		if !isHealthy(pod) && scalesInOrder(set) {
 			return false
 		}
 	}
-	return !s.failed
+	return !s.needsRetry
 }
 
 // createOrdinalPod creates a pod and its claims.
 func (s *Story) createOrdinalPod(set *appsv1.StatefulSet, ordinal int) {
 	// A pod below the partition comes back with the old template.
-	revision := updateRevision(set)
+	revision := updateRevisionOf(set)
 	if ordinal < partition(set) && s.templates[set.UID][set.Status.CurrentRevision] != nil {
 		revision = set.Status.CurrentRevision
 	}
@@ -161,7 +187,7 @@ func (s *Story) deleteSurplusPods(set *appsv1.StatefulSet, pods map[int]*corev1.
 			continue
 		}
 		s.deletePod(pods[ordinal])
-		if set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
+		if scalesInOrder(set) {
 			return false
 		}
 	}
@@ -175,7 +201,7 @@ func (s *Story) replaceOutdatedPod(set *appsv1.StatefulSet, pods map[int]*corev1
 		return
 	}
 
-	revision := updateRevision(set)
+	revision := updateRevisionOf(set)
 	_, end := ordinals(set)
 	for ordinal := end - 1; ordinal >= partition(set); ordinal-- {
 		pod := pods[ordinal]
@@ -189,6 +215,8 @@ func (s *Story) replaceOutdatedPod(set *appsv1.StatefulSet, pods map[int]*corev1
 	}
 }
 
+// setStatefulSetStatus sets the counts and revisions in the status of a set. A
+// pod that is being deleted counts as a replica, but not for its revision.
 func setStatefulSetStatus(
 	status *appsv1.StatefulSetStatus, set *appsv1.StatefulSet, pods map[int]*corev1.Pod,
 ) {
@@ -207,7 +235,7 @@ func setStatefulSetStatus(
 	status.Replicas = int32(len(pods))
 	status.ReadyReplicas = ready
 	status.AvailableReplicas = ready
-	status.UpdateRevision = updateRevision(set)
+	status.UpdateRevision = updateRevisionOf(set)
 	status.UpdatedReplicas = byRevision[status.UpdateRevision]
 	status.CurrentRevision = cmp.Or(status.CurrentRevision, status.UpdateRevision)
 
