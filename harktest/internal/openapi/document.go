@@ -9,16 +9,19 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// Document returns the OpenAPI v3 document of one group and version.
+// Document returns the OpenAPI v3 document of one group and version, ready to
+// be marshaled as JSON. The server serves it below /openapi/v3. info is its
+// "info" section, and base is the path of the version, such as "/apis/apps/v1".
 func Document(info map[string]any, base string, kinds []*kind.Kind) map[string]any {
 	schemas := Schemas{}
 	for _, k := range kinds {
 		addKind(schemas, k)
 	}
+
 	return map[string]any{
 		"openapi":    "3.0.0",
 		"info":       info,
-		"paths":      Paths(base, kinds),
+		"paths":      describePaths(base, kinds),
 		"components": map[string]any{"schemas": schemas},
 	}
 }
@@ -29,29 +32,35 @@ func addKind(schemas Schemas, k *kind.Kind) {
 	var schema Schema
 	switch {
 	case k.Type() != nil:
-		schema = schemas[schemas.Add(k.Type())]
+		name := schemas.Add(k.Type())
+		schema = schemas[name]
 	case k.Schema != nil:
-		schema = schemas.withMeta(k.Schema)
-		schemas[k.GVK.Group+"."+k.GVK.Version+"."+k.GVK.Kind] = schema
+		schema = schemas.addCommonFields(k.Schema)
+		schemas[untypedName(k)] = schema
 	default:
 		schema = Schema{"type": "object", "x-kubernetes-preserve-unknown-fields": true}
-		schemas[k.GVK.Group+"."+k.GVK.Version+"."+k.GVK.Kind] = schema
+		schemas[untypedName(k)] = schema
 	}
 
+	// Clients find the schema of a kind by this extension.
 	schema["x-kubernetes-group-version-kind"] = []any{gvkOf(k)}
 }
 
-// withMeta returns a custom resource's schema with the fields that all objects
-// have.
-func (all Schemas) withMeta(schema Schema) Schema {
+// untypedName returns the name of the schema of a kind without a Go type.
+func untypedName(k *kind.Kind) string {
+	return k.GVK.Group + "." + k.GVK.Version + "." + k.GVK.Kind
+}
+
+// addCommonFields returns a copy of a custom resource's schema with the fields
+// apiVersion, kind and metadata. It adds the schemas that these refer to.
+func (s Schemas) addCommonFields(schema Schema) Schema {
 	// The schema belongs to the kind, and must not be changed.
 	schema = maps.Clone(schema)
 	own, _ := schema["properties"].(Schema)
 	properties := Schema{}
 	maps.Copy(properties, own)
 
-	common := reflect.TypeFor[metav1.PartialObjectMetadata]()
-	all.addFields(common, docsOf(common), properties, new([]any))
+	s.addFields(reflect.TypeFor[metav1.PartialObjectMetadata](), properties)
 	schema["properties"] = properties
 	return schema
 }
@@ -60,9 +69,10 @@ func gvkOf(k *kind.Kind) map[string]any {
 	return map[string]any{"group": k.GVK.Group, "version": k.GVK.Version, "kind": k.GVK.Kind}
 }
 
-// Paths describes the writes of each kind. kubectl looks there for the parameter
-// fieldValidation, which shows that the server validates fields.
-func Paths(base string, kinds []*kind.Kind) map[string]any {
+// describePaths returns the "paths" section, with the operations on single
+// objects. kubectl looks there for the parameter fieldValidation, which shows
+// that the server validates fields.
+func describePaths(base string, kinds []*kind.Kind) map[string]any {
 	paths := map[string]any{}
 	for _, k := range kinds {
 		path := base + "/"
@@ -88,11 +98,13 @@ func operation(k *kind.Kind, action string) map[string]any {
 			"schema": Schema{"type": "string", "uniqueItems": true},
 		}
 	}
+	success := map[string]any{"description": "OK"}
+
 	return map[string]any{
 		"parameters": []any{
 			parameter("dryRun"), parameter("fieldManager"), parameter("fieldValidation"),
 		},
-		"responses":                       map[string]any{"200": map[string]any{"description": "OK"}},
+		"responses":                       map[string]any{"200": success},
 		"x-kubernetes-action":             action,
 		"x-kubernetes-group-version-kind": gvkOf(k),
 	}

@@ -1,7 +1,10 @@
 package openapi
 
 import (
+	"cmp"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,16 +14,22 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Schema is a schema in decoded JSON.
+// Schema is an OpenAPI schema, in the form of decoded JSON.
 type Schema = map[string]any
 
-// Schemas collects the schemas of types and of all that they refer to.
+// Schemas holds the named schemas of a document, which Add derives from Go
+// types by reflection. Each struct type has one entry, and fields of that type
+// refer to it. So adding corev1.Pod adds "io.k8s.api.core.v1.Pod", whose
+// property "spec" refers to "io.k8s.api.core.v1.PodSpec", which is added in
+// turn.
 type Schemas map[string]Schema
 
+// refPrefix precedes the name of a schema in a reference to it.
 const refPrefix = "#/components/schemas/"
 
-// leaves lists types whose JSON differs from their fields.
-var leaves = map[reflect.Type]Schema{
+// customSchemas describes the types whose JSON does not follow from their
+// fields.
+var customSchemas = map[reflect.Type]Schema{
 	reflect.TypeFor[metav1.Time]():          {"type": "string", "format": "date-time"},
 	reflect.TypeFor[metav1.MicroTime]():     {"type": "string", "format": "date-time"},
 	reflect.TypeFor[metav1.Duration]():      {"type": "string"},
@@ -36,35 +45,29 @@ var leaves = map[reflect.Type]Schema{
 	},
 }
 
-// Add adds the schema of a struct type and of all types that it uses, and returns
-// its name.
-func (all Schemas) Add(t reflect.Type) string {
+// Add adds the schema of a struct type and of all types that it uses, and
+// returns its name.
+func (s Schemas) Add(t reflect.Type) string {
 	name := modelName(t)
-	if all[name] != nil {
+	if s[name] != nil {
 		return name
 	}
 
 	// Register the schema before visiting its fields, which may refer back to it.
-	schema := Schema{"type": "object"}
-	all[name] = schema
+	schema := Schema{}
+	s[name] = schema
 
-	docs := docsOf(t)
-	if doc := docs[""]; doc != "" {
+	if doc := docsOf(t)[""]; doc != "" {
 		schema["description"] = doc
 	}
-
-	if leaf, ok := leaves[t]; ok {
-		for key, value := range leaf {
-			schema[key] = value
-		}
-		if leaf["type"] == nil {
-			delete(schema, "type")
-		}
+	if custom, ok := customSchemas[t]; ok {
+		maps.Copy(schema, custom)
 		return name
 	}
 
-	properties, required := Schema{}, []any{}
-	all.addFields(t, docs, properties, &required)
+	schema["type"] = "object"
+	properties := Schema{}
+	required := s.addFields(t, properties)
 	if len(properties) > 0 {
 		schema["properties"] = properties
 	}
@@ -75,36 +78,35 @@ func (all Schemas) Add(t reflect.Type) string {
 }
 
 // addFields adds the JSON fields of a struct to properties, including those of
-// embedded structs. A field is required unless it is a pointer, or its tag lets
-// it be omitted.
-func (all Schemas) addFields(
-	t reflect.Type, docs map[string]string, properties Schema, required *[]any,
-) {
+// embedded structs. It returns the names of the required ones: those that are
+// not pointers, and have neither omitempty nor omitzero.
+func (s Schemas) addFields(t reflect.Type, properties Schema) (required []any) {
+	docs := docsOf(t)
 	for i := range t.NumField() {
 		field := t.Field(i)
-		tag, options, _ := strings.Cut(field.Tag.Get("json"), ",")
-		if !field.IsExported() || tag == "-" {
+		name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if !field.IsExported() || name == "-" {
 			continue
 		}
-		if tag == "" && field.Anonymous {
-			all.addFields(field.Type, docsOf(field.Type), properties, required)
+		if name == "" && field.Anonymous {
+			embedded := s.addFields(field.Type, properties)
+			required = append(required, embedded...)
 			continue
 		}
 
-		if tag == "" {
-			tag = field.Name
-		}
-		properties[tag] = all.propertySchema(field, docs[tag])
+		name = cmp.Or(name, field.Name)
+		properties[name] = s.addProperty(field, docs[name])
 		if !strings.Contains(options, "omit") && field.Type.Kind() != reflect.Pointer {
-			*required = append(*required, tag)
+			required = append(required, name)
 		}
 	}
+	return required
 }
 
-// propertySchema describes a field: its type, its documentation and how it is
-// patched.
-func (all Schemas) propertySchema(field reflect.StructField, doc string) Schema {
-	schema := all.schemaOf(field.Type)
+// addProperty is like addType for the type of a field. The returned schema also
+// contains the field's documentation, and says how it is patched.
+func (s Schemas) addProperty(field reflect.StructField, doc string) Schema {
+	schema := s.addType(field.Type)
 
 	// OpenAPI 3.0 ignores the siblings of $ref, so the reference is wrapped.
 	if _, isRef := schema["$ref"]; isRef {
@@ -122,21 +124,21 @@ func (all Schemas) propertySchema(field reflect.StructField, doc string) Schema 
 	return schema
 }
 
-// schemaOf returns the schema of a type. Structs are added to all, and referred
-// to by name.
-func (all Schemas) schemaOf(t reflect.Type) Schema {
+// addType adds the structs that t uses, and returns the schema of a value of
+// type t, which refers to them by name.
+func (s Schemas) addType(t reflect.Type) Schema {
 	switch t.Kind() {
 	case reflect.Pointer:
-		return all.schemaOf(t.Elem())
+		return s.addType(t.Elem())
 	case reflect.Struct:
-		return Schema{"$ref": refPrefix + all.Add(t)}
+		return Schema{"$ref": refPrefix + s.Add(t)}
 	case reflect.Map:
-		return Schema{"type": "object", "additionalProperties": all.schemaOf(t.Elem())}
+		return Schema{"type": "object", "additionalProperties": s.addType(t.Elem())}
 	case reflect.Slice:
 		if t.Elem().Kind() == reflect.Uint8 {
-			return Schema{"type": "string", "format": "byte"}
+			return Schema{"type": "string", "format": "byte"} // base64
 		}
-		return Schema{"type": "array", "items": all.schemaOf(t.Elem())}
+		return Schema{"type": "array", "items": s.addType(t.Elem())}
 	case reflect.String:
 		return Schema{"type": "string"}
 	case reflect.Bool:
@@ -168,9 +170,7 @@ func docsOf(t reflect.Type) map[string]string {
 func modelName(t reflect.Type) string {
 	domain, path, _ := strings.Cut(t.PkgPath(), "/")
 	parts := strings.Split(domain, ".")
-	for i, j := 0, len(parts)-1; i < j; i, j = i+1, j-1 {
-		parts[i], parts[j] = parts[j], parts[i]
-	}
+	slices.Reverse(parts)
 
 	name := strings.Join(parts, ".")
 	if path != "" {
