@@ -3,7 +3,6 @@ package table
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,98 +13,124 @@ import (
 	"github.com/gocampus/hark/internal/display/podstatus"
 )
 
-// addCorePrinters adds the printers for the core group. See newPrinter for the
-// prefixes of the column names.
-func addCorePrinters(add func(reflect.Type, printer)) {
-	add(newPrinter(podCells,
-		"Name", "Ready", "Status", "Restarts", "Age", "+IP", "+Node", "+Nominated Node",
-		"+Readiness Gates"))
-	add(newPrinter(serviceCells,
-		"Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "+Selector"))
-	add(newPrinter(nodeCells,
-		"Name", "Status", "Roles", "Age", "Version", "+Internal-IP", "+External-IP",
-		"+OS-Image", "+Kernel-Version", "+Container-Runtime"))
-	add(newPrinter(eventCells,
-		"Last Seen", "Type", "Reason", "Object", "+Subobject", "+Source", "Message",
-		"+First Seen", "+Count", "+Name"))
+// This file defines what kubectl get shows for most kinds of the core group.
+// Each printer lists the columns of a kind, and the function below it returns
+// the cells of an object in the same order.
 
-	add(newPrinter(func(n *corev1.Namespace, m metav1.Object) []any {
-		return []any{n.Name, string(n.Status.Phase), age(m)}
-	}, "Name", "Status", "Age"))
+var podPrinter = newPrinter(podCells,
+	text("Name"),
+	text("Ready"),
+	text("Status"),
+	text("Restarts"),
+	text("Age"),
+	wide("IP"),
+	wide("Node"),
+	wide("Nominated Node"),
+	wide("Readiness Gates"),
+)
 
-	add(newPrinter(func(c *corev1.ConfigMap, m metav1.Object) []any {
-		return []any{c.Name, int64(len(c.Data) + len(c.BinaryData)), age(m)}
-	}, "Name", "Data", "Age"))
+func podCells(pod *corev1.Pod, m metav1.Object) []any {
+	summary := podstatus.Of(pod)
 
-	add(newPrinter(func(s *corev1.Secret, m metav1.Object) []any {
-		return []any{s.Name, string(s.Type), int64(len(s.Data)), age(m)}
-	}, "Name", "Type", "Data", "Age"))
-
-	add(newPrinter(func(s *corev1.ServiceAccount, m metav1.Object) []any {
-		return []any{s.Name, age(m)}
-	}, "Name", "Age"))
-
-	add(newPrinter(func(e *corev1.Endpoints, m metav1.Object) []any {
-		return []any{e.Name, formatEndpoints(e), age(m)}
-	}, "Name", "Endpoints", "Age"))
-
-	add(newPrinter(claimCells,
-		"Name", "Status", "Volume", "Capacity", "Access Modes", "StorageClass",
-		"VolumeAttributesClass", "Age", "+VolumeMode"))
-}
-
-func podCells(p *corev1.Pod, m metav1.Object) []any {
-	s := podstatus.Of(p)
-	nominated, gates := orNone(p.Status.NominatedNodeName), "<none>"
-	if n := len(p.Spec.ReadinessGates); n > 0 {
+	// Readiness gates are not evaluated, so none is shown as passed.
+	gates := "<none>"
+	if n := len(pod.Spec.ReadinessGates); n > 0 {
 		gates = fmt.Sprintf("0/%d", n)
 	}
 
 	return []any{
-		p.Name,
-		fmt.Sprintf("%d/%d", s.Ready, s.Containers),
-		s.Status,
-		strconv.Itoa(s.Restarts),
+		pod.Name,
+		fmt.Sprintf("%d/%d", summary.Ready, summary.Containers),
+		summary.Status,
+		strconv.Itoa(summary.Restarts),
 		age(m),
-		orNone(p.Status.PodIP),
-		orNone(p.Spec.NodeName),
-		nominated,
+		orNone(pod.Status.PodIP),
+		orNone(pod.Spec.NodeName),
+		orNone(pod.Status.NominatedNodeName),
 		gates,
 	}
 }
 
+var servicePrinter = newPrinter(serviceCells,
+	text("Name"),
+	text("Type"),
+	text("Cluster-IP"),
+	text("External-IP"),
+	text("Port(s)"),
+	text("Age"),
+	wide("Selector"),
+)
+
 func serviceCells(s *corev1.Service, m metav1.Object) []any {
-	external := "<none>"
-	switch {
-	case s.Spec.Type == corev1.ServiceTypeExternalName:
-		external = s.Spec.ExternalName
-	case len(s.Spec.ExternalIPs) > 0:
-		external = strings.Join(s.Spec.ExternalIPs, ",")
-	case s.Spec.Type == corev1.ServiceTypeLoadBalancer:
-		external = "<pending>"
-	}
-
-	var ports []string
-	for _, port := range s.Spec.Ports {
-		text := fmt.Sprintf("%d/%s", port.Port, port.Protocol)
-		if port.NodePort > 0 {
-			text = fmt.Sprintf("%d:%d/%s", port.Port, port.NodePort, port.Protocol)
-		}
-		ports = append(ports, text)
-	}
-
 	return []any{
 		s.Name,
 		string(s.Spec.Type),
 		orNone(s.Spec.ClusterIP),
-		external,
-		orNone(strings.Join(ports, ",")),
+		serviceExternalIP(s),
+		servicePorts(s),
 		age(m),
 		formatLabels(s.Spec.Selector),
 	}
 }
 
+// serviceExternalIP returns the external addresses in a service's spec. It does
+// not read the status, so a load balancer stays pending.
+func serviceExternalIP(s *corev1.Service) string {
+	switch {
+	case s.Spec.Type == corev1.ServiceTypeExternalName:
+		return s.Spec.ExternalName
+	case len(s.Spec.ExternalIPs) > 0:
+		return strings.Join(s.Spec.ExternalIPs, ",")
+	case s.Spec.Type == corev1.ServiceTypeLoadBalancer:
+		return "<pending>"
+	}
+	return "<none>"
+}
+
+// servicePorts formats the ports and node ports, as in "53/UDP,80:30080/TCP".
+func servicePorts(s *corev1.Service) string {
+	var ports []string
+	for _, port := range s.Spec.Ports {
+		if port.NodePort > 0 {
+			ports = append(ports, fmt.Sprintf("%d:%d/%s", port.Port, port.NodePort, port.Protocol))
+		} else {
+			ports = append(ports, fmt.Sprintf("%d/%s", port.Port, port.Protocol))
+		}
+	}
+	return orNone(strings.Join(ports, ","))
+}
+
+var nodePrinter = newPrinter(nodeCells,
+	text("Name"),
+	text("Status"),
+	text("Roles"),
+	text("Age"),
+	text("Version"),
+	wide("Internal-IP"),
+	wide("External-IP"),
+	wide("OS-Image"),
+	wide("Kernel-Version"),
+	wide("Container-Runtime"),
+)
+
 func nodeCells(n *corev1.Node, m metav1.Object) []any {
+	info := n.Status.NodeInfo
+	return []any{
+		n.Name,
+		nodeStatus(n),
+		nodeRoles(n),
+		age(m),
+		info.KubeletVersion,
+		nodeAddress(n, corev1.NodeInternalIP),
+		nodeAddress(n, corev1.NodeExternalIP),
+		orUnknown(info.OSImage),
+		orUnknown(info.KernelVersion),
+		orUnknown(info.ContainerRuntimeVersion),
+	}
+}
+
+// nodeStatus says whether a node is ready, and whether it is cordoned.
+func nodeStatus(n *corev1.Node) string {
 	status := "Unknown"
 	for _, c := range n.Status.Conditions {
 		if c.Type == corev1.NodeReady {
@@ -115,10 +140,15 @@ func nodeCells(n *corev1.Node, m metav1.Object) []any {
 			}
 		}
 	}
+
 	if n.Spec.Unschedulable {
 		status += ",SchedulingDisabled"
 	}
+	return status
+}
 
+// nodeRoles lists the roles that the labels of a node name.
+func nodeRoles(n *corev1.Node) string {
 	var roles []string
 	for name := range n.Labels {
 		if role, ok := strings.CutPrefix(name, "node-role.kubernetes.io/"); ok && role != "" {
@@ -126,20 +156,7 @@ func nodeCells(n *corev1.Node, m metav1.Object) []any {
 		}
 	}
 	slices.Sort(roles)
-
-	info := n.Status.NodeInfo
-	return []any{
-		n.Name,
-		status,
-		orNone(strings.Join(roles, ",")),
-		age(m),
-		info.KubeletVersion,
-		nodeAddress(n, corev1.NodeInternalIP),
-		nodeAddress(n, corev1.NodeExternalIP),
-		orUnknown(info.OSImage),
-		orUnknown(info.KernelVersion),
-		orUnknown(info.ContainerRuntimeVersion),
-	}
+	return orNone(strings.Join(roles, ","))
 }
 
 // nodeAddress returns the first address of a type, or "<none>".
@@ -152,37 +169,135 @@ func nodeAddress(n *corev1.Node, kind corev1.NodeAddressType) string {
 	return "<none>"
 }
 
-func eventCells(e *corev1.Event, _ metav1.Object) []any {
-	// Newer clients set eventTime and series in place of the two timestamps.
-	first, last := e.FirstTimestamp, e.LastTimestamp
-	if first.IsZero() {
-		first = metav1.NewTime(e.EventTime.Time)
-	}
-	if last.IsZero() {
-		last = first
-	}
-	if e.Series != nil {
-		last = metav1.NewTime(e.Series.LastObservedTime.Time)
-	}
+var eventPrinter = newPrinter(eventCells,
+	text("Last Seen"),
+	text("Type"),
+	text("Reason"),
+	text("Object"),
+	wide("Subobject"),
+	wide("Source"),
+	text("Message"),
+	wide("First Seen"),
+	wide("Count"),
+	wide("Name"),
+)
 
-	object := strings.ToLower(e.InvolvedObject.Kind) + "/" + e.InvolvedObject.Name
-	source := cmp.Or(e.Source.Component, e.ReportingController)
-	if e.Source.Host != "" {
-		source += ", " + e.Source.Host
+func eventCells(event *corev1.Event, _ metav1.Object) []any {
+	first, last := eventTimes(event)
+	object := strings.ToLower(event.InvolvedObject.Kind) + "/" + event.InvolvedObject.Name
+	source := cmp.Or(event.Source.Component, event.ReportingController)
+	if event.Source.Host != "" {
+		source += ", " + event.Source.Host
 	}
 
 	return []any{
 		formatTimeSince(last),
-		e.Type,
-		e.Reason,
+		event.Type,
+		event.Reason,
 		object,
-		e.InvolvedObject.FieldPath,
+		event.InvolvedObject.FieldPath,
 		source,
-		strings.TrimSpace(e.Message),
+		strings.TrimSpace(event.Message),
 		formatTimeSince(first),
-		int64(max(e.Count, 1)),
-		e.Name,
+		int64(max(event.Count, 1)),
+		event.Name,
 	}
+}
+
+// eventTimes returns when an Event was first and last seen. Newer clients set
+// eventTime and series in place of the two timestamps.
+func eventTimes(e *corev1.Event) (first, last metav1.Time) {
+	first = e.FirstTimestamp
+	if first.IsZero() {
+		first = metav1.NewTime(e.EventTime.Time)
+	}
+
+	switch {
+	case e.Series != nil:
+		return first, metav1.NewTime(e.Series.LastObservedTime.Time)
+	case e.LastTimestamp.IsZero():
+		return first, first
+	}
+	return first, e.LastTimestamp
+}
+
+var claimPrinter = newPrinter(claimCells,
+	text("Name"),
+	text("Status"),
+	text("Volume"),
+	text("Capacity"),
+	text("Access Modes"),
+	text("StorageClass"),
+	text("VolumeAttributesClass"),
+	text("Age"),
+	wide("VolumeMode"),
+)
+
+func claimCells(claim *corev1.PersistentVolumeClaim, m metav1.Object) []any {
+	// Only a claim that is bound to a volume shows a capacity and access modes.
+	var capacity string
+	var modes []string
+	if claim.Spec.VolumeName != "" {
+		storage := claim.Status.Capacity[corev1.ResourceStorage]
+		capacity = storage.String()
+		for _, mode := range claim.Status.AccessModes {
+			modes = append(modes, shortAccessModes[mode])
+		}
+	}
+
+	status := string(claim.Status.Phase)
+	if claim.DeletionTimestamp != nil {
+		status = "Terminating"
+	}
+
+	return []any{
+		claim.Name,
+		status,
+		claim.Spec.VolumeName,
+		capacity,
+		strings.Join(modes, ","),
+		deref(claim.Spec.StorageClassName, ""),
+		deref(claim.Spec.VolumeAttributesClassName, "<unset>"),
+		age(m),
+		string(deref(claim.Spec.VolumeMode, "<unset>")),
+	}
+}
+
+var shortAccessModes = map[corev1.PersistentVolumeAccessMode]string{
+	corev1.ReadWriteOnce:    "RWO",
+	corev1.ReadOnlyMany:     "ROX",
+	corev1.ReadWriteMany:    "RWX",
+	corev1.ReadWriteOncePod: "RWOP",
+}
+
+var namespacePrinter = newPrinter(namespaceCells, text("Name"), text("Status"), text("Age"))
+
+func namespaceCells(n *corev1.Namespace, m metav1.Object) []any {
+	return []any{n.Name, string(n.Status.Phase), age(m)}
+}
+
+var configMapPrinter = newPrinter(configMapCells, text("Name"), text("Data"), text("Age"))
+
+func configMapCells(c *corev1.ConfigMap, m metav1.Object) []any {
+	return []any{c.Name, int64(len(c.Data) + len(c.BinaryData)), age(m)}
+}
+
+var secretPrinter = newPrinter(secretCells, text("Name"), text("Type"), text("Data"), text("Age"))
+
+func secretCells(s *corev1.Secret, m metav1.Object) []any {
+	return []any{s.Name, string(s.Type), int64(len(s.Data)), age(m)}
+}
+
+var serviceAccountPrinter = newPrinter(serviceAccountCells, text("Name"), text("Age"))
+
+func serviceAccountCells(s *corev1.ServiceAccount, m metav1.Object) []any {
+	return []any{s.Name, age(m)}
+}
+
+var endpointsPrinter = newPrinter(endpointsCells, text("Name"), text("Endpoints"), text("Age"))
+
+func endpointsCells(e *corev1.Endpoints, m metav1.Object) []any {
+	return []any{e.Name, formatEndpoints(e), age(m)}
 }
 
 // formatEndpoints lists the first few combinations of a ready address and a port.
@@ -198,37 +313,8 @@ func formatEndpoints(e *corev1.Endpoints) string {
 	return joinFirstThree(list, "<none>")
 }
 
-func claimCells(c *corev1.PersistentVolumeClaim, m metav1.Object) []any {
-	// Only a claim that is bound to a volume shows a capacity and access modes.
-	capacity, modes := "", []string{}
-	if c.Spec.VolumeName != "" {
-		storage := c.Status.Capacity[corev1.ResourceStorage]
-		capacity = storage.String()
-		short := map[corev1.PersistentVolumeAccessMode]string{
-			corev1.ReadWriteOnce:    "RWO",
-			corev1.ReadOnlyMany:     "ROX",
-			corev1.ReadWriteMany:    "RWX",
-			corev1.ReadWriteOncePod: "RWOP",
-		}
-		for _, mode := range c.Status.AccessModes {
-			modes = append(modes, short[mode])
-		}
-	}
+var limitRangePrinter = newPrinter(limitRangeCells, text("Name"), date("Created At"))
 
-	status := string(c.Status.Phase)
-	if c.DeletionTimestamp != nil {
-		status = "Terminating"
-	}
-
-	return []any{
-		c.Name,
-		status,
-		c.Spec.VolumeName,
-		capacity,
-		strings.Join(modes, ","),
-		deref(c.Spec.StorageClassName, ""),
-		deref(c.Spec.VolumeAttributesClassName, "<unset>"),
-		age(m),
-		string(deref(c.Spec.VolumeMode, "<unset>")),
-	}
+func limitRangeCells(l *corev1.LimitRange, m metav1.Object) []any {
+	return []any{l.Name, creationTime(m)}
 }

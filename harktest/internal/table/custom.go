@@ -2,6 +2,7 @@ package table
 
 import (
 	"cmp"
+	"reflect"
 	"strings"
 	"time"
 
@@ -13,57 +14,73 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// customColumns returns the columns that a CustomResourceDefinition names,
-// after the name.
+// This file builds the tables of custom resources from the
+// additionalPrinterColumns of their CRD. Each of those selects its value with a
+// JSONPath, such as ".spec.replicas".
+
+// customColumns returns the column "Name", followed by those of the kind's CRD.
 func customColumns(k *kind.Kind) []metav1.TableColumnDefinition {
-	definitions := []metav1.TableColumnDefinition{
-		{Name: "Name", Type: "string", Format: "name", Description: descriptions["name"]},
-	}
+	const defaultDescription = "Custom resource definition column (in JSONPath format): "
+
+	definitions := []metav1.TableColumnDefinition{text("Name").definition()}
 	for _, c := range k.Columns {
 		definitions = append(definitions, metav1.TableColumnDefinition{
-			Name: c.Name, Type: cmp.Or(c.Type, "string"), Format: c.Format, Priority: c.Priority,
-			Description: cmp.Or(
-				c.Description,
-				"Custom resource definition column (in JSONPath format): "+c.JSONPath),
+			Name:        c.Name,
+			Type:        cmp.Or(c.Type, "string"),
+			Format:      c.Format,
+			Priority:    c.Priority,
+			Description: cmp.Or(c.Description, defaultDescription+c.JSONPath),
 		})
 	}
 	return definitions
 }
 
 // customCells returns the name of an object, and a cell for each column of its
-// CRD.
+// CRD. Those cells are empty unless the object is unstructured.
 func customCells(k *kind.Kind, obj runtime.Object, m metav1.Object) []any {
 	cells := []any{m.GetName()}
-	u, ok := obj.(*unstructured.Unstructured)
+	custom, isUnstructured := obj.(*unstructured.Unstructured)
 	for _, c := range k.Columns {
-		if !ok {
+		if !isUnstructured {
 			cells = append(cells, nil)
 			continue
 		}
-		cells = append(cells, customCell(c, u.Object))
+		cells = append(cells, customCell(c, custom.Object))
 	}
 	return cells
 }
 
-// customCell evaluates a column's path. A missing value gives an empty cell.
+// customCell returns the value that a column selects, or nil for an empty cell.
+// Several values are joined by commas.
 func customCell(c kind.Column, object map[string]any) any {
+	values := findValues(c, object)
+	switch len(values) {
+	case 0:
+		return nil
+	case 1:
+		return formatCell(c, values[0].Interface())
+	}
+
+	var texts []string
+	for _, value := range values {
+		texts = append(texts, kind.FormatValue(value.Interface()))
+	}
+	return strings.Join(texts, ",")
+}
+
+// findValues evaluates the JSONPath of a column. An invalid path finds nothing.
+func findValues(c kind.Column, object map[string]any) []reflect.Value {
 	path := jsonpath.New(c.Name).AllowMissingKeys(true)
 	if err := path.Parse("{" + c.JSONPath + "}"); err != nil {
 		return nil
 	}
+
+	// There is one result for each pair of braces.
 	results, err := path.FindResults(object)
-	if err != nil || len(results) == 0 || len(results[0]) == 0 {
+	if err != nil || len(results) == 0 {
 		return nil
 	}
-
-	if len(results[0]) == 1 {
-		return formatCell(c, results[0][0].Interface())
-	}
-	var texts []string
-	for _, result := range results[0] {
-		texts = append(texts, kind.FormatValue(result.Interface()))
-	}
-	return strings.Join(texts, ",")
+	return results[0]
 }
 
 // formatCell formats a value for the type of its column. A date is shown as an
@@ -71,8 +88,8 @@ func customCell(c kind.Column, object map[string]any) any {
 func formatCell(c kind.Column, value any) any {
 	switch c.Type {
 	case "date":
-		text, _ := value.(string)
-		at, err := time.Parse(time.RFC3339, text)
+		timestamp, _ := value.(string)
+		at, err := time.Parse(time.RFC3339, timestamp)
 		if err != nil {
 			return "<invalid>"
 		}

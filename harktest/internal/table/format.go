@@ -11,15 +11,19 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// age is the time since an object's creation, as kubectl shows it.
+// This file formats the values that the tables of several kinds share. The
+// placeholders for a missing value, such as "<none>" and "<unset>", differ
+// between columns, as they do on a real server.
+
+// age returns the time since an object's creation, as kubectl shows it.
 func age(m metav1.Object) string { return formatTimeSince(m.GetCreationTimestamp()) }
 
-// creationTime returns the creation time. The API shows it for kinds without
-// columns of their own.
+// creationTime returns the cell of a "Created At" column.
 func creationTime(m metav1.Object) string {
 	return m.GetCreationTimestamp().UTC().Format(time.RFC3339)
 }
 
+// formatTimeSince returns a rounded duration such as "5m30s" or "12d".
 func formatTimeSince(t metav1.Time) string {
 	if t.IsZero() {
 		return "<unknown>"
@@ -38,16 +42,17 @@ func formatBool(value *bool) string {
 	return "False"
 }
 
+// formatLabels formats labels as in "app=web,tier=front".
 func formatLabels(set map[string]string) string {
 	return orNone(metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: set}))
 }
 
-// joinFirstThree joins the first three texts, and adds the number of further
-// ones. It returns none for an empty list.
-func joinFirstThree(list []string, none string) string {
+// joinFirstThree joins the first three items and counts the rest, as in "a,b,c
+// + 2 more...". It returns ifEmpty for an empty list.
+func joinFirstThree(list []string, ifEmpty string) string {
 	const shown = 3
 	if len(list) == 0 {
-		return none
+		return ifEmpty
 	}
 	if len(list) > shown {
 		return fmt.Sprintf("%s + %d more...", strings.Join(list[:shown], ","), len(list)-shown)
@@ -55,9 +60,9 @@ func joinFirstThree(list []string, none string) string {
 	return strings.Join(list, ",")
 }
 
-func orNone(text string) string { return cmp.Or(text, "<none>") }
+func orNone(value string) string { return cmp.Or(value, "<none>") }
 
-func orUnknown(text string) string { return cmp.Or(text, "<unknown>") }
+func orUnknown(value string) string { return cmp.Or(value, "<unknown>") }
 
 func orNotApplicable(value *intstr.IntOrString) string {
 	if value == nil {

@@ -9,64 +9,109 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// column is one column of a kind's table. Wide ones are shown by -o wide only.
-type column struct {
-	name, kind string
-	wide       bool
-}
-
-// printer prints objects of one Go type.
+// printer turns the objects of one built-in kind into the rows that kubectl get
+// shows. A kind without a printer has the columns of its CRD, or else only a
+// name and an age.
 type printer struct {
-	columns []column
-	cells   func(obj runtime.Object, m metav1.Object) []any
+	objectType reflect.Type // such as *corev1.Pod
+	columns    []column
+
+	// cells returns one value for each column. m is the metadata of obj.
+	cells func(obj runtime.Object, m metav1.Object) []any
 }
 
-// newPrinter returns a printer for one Go type. A column's name may have
-// prefixes: "+" for a wide column, then "#" for numbers, "@" for dates or "?"
-// for booleans.
-func newPrinter[T runtime.Object](
-	cells func(obj T, m metav1.Object) []any, names ...string,
-) (reflect.Type, printer) {
-	p := printer{cells: func(obj runtime.Object, m metav1.Object) []any { return cells(obj.(T), m) }}
-	for _, name := range names {
-		c := column{name: name, kind: "string"}
-		if c.name[0] == '+' {
-			c.name = c.name[1:]
-			c.wide = true
-		}
-		if c.name[0] == '#' {
-			c.name = c.name[1:]
-			c.kind = "integer"
-		}
-		if c.name[0] == '@' {
-			c.name = c.name[1:]
-			c.kind = "date"
-		}
-		if c.name[0] == '?' {
-			c.name = c.name[1:]
-			c.kind = "boolean"
-		}
-		p.columns = append(p.columns, c)
+// newPrinter returns a printer for objects of type T. It takes effect once it
+// is listed in printers.
+func newPrinter[T runtime.Object](cells func(T, metav1.Object) []any, columns ...column) printer {
+	return printer{
+		objectType: reflect.TypeFor[T](),
+		columns:    columns,
+		cells:      func(obj runtime.Object, m metav1.Object) []any { return cells(obj.(T), m) },
 	}
-	return reflect.TypeFor[T](), p
+}
+
+// column is one column of a kind's table.
+type column struct {
+	name     string
+	dataType string // the type that the table declares for the cells
+	isWide   bool   // only kubectl get -o wide shows the column
+}
+
+func text(name string) column    { return column{name: name, dataType: "string"} }
+func integer(name string) column { return column{name: name, dataType: "integer"} }
+func date(name string) column    { return column{name: name, dataType: "date"} }
+func boolean(name string) column { return column{name: name, dataType: "boolean"} }
+
+// wide returns a text column that only kubectl get -o wide shows.
+func wide(name string) column { return column{name: name, dataType: "string", isWide: true} }
+
+// metadataDocs holds the documentation of ObjectMeta's fields, by JSON name.
+var metadataDocs = metav1.ObjectMeta{}.SwaggerDoc()
+
+// definition returns the column in the form of the API. Only the columns that
+// show the name or the creation time have a description.
+func (c column) definition() metav1.TableColumnDefinition {
+	definition := metav1.TableColumnDefinition{Name: c.name, Type: c.dataType}
+	if c.name == "Name" {
+		definition.Format = "name"
+		definition.Description = metadataDocs["name"]
+	}
+	if c.name == "Age" || c.dataType == "date" {
+		definition.Description = metadataDocs["creationTimestamp"]
+	}
+	if c.isWide {
+		definition.Priority = 1 // by default, kubectl shows only priority 0
+	}
+	return definition
 }
 
 // printers holds the printers of the built-in kinds by their pointer types.
-var printers = func() map[reflect.Type]printer {
-	all := map[reflect.Type]printer{}
-	add := func(t reflect.Type, p printer) { all[t] = p }
-	addCorePrinters(add)
-	addWorkloadPrinters(add)
-	addOtherPrinters(add)
-	addPolicyPrinters(add)
-	return all
-}()
+var printers = indexByType(
+	// In core.go.
+	claimPrinter,
+	configMapPrinter,
+	endpointsPrinter,
+	eventPrinter,
+	limitRangePrinter,
+	namespacePrinter,
+	nodePrinter,
+	podPrinter,
+	secretPrinter,
+	servicePrinter,
+	serviceAccountPrinter,
 
-// nameAndAge has the columns of kinds without a printer.
-var nameAndAge = []column{{name: "Name", kind: "string"}, {name: "Age", kind: "string"}}
+	// In workload.go.
+	cronJobPrinter,
+	daemonSetPrinter,
+	deploymentPrinter,
+	jobPrinter,
+	replicaSetPrinter,
+	replicationControllerPrinter,
+	statefulSetPrinter,
 
-// descriptions describes the columns that show fields of metadata.
-var descriptions = metav1.ObjectMeta{}.SwaggerDoc()
+	// In other.go.
+	clusterRolePrinter,
+	clusterRoleBindingPrinter,
+	endpointSlicePrinter,
+	ingressPrinter,
+	leasePrinter,
+	networkPolicyPrinter,
+	podDisruptionBudgetPrinter,
+	rolePrinter,
+	roleBindingPrinter,
+	storageClassPrinter,
+)
+
+func indexByType(all ...printer) map[reflect.Type]printer {
+	index := map[reflect.Type]printer{}
+	for _, p := range all {
+		index[p.objectType] = p
+	}
+	return index
+}
+
+// nameAndAge holds the default columns.
+var nameAndAge = []column{text("Name"), text("Age")}
 
 // Columns returns the columns of a kind.
 func Columns(k *kind.Kind) []metav1.TableColumnDefinition {
@@ -81,22 +126,13 @@ func Columns(k *kind.Kind) []metav1.TableColumnDefinition {
 
 	definitions := make([]metav1.TableColumnDefinition, len(columns))
 	for i, c := range columns {
-		definitions[i] = metav1.TableColumnDefinition{Name: c.name, Type: c.kind}
-		if c.name == "Name" {
-			definitions[i].Format = "name"
-			definitions[i].Description = descriptions["name"]
-		}
-		if c.name == "Age" || c.kind == "date" {
-			definitions[i].Description = descriptions["creationTimestamp"]
-		}
-		if c.wide {
-			definitions[i].Priority = 1
-		}
+		definitions[i] = c.definition()
 	}
 	return definitions
 }
 
-// Cells returns the cells of an object of a kind, one for each of its columns.
+// Cells returns the cells of an object, one for each of Columns(k). m is the
+// metadata of obj.
 func Cells(k *kind.Kind, obj runtime.Object, m metav1.Object) []any {
 	if len(k.Columns) > 0 {
 		return customCells(k, obj, m)
