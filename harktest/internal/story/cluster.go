@@ -130,8 +130,8 @@ func (c *cluster) pollKind(k *kind.Kind, handle func(Change)) {
 	for {
 		batch, err := c.watches[k].Poll()
 		if err != nil {
-			// The store was renumbered, or the watch was too slow. The next poll opens
-			// a new one.
+			// The watch fell too far behind, or the store's resourceVersions
+			// were renumbered. The next poll opens a new watch.
 			delete(c.watches, k)
 			return
 		}

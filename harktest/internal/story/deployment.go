@@ -25,8 +25,8 @@ var deploymentKind = appsv1.SchemeGroupVersion.WithKind("Deployment")
 // revisionAnnotation numbers the templates of a deployment.
 const revisionAnnotation = "deployment.kubernetes.io/revision"
 
-// reconcileDeployment takes the next step of a rollout. It never asks for a
-// requeue, because each change of a replica set queues its deployment.
+// reconcileDeployment takes the next step of a rollout. The resulting change of
+// a replica set queues the deployment for the step after it.
 func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 	deployment := getObject[appsv1.Deployment](s, ref)
 	if deployment == nil || deployment.DeletionTimestamp != nil {

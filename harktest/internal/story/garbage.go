@@ -101,8 +101,8 @@ func (s *Story) collectGarbage(ref Ref, obj metav1.Object) {
 }
 
 // isStorageProtectionFinalizer reports whether a finalizer protects a claim or
-// volume in use. It is removed at once, because nothing is stored in
-// volumes.
+// volume in use. The collector removes it at once, because volumes hold no
+// data.
 func isStorageProtectionFinalizer(finalizer string) bool {
 	return finalizer == "kubernetes.io/pvc-protection" || finalizer == "kubernetes.io/pv-protection"
 }

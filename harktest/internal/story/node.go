@@ -71,8 +71,7 @@ func (s *Story) newNode(name string, index int) *corev1.Node {
 	}
 }
 
-// reconcileNode removes the not-ready taint, which the server adds to a new
-// node, once the node is ready.
+// reconcileNode removes the not-ready taint from a node that is ready.
 func (s *Story) reconcileNode(ref Ref) time.Duration {
 	node := getObject[corev1.Node](s, ref)
 	if node == nil || !isNodeReady(node) {

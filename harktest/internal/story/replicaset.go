@@ -71,7 +71,8 @@ func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
 	want := max(0, int(*set.Spec.Replicas))
 	for range want - len(pods) {
 		pod := podFromTemplate(&set.Spec.Template, set, replicaSetKind)
-		if !s.recordWrite(s.cluster.Create(refTo(podResource, pod), pod)) {
+		created := s.recordWrite(s.cluster.Create(refTo(podResource, pod), pod))
+		if !created {
 			return
 		}
 	}
