@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
@@ -115,8 +116,8 @@ type cachedKind struct {
 // from informers.
 type objectReader interface {
 	Namespaced() bool
-	Get(context.Context, cached.Reader, Key) (*watch.Object, error)
-	List(context.Context, cached.Reader, *reads.Query) ([]*watch.Object, error)
+	Get(context.Context, cached.Reader, Key) (*wire.Object, error)
+	List(context.Context, cached.Reader, *reads.Query) ([]*wire.Object, error)
 }
 
 // newCache returns the cache of a controller, which has no informers until Run
@@ -389,7 +390,7 @@ func get[T any](ctx context.Context, c *Cache, k Key, access decoded.Access) (*T
 // getEncoded returns an object in the form in which it is stored, and its kind.
 func (c *Cache) getEncoded(
 	ctx context.Context, t reflect.Type, k Key,
-) (*cachedKind, *watch.Object, error) {
+) (*cachedKind, *wire.Object, error) {
 	kind, err := c.findSyncedKind(t)
 	if err != nil {
 		return nil, nil, err
@@ -403,21 +404,21 @@ func (c *Cache) getEncoded(
 // decode returns a stored object as a T. listLength is the length of the list
 // that the object is read for, or decoded.NoList.
 func decode[T any](
-	c *Cache, k *cachedKind, raw *watch.Object, access decoded.Access, listLength int,
+	c *Cache, k *cachedKind, raw *wire.Object, access decoded.Access, listLength int,
 ) (*T, error) {
 	c.secrets.Add(&k.kind, raw)
 	return decoded.Read[T](c.decodes, k.kind, raw, access, listLength)
 }
 
 // decodeCopy returns a pointer to a new value of the kind's Go type.
-func (c *Cache) decodeCopy(k *cachedKind, raw *watch.Object) (any, error) {
+func (c *Cache) decodeCopy(k *cachedKind, raw *wire.Object) (any, error) {
 	c.secrets.Add(&k.kind, raw)
 	return c.decodes.Copy(reflect.PointerTo(k.goType), k.kind, raw)
 }
 
 // borrow passes an object to a function of the user that neither modifies nor
 // keeps it. It returns a panic as an error.
-func borrow[T any](decodes *decoded.Cache, kind *kube.Kind, raw *watch.Object, read func(*T)) error {
+func borrow[T any](decodes *decoded.Cache, kind *kube.Kind, raw *wire.Object, read func(*T)) error {
 	return controller.Protect(kind, raw.Key(), func() error {
 		return decoded.Borrow(decodes, *kind, raw, func(object *T) error {
 			read(object)

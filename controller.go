@@ -19,7 +19,9 @@ import (
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -290,7 +292,7 @@ func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconci
 // call decodes an object, which may be nil, and passes it to a function of the
 // user.
 func (c *Controller[T]) call(
-	ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *watch.Object,
+	ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *wire.Object,
 ) (Result, error) {
 	if r.NotYet != nil {
 		return Result{}, r.NotYet
@@ -325,7 +327,7 @@ func (c *Controller[T]) call(
 	// those that it has read.
 	if raw != nil && redact.Applies(r.Kind.GVK.Group, r.Kind.GVK.Kind) {
 		defer func() {
-			modified, _ := kube.Encode(object) // nil after an error
+			modified, _ := codec.Encode(object) // nil after an error
 			r.Secrets.Add(r.Kind, modified)
 		}()
 	}

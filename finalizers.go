@@ -8,7 +8,8 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/finalizer"
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // Finalizer keeps a deleted object in Terminating until your Cleanup has
@@ -89,7 +90,7 @@ func (c *Controller[T]) addFinalizer(o *Options[T]) {
 	}
 
 	if f.Needed != nil {
-		options.Needed = func(raw *watch.Object) (isNeeded bool, err error) {
+		options.Needed = func(raw *wire.Object) (isNeeded bool, err error) {
 			err = borrow(r.cache.decodes, &r.cache.kinds[0].kind, raw, func(object *T) {
 				isNeeded = f.Needed(object)
 			})
@@ -109,7 +110,7 @@ func (c *Controller[T]) addFinalizer(o *Options[T]) {
 // an object must not get the finalizer, because Cleanup could not be called for
 // it.
 func checkDecodable[T any](r *controller.Reconcile) error {
-	if err := r.Kind.Decode(r.Object, new(T)); err != nil {
+	if err := codec.Decode(r.Kind.GVK, r.Object, new(T)); err != nil {
 		return Permanent(err)
 	}
 	return nil

@@ -17,9 +17,9 @@ import (
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // List returns copies of the watched objects that match all options, sorted by
@@ -100,7 +100,7 @@ func list[T any](
 // error.
 func (c *Cache) listEncoded(
 	ctx context.Context, t reflect.Type, options []ListOption,
-) (*cachedKind, []*watch.Object, error) {
+) (*cachedKind, []*wire.Object, error) {
 	kind, err := c.findSyncedKind(t)
 	if err != nil {
 		return nil, nil, err
@@ -201,7 +201,7 @@ func MatchingField(index, value string) ListOption {
 type Index struct {
 	name   string
 	goType reflect.Type
-	values func(*decoded.Cache, *kube.Kind, *watch.Object) ([]string, error)
+	values func(*decoded.Cache, *kube.Kind, *wire.Object) ([]string, error)
 }
 
 // IndexField makes an index of the objects of type T, which the controller must
@@ -210,7 +210,7 @@ type Index struct {
 // it panics, a List that uses the index returns an error.
 func IndexField[T any](name string, values func(object *T) []string) Index {
 	valuesOf := func(
-		decodes *decoded.Cache, kind *kube.Kind, raw *watch.Object,
+		decodes *decoded.Cache, kind *kube.Kind, raw *wire.Object,
 	) (result []string, err error) {
 		err = borrow(decodes, kind, raw, func(object *T) {
 			// The slice may be a part of the object, which is only borrowed.
@@ -231,7 +231,7 @@ func (x Index) forKind(of *stores, k *cachedKind) *reads.Index {
 	return &reads.Index{
 		Name: x.name,
 		ID:   fmt.Sprintf("%s of %s (%p)", x.name, x.goType, of),
-		Values: func(raw *watch.Object) ([]string, error) {
+		Values: func(raw *wire.Object) ([]string, error) {
 			return x.values(of.decodes, &k.kind, raw)
 		},
 	}

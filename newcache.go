@@ -14,12 +14,13 @@ import (
 
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/view"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // NewCache returns a cache with copies of some objects, so that a test can call
@@ -43,7 +44,7 @@ func NewCache(objects []runtime.Object, indexes ...Index) (*Cache, error) {
 	isGiven := map[identity]bool{}
 
 	for _, object := range objects {
-		raw, err := kube.Encode(object)
+		raw, err := codec.Encode(object)
 		if err != nil {
 			return nil, fmt.Errorf("hark: NewCache: %w", err)
 		}
@@ -76,7 +77,7 @@ type givenObjects struct {
 type givenObject struct {
 	goType reflect.Type
 	gvk    schema.GroupVersionKind // may be empty
-	raw    *watch.Object
+	raw    *wire.Object
 }
 
 // builtInKindOf returns the kind that client-go has for a Go type. It is empty
@@ -133,18 +134,18 @@ func (g *givenObjects) kindOf(
 // givenKind implements objectReader.
 type givenKind struct {
 	resource schema.GroupVersionResource
-	objects  []*watch.Object // sorted by key
+	objects  []*wire.Object // sorted by key
 }
 
 // Namespaced guesses the scope from the objects, since there is no server to ask.
 func (k *givenKind) Namespaced() bool {
-	return len(k.objects) == 0 || slices.ContainsFunc(k.objects, func(o *watch.Object) bool {
+	return len(k.objects) == 0 || slices.ContainsFunc(k.objects, func(o *wire.Object) bool {
 		return o.Key().Namespace != ""
 	})
 }
 
-func (k *givenKind) Get(_ context.Context, _ cached.Reader, name Key) (*watch.Object, error) {
-	at := slices.IndexFunc(k.objects, func(o *watch.Object) bool { return o.Key() == name })
+func (k *givenKind) Get(_ context.Context, _ cached.Reader, name Key) (*wire.Object, error) {
+	at := slices.IndexFunc(k.objects, func(o *wire.Object) bool { return o.Key() == name })
 	if at < 0 {
 		return nil, apierrors.NewNotFound(k.resource.GroupResource(), name.Name)
 	}
@@ -153,7 +154,7 @@ func (k *givenKind) Get(_ context.Context, _ cached.Reader, name Key) (*watch.Ob
 
 func (k *givenKind) List(
 	_ context.Context, _ cached.Reader, q *reads.Query,
-) (found []*watch.Object, failure error) {
+) (found []*wire.Object, failure error) {
 	for _, object := range k.objects {
 		matches, err := q.Matches(object)
 		failure = cmp.Or(failure, err)

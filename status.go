@@ -7,6 +7,7 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -103,7 +104,7 @@ func (c observedController) Objects(yield func(watch.Key) bool) {
 	}
 }
 
-func (c observedController) Object(k watch.Key) (*watch.Object, bool) {
+func (c observedController) Object(k watch.Key) (*wire.Object, bool) {
 	if !chans.IsClosed(c.cache.connected) {
 		return nil, false
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/cached"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -118,7 +119,7 @@ func (w Watch) Optional() Watch {
 }
 
 // mapFunc returns the keys to reconcile for an object.
-type mapFunc func(*Cache, kube.Kind, *watch.Object) ([]Key, error)
+type mapFunc func(*Cache, kube.Kind, *wire.Object) ([]Key, error)
 
 // filterFunc reports whether an event leads to reconciles.
 type filterFunc func(*decoded.Cache, *kube.Kind, informer.Event) bool
@@ -315,7 +316,7 @@ func (r *untypedController) mapRelated(
 		// both owners need a reconcile.
 		var keys []controller.Key
 		var failure error
-		for _, state := range []*watch.Object{e.Old, e.New} {
+		for _, state := range []*wire.Object{e.Old, e.New} {
 			if state == nil || !isSelected(state, only) {
 				continue
 			}
@@ -337,11 +338,11 @@ func keepsItsKeys(w Watch, e informer.Event, only *factory.Shared) bool {
 	if !keepsView(e) || isSelected(e.Old, only) != isSelected(e.New, only) {
 		return false
 	}
-	return !w.owns || e.Old.OwnerUID() == e.New.OwnerUID()
+	return !w.owns || e.Old.Owner().UID == e.New.Owner().UID
 }
 
 // isSelected reports whether an informer may select an object. Nil selects all.
-func isSelected(object *watch.Object, i *factory.Shared) bool {
+func isSelected(object *wire.Object, i *factory.Shared) bool {
 	if i == nil {
 		return true
 	}
@@ -407,7 +408,7 @@ func Watches[T any](
 	}
 
 	w := Watch{goType: reflect.TypeFor[T](), filter: combineFilters(filters...)}
-	w.keys = func(c *Cache, kind kube.Kind, raw *watch.Object) ([]Key, error) {
+	w.keys = func(c *Cache, kind kube.Kind, raw *wire.Object) ([]Key, error) {
 		var mapped []Key
 		err := decoded.Borrow(c.decodes, kind, raw, func(object *T) (err error) {
 			mapped, err = keys(c.running, c, object)
@@ -419,8 +420,8 @@ func Watches[T any](
 }
 
 // keyOfController is the mapping of Owns.
-func keyOfController(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
-	owner := (*wire.Object)(raw).Owner()
+func keyOfController(c *Cache, _ kube.Kind, raw *wire.Object) ([]Key, error) {
+	owner := raw.Owner()
 	return c.appendOwner(nil, raw, metav1.OwnerReference{
 		APIVersion: owner.APIVersion,
 		Kind:       owner.Kind,
@@ -429,8 +430,8 @@ func keyOfController(c *Cache, _ kube.Kind, raw *watch.Object) ([]Key, error) {
 }
 
 // keysOfAllOwners is the mapping of Watch.AnyOwner.
-func keysOfAllOwners(c *Cache, _ kube.Kind, raw *watch.Object) (keys []Key, err error) {
-	metadata, err := kube.As[metav1.PartialObjectMetadata](raw)
+func keysOfAllOwners(c *Cache, _ kube.Kind, raw *wire.Object) (keys []Key, err error) {
+	metadata, err := codec.As[metav1.PartialObjectMetadata](raw)
 	if err != nil {
 		return nil, err
 	}
@@ -442,7 +443,7 @@ func keysOfAllOwners(c *Cache, _ kube.Kind, raw *watch.Object) (keys []Key, err 
 }
 
 // appendOwner appends the key of an owner, if that has the controller's kind.
-func (c *Cache) appendOwner(keys []Key, owned *watch.Object, owner metav1.OwnerReference) []Key {
+func (c *Cache) appendOwner(keys []Key, owned *wire.Object, owner metav1.OwnerReference) []Key {
 	main := c.kinds[0]
 	group, _, grouped := strings.Cut(owner.APIVersion, "/")
 	if !grouped {

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -112,13 +113,13 @@ func (i *Informer[T]) Status() watch.InformerStatus { return i.shared.Informer.S
 
 // decode returns the view that the store keeps for an object, or else decodes
 // the object.
-func (i *Informer[T]) decode(raw *watch.Object) (*T, error) {
+func (i *Informer[T]) decode(raw *wire.Object) (*T, error) {
 	if kept := view.Kept[T](raw); kept != nil {
 		return kept, nil
 	}
 
 	object := new(T)
-	if err := i.shared.Source.Kind().Decode(raw, object); err != nil {
+	if err := codec.Decode(i.shared.Source.Kind().GVK, raw, object); err != nil {
 		return nil, err
 	}
 	return object, nil
@@ -228,7 +229,7 @@ func (i *Informer[T]) list(
 // not listed yet, it returns the objects of the others along with an error.
 func (i *Informer[T]) listAll(
 	ctx context.Context,
-	candidates iter.Seq[*watch.Object],
+	candidates iter.Seq[*wire.Object],
 	selector labels.Selector,
 	access decoded.Access,
 ) ([]*T, error) {
@@ -262,13 +263,13 @@ func (i *Informer[T]) listAll(
 // those that cannot be decoded, and returns the first such error with the
 // others.
 func (i *Informer[T]) decodeMatching(
-	candidates iter.Seq[*watch.Object], selector labels.Selector, access decoded.Access,
+	candidates iter.Seq[*wire.Object], selector labels.Selector, access decoded.Access,
 ) ([]*T, error) {
 	// Labels can be read without decoding, so filter first.
-	var matching []*watch.Object
+	var matching []*wire.Object
 	selectsAll := selector == nil || selector.Empty()
 	for raw := range candidates {
-		if selectsAll || selector.Matches((*wire.Object)(raw).Labels()) {
+		if selectsAll || selector.Matches(raw.Labels()) {
 			matching = append(matching, raw)
 		}
 	}
@@ -305,7 +306,7 @@ type Index[T any] struct {
 // AddIndex fails if the shared informer has an index of that name. After Run it
 // returns ErrStopped.
 func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T], error) {
-	err := i.shared.Informer.AddIndex(name, func(dst []string, raw *watch.Object) ([]string, error) {
+	err := i.shared.Informer.AddIndex(name, func(dst []string, raw *wire.Object) ([]string, error) {
 		object, err := i.decode(raw)
 		if err != nil {
 			return nil, err

@@ -66,3 +66,14 @@ func TestKindFor_agreesWithDiscoveryOnStableKinds(t *testing.T) {
 		}
 	}
 }
+
+func TestHasProtobuf_holdsOnlyForKindsThatClientGoKnows(t *testing.T) {
+	for _, kind := range []Kind{podKind, nodeKind, widgetKind, deploymentKind} {
+		if got := hasProtobuf(kind.GVK); got != kind.Protobuf {
+			t.Errorf("hasProtobuf(%s) = %v; want %v", kind.GVK, got, kind.Protobuf)
+		}
+	}
+	if hasProtobuf(schema.GroupVersionKind{Group: "apps", Version: "v9", Kind: "Deployment"}) {
+		t.Error("a version newer than client-go has protobuf")
+	}
+}

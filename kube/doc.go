@@ -4,7 +4,6 @@
 //   - [New] makes a Client
 //   - [Client.Resolve] finds a Kind by a name such as "po" or
 //     "widgets.example.com"
-//   - [As] and [Decode] decode an object into a Go type
 //
 // The package informer lists and watches with a Client. client-go does
 // authentication, TLS, proxies, credential plugins, rate limits, discovery and

@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/goleak"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
@@ -80,19 +79,4 @@ func watchError(t testing.TB, err error) *watch.Error {
 		t.Fatalf("the error is %T (%v); want a *watch.Error", err, err)
 	}
 	return e
-}
-
-func pod(name, version string) *corev1.Pod {
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "default", Name: name, UID: "uid-1", ResourceVersion: version,
-			Labels: map[string]string{"app": name},
-			ManagedFields: []metav1.ManagedFieldsEntry{{
-				Manager: "kubectl", Operation: "Update", FieldsType: "FieldsV1",
-				FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`),
-			}},
-		},
-		Spec:   corev1.PodSpec{NodeName: "node-1", Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}}},
-		Status: corev1.PodStatus{Phase: corev1.PodRunning},
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -69,7 +70,7 @@ type Controller interface {
 	Objects(yield func(watch.Key) bool)
 	// Object returns the newest version of such an object, and whether the
 	// controller has it.
-	Object(watch.Key) (*watch.Object, bool)
+	Object(watch.Key) (*wire.Object, bool)
 	// Requeue reconciles an object before all others, or in its turn with a
 	// Status.ForeignQueue. It returns an error if this process is not the
 	// leader for it.
@@ -110,11 +111,11 @@ type Reconcile struct {
 	workqueue.Attempt[watch.Key]
 	Kind *kube.Kind
 	// Object is nil if Absence is set.
-	Object  *watch.Object
+	Object  *wire.Object
 	Absence Absence
 	// Last is the object of a cleanup, or for "hark run" the last known state
 	// of a removed object.
-	Last *watch.Object
+	Last *wire.Object
 	// Causes since the last success, the oldest first: eight at most. Further
 	// ones are merged into the last.
 	Causes []Cause
@@ -206,7 +207,7 @@ type Cause struct {
 	Type watch.EventType
 	// Old and New are those of informer.Event. Both are nil while too many
 	// changes wait.
-	Old, New *watch.Object
+	Old, New *wire.Object
 }
 
 // IsChange reports whether the cause is a change that happened while the

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -102,7 +103,7 @@ type Informer struct {
 	Options kube.SourceOptions
 	watch.InformerStatus
 	// All iterates over the objects in its store. It may be nil.
-	All iter.Seq[*watch.Object] `json:"-"`
+	All iter.Seq[*wire.Object] `json:"-"`
 }
 
 // IsMissingOptional reports whether the server lacks the informer's optional

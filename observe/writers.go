@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/internal/display/diff"
-	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // Writers returns the entries of managedFields whose managers made the change.
@@ -66,8 +66,8 @@ func writerOf(e metav1.ManagedFieldsEntry) writer {
 }
 
 // managedFields returns none for nil, and for an object that cannot be decoded.
-func managedFields(o *watch.Object) []metav1.ManagedFieldsEntry {
-	metadata, err := kube.As[metav1.PartialObjectMetadata](o)
+func managedFields(o *wire.Object) []metav1.ManagedFieldsEntry {
+	metadata, err := codec.As[metav1.PartialObjectMetadata](o)
 	if err != nil {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (c *Cause) ChangedFields() []string {
 	}
 
 	var before, after unstructured.Unstructured
-	if c.Kind.Decode(c.Old, &before) != nil || c.Kind.Decode(c.New, &after) != nil {
+	if codec.Decode(c.Kind.GVK, c.Old, &before) != nil || codec.Decode(c.Kind.GVK, c.New, &after) != nil {
 		return nil
 	}
 

@@ -7,19 +7,19 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/watch"
 )
 
 // ownedBy returns a Service whose only entry of managedFields has these fields, and always the same time.
-func ownedBy(t *testing.T, manager, fields string) *watch.Object {
+func ownedBy(t *testing.T, manager, fields string) *wire.Object {
 	t.Helper()
 	var set metav1.FieldsV1
 	if err := set.UnmarshalJSON([]byte(fields)); err != nil {
 		t.Fatal(err)
 	}
-	object, err := kube.Encode(&corev1.Service{ObjectMeta: metav1.ObjectMeta{
+	object, err := codec.Encode(&corev1.Service{ObjectMeta: metav1.ObjectMeta{
 		Name:          "a",
 		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: manager, Time: &metav1.Time{Time: time.Unix(1e9, 0)}, FieldsV1: &set}},
 	}})

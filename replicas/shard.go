@@ -8,11 +8,10 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/gocampus/hark/kube"
-
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/replicas/internal/lease"
 	"github.com/gocampus/hark/watch"
@@ -138,7 +137,7 @@ func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
 func (s *shard) watchLease(ctx context.Context) {
 	i := s.client.newInformer(s.name)
 	_, err := i.Handle(func(e informer.Event) {
-		object, err := kube.As[coordinationv1.Lease](e.Object())
+		object, err := codec.As[coordinationv1.Lease](e.Object())
 		if err != nil {
 			// The requests for the Lease fail too, and they report the reason.
 			return

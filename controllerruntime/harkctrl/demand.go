@@ -14,6 +14,8 @@ import (
 
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -86,7 +88,7 @@ func (c *harkCache) getOnDemand(
 	}
 
 	r.noteRead(i, whole...)
-	return kind.Decode(whole[0], into)
+	return codec.Decode(kind.GVK, whole[0], into)
 }
 
 // listOnDemand is List for a kind that is read on demand. example is an empty
@@ -120,7 +122,7 @@ func (c *harkCache) listOnDemand(
 		r.noteRead(i, whole...)
 		for _, object := range whole {
 			item := example.DeepCopyObject()
-			if err := i.Kind().Decode(object, item); err != nil {
+			if err := codec.Decode(i.Kind().GVK, object, item); err != nil {
 				return err
 			}
 			items = append(items, item)
@@ -135,7 +137,7 @@ func (c *harkCache) listOnDemand(
 // fetch returns the content of the objects of a list.
 func (t *trackedInformer) fetch(
 	ctx context.Context, record reads.Record, o *client.ListOptions,
-) ([]*watch.Object, error) {
+) ([]*wire.Object, error) {
 	terms, _ := termsOf(o)
 	found, err := t.informer.Select(terms, o.LabelSelector, max(int(o.Limit), 0))
 	if err != nil {
@@ -150,7 +152,7 @@ func (t *trackedInformer) fetch(
 	// The server may send newer objects, whose labels no longer match.
 	q := t.queryOf(o)
 	whole, err := t.reads.Complete(ctx, record, names, q)
-	return slices.DeleteFunc(whole, func(object *watch.Object) bool {
+	return slices.DeleteFunc(whole, func(object *wire.Object) bool {
 		return !q.MatchesMetadata(object)
 	}), err
 }

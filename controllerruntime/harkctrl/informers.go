@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -58,9 +59,9 @@ func (o observedCache) Status() observe.Status {
 	return s
 }
 
-func (observedCache) Keys() []observe.KeyStatus              { return nil }
-func (observedCache) Objects(func(watch.Key) bool)           {}
-func (observedCache) Object(watch.Key) (*watch.Object, bool) { return nil, false }
+func (observedCache) Keys() []observe.KeyStatus             { return nil }
+func (observedCache) Objects(func(watch.Key) bool)          {}
+func (observedCache) Object(watch.Key) (*wire.Object, bool) { return nil, false }
 func (observedCache) Requeue(watch.Key) error {
 	return errors.New("harkctrl: a cache has no queue")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/keystatus"
 	"github.com/gocampus/hark/internal/controller/versions"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/internal/stuck"
 	"github.com/gocampus/hark/kube"
@@ -323,7 +324,7 @@ func (o *observedController) Objects(yield func(watch.Key) bool) {
 }
 
 // Object implements observe.Controller.
-func (o *observedController) Object(k watch.Key) (*watch.Object, bool) {
+func (o *observedController) Object(k watch.Key) (*wire.Object, bool) {
 	for _, i := range o.wrapper.primaryInformers() {
 		if object, exists := i.Core().Store().Get(k); exists {
 			return object, true

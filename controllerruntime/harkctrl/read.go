@@ -20,6 +20,7 @@ import (
 
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/watch"
 )
@@ -88,7 +89,7 @@ func (c *harkCache) get(
 func valueOf(
 	i *dropin.SharedIndexInformer,
 	gvk schema.GroupVersionKind,
-	object *watch.Object,
+	object *wire.Object,
 	isShared bool,
 	listLength int,
 ) runtime.Object {
@@ -160,7 +161,7 @@ func (c *harkCache) list(
 ) (items []runtime.Object, isDone bool) {
 	// The length of the whole list decides what stays decoded, so the objects of
 	// all namespaces are found before any is decoded.
-	byInformer := make([][]*watch.Object, len(informers))
+	byInformer := make([][]*wire.Object, len(informers))
 	length := 0
 	for at, i := range informers {
 		left := max(int(o.Limit)-length, 0)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/stuck"
 	"github.com/gocampus/hark/internal/writes"
@@ -56,7 +57,7 @@ func (o *observedController) Reconcile(
 	ctx = stuck.LabelWorker(ctx, label)
 	if o.versions != nil {
 		run.secrets = new(controller.Secrets)
-		ctx = writes.ReportSecrets(ctx, func(secret *watch.Object) {
+		ctx = writes.ReportSecrets(ctx, func(secret *wire.Object) {
 			run.secrets.Add(secretKind, secret)
 		})
 	}
@@ -237,7 +238,7 @@ func count(c *workqueue.Counts, outcome workqueue.Outcome, hasPanicked bool) {
 
 // versionAfter returns the version that a read of an object shows now, or "" if
 // it has not changed.
-func (o *observedController) versionAfter(before *watch.Object) string {
+func (o *observedController) versionAfter(before *wire.Object) string {
 	for _, i := range o.wrapper.primaryInformers() {
 		_ = i.AwaitWrites(context.Background(), before.Key()) // only a context can fail it
 		now := i.Get(before.Key())

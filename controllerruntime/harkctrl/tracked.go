@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/watch"
@@ -37,7 +38,7 @@ func runOf(ctx context.Context) *run {
 }
 
 // noteRead is called with the objects that a read has found.
-func (r *run) noteRead(i *dropin.SharedIndexInformer, objects ...*watch.Object) {
+func (r *run) noteRead(i *dropin.SharedIndexInformer, objects ...*wire.Object) {
 	if r == nil {
 		return
 	}
@@ -48,7 +49,7 @@ func (r *run) noteRead(i *dropin.SharedIndexInformer, objects ...*watch.Object) 
 	}
 
 	w := r.wrapper
-	isOwn := func(o *watch.Object) bool { return o.Key() == r.key }
+	isOwn := func(o *wire.Object) bool { return o.Key() == r.key }
 	isOwnKind := i.Kind().GVK.GroupKind() == w.kind.GroupKind()
 	hasOwnObject := isOwnKind && slices.ContainsFunc(objects, isOwn)
 	if hasOwnObject && !slices.Contains(w.primaryInformers(), i) {
@@ -216,7 +217,7 @@ func (t *trackedInformer) queryOf(o *client.ListOptions) *reads.Query {
 // indexOf returns the tracker's index for a field. It always returns the same
 // pointer for a field, because the tracker compares indexes by identity.
 func (t *trackedInformer) indexOf(field string) *reads.Index {
-	valuesOf := func(object *watch.Object) (values []string, err error) {
+	valuesOf := func(object *wire.Object) (values []string, err error) {
 		// The stock index has each value under a prefix for all namespaces, and
 		// again under the object's own. A Query tests the namespace separately.
 		prefixed, err := t.informer.IndexValues(fieldIndexPrefix+field, object)

@@ -96,7 +96,7 @@ func (s *bytesStream) Next() (protocol.Event, error) {
 		<-s.ctx.Done()
 		return protocol.Event{}, context.Cause(s.ctx)
 	}
-	return protocol.Event{Type: watch.EventType(e.Type), Object: (*watch.Object)(e.Object),
+	return protocol.Event{Type: watch.EventType(e.Type), Object: e.Object,
 		ResourceVersion: e.ResourceVersion, InitialEventsEnd: e.InitialEventsEnd, More: e.More}, err
 }
 

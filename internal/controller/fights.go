@@ -9,6 +9,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -141,7 +142,7 @@ func hashOfChange(cause *observe.Cause) uint64 {
 	}
 
 	var before, after unstructured.Unstructured
-	if cause.Kind.Decode(cause.Old, &before) != nil || cause.Kind.Decode(cause.New, &after) != nil {
+	if codec.Decode(cause.Kind.GVK, cause.Old, &before) != nil || codec.Decode(cause.Kind.GVK, cause.New, &after) != nil {
 		return 0
 	}
 

@@ -69,7 +69,7 @@ func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key
 // pendingWriteFor turns an event of the source from into a pending write for s,
 // which has the same kind in another form.
 func pendingWriteFor(s, from *Source, e informer.Event) informer.PendingWrite {
-	version := (*wire.Object)(e.Object()).Version().Number()
+	version := e.Object().Version().Number()
 	oldestCurrent := version
 
 	// If the deletion itself was missed, the event has the version of an earlier
@@ -77,8 +77,8 @@ func pendingWriteFor(s, from *Source, e informer.Event) informer.PendingWrite {
 	if e.FinalStateUnknown {
 		oldestCurrent++
 	}
-	write := informer.PendingWrite{Key: e.Key.Clone(), IsShownBy: func(o *watch.Object) bool {
-		return o == nil || version == 0 || (*wire.Object)(o).Version().Number() >= oldestCurrent
+	write := informer.PendingWrite{Key: e.Key.Clone(), IsShownBy: func(o *wire.Object) bool {
+		return o == nil || version == 0 || o.Version().Number() >= oldestCurrent
 	}}
 
 	// Wait for the version itself only if s is sure to select the object.

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -183,7 +182,7 @@ func causeBytes(causes []observe.Cause) int {
 	bytes := 0
 	for i := range causes {
 		if old := causes[i].Old; old != nil {
-			bytes += (*wire.Object)(old).Size()
+			bytes += old.Size()
 		}
 	}
 	return bytes

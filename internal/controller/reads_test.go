@@ -2,6 +2,7 @@ package controller_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/testing/flaky"
@@ -67,9 +69,9 @@ func (r reader[T]) read(t *testing.T) (object *T, size int) {
 	rig.Must(t, err)
 	raw, _ := r.plain.Store().Get(defaultA)
 	other := new(T)
-	rig.Must(t, r.source.Kind().Decode(raw, other))
+	rig.Must(t, codec.Decode(r.source.Kind().GVK, raw, other))
 	wantEqual(t, other, object)
-	document, err := r.source.Kind().JSON(raw)
+	document, err := json.Marshal(object)
 	rig.Must(t, err)
 	return object, len(document)
 }

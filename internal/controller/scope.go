@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
@@ -40,8 +41,8 @@ func (p Part) Has(k Key) bool {
 
 // Objects iterates over the objects of the part with their keys, in no
 // particular order.
-func (p Part) Objects() iter.Seq2[Key, *watch.Object] {
-	return func(yield func(Key, *watch.Object) bool) {
+func (p Part) Objects() iter.Seq2[Key, *wire.Object] {
+	return func(yield func(Key, *wire.Object) bool) {
 		for _, object := range p.source.Informer.Store().InPart(p.name) {
 			if !yield(Key{p.source.resource, object.Key()}, object) {
 				return

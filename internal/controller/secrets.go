@@ -8,10 +8,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -26,11 +26,11 @@ type Secrets struct {
 	// bytes is the size of the Secrets. Once it exceeds maxSecretBytes, read
 	// stays nil.
 	bytes int
-	read  map[*watch.Object]*kube.Kind
+	read  map[*wire.Object]*kube.Kind
 }
 
 // Add remembers objects if they are Secrets. It ignores nil.
-func (s *Secrets) Add(kind *kube.Kind, objects ...*watch.Object) {
+func (s *Secrets) Add(kind *kube.Kind, objects ...*wire.Object) {
 	if s == nil || kind == nil || !redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		return
 	}
@@ -42,14 +42,14 @@ func (s *Secrets) Add(kind *kube.Kind, objects ...*watch.Object) {
 			continue
 		}
 
-		s.bytes += (*wire.Object)(object).Size()
+		s.bytes += object.Size()
 		if s.bytes > maxSecretBytes {
 			s.read = nil
 			return
 		}
 
 		if s.read == nil {
-			s.read = map[*watch.Object]*kube.Kind{}
+			s.read = map[*wire.Object]*kube.Kind{}
 		}
 		s.read[object] = kind
 	}
@@ -75,7 +75,7 @@ func (s *Secrets) Hide(err error) error {
 		var values []map[string]any
 		for raw, kind := range read {
 			var object unstructured.Unstructured
-			if kind.Decode(raw, &object) == nil {
+			if codec.Decode(kind.GVK, raw, &object) == nil {
 				values = append(values, object.Object)
 			}
 		}

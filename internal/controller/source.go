@@ -122,7 +122,7 @@ func (c *Controller) coversLocked(k Key) bool {
 }
 
 // Object returns the newest object of a key, or nil.
-func (c *Controller) Object(k Key) *watch.Object {
+func (c *Controller) Object(k Key) *wire.Object {
 	s := c.primarySourceOf(k)
 	if s == nil {
 		return nil
@@ -242,7 +242,7 @@ func ResyncOptions(interval time.Duration) workqueue.AddOptions {
 // ListedOptions returns the options for an object that was found by a list. That
 // is routine work, unless the object is terminating, because then somebody is
 // waiting for it.
-func ListedOptions(object *watch.Object) workqueue.AddOptions {
+func ListedOptions(object *wire.Object) workqueue.AddOptions {
 	if object.Deleting() {
 		return workqueue.AddOptions{}
 	}
@@ -253,13 +253,13 @@ func ListedOptions(object *watch.Object) workqueue.AddOptions {
 // that has changed while no process worked comes early. Objects that are being
 // deleted come first. Objects with equal versions, or versions that are no
 // numbers, are ordered by key.
-func CompareNewestFirst(a, b *watch.Object) int {
+func CompareNewestFirst(a, b *wire.Object) int {
 	if a.Deleting() != b.Deleting() {
 		return cmp.Compare(ListedOptions(b).Class, ListedOptions(a).Class)
 	}
 
-	x := (*wire.Object)(a).Version().Number()
-	y := (*wire.Object)(b).Version().Number()
+	x := a.Version().Number()
+	y := b.Version().Number()
 	if x != y {
 		return cmp.Compare(y, x)
 	}
@@ -389,7 +389,7 @@ func Protect(kind *kube.Kind, k watch.Key, f func() error) (err error) {
 }
 
 // InitialEvent returns the event that a new handler gets for an object.
-func InitialEvent(o *watch.Object) informer.Event {
+func InitialEvent(o *wire.Object) informer.Event {
 	return informer.Event{
 		Type:     watch.EventAdded,
 		Key:      o.Key(),
@@ -402,7 +402,7 @@ func InitialEvent(o *watch.Object) informer.Event {
 // listedObject is an object of a primary source.
 type listedObject struct {
 	source *Source
-	object *watch.Object
+	object *wire.Object
 }
 
 // enqueueObjects queues the keys of all objects that wanted selects.
@@ -461,7 +461,7 @@ func (c *Controller) enqueueMappedKeys(
 // enqueueKeysOf maps an existing object, and queues the keys that wanted selects
 // as routine work.
 func (c *Controller) enqueueKeysOf(
-	s *Source, object *watch.Object, reason observe.Reason, wanted func(Key) bool,
+	s *Source, object *wire.Object, reason observe.Reason, wanted func(Key) bool,
 ) {
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)

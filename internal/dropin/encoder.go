@@ -14,7 +14,6 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // encoder writes the objects that arrive as compact bytes. Only the holder of
@@ -58,7 +57,7 @@ var (
 
 // accept runs the transform on a value that has arrived, and returns the result
 // in the form that the store keeps, with the server's UID and resourceVersion.
-func (i *SharedIndexInformer) accept(value any) (object *watch.Object, err error) {
+func (i *SharedIndexInformer) accept(value any) (object *wire.Object, err error) {
 	i.transforming.lock()
 	defer i.transforming.unlock()
 
@@ -71,7 +70,7 @@ func (i *SharedIndexInformer) accept(value any) (object *watch.Object, err error
 }
 
 // transformAndEncode does the work of accept. The caller holds i.transforming.
-func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, error) {
+func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error) {
 	if i.shardErr != nil {
 		return nil, i.shardErr
 	}
@@ -111,23 +110,23 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*watch.Object, erro
 
 // encode returns the stored form of a value. A value that would not survive
 // encoding unchanged is stored as it is.
-func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch.Object {
+func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.Object {
 	e := &i.encoder
 	encoded, isText := e.flatten(header, value)
 	if encoded == nil {
 		i.logDecoded("it has another type than the informer, " +
 			"or a part that cannot be copied, such as a private pointer")
-		return (*watch.Object)(flat.Wrap(header, value))
+		return flat.Wrap(header, value)
 	}
 	if !e.copiesExactly(header, value, encoded) {
 		i.logDecoded("its DeepCopyObject makes no exact copy")
-		return (*watch.Object)(flat.Wrap(header, value))
+		return flat.Wrap(header, value)
 	}
 
 	// An unchanged object, as in a relist, needs no second copy.
 	stored := i.core.Store().GetStored(encoded.Key())
 	if stored != nil && stored.Equal(encoded) {
-		return (*watch.Object)(stored)
+		return stored
 	}
 
 	if i.hasSecrets() || namesSecretKind(value) {
@@ -136,13 +135,13 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *watch
 	if isText {
 		encoded.MarkText()
 	}
-	object := (*watch.Object)(e.compactor.Compact(encoded, stored))
+	object := e.compactor.Compact(encoded, stored)
 
 	// Indexes and handlers that come soon get this value without decoding it
 	// again.
-	_, _ = i.values.Share(object, func(*watch.Object) (any, error) { return value, nil })
+	_, _ = i.values.Share(object, func(*wire.Object) (any, error) { return value, nil })
 	if stored != nil {
-		i.values.PassOn((*watch.Object)(stored), object)
+		i.values.PassOn(stored, object)
 	}
 	return object
 }

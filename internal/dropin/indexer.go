@@ -46,7 +46,7 @@ func (i *SharedIndexInformer) indexFunc(name string) (cache.IndexFunc, error) {
 
 // IndexValues calls the function of an index for an object. The error says that
 // there is no such index, or that the function has failed or panicked.
-func (i *SharedIndexInformer) IndexValues(name string, object *watch.Object) ([]string, error) {
+func (i *SharedIndexInformer) IndexValues(name string, object *wire.Object) ([]string, error) {
 	f, err := i.indexFunc(name)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func conflictError(name string) error { return fmt.Errorf("indexer conflict: map
 // readers.
 func (x indexer) addIndex(name string, f cache.IndexFunc) error {
 	i := x.informer
-	valuesOf := func(dst []string, object *watch.Object) ([]string, error) {
+	valuesOf := func(dst []string, object *wire.Object) ([]string, error) {
 		values, err := i.callIndexFunc(f, i.Share(object))
 		if err != nil {
 			i.logger().Error(err,
@@ -199,7 +199,7 @@ func (x indexer) Index(name string, obj any) ([]any, error) {
 
 	// An object is found once for each of its values, so remove the duplicates.
 	if len(values) > 1 {
-		slices.SortFunc(found, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
+		slices.SortFunc(found, func(a, b *wire.Object) int { return a.Key().Compare(b.Key()) })
 		found = slices.Compact(found)
 	}
 	return x.valuesOf(found), nil
@@ -210,14 +210,14 @@ func (x indexer) ListIndexFuncValues(name string) []string {
 	return x.informer.core.Store().IndexValues(name)
 }
 
-func (x indexer) all() []*watch.Object {
+func (x indexer) all() []*wire.Object {
 	x.awaitWrites(watch.Key{})
 	objects, _ := x.informer.Select(nil, nil, 0) // it needs no index
 	return objects
 }
 
 // find returns the objects that an index has under any of the values.
-func (x indexer) find(index string, values ...string) ([]*watch.Object, error) {
+func (x indexer) find(index string, values ...string) ([]*wire.Object, error) {
 	// A write cannot change the namespace of its object, so a lookup by namespace
 	// waits only for the writes there. In any other index, any write may matter.
 	var listed watch.Key
@@ -248,7 +248,7 @@ func List(from cache.Indexer, namespace string, selector labels.Selector) (value
 	found, err := x.informer.Select(terms, selector, 0)
 
 	// An informer need not have an index of namespaces.
-	found = slices.DeleteFunc(found, func(object *watch.Object) bool {
+	found = slices.DeleteFunc(found, func(object *wire.Object) bool {
 		return namespace != "" && object.Key().Namespace != namespace
 	})
 	return x.valuesOf(found), err
@@ -259,7 +259,7 @@ func indexesNamespaces(f cache.IndexFunc) bool {
 	return reflect.ValueOf(f).Pointer() == reflect.ValueOf(cache.MetaNamespaceIndexFunc).Pointer()
 }
 
-func (x indexer) valuesOf(objects []*watch.Object) []any {
+func (x indexer) valuesOf(objects []*wire.Object) []any {
 	values := make([]any, len(objects))
 	for at, object := range objects {
 		values[at] = x.informer.Read(object, len(objects))
@@ -267,7 +267,7 @@ func (x indexer) valuesOf(objects []*watch.Object) []any {
 	return values
 }
 
-func keysOf(objects []*watch.Object) []string {
+func keysOf(objects []*wire.Object) []string {
 	keys := make([]string, len(objects))
 	for at, object := range objects {
 		keys[at] = object.Key().String()

@@ -22,7 +22,7 @@ func (i *SharedIndexInformer) AwaitWrites(ctx context.Context, k watch.Key) erro
 }
 
 // Get returns the object of a key, or nil. A reader calls AwaitWrites first.
-func (i *SharedIndexInformer) Get(k watch.Key) *watch.Object {
+func (i *SharedIndexInformer) Get(k watch.Key) *wire.Object {
 	object, _ := i.core.Store().Get(k)
 	return object
 }
@@ -33,7 +33,7 @@ func (i *SharedIndexInformer) Get(k watch.Key) *watch.Object {
 // AwaitWrites first.
 func (i *SharedIndexInformer) Select(
 	terms []informer.Term, selector labels.Selector, limit int,
-) ([]*watch.Object, error) {
+) ([]*wire.Object, error) {
 	for _, t := range terms {
 		if _, err := i.indexFunc(t.Index); err != nil {
 			return nil, err
@@ -53,7 +53,7 @@ func (i *SharedIndexInformer) Select(
 		if limit > 0 && len(found) == limit {
 			break
 		}
-		if selector.Matches((*wire.Object)(object).Labels()) {
+		if selector.Matches(object.Labels()) {
 			found = append(found, object)
 		}
 	}
@@ -62,8 +62,8 @@ func (i *SharedIndexInformer) Select(
 
 // Read returns the shared value of an object for a read without a copy.
 // listLength is the number of objects that the reader gets, or decoded.NoList.
-func (i *SharedIndexInformer) Read(object *watch.Object, listLength int) any {
-	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
+func (i *SharedIndexInformer) Read(object *wire.Object, listLength int) any {
+	if value := flat.Unwrap(object); value != nil {
 		return value
 	}
 
@@ -73,8 +73,8 @@ func (i *SharedIndexInformer) Read(object *watch.Object, listLength int) any {
 }
 
 // Share returns the shared value of an object for a handler or an index.
-func (i *SharedIndexInformer) Share(object *watch.Object) any {
-	if value := flat.Unwrap((*wire.Object)(object)); value != nil {
+func (i *SharedIndexInformer) Share(object *wire.Object) any {
+	if value := flat.Unwrap(object); value != nil {
 		return value
 	}
 
@@ -83,16 +83,16 @@ func (i *SharedIndexInformer) Share(object *watch.Object) any {
 }
 
 // decodeShared is a decoded.DecodeFunc that never fails.
-func (i *SharedIndexInformer) decodeShared(object *watch.Object) (any, error) {
-	value := flat.Value((*wire.Object)(object))
+func (i *SharedIndexInformer) decodeShared(object *wire.Object) (any, error) {
+	value := flat.Value(object)
 	i.mutations.AddObject(value)
 	return value, nil
 }
 
 // Copy is like Read, but the caller may modify the value, unless a transform has
 // made it something other than a runtime.Object.
-func (i *SharedIndexInformer) Copy(object *watch.Object, listLength int) any {
-	stored := (*wire.Object)(object)
+func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
+	stored := object
 
 	// If a decoded value is at hand, copy that.
 	shared := flat.Unwrap(stored)
@@ -116,6 +116,6 @@ func (i *SharedIndexInformer) Copy(object *watch.Object, listLength int) any {
 // expand is the decoded.DecodeFunc of SharedIndexInformer.texts. It returns the
 // address of the bytes themselves, so the weak pointer to them stays valid for as
 // long as anybody holds one of their strings.
-func expand(object *watch.Object) (any, error) {
-	return &(*wire.Object)(object).AppendBytes(nil)[0], nil
+func expand(object *wire.Object) (any, error) {
+	return &object.AppendBytes(nil)[0], nil
 }

@@ -20,6 +20,7 @@ import (
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/writes"
@@ -171,14 +172,14 @@ func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind
 		value := new(unstructured.Unstructured) // also for a type that embeds it
 		a.value = value
 		kind := kube.Kind{GVK: cmp.Or(s.declaredKind, implied)}
-		a.err = kind.Decode((*watch.Object)(object), value)
+		a.err = codec.Decode(kind.GVK, object, value)
 		if a.err == nil && s.declaredKind.Empty() && isOtherKind(value, example) {
 			a.err = fmt.Errorf("the example has the kind %q, but the client returns %q",
 				guessKind(example), guessKind(value))
 		}
 	case *metav1.PartialObjectMetadata:
 		a.value = new(metav1.PartialObjectMetadata)
-		a.err = kube.Kind{GVK: s.declaredKind}.Decode((*watch.Object)(object), a.value)
+		a.err = codec.Decode(kube.Kind{GVK: s.declaredKind}.GVK, object, a.value)
 	default:
 		value := reflect.New(reflect.TypeOf(example).Elem()).Interface().(runtime.Object)
 		a.value = value
@@ -196,7 +197,7 @@ func decodeTyped(object *wire.Object, into runtime.Object) error {
 	}
 
 	// Decode adds the kind, which an object in protobuf does not name.
-	err := kube.Kind{}.Decode((*watch.Object)(object), into)
+	err := codec.Decode(kube.Kind{}.GVK, object, into)
 	into.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
 	return err
 }

@@ -267,10 +267,10 @@ var errUnstorable = errors.New("cannot cache the object")
 // As in client-go, an object that cannot be decoded fails its list or watch until
 // it is fixed. To skip it would look healthy, and would only move the outage to
 // the next restart.
-func (s *source) accept(a arrival) (*watch.Object, error) {
+func (s *source) accept(a arrival) (*wire.Object, error) {
 	i := s.informer
 	err := a.err
-	var object *watch.Object
+	var object *wire.Object
 	if err == nil {
 		object, err = i.accept(a.value)
 	}
@@ -300,10 +300,10 @@ func (s *source) accept(a arrival) (*watch.Object, error) {
 
 // acceptListed is like accept, but returns the last known state of a skipped
 // object, if there is one. Leaving it out of a list would delete it.
-func (s *source) acceptListed(a arrival) (*watch.Object, error) {
+func (s *source) acceptListed(a arrival) (*wire.Object, error) {
 	object, err := s.accept(a)
 	if object == nil && err == nil {
-		object = (*watch.Object)(s.informer.core.Store().GetStored(a.key))
+		object = s.informer.core.Store().GetStored(a.key)
 	}
 	return object, err
 }
@@ -315,14 +315,14 @@ type listStream struct {
 	fail   func(error) error
 }
 
-func (l *listStream) Next() (*watch.Object, error) {
+func (l *listStream) Next() (*wire.Object, error) {
 	for {
 		a, err := l.next()
 		if err == io.EOF {
 			return nil, err
 		}
 
-		var object *watch.Object
+		var object *wire.Object
 		if err == nil {
 			object, err = l.source.acceptListed(a)
 		}

@@ -113,13 +113,13 @@ func (o *ownWrites) describe() string {
 func (o *ownWrites) Resource() string { return o.informer.Kind().GVR.Resource }
 
 // Current implements writes.Subscriber.
-func (o *ownWrites) Current(k watch.Key) *watch.Object {
+func (o *ownWrites) Current(k watch.Key) *wire.Object {
 	object, _ := o.informer.core.Store().Get(k)
 	return object
 }
 
 // Apply implements writes.Subscriber.
-func (o *ownWrites) Apply(w *writes.Write, _ *watch.Object) {
+func (o *ownWrites) Apply(w *writes.Write, _ *wire.Object) {
 	hasState := w.Effect == writes.Removed || w.Effect == writes.Stored && !w.MayBeRemoved()
 	if !hasState || !o.informer.Selection().Covers(w.Key) {
 		return
@@ -227,7 +227,7 @@ func (o *ownWrites) show(w *writes.Write) {
 	// known is the version of the written object that readers see now, or 0.
 	known := uint64(0)
 	if current := o.Current(w.Key); current != nil && current.UID() == w.UID {
-		known = (*wire.Object)(current).Version().Number()
+		known = current.Version().Number()
 	}
 	if w.Effect == writes.Removed {
 		// If no version is known, only the UID is hidden.
@@ -244,7 +244,7 @@ func (o *ownWrites) show(w *writes.Write) {
 	case !isSelected:
 		i.core.AssumeAbsence(w.Key, w.Version)
 	case i.Selection().CanStore(w, w.Object):
-		o.assume(i.source.decode((*wire.Object)(w.Object)))
+		o.assume(i.source.decode(w.Object))
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/watch"
 )
 
 // Candidates iterates over the objects of a namespace that match the terms. The
@@ -18,13 +18,13 @@ import (
 // so the caller must still check both.
 func (s *Shared) Candidates(
 	namespace, ownerUID string, terms []informer.Term, selectors ...labels.Selector,
-) iter.Seq[*watch.Object] {
+) iter.Seq[*wire.Object] {
 	if namespace != "" {
 		inNamespace := informer.Term{Index: informer.NamespaceIndex, Values: []string{namespace}}
 		terms = append(slices.Clip(terms), inNamespace)
 	}
 
-	return func(yield func(*watch.Object) bool) {
+	return func(yield func(*wire.Object) bool) {
 		narrow := s.selectorIndexes.Narrow(
 			s.Informer, namespace, slices.Clip(terms), ownerUID, selectors...)
 		store := s.Informer.Store().ForNamespace(namespace)
@@ -33,6 +33,6 @@ func (s *Shared) Candidates(
 }
 
 // SortByKey gives the result of a read its order: by namespace, and then by name.
-func SortByKey(objects []*watch.Object) {
-	slices.SortFunc(objects, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
+func SortByKey(objects []*wire.Object) {
+	slices.SortFunc(objects, func(a, b *wire.Object) int { return a.Key().Compare(b.Key()) })
 }

@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/store/selectors"
 	"github.com/gocampus/hark/kube"
@@ -85,8 +84,8 @@ func TestCandidates_haveEachMatchOnce(t *testing.T) {
 			}
 			for o := range i.Informer.Store().All() {
 				isThere := namespace == "" || o.Key().Namespace == namespace
-				isOwned := owner == "" || o.OwnerUID() == owner
-				matches := isThere && isOwned && selector.Matches((*wire.Object)(o).Labels())
+				isOwned := owner == "" || o.Owner().UID == owner
+				matches := isThere && isOwned && selector.Matches(o.Labels())
 				if matches && times[o.Key().String()] != 1 {
 					t.Fatalf("%q, %q, %s: %s is a candidate %d times", namespace, owner, selector, o.Key(), times[o.Key().String()])
 				}

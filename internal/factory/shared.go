@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -211,7 +212,7 @@ func (s *Shared) Rule() Rule { return s.id.rule }
 
 // Get returns the object of a read. The errors are those of BeginRead and
 // AbsenceError.
-func (s *Shared) Get(ctx context.Context, r informer.Read) (*watch.Object, error) {
+func (s *Shared) Get(ctx context.Context, r informer.Read) (*wire.Object, error) {
 	kind := s.Source.Kind()
 	if !kind.Namespaced {
 		r.Key.Namespace = ""

@@ -28,13 +28,13 @@ type subscriber struct{ *Shared }
 func (s subscriber) Resource() string { return s.Source.Kind().GVR.Resource }
 
 // Current implements writes.Subscriber.
-func (s subscriber) Current(k watch.Key) *watch.Object {
+func (s subscriber) Current(k watch.Key) *wire.Object {
 	object, _ := s.Informer.Store().Get(k)
 	return object
 }
 
 // Apply implements writes.Subscriber.
-func (s subscriber) Apply(w *writes.Write, before *watch.Object) {
+func (s subscriber) Apply(w *writes.Write, before *wire.Object) {
 	if !s.covers(w.Key) {
 		return
 	}
@@ -75,7 +75,7 @@ func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
 
 // applyObject handles a response that contains the written object. If the store
 // cannot take the object as it is, readers wait for its version instead.
-func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandled bool) {
+func (s subscriber) applyObject(w *writes.Write, before *wire.Object) (isHandled bool) {
 	if w.MayBeRemoved() || s.contradictsDeletion(w) {
 		return false
 	}
@@ -89,7 +89,7 @@ func (s subscriber) applyObject(w *writes.Write, before *watch.Object) (isHandle
 	case !certain || !s.Source.CanStore(w, w.Object):
 		return s.awaitVersion(w, before, certain)
 	case s.id.options.DropManagedFields:
-		stripped := (*watch.Object)((*wire.Object)(w.Object).WithoutManagedFields())
+		stripped := w.Object.WithoutManagedFields()
 		s.Informer.Assume(s.Source.ApplyView(stripped))
 	default:
 		s.Informer.Assume(s.Source.ApplyView(w.Object))
@@ -107,7 +107,7 @@ func (s subscriber) contradictsDeletion(w *writes.Write) bool {
 
 	current := s.Current(w.Key)
 	isLiving := current != nil && current.UID() == w.UID && !current.Deleting()
-	return isLiving && (*wire.Object)(current).Version().Number() >= w.Version
+	return isLiving && current.Version().Number() >= w.Version
 }
 
 // warnIfOverlayIsFull logs if the store has no room for the result of a write.
@@ -138,7 +138,7 @@ const (
 // write. isSelected says that the object is in the selection, so that an event
 // is certain to come.
 func (s subscriber) awaitVersion(
-	w *writes.Write, before *watch.Object, isSelected bool,
+	w *writes.Write, before *wire.Object, isSelected bool,
 ) (isHandled bool) {
 	pending := informer.PendingWrite{Key: w.Key, Version: w.Version}
 	wasSelected := before != nil && before.UID() == w.UID
@@ -161,7 +161,7 @@ func (s subscriber) awaitVersion(
 // watch shows it as gone or terminating.
 func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 	for _, item := range w.Items {
-		version := (*wire.Object)(item).Version().Number()
+		version := item.Version().Number()
 		selected, certain := s.Source.SelectsResponse(w, item)
 		changesGracePeriod := item.Deleting() && w.SetsGracePeriod
 
@@ -188,8 +188,8 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 
 // showsDeletion returns a function that reports whether a state of a key
 // follows the deletion of an object.
-func showsDeletion(w *writes.Write, deleted *watch.Object) func(*watch.Object) bool {
-	return func(o *watch.Object) bool {
+func showsDeletion(w *writes.Write, deleted *wire.Object) func(*wire.Object) bool {
+	return func(o *wire.Object) bool {
 		if o == nil || o.UID() != deleted.UID() {
 			return true
 		}
@@ -200,7 +200,7 @@ func showsDeletion(w *writes.Write, deleted *watch.Object) func(*watch.Object) b
 
 // awaitUnknown lets readers wait for a write whose response has neither a state
 // nor a version.
-func (s subscriber) awaitUnknown(w *writes.Write, before *watch.Object) {
+func (s subscriber) awaitUnknown(w *writes.Write, before *wire.Object) {
 	pending := informer.PendingWrite{Key: w.Key}
 	switch {
 	case w.Key.Name == "":
@@ -208,7 +208,7 @@ func (s subscriber) awaitUnknown(w *writes.Write, before *watch.Object) {
 	case w.Sent != nil && w.Subresource == "":
 		// A late cache may still have an earlier object of the same name.
 		pending.IsAmbiguous = true
-		pending.IsShownBy = func(o *watch.Object) bool {
+		pending.IsShownBy = func(o *wire.Object) bool {
 			return o != nil && hasLabels(o, w.Sent.Labels)
 		}
 	case !w.Deletes(), before == nil:
@@ -216,14 +216,14 @@ func (s subscriber) awaitUnknown(w *writes.Write, before *watch.Object) {
 	case before.Deleting():
 		// The object was terminating already, and the write may have shortened its
 		// grace period. Only its removal is proof.
-		pending.IsShownBy = func(o *watch.Object) bool { return o == nil || o.UID() != before.UID() }
+		pending.IsShownBy = func(o *wire.Object) bool { return o == nil || o.UID() != before.UID() }
 	default:
 		pending.IsShownBy = showsDeletion(w, before)
 	}
 	s.addPending(w, pending, 0)
 }
 
-func hasLabels(o *watch.Object, wanted map[string]string) bool {
+func hasLabels(o *wire.Object, wanted map[string]string) bool {
 	for name, want := range wanted {
 		if value, _ := o.Label(name); value != want {
 			return false

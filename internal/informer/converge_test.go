@@ -64,7 +64,7 @@ type fold struct {
 	pause time.Duration
 
 	mu      sync.Mutex
-	objects map[watch.Key]*watch.Object
+	objects map[watch.Key]*wire.Object
 	highest map[string]uint64 // by UID
 }
 
@@ -73,7 +73,7 @@ func (f *fold) handle(e Event) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.objects == nil {
-		f.objects, f.highest = map[watch.Key]*watch.Object{}, map[string]uint64{}
+		f.objects, f.highest = map[watch.Key]*wire.Object{}, map[string]uint64{}
 	}
 	before := f.objects[e.Key]
 	switch {
@@ -86,7 +86,7 @@ func (f *fold) handle(e Event) {
 		delete(f.objects, e.Key)
 		return
 	}
-	version := (*wire.Object)(e.New).Version().Number()
+	version := e.New.Version().Number()
 	if version < f.highest[e.New.UID()] {
 		f.t.Errorf("%s went back from version %d", watchtest.Text(e.New), f.highest[e.New.UID()])
 	}

@@ -3,6 +3,7 @@ package informer
 import (
 	"time"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -16,10 +17,10 @@ type Event struct {
 	// Old is the state in this handler's previous event of the object. It is nil
 	// for Added. For Deleted it is the last known state, or nil if the handler
 	// never got one.
-	Old *watch.Object
+	Old *wire.Object
 
 	// New is the newest state. It is nil for Deleted, and equals Old for a resync.
-	New *watch.Object
+	New *wire.Object
 
 	// Cause says why the handler gets the event.
 	Cause watch.Cause
@@ -38,7 +39,7 @@ type Event struct {
 }
 
 // Object returns New, or Old for Deleted.
-func (e *Event) Object() *watch.Object {
+func (e *Event) Object() *wire.Object {
 	if e.New != nil {
 		return e.New
 	}

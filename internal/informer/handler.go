@@ -180,8 +180,8 @@ func (h *Handler) callHandler(ctx context.Context, change delta.Event) {
 	event := Event{
 		Type:              change.Type,
 		Key:               change.Key,
-		Old:               (*watch.Object)(change.Old),
-		New:               (*watch.Object)(change.New),
+		Old:               change.Old,
+		New:               change.New,
 		Cause:             change.Cause,
 		FinalStateUnknown: change.FinalStateUnknown,
 		Merged:            change.Merged,

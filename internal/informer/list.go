@@ -250,7 +250,7 @@ func (w *watcher) deletedKeys(keepUnlisted bool) (deleted []watch.Key) {
 // changedObjects returns the new and changed objects in the order of the list.
 func (w *watcher) changedObjects() (objects []*wire.Object) {
 	byPosition := func(a, b deferredChange) int {
-		return cmp.Or(a.position-b.position, watch.Key(a.object.Key()).Compare(b.object.Key()))
+		return cmp.Or(a.position-b.position, a.object.Key().Compare(b.object.Key()))
 	}
 	for _, change := range slices.SortedFunc(maps.Values(w.deferred), byPosition) {
 		if !change.isDeleted {

@@ -128,7 +128,7 @@ func TestRelist_isOneStepForReaders(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	list(i, "3", "a@1", "b@2", "c@3")
 	calls := 0
-	err := i.AddIndex("reader", func(dst []string, _ *watch.Object) ([]string, error) {
+	err := i.AddIndex("reader", func(dst []string, _ *wire.Object) ([]string, error) {
 		calls++
 		expect(t, "store during the list", content(i.Store()), []string{"a@1", "b@2", "c@3"})
 		return append(dst, "all"), nil
@@ -172,7 +172,7 @@ func TestRelist_deliversDeletionsThenSkippedStatesThenCurrentOnes(t *testing.T) 
 		takeEvents(t, h)
 
 		for text := range strings.FieldsSeq(test.written) {
-			i.Assume((*watch.Object)(watchtest.Object(text)))
+			i.Assume(watchtest.Object(text))
 		}
 		list(i, "20", strings.Fields(test.listed)...)
 		if got := takeEvents(t, h); got != test.want {
@@ -199,7 +199,7 @@ func TestRelist_reportsMissedChangesOnlyAfterALongOutage(t *testing.T) {
 			events.take()
 
 			for n := range writes {
-				i.Assume((*watch.Object)(watchtest.Object(fmt.Sprint("a@", 2+n))))
+				i.Assume(watchtest.Object(fmt.Sprint("a@", 2+n)))
 			}
 			time.Sleep(time.Minute)
 			if got := fmt.Sprint(len(events.take()), " updates, missed: ", hasMissed.Load()); got != want {

@@ -157,7 +157,7 @@ func listAt(ctx context.Context, source protocol.Source, version uint64) ([]*wir
 		if err != nil {
 			return nil, err
 		}
-		objects = append(objects, (*wire.Object)(object).Clone())
+		objects = append(objects, object.Clone())
 	}
 
 	// The backlog fits only a list of exactly this version.

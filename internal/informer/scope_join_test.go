@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/scope/placement"
@@ -102,7 +103,7 @@ func TestScope_showsNoDeletedItemOfANamespaceThatReturnsToALateWatch(t *testing.
 		s.freezeSharedWatch()
 		k := watch.Key{Namespace: s.names[0], Name: "first"}
 		rig.Must(t, s.server.Delete(t.Context(), configMap(k)))
-		s.AddPendingWrite(informer.PendingWrite{Key: k, Version: 1, IsShownBy: func(o *watch.Object) bool { return o == nil }})
+		s.AddPendingWrite(informer.PendingWrite{Key: k, Version: 1, IsShownBy: func(o *wire.Object) bool { return o == nil }})
 		s.setScope(s.names[1:])
 		s.setScope(s.names)
 		if s.has(k) && s.Check(informer.Read{Key: k}) == nil {

@@ -372,7 +372,7 @@ func (s *partSet) perform(e placement.Effect, w *watcher) {
 func (s *partSet) show(objects []*wire.Object) {
 	slices.SortFunc(objects, func(a, b *wire.Object) int {
 		newestFirst := cmp.Compare(b.Version().Number(), a.Version().Number())
-		return cmp.Or(newestFirst, watch.Key(a.Key()).Compare(b.Key()))
+		return cmp.Or(newestFirst, a.Key().Compare(b.Key()))
 	})
 
 	cause := watch.CauseInitial

@@ -33,14 +33,14 @@ func (s *Store) Count(terms []Term) (count int) {
 
 // Select returns the objects that match all terms: see store.Store.Select. The
 // limit applies to each watch separately.
-func (s *Store) Select(terms []Term, limit int) []*watch.Object {
+func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	found := s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object {
 		return w.store.Select(terms, limit)
 	})
 
-	objects := make([]*watch.Object, len(found))
+	objects := make([]*wire.Object, len(found))
 	for at, object := range found {
-		objects[at] = (*watch.Object)(object)
+		objects[at] = object
 	}
 	return objects
 }
@@ -58,19 +58,19 @@ func (s *Store) IndexValues(index string) (values []string) {
 // and returns the result. It is called once for each version, and must be safe
 // for concurrent use. When it fails or panics the object is missing in that
 // index, and Status counts the failure.
-type IndexFunc func(dst []string, object *watch.Object) ([]string, error)
+type IndexFunc func(dst []string, object *wire.Object) ([]string, error)
 
 // NamespaceIndex is the name of the index of IndexByNamespace. An informer with
 // Scope.Namespaces always has it.
 const NamespaceIndex = "hark namespace"
 
 // IndexByNamespace is an IndexFunc that keeps each object under its namespace.
-func IndexByNamespace(dst []string, o *watch.Object) ([]string, error) {
+func IndexByNamespace(dst []string, o *wire.Object) ([]string, error) {
 	return append(dst, o.Key().Namespace), nil
 }
 
 func (f IndexFunc) indexWireObject(dst []string, object *wire.Object) ([]string, error) {
-	return f(dst, (*watch.Object)(object))
+	return f(dst, object)
 }
 
 // storeOptions returns the options for the store of a new watcher, with all
@@ -84,12 +84,12 @@ func (i *Informer) storeOptions() store.Options {
 }
 
 // Get returns the newest version of an object, and whether it exists.
-func (s *Store) Get(k watch.Key) (*watch.Object, bool) {
+func (s *Store) Get(k watch.Key) (*wire.Object, bool) {
 	object := s.lookUp(k, func(w *watcher) *wire.Object {
 		object, _ := w.store.Get(k)
 		return object
 	})
-	return (*watch.Object)(object), object != nil
+	return object, object != nil
 }
 
 // lookUp returns the result of read for the watcher of a key, or nil if its
@@ -120,7 +120,7 @@ func (s *Store) Len() (n int) {
 
 // InPart returns the objects of a part, in no particular order: see
 // Informer.PartOf.
-func (s *Store) InPart(name string) (objects []*watch.Object) {
+func (s *Store) InPart(name string) (objects []*wire.Object) {
 	parts := s.informer.parts
 	candidates := s.All()
 	if parts.hasNamespaceParts() {
@@ -136,14 +136,14 @@ func (s *Store) InPart(name string) (objects []*watch.Object) {
 }
 
 // All iterates over a snapshot of all objects, in no particular order.
-func (s *Store) All() iter.Seq[*watch.Object] {
+func (s *Store) All() iter.Seq[*wire.Object] {
 	return s.iterate(func(w *watcher) []*wire.Object { return w.store.Snapshot() })
 }
 
 // Indexed iterates over a snapshot of the objects that an index keeps under
 // some values, in no particular order. It yields an object once for each of its
 // values, and nothing if there is no such index.
-func (s *Store) Indexed(index string, values ...string) iter.Seq[*watch.Object] {
+func (s *Store) Indexed(index string, values ...string) iter.Seq[*wire.Object] {
 	return s.iterate(func(w *watcher) []*wire.Object {
 		return w.store.Select([]Term{{Index: index, Values: values}}, 0)
 	})
@@ -151,16 +151,16 @@ func (s *Store) Indexed(index string, values ...string) iter.Seq[*watch.Object] 
 
 // Unindexed is like Indexed, for the objects for which the function of the
 // index has failed.
-func (s *Store) Unindexed(index string) iter.Seq[*watch.Object] {
+func (s *Store) Unindexed(index string) iter.Seq[*wire.Object] {
 	return s.Indexed(index, store.Unindexed)
 }
 
 // iterate returns an iterator that takes its snapshot when the loop begins. No
 // lock is held while the body of the loop runs.
-func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*watch.Object] {
-	return func(yield func(*watch.Object) bool) {
+func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*wire.Object] {
+	return func(yield func(*wire.Object) bool) {
 		for _, object := range s.informer.parts.collect(s.namespace, read) {
-			if !yield((*watch.Object)(object)) {
+			if !yield(object) {
 				return
 			}
 		}

@@ -15,9 +15,9 @@ import (
 // write, to the Store. So reads see it before the watch delivers it. Assume
 // ignores a state that is not newer than the Store, and returns false. Handlers
 // get the change from the watch, or from the relist that skips it.
-func (i *Informer) Assume(object *watch.Object) bool {
+func (i *Informer) Assume(object *wire.Object) bool {
 	return i.assume(object.Key(), func(w *store.Writer) bool {
-		return w.Assume((*wire.Object)(object))
+		return w.Assume(object)
 	})
 }
 

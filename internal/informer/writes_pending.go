@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -32,7 +33,7 @@ type PendingWrite struct {
 	// nil if there is none. Either may be left out. If both are, no event can end
 	// the wait.
 	Version   uint64
-	IsShownBy func(*watch.Object) bool
+	IsShownBy func(*wire.Object) bool
 
 	// IsAmbiguous says that IsShownBy may also be true for an older state. It
 	// then counts only after Delay.
@@ -166,7 +167,7 @@ func (p *PendingWrite) isOver() bool {
 	// could be older than the version that the watch is found to have reached.
 	hasReached := p.Version == 0 || w.store.HasReached(p.Version)
 	object, exists := w.store.Get(p.Key)
-	if p.IsShownBy != nil && !p.IsShownBy((*watch.Object)(object)) {
+	if p.IsShownBy != nil && !p.IsShownBy(object) {
 		return false
 	}
 	isAsNew := exists && object.Version().Number() >= p.Version

@@ -23,7 +23,7 @@ func TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt(t *testing.T) {
 		handle(t, i, early.handle, HandlerOptions{Resync: 40 * time.Second})
 		run(t, i)
 		synctest.Wait()
-		if !i.Assume((*watch.Object)(watchtest.Object("o@7"))) || !i.Assume((*watch.Object)(watchtest.Object("new@8"))) {
+		if !i.Assume(watchtest.Object("o@7")) || !i.Assume(watchtest.Object("new@8")) {
 			t.Fatal("a response was not stored")
 		}
 		expect(t, "store", content(i.Store()), []string{"new@8", "o@7"})
@@ -52,7 +52,7 @@ func TestCase25_ListThatIsOlderThanAWriteIsNotStale(t *testing.T) {
 	sinkOf(i).Begin(true)
 	sinkOf(i).Put(watchtest.Object("o@5"))
 	sinkOf(i).Commit(wire.ParseVersion("5"), false)
-	i.Assume((*watch.Object)(watchtest.Object("o@8")))
+	i.Assume(watchtest.Object("o@8"))
 	sinkOf(i).Begin(false)
 	if stale := sinkOf(i).Put(watchtest.Object("o@6")); stale {
 		t.Error("a list newer than the watch is stale")
@@ -73,7 +73,7 @@ func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
 	}
 	sinkOf(i).Commit(wire.ParseVersion("5"), false)
 	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("o@9"))
-	if i.Assume((*watch.Object)(watchtest.Object("o@7"))) {
+	if i.Assume(watchtest.Object("o@7")) {
 		t.Error("a response from before the deletion was stored")
 	}
 	sinkOf(i).Advance(wire.ParseVersion("9"))
@@ -87,7 +87,7 @@ func TestAssume_endsIfAWorkingWatchNeverConfirmsIt(t *testing.T) {
 		w.Begin(true)
 		w.Put(watchtest.Object("o@5"))
 		w.Commit(wire.ParseVersion("5"), false)
-		i.Assume((*watch.Object)(watchtest.Object("foreign@900")))
+		i.Assume(watchtest.Object("foreign@900"))
 		isBelieved := func() bool { return i.Store().Len() == 2 && i.HasCaughtUp() }
 
 		time.Sleep(24 * time.Hour)

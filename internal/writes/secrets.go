@@ -7,7 +7,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 type secretsKey struct{}
@@ -15,7 +14,7 @@ type secretsKey struct{}
 // ReportSecrets returns a context that calls report with the Secrets in its
 // requests and responses, if they pass a hub. It misses watches, very long
 // lists, and a refused request whose body has no name.
-func ReportSecrets(ctx context.Context, report func(*watch.Object)) context.Context {
+func ReportSecrets(ctx context.Context, report func(*wire.Object)) context.Context {
 	return context.WithValue(ctx, secretsKey{}, report)
 }
 
@@ -23,7 +22,7 @@ func ReportSecrets(ctx context.Context, report func(*watch.Object)) context.Cont
 // ReportSecrets, if the request has one. It leaves the body of the response
 // readable. The response may be nil.
 func (h *Hub) reportSecrets(sent *http.Request, response *http.Response) {
-	report, isWanted := sent.Context().Value(secretsKey{}).(func(*watch.Object))
+	report, isWanted := sent.Context().Value(secretsKey{}).(func(*wire.Object))
 	if !isWanted {
 		return
 	}
@@ -37,7 +36,7 @@ func (h *Hub) reportSecrets(sent *http.Request, response *http.Response) {
 
 	// The Secret in the request counts even if the server has refused it.
 	if object, err := wire.NewObject(sentObject(sent)); err == nil {
-		report((*watch.Object)(object))
+		report(object)
 	}
 
 	if response == nil || !isSuccess(response.StatusCode) {

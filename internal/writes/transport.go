@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -25,11 +26,11 @@ type Subscriber interface {
 	// Resource returns the plural name of the resource. It may change.
 	Resource() string
 	// Current returns the state that readers get now, or nil.
-	Current(watch.Key) *watch.Object
+	Current(watch.Key) *wire.Object
 	// Apply is called after a write that has succeeded or may have, before the
 	// writer gets its response. It must not block. before is the result of Current
 	// from before the request was sent. It is nil if the request names no object.
-	Apply(w *Write, before *watch.Object)
+	Apply(w *Write, before *wire.Object)
 }
 
 // Recorder gets the writes that are made with a context: see WithRecorder. It
@@ -172,7 +173,7 @@ func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	// delivered the write already, which would then seem to have changed nothing.
 	ctx := sent.Context()
 	subscribers := t.hub.subscribersOf(request)
-	before := make(map[Subscriber]*watch.Object, len(subscribers))
+	before := make(map[Subscriber]*wire.Object, len(subscribers))
 	for _, s := range subscribers {
 		before[s] = s.Current(request.Key)
 	}

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // Write is a request that has succeeded or may have, and what its response says.
@@ -30,10 +29,10 @@ type Write struct {
 	UID     string
 	Version uint64
 	// Object is the response if the Effect is Stored.
-	Object *watch.Object
+	Object *wire.Object
 	// Items are the objects of a collection as they were before their deletion, if
 	// the Effect is DeletedItems.
-	Items []*watch.Object
+	Items []*wire.Object
 	// MetadataOnly says that Object and Items lack all other fields.
 	MetadataOnly bool
 	// SetsGracePeriod is set for a deletion with that option. It can also change
@@ -222,7 +221,7 @@ func (w *Write) readItems(encoding wire.Encoding, body []byte) {
 		if err != nil {
 			return
 		}
-		w.Items = append(w.Items, (*watch.Object)(object.Clone()))
+		w.Items = append(w.Items, object.Clone())
 	}
 
 	w.Effect = DeletedItems
@@ -264,7 +263,7 @@ func (w *Write) readObjectOrStatus(encoding wire.Encoding, raw []byte) {
 	}
 	w.Effect = w.effectOf(object)
 	if w.Effect == Stored {
-		w.Object = (*watch.Object)(object)
+		w.Object = object
 	}
 }
 
@@ -294,7 +293,7 @@ func (w *Write) effectOf(object *wire.Object) Effect {
 	case w.IsOfNamespaces():
 		// A Namespace also has finalizers in its spec, so its metadata does not tell.
 		return Unclear
-	case IsBeingRemoved((*watch.Object)(object)):
+	case IsBeingRemoved(object):
 		return Removed
 	}
 	return Stored
@@ -303,8 +302,8 @@ func (w *Write) effectOf(object *wire.Object) Effect {
 // IsBeingRemoved reports whether an object is terminating, and has neither
 // finalizers nor a grace period. The request that has made this state goes on
 // to remove the object, unless it is a Namespace.
-func IsBeingRemoved(o *watch.Object) bool {
-	object := (*wire.Object)(o)
+func IsBeingRemoved(o *wire.Object) bool {
+	object := o
 	var metadata metav1.PartialObjectMetadata
 	if !object.Deleting() || unmarshal(object.Encoding(), object.AppendBytes(nil), &metadata) != nil {
 		return false
@@ -316,12 +315,12 @@ func IsBeingRemoved(o *watch.Object) bool {
 
 // noteEarlierState compares the write with the state that a cache had before
 // it. before may be nil.
-func (w *Write) noteEarlierState(before *watch.Object) {
+func (w *Write) noteEarlierState(before *wire.Object) {
 	if before == nil {
 		return
 	}
 
-	version := (*wire.Object)(before).Version().Number()
+	version := before.Version().Number()
 	switch {
 	case w.Effect == Removed && before.UID() == w.UID:
 		// The response to a deletion may have no version, but the store needs one to

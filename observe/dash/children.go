@@ -84,10 +84,10 @@ func (r *recorder) unsubscribeFromWrites() {
 func (s *selectedKind) Resource() string { return s.resource.Resource }
 
 // Current implements writes.Subscriber.
-func (s *selectedKind) Current(watch.Key) *watch.Object { return nil }
+func (s *selectedKind) Current(watch.Key) *wire.Object { return nil }
 
 // Apply implements writes.Subscriber.
-func (s *selectedKind) Apply(w *writes.Write, _ *watch.Object) {
+func (s *selectedKind) Apply(w *writes.Write, _ *wire.Object) {
 	if w.Effect == writes.Removed && s.recorder.hasHadUnwatched.Load() {
 		s.forgetDeletedChild(w.Key)
 	}
@@ -100,7 +100,7 @@ func (s *selectedKind) Apply(w *writes.Write, _ *watch.Object) {
 		return
 	}
 
-	written := (*wire.Object)(w.Object).Labels()
+	written := w.Object.Labels()
 	isSelected := slices.ContainsFunc(s.selectors, func(selector labels.Selector) bool {
 		return selector.Matches(written)
 	})
@@ -119,7 +119,7 @@ func (s *selectedKind) Apply(w *writes.Write, _ *watch.Object) {
 		m.unwatched = append(m.unwatched, unwatchedChild{
 			kind:     s,
 			key:      w.Key.Clone(),
-			ownerUID: strings.Clone(w.Object.OwnerUID()),
+			ownerUID: strings.Clone(w.Object.Owner().UID),
 			written:  time.Now(),
 			version:  w.Version,
 		})
@@ -164,8 +164,8 @@ func (r *recorder) forgetSelectedChild(cause observe.Cause) {
 
 // ownerOf returns the key of a child's controlling owner, if that is one of the
 // controller's objects.
-func (r *recorder) ownerOf(child *watch.Object) (k watch.Key, isOwned bool) {
-	reference := (*wire.Object)(child).Owner()
+func (r *recorder) ownerOf(child *wire.Object) (k watch.Key, isOwned bool) {
+	reference := child.Owner()
 	if reference.UID == "" {
 		return k, false
 	}
@@ -183,7 +183,7 @@ func (r *recorder) ownerOf(child *watch.Object) (k watch.Key, isOwned bool) {
 // unwatchedChildren returns the documents of an object's unwatched children,
 // the newest first. It leaves out those that a cache has by now, because
 // somebody else has changed their labels.
-func (r *recorder) unwatchedChildren(owner *watch.Object) (children []dashapi.UnwatchedChild) {
+func (r *recorder) unwatchedChildren(owner *wire.Object) (children []dashapi.UnwatchedChild) {
 	for _, c := range slices.Backward(r.copyHistory(owner.Key()).unwatched) {
 		if c.ownerUID != owner.UID() ||
 			slices.ContainsFunc(r.controller.Status().Informers, c.isCachedBy) {

@@ -13,6 +13,8 @@ import (
 
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -116,7 +118,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	return details, nil
 }
 
-func (r *recorder) hasChangedSinceRun(object *watch.Object) bool {
+func (r *recorder) hasChangedSinceRun(object *wire.Object) bool {
 	reconciled := r.copyHistory(object.Key()).reconciledVersion
 	return reconciled != 0 && reconciled != versionOf(object)
 }
@@ -214,10 +216,10 @@ func cutBelow(value any, depth int) any {
 }
 
 // redactedObject renders an object as YAML, without the values of Secrets.
-func (d *Dashboard) redactedObject(kind kube.Kind, object *watch.Object) *dashapi.Object {
+func (d *Dashboard) redactedObject(kind kube.Kind, object *wire.Object) *dashapi.Object {
 	shown := &dashapi.Object{ResourceVersion: object.ResourceVersion()}
 	var decoded unstructured.Unstructured
-	err := kind.Decode(object, &decoded)
+	err := codec.Decode(kind.GVK, object, &decoded)
 	if err != nil {
 		shown.YAML = "# " + err.Error() + "\n"
 		return shown

@@ -10,8 +10,9 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 const (
@@ -47,9 +48,9 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 
 // diffVersions returns the fields that differ between two versions, or none if
 // one cannot be decoded.
-func diffVersions(kind *kube.Kind, from, to *watch.Object) (changes []dashapi.FieldChange) {
+func diffVersions(kind *kube.Kind, from, to *wire.Object) (changes []dashapi.FieldChange) {
 	var old, new unstructured.Unstructured
-	if kind.Decode(from, &old) != nil || kind.Decode(to, &new) != nil {
+	if codec.Decode(kind.GVK, from, &old) != nil || codec.Decode(kind.GVK, to, &new) != nil {
 		return nil
 	}
 	if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {

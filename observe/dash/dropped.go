@@ -8,7 +8,6 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/watch"
 )
 
 // maxUnreconciled limits keyHistory.unreconciled. The oldest change is forgotten.
@@ -22,11 +21,11 @@ type objectChange struct {
 }
 
 // versionOf returns 0 for nil, and for a resourceVersion that is no number.
-func versionOf(object *watch.Object) uint64 {
+func versionOf(object *wire.Object) uint64 {
 	if object == nil {
 		return 0
 	}
-	return (*wire.Object)(object).Version().Number()
+	return object.Version().Number()
 }
 
 // recordFiltered counts a dropped event. If that is a change, it remembers it

@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -38,7 +39,7 @@ func (*churning) Keys() []observe.KeyStatus {
 func (*churning) Objects(func(watch.Key) bool) {}
 func (*churning) Requeue(watch.Key) error      { return nil }
 
-func (c *churning) Object(k watch.Key) (*watch.Object, bool) {
+func (c *churning) Object(k watch.Key) (*wire.Object, bool) {
 	n, _ := strconv.ParseInt(k.Name, 10, 64)
 	return nil, n > c.newest.Load()-livingObjects
 }
@@ -55,7 +56,7 @@ func TestDashboard_needsMemoryOnlyForLivingObjects(t *testing.T) {
 		for n := range objects {
 			c.newest.Store(int64(n))
 			for version := range 3 {
-				o := (*watch.Object)(watchtest.Object(fmt.Sprint(n, "@", version+1), "filling", filling))
+				o := watchtest.Object(fmt.Sprint(n, "@", version+1), "filling", filling)
 				r := reconcileOf(n, workqueue.Retried, errors.New(time.Now().String()))
 				r.Causes = []observe.Cause{{Reason: observe.ReasonWatch, Kind: &configMapKind, New: o}}
 				hooks.Ended(t.Context(), r)

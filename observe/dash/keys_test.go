@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -50,8 +51,8 @@ func (m *many) Objects(yield func(watch.Key) bool) {
 		}
 	}
 }
-func (m *many) Object(watch.Key) (*watch.Object, bool) { return nil, false }
-func (m *many) Requeue(watch.Key) error                { return nil }
+func (m *many) Object(watch.Key) (*wire.Object, bool) { return nil, false }
+func (m *many) Requeue(watch.Key) error               { return nil }
 
 // listKeys returns the keys for the parameters of a request.
 func listKeys(t *testing.T, d *Dashboard, parameters string) dashapi.KeyList {

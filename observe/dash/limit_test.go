@@ -11,6 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -29,10 +31,10 @@ func (*largeObjects) Status() observe.Status {
 func (*largeObjects) Keys() []observe.KeyStatus    { return nil }
 func (*largeObjects) Objects(func(watch.Key) bool) {}
 func (*largeObjects) Requeue(watch.Key) error      { return nil }
-func (c *largeObjects) Object(k watch.Key) (*watch.Object, bool) {
+func (c *largeObjects) Object(k watch.Key) (*wire.Object, bool) {
 	c.reads.Add(1)
 	<-c.open
-	object, err := kube.Encode(configMap(k.Name, strings.Repeat("x", 200_000)))
+	object, err := codec.Encode(configMap(k.Name, strings.Repeat("x", 200_000)))
 	return object, err == nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/observe"
 )
 
@@ -91,7 +90,7 @@ func (d *Dashboard) loadByNamespace(now time.Time) *namespaceLoads {
 
 	for _, informer := range d.readableInformers() {
 		for object := range informer.All {
-			loads.of(object.Key().Namespace).Bytes += (*wire.Object)(object).Size()
+			loads.of(object.Key().Namespace).Bytes += object.Size()
 		}
 	}
 	return loads

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -33,7 +34,7 @@ func TestRecentSums_keepTheLargestOf10000Names(t *testing.T) {
 
 func TestWriterCounts_estimateAFloodFromASample(t *testing.T) {
 	changeBy := func(manager string) observe.Cause {
-		object, err := kube.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: manager}}}})
+		object, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: manager}}}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/redact"
-	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -275,9 +274,9 @@ func (m *keyHistory) newRunCause(cause observe.Cause, at time.Time) *runCause {
 		c.Read = cause.Read
 		if cause.New != nil {
 			c.versions = new(cause)
-			c.bytes = (*wire.Object)(cause.New).Size()
+			c.bytes = cause.New.Size()
 			if cause.Old != nil {
-				c.bytes += (*wire.Object)(cause.Old).Size()
+				c.bytes += cause.Old.Size()
 			}
 		}
 	}

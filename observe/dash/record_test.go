@@ -35,7 +35,7 @@ func TestDashboard_limitsItsMemoryAndKeepsRecording(t *testing.T) {
 	hooks, before := d.Attach(&many{}), heapBytes()
 	const keys = 3 * maxFailed
 	for i := range keys {
-		o := (*watch.Object)(watchtest.Object(fmt.Sprintf("o%d@1", i), "filling", strings.Repeat("x", 4000)))
+		o := watchtest.Object(fmt.Sprintf("o%d@1", i), "filling", strings.Repeat("x", 4000))
 		r := reconcileOf("", workqueue.Parked, errors.New("no"))
 		r.Item.Name = o.Key().Name
 		r.Causes = []observe.Cause{{Reason: observe.ReasonWatch, Kind: &kube.Kind{}, Key: o.Key(), Type: watch.EventAdded, New: o}}

@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/keystatus"
 	"github.com/gocampus/hark/internal/controller/versions"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -143,7 +144,7 @@ func (p *Pool[T]) endRun(attempt workqueue.Attempt[T]) {
 
 // hideSecrets hides the values of the newest version of a Secret, and those of
 // an earlier one, which may be nil.
-func (p *Pool[T]) hideSecrets(err error, k watch.Key, earlier *watch.Object) error {
+func (p *Pool[T]) hideSecrets(err error, k watch.Key, earlier *wire.Object) error {
 	if err == nil {
 		return nil
 	}
@@ -156,7 +157,7 @@ func (p *Pool[T]) hideSecrets(err error, k watch.Key, earlier *watch.Object) err
 
 // hideSecretsInPanic is hideSecrets for the error of an attempt. Unless it is a
 // panic, it has been searched already.
-func (p *Pool[T]) hideSecretsInPanic(err error, k watch.Key, earlier *watch.Object) error {
+func (p *Pool[T]) hideSecretsInPanic(err error, k watch.Key, earlier *wire.Object) error {
 	if _, isPanic := errors.AsType[*workqueue.PanicError](err); isPanic {
 		return p.hideSecrets(err, k, earlier)
 	}

@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/observe"
@@ -115,7 +116,7 @@ func (i *informers) Objects(yield func(watch.Key) bool) {
 	}
 }
 
-func (i *informers) Object(k watch.Key) (*watch.Object, bool) {
+func (i *informers) Object(k watch.Key) (*wire.Object, bool) {
 	if len(i.all) == 0 {
 		return nil, false
 	}

@@ -20,8 +20,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 )
 
@@ -73,7 +73,7 @@ func (o *Observer) startSpan(
 		attribute.Int("hark.attempt", r.Tries),
 	)}
 
-	if m, err := kube.As[metav1.PartialObjectMetadata](r.Object); err == nil {
+	if m, err := codec.As[metav1.PartialObjectMetadata](r.Object); err == nil {
 		options = append(options, trace.WithLinks(Links(m.Annotations)...),
 			trace.WithAttributes(attribute.String("k8s.object.resource_version", m.ResourceVersion)))
 	}

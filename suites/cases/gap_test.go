@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
@@ -174,7 +175,7 @@ func TestCase19_HalfOpenListIsEndedToo(t *testing.T) {
 }
 
 // object returns a ConfigMap from the informer's store.
-func object(t *testing.T, i *informer.Informer, name string) *watch.Object {
+func object(t *testing.T, i *informer.Informer, name string) *wire.Object {
 	t.Helper()
 	o, ok := i.Store().Get(watch.Key{Namespace: "default", Name: name})
 	if !ok {

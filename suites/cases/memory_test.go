@@ -16,7 +16,6 @@ import (
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 const (
@@ -86,7 +85,7 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 	rig.Must(t, i.WaitSync(t.Context()))
 	held := 0
 	for o := range i.Store().All() {
-		held += (*wire.Object)(o).Size()
+		held += o.Size()
 	}
 	removal(server, func() {
 		for k := range n {
@@ -113,7 +112,7 @@ func heap() int {
 	return int(m.HeapAlloc)
 }
 
-func byNumber(dst []string, object *watch.Object) ([]string, error) {
+func byNumber(dst []string, object *wire.Object) ([]string, error) {
 	if value, ok := object.Label("number"); ok {
 		dst = append(dst, value)
 	}

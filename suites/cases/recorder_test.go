@@ -7,9 +7,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // recorder records the events of a handler, such as "ADDED a=1 initial" or "MODIFIED a=1>2 watch".
@@ -37,8 +37,8 @@ func (l *recorder) add(line string) {
 }
 
 // number returns the field n of a ConfigMap.
-func number(o *watch.Object) string {
-	m, err := kube.As[corev1.ConfigMap](o)
+func number(o *wire.Object) string {
+	m, err := codec.As[corev1.ConfigMap](o)
 	if err != nil {
 		return "(" + err.Error() + ")"
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -104,10 +105,10 @@ func TestCase11_ErrorAppearsWhenTheObjectIsRead(t *testing.T) {
 		w.make(newWidget("one", int64(1)), newWidget("two", "big"))
 		i := w.run(informer.New(listwatch.New(w.Client, widgetKind, kube.SourceOptions{}), informer.Options{}))
 		rig.Must(t, i.WaitSync(t.Context()))
-		if o, err := kube.As[widget](object(t, i, "one")); err != nil || o.Spec.Size != 1 {
+		if o, err := codec.As[widget](object(t, i, "one")); err != nil || o.Spec.Size != 1 {
 			t.Errorf("one = %+v, %v", o, err)
 		}
-		if _, err := kube.As[widget](object(t, i, "two")); err == nil || !strings.Contains(err.Error(), "default/two") {
+		if _, err := codec.As[widget](object(t, i, "two")); err == nil || !strings.Contains(err.Error(), "default/two") {
 			t.Errorf("reading two = %v; want an error that names it", err)
 		}
 	})

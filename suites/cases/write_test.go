@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
@@ -32,7 +33,7 @@ func (w *world) written(text string) *corev1.ConfigMap {
 // assume passes a response to the informer.
 func (w *world) assume(i *informer.Informer, m *corev1.ConfigMap) bool {
 	w.t.Helper()
-	encoded, err := kube.Encode(m)
+	encoded, err := codec.Encode(m)
 	rig.Must(w.t, err)
 	return i.Assume(encoded)
 }

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -102,7 +103,7 @@ func check(t *testing.T, w *world, followers []*follower) report {
 func checkStore(t *testing.T, w *world, f *follower) {
 	got := map[watch.Key]truth{}
 	for o := range f.informer.Store().All() {
-		m, err := kube.As[corev1.ConfigMap](o)
+		m, err := codec.As[corev1.ConfigMap](o)
 		if err != nil {
 			t.Errorf("%s: %v", f.name, err)
 			continue

@@ -22,7 +22,7 @@ type follower struct {
 // handle adds a handler that sleeps in each call.
 func (f *follower) handle(t *testing.T, name string, pause time.Duration, strict bool, o informer.HandlerOptions) {
 	fold := &fold{name: f.name + " " + name, pause: pause, strict: strict,
-		objects: map[watch.Key]*watch.Object{}, highest: map[string]uint64{}}
+		objects: map[watch.Key]*wire.Object{}, highest: map[string]uint64{}}
 	o.Name = name
 	if _, err := f.informer.Handle(fold.handle, o); err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ type fold struct {
 	strict bool // versions of an object must not decrease
 
 	mu       sync.Mutex
-	objects  map[watch.Key]*watch.Object
+	objects  map[watch.Key]*wire.Object
 	highest  map[string]uint64 // by UID
 	events   int
 	problems []string
@@ -74,7 +74,7 @@ func (f *fold) check(e informer.Event) {
 	if e.New == nil || !f.strict {
 		return
 	}
-	version := (*wire.Object)(e.New).Version().Number()
+	version := e.New.Version().Number()
 	if version < f.highest[e.New.UID()] {
 		f.problem("%s went back from version %d", e.New, f.highest[e.New.UID()])
 	}

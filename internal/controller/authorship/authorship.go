@@ -27,7 +27,6 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/expiring"
-	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -251,7 +250,7 @@ func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) workqueue.Autho
 	}
 
 	seen := change{writer: k, resource: cause.Kind.GVR.GroupResource(), object: cause.Key}
-	author := t.get(seen.atVersion((*wire.Object)(object).Version().Number()))
+	author := t.get(seen.atVersion(object.Version().Number()))
 	isRemoval := cause.New == nil
 	if isRemoval {
 		author = max(author, t.get(seen.atStep(removal, object.UID())))

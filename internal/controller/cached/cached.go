@@ -71,7 +71,7 @@ func (k *Kind) Namespaced() bool { return k.Informers[0].Source.Kind().Namespace
 
 // Get returns one object. The errors are those of factory.Shared.Get, or of a
 // request on demand. The key of a cluster-scoped kind must have no namespace.
-func (k *Kind) Get(ctx context.Context, r Reader, name watch.Key) (*watch.Object, error) {
+func (k *Kind) Get(ctx context.Context, r Reader, name watch.Key) (*wire.Object, error) {
 	// Record the read first, so that a change just after it finds the record.
 	record := k.Reads.RecordGet(r.Run, name)
 	object, err := Newest(ctx, k.Informers, r.readOf(name))
@@ -85,7 +85,7 @@ func (k *Kind) Get(ctx context.Context, r Reader, name watch.Key) (*watch.Object
 // those of factory.Shared.Get.
 func Newest(
 	ctx context.Context, informers []*factory.Shared, r informer.Read,
-) (newest *watch.Object, failure error) {
+) (newest *wire.Object, failure error) {
 	for _, i := range informers {
 		switch o, err := i.Get(ctx, r); {
 		case mayHaveNewer(err):
@@ -136,14 +136,14 @@ func moreTelling(a, b error) error {
 }
 
 // isNewer reports whether o is newer than another object, which may be nil.
-func isNewer(o, than *watch.Object) bool {
-	return than == nil || (*wire.Object)(than).Version().Older((*wire.Object)(o).Version())
+func isNewer(o, than *wire.Object) bool {
+	return than == nil || than.Version().Older(o.Version())
 }
 
 // getOnDemand returns the content of an object that an informer has.
 func (k *Kind) getOnDemand(
 	ctx context.Context, r Reader, record reads.Record, name watch.Key,
-) (*watch.Object, error) {
+) (*wire.Object, error) {
 	end, err := k.beginRead(ctx, Mapping, name.Namespace)
 	if err != nil {
 		return nil, err

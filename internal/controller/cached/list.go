@@ -9,6 +9,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/watch"
@@ -18,7 +19,7 @@ import (
 // failed for an object that may match, it returns the others and an error. After
 // any other error it returns no objects. The query of a cluster-scoped kind must
 // have no namespace.
-func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*watch.Object, error) {
+func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*wire.Object, error) {
 	if q.Namespace != "" && !k.CoversNamespace(q.Namespace) {
 		return nil, fmt.Errorf("hark: list %s: namespace %q: %w",
 			k.Kind, q.Namespace, informer.ErrOutsideSelection)
@@ -56,12 +57,12 @@ func (k *Kind) CoversNamespace(namespace string) bool {
 }
 
 // find returns the objects that match, each once, and the first error of an index.
-func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
+func (k *Kind) find(q *reads.Query) (found []*wire.Object, failure error) {
 	// An object can be found twice: in overlapping informers, or as unindexed for
 	// several fields. Only then does places record its position in found.
 	mayRepeat := len(k.Informers) > 1 || len(q.Fields) > 1
 	places := map[watch.Key]int{} // in found
-	add := func(object *watch.Object) {
+	add := func(object *wire.Object) {
 		switch at, known := places[object.Key()]; {
 		case !known:
 			if mayRepeat {
@@ -98,8 +99,8 @@ func (k *Kind) find(q *reads.Query) (found []*watch.Object, failure error) {
 // listOnDemand returns the content of the objects that a query has found, if
 // that still matches.
 func (k *Kind) listOnDemand(
-	ctx context.Context, record reads.Record, q *reads.Query, found []*watch.Object,
-) ([]*watch.Object, error) {
+	ctx context.Context, record reads.Record, q *reads.Query, found []*wire.Object,
+) ([]*wire.Object, error) {
 	names := make([]watch.Key, len(found))
 	for i, object := range found {
 		names[i] = object.Key()
@@ -110,7 +111,7 @@ func (k *Kind) listOnDemand(
 	}
 
 	// The server may have sent newer objects, with other labels or owners.
-	return slices.DeleteFunc(whole, func(object *watch.Object) bool {
+	return slices.DeleteFunc(whole, func(object *wire.Object) bool {
 		return !q.MatchesMetadata(object)
 	}), nil
 }
@@ -169,7 +170,7 @@ func (r Reader) beginRead(
 
 // UseIndex adds an index to an informer until remove is called.
 func UseIndex(i *factory.Shared, index *reads.Index) (remove func(), err error) {
-	return i.UseIndex(index.ID, func(dst []string, object *watch.Object) ([]string, error) {
+	return i.UseIndex(index.ID, func(dst []string, object *wire.Object) ([]string, error) {
 		values, err := index.Values(object)
 		return append(dst, values...), err
 	})

@@ -26,9 +26,9 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -41,7 +41,7 @@ type Options struct {
 	Former []string
 	// Needed reports whether a living object should get the finalizer. Nil means
 	// that all should. A result of false never removes the finalizer.
-	Needed func(*watch.Object) (bool, error)
+	Needed func(*wire.Object) (bool, error)
 	// SelectedOnly says that objects outside of the selectors are those of
 	// others. They are neither watched nor cleaned up.
 	SelectedOnly bool
@@ -85,7 +85,7 @@ type Finalizer struct {
 
 // record is an object that needs a clean-up, or has had it.
 type record struct {
-	object  *watch.Object
+	object  *wire.Object
 	cleanup progress
 	// unprotected is when the object was found to be gone, or to terminate
 	// without the finalizer. From then on only this record knows of its clean-up.
@@ -179,7 +179,7 @@ func (f *Finalizer) Reconcile(
 	return f.options.Reconcile(ctx, r)
 }
 
-func isSameObject(a, b *watch.Object) bool { return b != nil && a.UID() == b.UID() }
+func isSameObject(a, b *wire.Object) bool { return b != nil && a.UID() == b.UID() }
 
 // add adds the finalizer, and skips the reconcile. The key is queued again by
 // the event of the patch, or by that of the change with which the patch
@@ -207,7 +207,7 @@ func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue
 // finalize handles a terminating object. A deletion cannot be undone, so a cache
 // that shows it is right.
 func (f *Finalizer) finalize(
-	ctx context.Context, r *controller.Reconcile, object *watch.Object,
+	ctx context.Context, r *controller.Reconcile, object *wire.Object,
 ) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
 	rec, known := f.recordOf(r.Key)
@@ -292,7 +292,7 @@ func (f *Finalizer) cleanUp(
 
 // patch changes the finalizers of an object, and tells Options.OnPatch.
 func (f *Finalizer) patch(
-	ctx context.Context, s *source, o *watch.Object, change func([]string) []string,
+	ctx context.Context, s *source, o *wire.Object, change func([]string) []string,
 ) error {
 	if f.options.OnPatch != nil {
 		patchEnded := f.options.OnPatch()
@@ -306,7 +306,7 @@ const maxConflicts = 10
 
 // remove removes the finalizer. The clean-up or other writers may have changed
 // the object, so after a conflict it fetches the object and tries again.
-func (f *Finalizer) remove(ctx context.Context, s *source, object *watch.Object) error {
+func (f *Finalizer) remove(ctx context.Context, s *source, object *wire.Object) error {
 	for tries := 1; ; tries++ {
 		err := f.patch(ctx, s, object, f.withoutNames)
 		if !errors.Is(err, errChanged) || tries == maxConflicts {
@@ -335,7 +335,7 @@ const (
 // successor is a new object of its name, or nil. The successor waits, because a
 // later clean-up might remove what belongs to it.
 func (f *Finalizer) cleanUpVanished(
-	ctx context.Context, r *controller.Reconcile, rec record, successor *watch.Object,
+	ctx context.Context, r *controller.Reconcile, rec record, successor *wire.Object,
 ) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
 

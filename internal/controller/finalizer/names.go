@@ -8,9 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // ValidateName returns an error for a name that no server accepts, or that
@@ -29,8 +29,8 @@ func ValidateName(name string) error {
 	return nil
 }
 
-func finalizersOf(o *watch.Object) ([]string, error) {
-	metadata, err := kube.As[metav1.PartialObjectMetadata](o)
+func finalizersOf(o *wire.Object) ([]string, error) {
+	metadata, err := codec.As[metav1.PartialObjectMetadata](o)
 	if err != nil {
 		return nil, err
 	}
@@ -42,14 +42,14 @@ func (f *Finalizer) isOwnName(name string) bool {
 }
 
 // isOn reports whether an object has the finalizer, under its name or a former one.
-func (f *Finalizer) isOn(o *watch.Object) bool {
+func (f *Finalizer) isOn(o *wire.Object) bool {
 	names, _ := finalizersOf(o) // patch reports the error
 	return slices.ContainsFunc(names, f.isOwnName)
 }
 
 // IsCurrent reports whether an object has the finalizer under its name, and
 // under no former one.
-func (f *Finalizer) IsCurrent(o *watch.Object) bool {
+func (f *Finalizer) IsCurrent(o *wire.Object) bool {
 	names, _ := finalizersOf(o) // patch reports the error
 	own := slices.DeleteFunc(names, func(name string) bool { return !f.isOwnName(name) })
 	return slices.Equal(own, []string{f.options.Name})
@@ -83,7 +83,7 @@ func (f *Finalizer) Needs(e informer.Event) bool {
 
 // needsPatch reports whether the finalizer has yet to be added to a living
 // object. It returns true if Options.Needed fails.
-func (f *Finalizer) needsPatch(o *watch.Object) bool {
+func (f *Finalizer) needsPatch(o *wire.Object) bool {
 	if f.IsCurrent(o) {
 		return false
 	}
@@ -93,7 +93,7 @@ func (f *Finalizer) needsPatch(o *watch.Object) bool {
 
 // isNeeded reports whether a living object should have the finalizer. An object
 // that has it under any name keeps it, whatever Options.Needed says.
-func (f *Finalizer) isNeeded(o *watch.Object) (bool, error) {
+func (f *Finalizer) isNeeded(o *wire.Object) (bool, error) {
 	if f.options.Needed == nil || f.isOn(o) {
 		return true, nil
 	}

@@ -156,7 +156,7 @@ func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) b
 
 	// The primary source may be ahead of this event, so its lack of the object
 	// proves nothing. Test the selectors on the event itself.
-	isOutdated := (*wire.Object)(e.New).Version().Older((*wire.Object)(rec.object).Version())
+	isOutdated := e.New.Version().Older(rec.object.Version())
 	selected, _ := f.sourceOf(k).selection.Selects(e.New)
 	if isOutdated || selected {
 		return false
@@ -166,7 +166,7 @@ func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) b
 
 // unselectedObject returns the metadata of an object that the selection lacks,
 // or nil.
-func (s *source) unselectedObject(k watch.Key) *watch.Object {
+func (s *source) unselectedObject(k watch.Key) *wire.Object {
 	if s.whole == nil {
 		return nil
 	}
@@ -182,7 +182,7 @@ var errChanged = errors.New("the object has changed")
 
 // patch changes the finalizers of exactly this version of an object. If the
 // server has another version, the error wraps errChanged.
-func (s *source) patch(ctx context.Context, o *watch.Object, change func([]string) []string) error {
+func (s *source) patch(ctx context.Context, o *wire.Object, change func([]string) []string) error {
 	names, err := finalizersOf(o)
 	if err != nil {
 		return err
@@ -242,7 +242,7 @@ func isKindMissing(err error) bool {
 // hasChanged reports whether the server confirms a newer state of an object, or
 // none. A webhook or a proxy can answer a patch like a conflict too, and then no
 // event follows.
-func (s *source) hasChanged(ctx context.Context, known *watch.Object) bool {
+func (s *source) hasChanged(ctx context.Context, known *wire.Object) bool {
 	current, err := s.fetch(ctx, known)
 	if err != nil {
 		return false
@@ -254,7 +254,7 @@ func (s *source) hasChanged(ctx context.Context, known *watch.Object) bool {
 // its name and UID. It lists by name, so that it needs no permission to get. It
 // fails while the server does not serve the kind, because the object may exist
 // all the same.
-func (s *source) fetch(ctx context.Context, known *watch.Object) (*watch.Object, error) {
+func (s *source) fetch(ctx context.Context, known *wire.Object) (*wire.Object, error) {
 	o := s.selection.Options()
 	o.Namespace = known.Key().Namespace
 	o.LabelSelector = ""

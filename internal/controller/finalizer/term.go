@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // TermBegins implements controller.TermListener. It records the objects that
@@ -68,7 +68,7 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 
 	// While the stores lack the namespace, the absence of the object means
 	// nothing, and only the record can tell.
-	var current *watch.Object
+	var current *wire.Object
 	isKnown := f.core.WithNamespace(k, func() { current = f.newestObject(k) })
 	if !isKnown {
 		return !rec.unprotected.IsZero()
@@ -82,7 +82,7 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 
 // OwesCleanup reports whether the wrapper remembers an object, and has not
 // completed its clean-up.
-func (f *Finalizer) OwesCleanup(k controller.Key, object *watch.Object) bool {
+func (f *Finalizer) OwesCleanup(k controller.Key, object *wire.Object) bool {
 	rec, exists := f.recordOf(k)
 	if !exists || rec.cleanup == done {
 		return false
@@ -137,7 +137,7 @@ func (f *Finalizer) TerminatingKeys() []controller.Key {
 
 // newestObject returns the selected object of a key, or else the metadata of an
 // unselected one, or nil.
-func (f *Finalizer) newestObject(k controller.Key) *watch.Object {
+func (f *Finalizer) newestObject(k controller.Key) *wire.Object {
 	if object := f.core.Object(k); object != nil {
 		return object
 	}

@@ -31,7 +31,7 @@ type Source struct {
 
 // state is the newest state of an object in the informers of a kind.
 type state struct {
-	object   *watch.Object // nil if no informer has one
+	object   *wire.Object // nil if no informer has one
 	informer *Source
 }
 
@@ -40,7 +40,7 @@ type state struct {
 // also hold the whole response to a write.
 func (s state) needsFetch() bool { return s.informer.Content != nil }
 
-func versionOf(o *watch.Object) wire.Version { return (*wire.Object)(o).Version() }
+func versionOf(o *wire.Object) wire.Version { return o.Version() }
 
 // newestState returns the newest state of an object in any of the informers.
 // Among equally new states, it prefers one that needs no request.
@@ -61,7 +61,7 @@ func newestState(informers []*Source, name watch.Key) (newest state) {
 
 // fetched is the content of an object.
 type fetched struct {
-	object *watch.Object
+	object *wire.Object
 	// asked is the version that the informer had before the request. The server
 	// may have sent a later one.
 	asked wire.Version
@@ -70,7 +70,7 @@ type fetched struct {
 // answers reports whether the content is at least as new as a stored object,
 // which may be nil. Versions that are no numbers have no order, so it only tests
 // for equality.
-func (f fetched) answers(stored *watch.Object) bool {
+func (f fetched) answers(stored *wire.Object) bool {
 	if stored == nil {
 		return false
 	}
@@ -89,17 +89,17 @@ type kept struct {
 // they may match it no longer. After an error the result is incomplete.
 func (k *Kind) Complete(
 	ctx context.Context, record Record, names []watch.Key, q *Query,
-) ([]*watch.Object, error) {
+) ([]*wire.Object, error) {
 	return k.completeFrom(ctx, k.options.Informers, record, names, q)
 }
 
 // completeFrom is Complete for some of the kind's informers.
 func (k *Kind) completeFrom(
 	ctx context.Context, informers []*Source, record Record, names []watch.Key, q *Query,
-) ([]*watch.Object, error) {
+) ([]*wire.Object, error) {
 	// First take what is in memory, and note which informer lacks the rest.
-	var whole []*watch.Object
-	lacking := map[*Source][]*watch.Object{}
+	var whole []*wire.Object
+	lacking := map[*Source][]*wire.Object{}
 	for _, name := range names {
 		s := newestState(informers, name)
 		if s.object == nil {
@@ -145,7 +145,7 @@ func (k *Kind) completeFrom(
 }
 
 // useKept returns the kept content of a stored object, or nil.
-func (k *Kind) useKept(record Record, stored *watch.Object) *watch.Object {
+func (k *Kind) useKept(record Record, stored *wire.Object) *wire.Object {
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
 	entry := k.kept[stored.Key()]

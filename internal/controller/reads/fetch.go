@@ -19,7 +19,7 @@ type plan struct {
 	informer      *Source
 	target        watch.Key // see listwatch.Narrow
 	labelSelector string
-	wanted        []*watch.Object // as the informer has them
+	wanted        []*wire.Object // as the informer has them
 }
 
 const (
@@ -36,14 +36,14 @@ const (
 //
 // For example, 20 wanted objects take one list if that would return at most
 // 1,000 objects, and otherwise 20 requests.
-func planFetches(i *Source, wanted []*watch.Object, q *Query) (plans []plan) {
+func planFetches(i *Source, wanted []*wire.Object, q *Query) (plans []plan) {
 	if len(wanted) <= fewObjects || q.Namespace != "" || i.Scope().IsAll() {
 		return planFetchesIn(i, wanted, q)
 	}
 
 	// Plan each namespace by itself. A list of all namespaces may be forbidden,
 	// or much larger than the scope.
-	byNamespace := map[string][]*watch.Object{}
+	byNamespace := map[string][]*wire.Object{}
 	for _, object := range wanted {
 		namespace := object.Key().Namespace
 		byNamespace[namespace] = append(byNamespace[namespace], object)
@@ -58,7 +58,7 @@ func planFetches(i *Source, wanted []*watch.Object, q *Query) (plans []plan) {
 
 // planFetchesIn is like planFetches, but may list all namespaces of the query at
 // once.
-func planFetchesIn(i *Source, wanted []*watch.Object, q *Query) (plans []plan) {
+func planFetchesIn(i *Source, wanted []*wire.Object, q *Query) (plans []plan) {
 	if len(wanted) > fewObjects && countListed(i, q) <= maxListedPerWanted*len(wanted) {
 		var selectors []string
 		for _, selector := range q.Selectors {
@@ -113,7 +113,7 @@ type request struct {
 	readers int // Tracker.mu guards it
 	cancel  context.CancelFunc
 	done    chan struct{} // closed when objects and err are set
-	objects map[watch.Key]*watch.Object
+	objects map[watch.Key]*wire.Object
 	err     error
 }
 
@@ -121,7 +121,7 @@ type request struct {
 // keeps them for the record.
 func (k *Kind) fetchShared(
 	ctx context.Context, record Record, p plan,
-) (map[watch.Key]*watch.Object, error) {
+) (map[watch.Key]*wire.Object, error) {
 	id := p.id()
 	r := k.join(ctx, id, p)
 
@@ -197,8 +197,8 @@ func (k *Kind) removeRequest(id requestID, r *request) {
 
 // fetch sends the request of a plan. The result has an entry for each wanted
 // object, which is nil if the server has not sent it.
-func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, error) {
-	objects := map[watch.Key]*watch.Object{}
+func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, error) {
+	objects := map[watch.Key]*wire.Object{}
 	for _, identity := range p.wanted {
 		objects[identity.Key()] = nil
 	}
@@ -208,7 +208,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*watch.Object, 
 	o.IdentityOnly = false
 	o.MetadataOnly = k.options.MetadataOnly
 	narrowed := listwatch.New(watched.Client(), watched.Kind(), o)
-	version, err := narrowed.Fetch(ctx, func(object *watch.Object) {
+	version, err := narrowed.Fetch(ctx, func(object *wire.Object) {
 		if _, isWanted := objects[object.Key()]; isWanted {
 			object = protocol.Clone(object)
 			objects[object.Key()] = object

@@ -8,8 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -34,8 +35,8 @@ func trackLists(t testing.TB, count int, calls *int, fields ...Field) *Kind {
 // update returns the event of an object with labels before and after it.
 func update(t testing.TB, before, after labels.Set) informer.Event {
 	t.Helper()
-	encode := func(set labels.Set) *watch.Object {
-		object, err := kube.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: set}})
+	encode := func(set labels.Set) *wire.Object {
+		object, err := codec.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: set}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +66,7 @@ func TestReadersOfChangedLists_findsTheListsThatAnObjectEntersOrLeaves(t *testin
 func TestReaders_callsAnIndexOnceAndAsksEachListOnce(t *testing.T) {
 	const lists = 100
 	var indexCalls, selectorCalls int
-	index := &Index{Name: "secret", Values: func(*watch.Object) ([]string, error) {
+	index := &Index{Name: "secret", Values: func(*wire.Object) ([]string, error) {
 		indexCalls++
 		return slices.Repeat([]string{"same"}, 50), nil
 	}}

@@ -4,7 +4,6 @@ import (
 	"maps"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // properties holds everything that a query can test in one state of an object.
@@ -20,15 +19,15 @@ type properties struct {
 
 // propertiesOf returns the properties of an object, which may be nil. The error
 // is that of an index.
-func propertiesOf(o *watch.Object, indexes []*Index) (p *properties, failure error) {
+func propertiesOf(o *wire.Object, indexes []*Index) (p *properties, failure error) {
 	if o == nil {
 		return nil, nil
 	}
 
 	p = &properties{
 		namespace: o.Key().Namespace,
-		owner:     o.OwnerUID(),
-		labels:    (*wire.Object)(o).Labels(),
+		owner:     o.Owner().UID,
+		labels:    o.Labels(),
 		fields:    map[Field]bool{},
 	}
 	for _, index := range indexes {

@@ -14,7 +14,6 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Query selects the objects of a list. They meet all of its terms. The zero
@@ -37,19 +36,19 @@ type Field struct {
 type Index struct {
 	Name   string
 	ID     string // its name in the stores of informers, which have other users too
-	Values func(*watch.Object) ([]string, error)
+	Values func(*wire.Object) ([]string, error)
 }
 
 // MatchesMetadata checks all terms but the Fields. It decodes nothing.
-func (q *Query) MatchesMetadata(o *watch.Object) bool {
+func (q *Query) MatchesMetadata(o *wire.Object) bool {
 	if q.Namespace != "" && o.Key().Namespace != q.Namespace {
 		return false
 	}
-	if q.Owner != "" && o.OwnerUID() != q.Owner {
+	if q.Owner != "" && o.Owner().UID != q.Owner {
 		return false
 	}
 	for _, selector := range q.Selectors {
-		if !selector.Matches((*wire.Object)(o).Labels()) {
+		if !selector.Matches(o.Labels()) {
 			return false
 		}
 	}
@@ -57,7 +56,7 @@ func (q *Query) MatchesMetadata(o *watch.Object) bool {
 }
 
 // Matches checks all terms. The error is that of an index.
-func (q *Query) Matches(o *watch.Object) (bool, error) {
+func (q *Query) Matches(o *wire.Object) (bool, error) {
 	if !q.MatchesMetadata(o) {
 		return false, nil
 	}
@@ -72,7 +71,7 @@ func (q *Query) Matches(o *watch.Object) (bool, error) {
 
 // Candidates returns the objects that the indexes of an informer find. They have
 // the values of all fields.
-func (q *Query) Candidates(i *factory.Shared) iter.Seq[*watch.Object] {
+func (q *Query) Candidates(i *factory.Shared) iter.Seq[*wire.Object] {
 	var terms []informer.Term
 	for _, f := range q.Fields {
 		terms = append(terms, informer.Term{Index: f.Index.ID, Values: []string{f.Value}})

@@ -9,15 +9,16 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
 // successOf returns a successful reconcile of a key that has an object.
 func successOf(name string) *controller.Reconcile {
-	return &controller.Reconcile{Key: controller.Key{Key: watch.Key{Name: name}}, Reconcile: observe.Reconcile{Object: new(watch.Object)}}
+	return &controller.Reconcile{Key: controller.Key{Key: watch.Key{Name: name}}, Reconcile: observe.Reconcile{Object: new(wire.Object)}}
 }
 
 func TestTracker_allocatesNothingForRepeatedReads(t *testing.T) {
@@ -73,7 +74,7 @@ func TestReaders_asksFewOfManyLists(t *testing.T) {
 			kind.RecordList(tracker.Begin(r.Key), &Query{Selectors: []labels.Selector{countingSelector{selector, &calls}}})
 			tracker.End(r)
 		}
-		object, err := kube.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: labels.Set{"app": "web", "site": "s7"}}})
+		object, err := codec.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: labels.Set{"app": "web", "site": "s7"}}})
 		if err != nil {
 			t.Fatal(err)
 		}

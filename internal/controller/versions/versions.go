@@ -6,6 +6,7 @@ package versions
 import (
 	"sync"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -14,7 +15,7 @@ import (
 // Store is the part of an observe.Controller that has its objects.
 type Store interface {
 	Objects(yield func(watch.Key) bool)
-	Object(watch.Key) (*watch.Object, bool)
+	Object(watch.Key) (*wire.Object, bool)
 }
 
 // Last has the object of each key's last reconcile. It is safe for concurrent use.
@@ -29,7 +30,7 @@ type Last struct {
 
 // version is the object of a key's last reconcile, or that of the first list.
 type version struct {
-	object *watch.Object
+	object *wire.Object
 	hasRun bool
 }
 
@@ -79,7 +80,7 @@ func (l *Last) State(k watch.Key) observe.State {
 // Advance records that a reconcile begins. It returns the current object, or
 // nil, and how that has changed since the last reconcile. The cause has no
 // times, and is zero if no change is known.
-func (l *Last) Advance(kind *kube.Kind, k watch.Key) (*watch.Object, observe.Cause) {
+func (l *Last) Advance(kind *kube.Kind, k watch.Key) (*wire.Object, observe.Cause) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 

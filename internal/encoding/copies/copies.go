@@ -12,12 +12,12 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Cache has the flat forms of objects. It has at most one for each object in
@@ -43,7 +43,7 @@ type table struct {
 }
 
 type key struct {
-	object weak.Pointer[watch.Object]
+	object weak.Pointer[wire.Object]
 	codec  *flat.Codec
 }
 
@@ -56,7 +56,7 @@ type entry struct {
 
 // Decode returns a new T, which the caller may modify. The result and the errors
 // are those of kind.Decode.
-func Decode[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
+func Decode[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 	result, err := DecodeAs(c, reflect.TypeFor[*T](), kind, object)
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func Decode[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 }
 
 // DecodeAs is like Decode for a pointer type that is known only at run time.
-func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
+func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
 	if object == nil {
 		return decode(pointer, kind, object)
 	}
@@ -74,7 +74,7 @@ func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *watch.Obje
 	}
 
 	// Only typed custom resources get a flat form.
-	isCustom := !kind.Protobuf && (*wire.Object)(object).Encoding() == wire.JSON
+	isCustom := !kind.Protobuf && object.Encoding() == wire.JSON
 	if !isCustom || !isTyped(pointer) {
 		return decode(pointer, kind, object)
 	}
@@ -100,9 +100,9 @@ func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *watch.Obje
 	return result, err
 }
 
-func decode(pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
+func decode(pointer reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
 	result := reflect.New(pointer.Elem()).Interface()
-	if err := kind.Decode(object, result); err != nil {
+	if err := codec.Decode(kind.GVK, object, result); err != nil {
 		return nil, err
 	}
 	return result, nil
@@ -110,7 +110,7 @@ func decode(pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, er
 
 // decodeView decodes a new copy of an object's view. It caches the plan, which
 // kube.Kind.Decode would make anew each time.
-func (c *Cache) decodeView(pointer reflect.Type, object *watch.Object) (any, error) {
+func (c *Cache) decodeView(pointer reflect.Type, object *wire.Object) (any, error) {
 	plan, isKnown := c.plans.Load(pointer)
 	if !isKnown {
 		made, err := view.New(pointer.Elem())
@@ -121,7 +121,7 @@ func (c *Cache) decodeView(pointer reflect.Type, object *watch.Object) (any, err
 	}
 
 	result := reflect.New(pointer.Elem()).Interface()
-	return result, plan.(*view.Plan).Decode((*wire.Object)(object), result)
+	return result, plan.(*view.Plan).Decode(object, result)
 }
 
 // isTyped reports whether a type points to one that embeds ObjectMeta. It is
@@ -140,7 +140,7 @@ func (c *Cache) makeTable() {
 
 // noteRead records a read of an object. It returns the object's key and entry,
 // and whether it has been read before.
-func (t *table) noteRead(object *watch.Object, pointer reflect.Type) (key, entry, bool) {
+func (t *table) noteRead(object *wire.Object, pointer reflect.Type) (key, entry, bool) {
 	k := key{object: weak.Make(object)}
 	t.mu.Lock()
 	defer t.mu.Unlock()

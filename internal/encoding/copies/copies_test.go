@@ -14,9 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 var sites = kube.Kind{GVK: schema.FromAPIVersionAndKind("example.com/v1", "Site")}
@@ -38,20 +38,20 @@ func (h *hosts) UnmarshalJSON(raw []byte) error {
 	return json.Unmarshal(raw, (*[]string)(h))
 }
 
-func newSite(t *testing.T, fields string) *watch.Object {
+func newSite(t *testing.T, fields string) *wire.Object {
 	t.Helper()
 	object, err := wire.NewObject(wire.JSON, []byte(`{"metadata": {"name": "a", "labels": {"app": "web"}}, `+fields+`}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return (*watch.Object)(object)
+	return object
 }
 
 // readOften compares reads with kind.Decode, and returns how many of them have decoded the JSON.
-func readOften[T any](t *testing.T, c *Cache, object *watch.Object, change func(*T)) int64 {
+func readOften[T any](t *testing.T, c *Cache, object *wire.Object, change func(*T)) int64 {
 	t.Helper()
 	want := new(T)
-	wantErr := sites.Decode(object, want)
+	wantErr := codec.Decode(sites.GVK, object, want)
 	if wantErr != nil {
 		want = nil
 	}
@@ -86,7 +86,7 @@ func TestDecode_decodesAVersionOnlyTwice(t *testing.T) {
 
 func TestDecode_keepsTypesAndVersionsApart(t *testing.T) {
 	var c Cache
-	for _, object := range []*watch.Object{newSite(t, `"hosts": ["a"]`), newSite(t, `"hosts": ["b"]`)} {
+	for _, object := range []*wire.Object{newSite(t, `"hosts": ["a"]`), newSite(t, `"hosts": ["b"]`)} {
 		readOften(t, &c, object, func(*site) {})
 		readOften(t, &c, object, func(*metav1.PartialObjectMetadata) {})
 		readOften(t, &c, object, func(*unstructured.Unstructured) {})

@@ -5,15 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gocampus/hark/kube"
-
 	corev1 "k8s.io/api/core/v1"
 	quantity "k8s.io/apimachinery/pkg/api/resource"
 	v1 "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // decoded makes the compiler allocate the pods on the heap.
@@ -34,7 +32,7 @@ func BenchmarkGet(b *testing.B) {
 	b.Run("hot/hark", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := get[corev1.Pod](&views, podKind, (*watch.Object)(object)); err != nil {
+			if _, err := get[corev1.Pod](&views, podKind, object); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -59,7 +57,7 @@ func BenchmarkGet(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			if _, err := get[corev1.Pod](&views, podKind, (*watch.Object)(again)); err != nil {
+			if _, err := get[corev1.Pod](&views, podKind, again); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -67,7 +65,7 @@ func BenchmarkGet(b *testing.B) {
 	b.Run("cold/hark-as", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := kube.As[corev1.Pod]((*watch.Object)(object)); err != nil {
+			if _, err := codec.As[corev1.Pod](object); err != nil {
 				b.Fatal(err)
 			}
 		}

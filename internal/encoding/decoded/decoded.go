@@ -10,11 +10,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/copies"
 	"github.com/gocampus/hark/internal/encoding/view"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Cache has the Values of several kinds and Go types. The zero value is ready to
@@ -53,9 +54,9 @@ func valuesOf[T any](c *Cache, gvk schema.GroupVersionKind) *Values {
 	}
 }
 
-func decode[T any](kind *kube.Kind, object *watch.Object) (any, error) {
+func decode[T any](kind *kube.Kind, object *wire.Object) (any, error) {
 	result := new(T)
-	return result, kind.Decode(object, result)
+	return result, codec.Decode(kind.GVK, object, result)
 }
 
 var errNoObject = errors.New("decode: there is no object")
@@ -73,7 +74,7 @@ const (
 // Read decodes an object for a Get or a List. listLength is the number of objects
 // that the reader gets, or NoList. Read returns the errors of kube.Kind.Decode.
 func Read[T any](
-	c *Cache, kind kube.Kind, object *watch.Object, access Access, listLength int,
+	c *Cache, kind kube.Kind, object *wire.Object, access Access, listLength int,
 ) (*T, error) {
 	if object == nil {
 		return nil, errNoObject
@@ -88,7 +89,7 @@ func Read[T any](
 	}
 
 	// Values does not accept a borrowed object. Clone copies only those.
-	decodeT := func(o *watch.Object) (any, error) { return decode[T](&kind, o) }
+	decodeT := func(o *wire.Object) (any, error) { return decode[T](&kind, o) }
 	value, err := valuesOf[T](c, kind.GVK).Read(protocol.Clone(object), listLength, decodeT)
 	result, _ := value.(*T)
 	return result, err
@@ -96,7 +97,7 @@ func Read[T any](
 
 // Borrow calls read with a shared value that is valid only during the call. After
 // that, the next Read with ReadWrite may get it.
-func Borrow[T any](c *Cache, kind kube.Kind, object *watch.Object, read func(*T) error) error {
+func Borrow[T any](c *Cache, kind kube.Kind, object *wire.Object, read func(*T) error) error {
 	if object == nil {
 		return errNoObject
 	}
@@ -104,7 +105,7 @@ func Borrow[T any](c *Cache, kind kube.Kind, object *watch.Object, read func(*T)
 		return read(kept)
 	}
 
-	decodeT := func(o *watch.Object) (any, error) { return decode[T](&kind, o) }
+	decodeT := func(o *wire.Object) (any, error) { return decode[T](&kind, o) }
 	return valuesOf[T](c, kind.GVK).Borrow(protocol.Clone(object), decodeT, func(value any) error {
 		return read(value.(*T))
 	})
@@ -112,7 +113,7 @@ func Borrow[T any](c *Cache, kind kube.Kind, object *watch.Object, read func(*T)
 
 // take returns a T that the caller may modify. That is the value of an earlier
 // Borrow, if nobody reads it any more.
-func take[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
+func take[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 	if unread := valuesOf[T](c, kind.GVK).Take(object); unread != nil {
 		return unread.(*T), nil
 	}
@@ -121,6 +122,6 @@ func take[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
 
 // Copy is like Read with ReadWrite, for a pointer type that is known only at run
 // time.
-func (c *Cache) Copy(pointer reflect.Type, kind kube.Kind, object *watch.Object) (any, error) {
+func (c *Cache) Copy(pointer reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
 	return copies.DecodeAs(&c.copies, pointer, kind, object)
 }

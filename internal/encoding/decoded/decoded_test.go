@@ -18,20 +18,20 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // views is the cache of the tests.
 var views Cache
 
-func get[T any](c *Cache, kind kube.Kind, object *watch.Object) (*T, error) {
+func get[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 	return Read[T](c, kind, object, ReadOnly, NoList)
 }
 
 // mustView fails the test if view returns an error.
-func mustView[T any](t testing.TB, view func(*watch.Object) (*T, error), object *watch.Object) *T {
+func mustView[T any](t testing.TB, view func(*wire.Object) (*T, error), object *wire.Object) *T {
 	t.Helper()
 	result, err := view(object)
 	if err != nil {
@@ -41,7 +41,7 @@ func mustView[T any](t testing.TB, view func(*watch.Object) (*T, error), object 
 }
 
 // viewOfPod is Get with the kind of pods.
-func viewOfPod[T any](object *watch.Object) (*T, error) { return get[T](&views, podKind, object) }
+func viewOfPod[T any](object *wire.Object) (*T, error) { return get[T](&views, podKind, object) }
 
 // collected runs the garbage collector until done returns true.
 func collected(t *testing.T, what string, done func() bool) {
@@ -56,7 +56,7 @@ func collected(t *testing.T, what string, done func() bool) {
 }
 
 func TestRead_returnsOneSharedResultEqualToAs(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *watch.Object) {
+	inBoth(t, func(t *testing.T, kept *wire.Object) {
 		first := mustView(t, viewOfPod[corev1.Pod], kept)
 		if diff := cmp.Diff(first, wantPod()); diff != "" {
 			t.Errorf("Get (-got +want):\n%s", diff)
@@ -64,7 +64,7 @@ func TestRead_returnsOneSharedResultEqualToAs(t *testing.T) {
 		if second := mustView(t, viewOfPod[corev1.Pod], kept); second != first {
 			t.Error("a second Get decoded again while the first result was held")
 		}
-		owned, err := kube.As[corev1.Pod](kept)
+		owned, err := codec.As[corev1.Pod](kept)
 		if err != nil || owned == first {
 			t.Errorf("As = the shared result, %v; want one of its own", err)
 		}
@@ -73,7 +73,7 @@ func TestRead_returnsOneSharedResultEqualToAs(t *testing.T) {
 }
 
 func TestRead_keepsAResultForEachType(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *watch.Object) {
+	inBoth(t, func(t *testing.T, kept *wire.Object) {
 		for range 2 { // the second time the shared results exist
 			pod := mustView(t, viewOfPod[corev1.Pod], kept)
 			tree := mustView(t, viewOfPod[unstructured.Unstructured], kept)
@@ -224,7 +224,7 @@ func TestRead_ofABorrowedObjectStaysValid(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pods = append(pods, mustView(t, viewOfPod[corev1.Pod], (*watch.Object)(next)))
+		pods = append(pods, mustView(t, viewOfPod[corev1.Pod], next))
 	}
 	if pods[0].Name != "a" || pods[1].Name != "b" {
 		t.Errorf("the names are %s and %s; want a and b", pods[0].Name, pods[1].Name)
@@ -235,7 +235,7 @@ func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection frees the recent values
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	take := func() *corev1.Pod {
-		return mustView(t, func(o *watch.Object) (*corev1.Pod, error) { return take[corev1.Pod](&views, podKind, o) }, kept)
+		return mustView(t, func(o *wire.Object) (*corev1.Pod, error) { return take[corev1.Pod](&views, podKind, o) }, kept)
 	}
 	var borrowed *corev1.Pod
 	err := Borrow(&views, podKind, kept, func(p *corev1.Pod) error {
@@ -275,7 +275,7 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 			values := NewValues(reflect.TypeFor[*corev1.Pod]())
 			stored := object(t, wire.Protobuf, pod("a", "7"))
 			var got []byte
-			decode := func(*watch.Object) (any, error) {
+			decode := func(*wire.Object) (any, error) {
 				got[len(got)-1] = 'D'
 				return new(corev1.Pod), nil
 			}
@@ -287,7 +287,7 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 					time.Sleep(pause)
 				case step == "update":
 					next := object(t, wire.Protobuf, pod("a", "8"))
-					arrived, _ := values.Share(next, func(*watch.Object) (any, error) { return new(corev1.Pod), nil })
+					arrived, _ := values.Share(next, func(*wire.Object) (any, error) { return new(corev1.Pod), nil })
 					values.PassOn(stored, next)
 					runtime.KeepAlive(arrived)
 					stored = next
@@ -344,7 +344,7 @@ func TestPassOn_freesTheValueOfAnOldObjectThatLivesOn(t *testing.T) {
 		values := NewValues(reflect.TypeFor[*corev1.Pod]())
 		old := object(t, wire.Protobuf, pod("a", "7"))
 		for range 2 {
-			_, _ = values.Read(old, longList, func(*watch.Object) (any, error) { return new(corev1.Pod), nil })
+			_, _ = values.Read(old, longList, func(*wire.Object) (any, error) { return new(corev1.Pod), nil })
 		}
 
 		values.PassOn(old, object(t, wire.Protobuf, pod("a", "8")))

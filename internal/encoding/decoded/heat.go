@@ -4,7 +4,7 @@ import (
 	"time"
 	"weak"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // This file decides which values are kept although nobody holds them. That
@@ -72,7 +72,7 @@ func (h *heat) noteKeptRead(listLength int) {
 
 // PassOn keeps the value of a new version if that of the old one is kept. The
 // lists that have made an object hot will return its new version too.
-func (v *Values) PassOn(old, next *watch.Object) {
+func (v *Values) PassOn(old, next *wire.Object) {
 	s := v.lockSlot(old)
 	if s == nil {
 		return

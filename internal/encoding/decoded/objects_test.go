@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 var (
@@ -29,7 +28,7 @@ func pod(name, version string) *corev1.Pod {
 }
 
 // object returns an encoded object.
-func object(t testing.TB, encoding wire.Encoding, o interface{ Marshal() ([]byte, error) }) *watch.Object {
+func object(t testing.TB, encoding wire.Encoding, o interface{ Marshal() ([]byte, error) }) *wire.Object {
 	t.Helper()
 	raw, err := o.Marshal()
 	if encoding == wire.JSON {
@@ -41,17 +40,17 @@ func object(t testing.TB, encoding wire.Encoding, o interface{ Marshal() ([]byte
 	return keep(t, encoding, raw)
 }
 
-func keep(t testing.TB, encoding wire.Encoding, raw []byte) *watch.Object {
+func keep(t testing.TB, encoding wire.Encoding, raw []byte) *wire.Object {
 	t.Helper()
 	kept, err := wire.NewObject(encoding, raw)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return (*watch.Object)(kept)
+	return kept
 }
 
 // inBoth runs a test on a pod in each encoding.
-func inBoth(t *testing.T, f func(t *testing.T, pod *watch.Object)) {
+func inBoth(t *testing.T, f func(t *testing.T, pod *wire.Object)) {
 	for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
 		t.Run(encoding.String(), func(t *testing.T) { f(t, object(t, encoding, pod("a", "7"))) })
 	}

@@ -10,7 +10,6 @@ import (
 	"weak"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // Values shares the decoded values of one kind in one Go type.
@@ -65,12 +64,12 @@ type slotState struct {
 }
 
 // DecodeFunc returns a new value for an object.
-type DecodeFunc func(*watch.Object) (any, error)
+type DecodeFunc func(*wire.Object) (any, error)
 
 // Read returns the shared value of an object to a reader, and keeps it if the
 // object is hot. listLength is the number of objects that the reader gets, or
 // NoList. The error is that of decode.
-func (v *Values) Read(object *watch.Object, listLength int, decode DecodeFunc) (any, error) {
+func (v *Values) Read(object *wire.Object, listLength int, decode DecodeFunc) (any, error) {
 	s, value, wasDecoded, err := v.lockWithValue(object, decode)
 	if err != nil {
 		return nil, err
@@ -95,7 +94,7 @@ func (v *Values) Read(object *watch.Object, listLength int, decode DecodeFunc) (
 
 // Share is like Read for a handler or an index function. It never makes an
 // object hot.
-func (v *Values) Share(object *watch.Object, decode DecodeFunc) (any, error) {
+func (v *Values) Share(object *wire.Object, decode DecodeFunc) (any, error) {
 	s, value, _, err := v.lockWithValue(object, decode)
 	if err != nil {
 		return nil, err
@@ -108,7 +107,7 @@ func (v *Values) Share(object *watch.Object, decode DecodeFunc) (any, error) {
 
 // Borrow is like Share, but the value is valid only during the call of use. So
 // Take may give it away afterwards.
-func (v *Values) Borrow(object *watch.Object, decode DecodeFunc, use func(any) error) error {
+func (v *Values) Borrow(object *wire.Object, decode DecodeFunc, use func(any) error) error {
 	s, value, _, err := v.lockWithValue(object, decode)
 	if err != nil {
 		return err
@@ -126,7 +125,7 @@ func (v *Values) Borrow(object *watch.Object, decode DecodeFunc, use func(any) e
 }
 
 // Peek returns the shared value of an object if there is one, or else nil.
-func (v *Values) Peek(object *watch.Object) any {
+func (v *Values) Peek(object *wire.Object) any {
 	s := v.lockSlot(object)
 	if s == nil {
 		return nil
@@ -138,7 +137,7 @@ func (v *Values) Peek(object *watch.Object) any {
 }
 
 // Take returns a value that nobody else has, or nil. The caller may modify it.
-func (v *Values) Take(object *watch.Object) any {
+func (v *Values) Take(object *wire.Object) any {
 	s := v.lockSlot(object)
 	if s == nil {
 		return nil
@@ -156,7 +155,7 @@ func (v *Values) Take(object *watch.Object) any {
 // lockWithValue returns the locked slot of an object and its value, which it
 // decodes if necessary. After an error nothing is locked.
 func (v *Values) lockWithValue(
-	object *watch.Object, decode DecodeFunc,
+	object *wire.Object, decode DecodeFunc,
 ) (s *slot, value any, wasDecoded bool, err error) {
 	s = v.lockSlot(object)
 	if s == nil {
@@ -199,14 +198,14 @@ func (v *Values) valueIn(s *slot) any {
 }
 
 // lockSlot returns the locked slot of an object, or nil if it has none yet.
-func (v *Values) lockSlot(object *watch.Object) *slot {
+func (v *Values) lockSlot(object *wire.Object) *slot {
 	return lockFirst(object, func(s *slot) bool { return s.owner == v.self })
 }
 
 // lockFirst locks and returns the first slot of an object that matches, or
 // returns nil. It calls matches with the slot locked.
-func lockFirst(object *watch.Object, matches func(*slot) bool) *slot {
-	s, _ := (*wire.Object)(object).Decoded().Load().(*slot)
+func lockFirst(object *wire.Object, matches func(*slot) bool) *slot {
+	s, _ := object.Decoded().Load().(*slot)
 	for ; s != nil; s = s.next {
 		s.mu.Lock()
 		if matches(s) {
@@ -218,7 +217,7 @@ func lockFirst(object *watch.Object, matches func(*slot) bool) *slot {
 }
 
 // addSlot is like lockSlot, but adds a slot that is missing.
-func (v *Values) addSlot(object *watch.Object) *slot {
+func (v *Values) addSlot(object *wire.Object) *slot {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
@@ -237,7 +236,7 @@ func (v *Values) addSlot(object *watch.Object) *slot {
 	// v.mu does not keep other Values from adding their slots to the same list.
 	s := &slot{owner: v.self}
 	s.mu.Lock()
-	list := (*wire.Object)(object).Decoded()
+	list := object.Decoded()
 	for {
 		first := list.Load()
 		s.next, _ = first.(*slot)

@@ -69,7 +69,7 @@ func (s *replicaStore) putPod(t *testing.T, pod *corev1.Pod, isSecret bool) *wir
 	return s.put(whole)
 }
 
-func replicaOf(o *wire.Object) *replica { return Kept[replica]((*watch.Object)(o)) }
+func replicaOf(o *wire.Object) *replica { return Kept[replica](o) }
 
 func isSameMap(a, b any) bool { return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() }
 

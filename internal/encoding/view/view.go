@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // Marker marks a struct as a view of the kind K. kube.View embeds it. It adds
@@ -127,17 +126,17 @@ func (p *Plan) Decode(object *wire.Object, into any) error {
 
 // Kept returns the view that Apply attached to an object. All readers share it.
 // The result is nil if object is nil, or has no view of type T.
-func Kept[T any](object *watch.Object) *T {
+func Kept[T any](object *wire.Object) *T {
 	kept, _ := KeptValue(object).(*T)
 	return kept
 }
 
 // KeptValue is like Kept for a view of any type.
-func KeptValue(object *watch.Object) any {
+func KeptValue(object *wire.Object) any {
 	if object == nil {
 		return nil
 	}
-	value := (*wire.Object)(object).View()
+	value := object.View()
 	if q, hasQuantity := value.(withQuantity); hasQuantity {
 		return q.Value
 	}
@@ -146,12 +145,12 @@ func KeptValue(object *watch.Object) any {
 
 // Unchanged reports whether two states of an object have equal views. It is
 // false if one is nil or has no view.
-func Unchanged(old, new *watch.Object) bool {
+func Unchanged(old, new *wire.Object) bool {
 	if old == nil || new == nil {
 		return false
 	}
-	before := comparableView((*wire.Object)(old))
-	after := comparableView((*wire.Object)(new))
+	before := comparableView(old)
+	after := comparableView(new)
 	return before != nil && reflect.DeepEqual(before, after)
 }
 

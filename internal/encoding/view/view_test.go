@@ -20,7 +20,6 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/randtest"
-	"github.com/gocampus/hark/watch"
 )
 
 // randomPart returns a type that has some of the fields of t, in the ways that a view may.
@@ -143,9 +142,9 @@ func TestUnchanged_ignoresWhatAQuantityWritesToItself(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	withLimit := func(limit string) *watch.Object {
+	withLimit := func(limit string) *wire.Object {
 		raw := []byte(`{"metadata":{"name":"a"},"spec":{"volumes":[{"emptyDir":{"sizeLimit":"` + limit + `"}}]}}`)
-		return (*watch.Object)(plan.Apply(mustObject(t, wire.JSON, raw, nil)))
+		return plan.Apply(mustObject(t, wire.JSON, raw, nil))
 	}
 	old := withLimit("1.5Gi")
 	t.Log(Kept[sized](old).Spec.Volumes[0].EmptyDir.SizeLimit.String())
@@ -163,14 +162,14 @@ func (p *parsed) UnmarshalText(text []byte) error {
 }
 
 // applyToSpec returns an object with a view of its spec.
-func applyToSpec[T any](t *testing.T, spec string) *watch.Object {
+func applyToSpec[T any](t *testing.T, spec string) *wire.Object {
 	t.Helper()
 	plan, err := New(reflect.TypeFor[withoutType[T]]())
 	if err != nil {
 		t.Fatal(err)
 	}
 	raw := []byte(`{"metadata":{"name":"a"},"spec":` + spec + `}`)
-	return (*watch.Object)(plan.Apply(mustObject(t, wire.JSON, raw, nil)))
+	return plan.Apply(mustObject(t, wire.JSON, raw, nil))
 }
 
 func TestUnchanged_seesAPrivateFieldBesideAQuantity(t *testing.T) {

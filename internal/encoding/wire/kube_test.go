@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // protoMarshaler is implemented by the API's generated types.
@@ -104,7 +104,7 @@ func encoded(tb testing.TB, encoding Encoding, object protoMarshaler) []byte {
 
 // scanned has the results of a scan.
 type scanned struct {
-	Key                  key.Key
+	Key                  watch.Key
 	UID, ResourceVersion string
 	Deleting             bool
 	Owner                Owner
@@ -119,7 +119,7 @@ func scanMeta(encoding Encoding, raw []byte) (scanned, error) {
 // metaOf returns the expected result of a scan, from decoded metadata.
 func metaOf(object metav1.Object) scanned {
 	m := scanned{
-		Key: key.Key{Namespace: object.GetNamespace(), Name: object.GetName()}, UID: string(object.GetUID()),
+		Key: watch.Key{Namespace: object.GetNamespace(), Name: object.GetName()}, UID: string(object.GetUID()),
 		ResourceVersion: object.GetResourceVersion(), Deleting: !object.GetDeletionTimestamp().IsZero(),
 	}
 	if owner := metav1.GetControllerOf(object); owner != nil {

@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 func TestWatchReader_skipsAFrameOverTheLimit(t *testing.T) {
@@ -31,7 +31,7 @@ func TestWatchReader_skipsAFrameOverTheLimit(t *testing.T) {
 			_, err := r.Next()
 			checkError(t, name, err, len(good), true, fmt.Sprintf("frame of %d bytes is longer than the limit of %d", size, size-1))
 			if e := next(t, r); e.Object.Key().Name != "a" {
-				t.Errorf("%s: after it %v; want a", name, key.Key(e.Object.Key()))
+				t.Errorf("%s: after it %v; want a", name, watch.Key(e.Object.Key()))
 			}
 			if _, err := r.Next(); err != io.EOF {
 				t.Errorf("%s: at the end %v; want io.EOF", name, err)

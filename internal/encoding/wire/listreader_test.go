@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // readList returns all items and the final error. For an invalid item it adds the text of its error.
@@ -30,7 +30,7 @@ func readList(r *ListReader) (items []string, err error) {
 		if err != nil {
 			return items, err
 		}
-		items = append(items, fmt.Sprintf("%s %+v %q", key.Key(o.Key()), o.Owner(), o.AppendBytes(nil)))
+		items = append(items, fmt.Sprintf("%s %+v %q", watch.Key(o.Key()), o.Owner(), o.AppendBytes(nil)))
 	}
 }
 

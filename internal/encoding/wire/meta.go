@@ -3,7 +3,7 @@ package wire
 import (
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // Owner is a controlling owner reference.
@@ -12,7 +12,7 @@ type Owner struct{ APIVersion, Kind, Name, UID string }
 // scannedMeta receives the metadata that a scan reads. Its strings are slices of
 // the scanned bytes.
 type scannedMeta struct {
-	key             key.Key
+	key             watch.Key
 	uid             string
 	resourceVersion string
 	deleting        bool

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // Object is one version of one object, as the server sent it. It is immutable.
@@ -153,10 +153,9 @@ func (o *Object) MarkSecret() { o.secret = true }
 // the object is shared.
 func (o *Object) MarkText() { o.text = true }
 
-// Key returns the namespace and name. Its type has no name, so it is assignable to
-// watch.Key, which this package cannot import. Convert it before you print it.
-func (o *Object) Key() struct{ Namespace, Name string } {
-	return key.Key{Namespace: o.identity[:o.nameAt], Name: o.identity[o.nameAt:o.uidAt]}
+// Key returns the namespace and name.
+func (o *Object) Key() watch.Key {
+	return watch.Key{Namespace: o.identity[:o.nameAt], Name: o.identity[o.nameAt:o.uidAt]}
 }
 
 // UID returns metadata.uid.
@@ -199,7 +198,7 @@ func (o *Object) Deleting() bool { return o.deleting }
 func (o *Object) Encoding() Encoding { return o.encoding }
 
 // String returns the key and the version, and no content, which may be secret.
-func (o *Object) String() string { return key.Key(o.Key()).String() + "@" + o.version.String() }
+func (o *Object) String() string { return o.Key().String() + "@" + o.version.String() }
 
 // Equal reports whether two objects have the same bytes.
 func (o *Object) Equal(other *Object) (equal bool) {

@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kubejson "k8s.io/apimachinery/pkg/util/json"
 
-	"github.com/gocampus/hark/internal/key"
 	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/watch"
 )
 
 // random writes JSON objects with the members that Scan reads. They have right and wrong types,
@@ -217,7 +217,7 @@ func TestReaders_agreeWithADecoderOnRandomJSON(t *testing.T) {
 			}
 			for _, o := range []*Object{e.Object, item} {
 				if o.Key() != want.Key() || o.UID() != want.UID() || o.Deleting() != want.Deleting() || string(o.AppendBytes(nil)) != string(kept) {
-					t.Fatalf("object %d of %q = %s %q; want %s %q", i, docs, key.Key(o.Key()), o.AppendBytes(nil), key.Key(want.Key()), kept)
+					t.Fatalf("object %d of %q = %s %q; want %s %q", i, docs, watch.Key(o.Key()), o.AppendBytes(nil), watch.Key(want.Key()), kept)
 				}
 			}
 		}

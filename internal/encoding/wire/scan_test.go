@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	kubejson "k8s.io/apimachinery/pkg/util/json"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 func nested(depth int) string {
@@ -31,24 +31,24 @@ func TestScan_readsUnusualJSON(t *testing.T) {
 		{`{"metadata":null}`, scanned{}},
 		{nested(maxDepth), scanned{}},
 		// Null does not change scalars. It clears pointers, maps and slices.
-		{`{"metadata":{"name":"a","name":null}}`, scanned{Key: key.Key{Name: "a"}}},
-		{`{"metadata":{"name":"a"},"metadata":null}`, scanned{Key: key.Key{Name: "a"}}},
+		{`{"metadata":{"name":"a","name":null}}`, scanned{Key: watch.Key{Name: "a"}}},
+		{`{"metadata":{"name":"a"},"metadata":null}`, scanned{Key: watch.Key{Name: "a"}}},
 		{`{"metadata":{"deletionTimestamp":"2026-05-28T20:26:47Z","deletionTimestamp":null}}`, scanned{}},
 		{`{"metadata":{"ownerReferences":[{"name":"o","controller":true}],"ownerReferences":null}}`, scanned{}},
 		{`{"metadata":{"ownerReferences":[null,{"controller":null},{"name":"o","controller":true}]}}`, scanned{Owner: Owner{Name: "o"}}},
 		// Repeated objects are merged.
-		{`{"metadata":{"name":"a","uid":"u"},"metadata":{"name":"b"}}`, scanned{Key: key.Key{Name: "b"}, UID: "u"}},
+		{`{"metadata":{"name":"a","uid":"u"},"metadata":{"name":"b"}}`, scanned{Key: watch.Key{Name: "b"}, UID: "u"}},
 		// The first controlling owner counts.
 		{`{"metadata":{"ownerReferences":[{"controller":true},{"name":"o","controller":true}]}}`, scanned{}},
 		{`{"metadata":{"ownerReferences":[{"name":"n","controller":true,"controller":false},{"name":"o","controller":true}]}}`, scanned{Owner: Owner{Name: "o"}}},
 		// Keys are case-sensitive, and may be escaped.
 		{`{"Metadata":{"name":"x"},"metadata":{"Name":"y"}}`, scanned{}},
-		{`{"metad\u0061ta":{"\u006eame":"a"}}`, scanned{Key: key.Key{Name: "a"}}},
+		{`{"metad\u0061ta":{"\u006eame":"a"}}`, scanned{Key: watch.Key{Name: "a"}}},
 		// Strings.
-		{`{"metadata":{"name":"\"\\\/\b\f\n\r\tä\u00e4\u4F60\ud83d\ude00"}}`, scanned{Key: key.Key{Name: "\"\\/\b\f\n\r\tää你😀"}}},
+		{`{"metadata":{"name":"\"\\\/\b\f\n\r\tä\u00e4\u4F60\ud83d\ude00"}}`, scanned{Key: watch.Key{Name: "\"\\/\b\f\n\r\tää你😀"}}},
 		{`{"metadata":{"name":"\ud83d","uid":"\ude00\ud83d\u0061","namespace":"\ud83d\ud83d\ude00"}}`,
-			scanned{Key: key.Key{Namespace: "\ufffd😀", Name: "\ufffd"}, UID: "\ufffd\ufffda"}},
-		{"{\"metadata\":{\"name\":\"a\xffb\xc3\"}}", scanned{Key: key.Key{Name: "a\ufffdb\ufffd"}}},
+			scanned{Key: watch.Key{Namespace: "\ufffd😀", Name: "\ufffd"}, UID: "\ufffd\ufffda"}},
+		{"{\"metadata\":{\"name\":\"a\xffb\xc3\"}}", scanned{Key: watch.Key{Name: "a\ufffdb\ufffd"}}},
 		{`{"metadata":{"deletionTimestamp":"2026-05-28T22:26:47+02:00"}}`, scanned{Deleting: true}},
 		// Members that Scan does not read may have any type.
 		{`{"kind":7,"metadata":{"annotations":[],"creationTimestamp":{},"finalizers":[0.1e-2,-0E+10,5E0],"selfLink":true},"spec":"x"}`, scanned{}},
@@ -163,11 +163,11 @@ func TestScan_readsUnusualProtobuf(t *testing.T) {
 		want scanned
 	}{
 		{"nothing", nil, scanned{}},
-		{"metadata in two parts", fields{}.add(1, name("a").add(metaUID, []byte("u"))).add(1, name("b")), scanned{Key: key.Key{Name: "b"}, UID: "u"}},
+		{"metadata in two parts", fields{}.add(1, name("a").add(metaUID, []byte("u"))).add(1, name("b")), scanned{Key: watch.Key{Name: "b"}, UID: "u"}},
 		{"the last scalar counts, also when empty", fields{}.add(1, append(name("a"), name("")...)), scanned{}},
 		{"a bool of more than one bit", fields{}.add(1, fields{}.add(metaOwnerReferences, fields{}.addVarint(ownerController, 2).add(ownerName, []byte("o")))), scanned{Owner: Owner{Name: "o"}}},
-		{"a group", append(group, fields{}.add(1, name("a"))...), scanned{Key: key.Key{Name: "a"}}},
-		{"an empty deletionTimestamp", fields{}.add(1, name("a").add(metaDeletionTimestamp, nil)), scanned{Key: key.Key{Name: "a"}}},
+		{"a group", append(group, fields{}.add(1, name("a"))...), scanned{Key: watch.Key{Name: "a"}}},
+		{"an empty deletionTimestamp", fields{}.add(1, name("a").add(metaDeletionTimestamp, nil)), scanned{Key: watch.Key{Name: "a"}}},
 		{"the first controlling owner", fields{}.add(1, fields{}.add(metaOwnerReferences, owner(""))).
 			add(1, fields{}.add(metaOwnerReferences, owner("o"))), scanned{}},
 	} {

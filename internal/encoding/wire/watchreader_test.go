@@ -15,7 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 func bookmark(resourceVersion string, annotations map[string]string) *corev1.Pod {
@@ -218,7 +218,7 @@ func readAll(r *WatchReader) (events []string, err error) {
 		}
 		text := fmt.Sprintf("%s rv=%s end=%v", e.Type, e.ResourceVersion, e.InitialEventsEnd)
 		if e.Object != nil {
-			text += fmt.Sprintf(" %s %+v %q", key.Key(e.Object.Key()), e.Object.Owner(), e.Object.AppendBytes(nil))
+			text += fmt.Sprintf(" %s %+v %q", watch.Key(e.Object.Key()), e.Object.Owner(), e.Object.AppendBytes(nil))
 		}
 		text += string(e.Status)
 		events = append(events, text)

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
@@ -126,7 +127,7 @@ func TestDecode_setsTheKindOfAnOwnStruct(t *testing.T) {
 	})}, kube.Options{}), podKind, o),
 
 		protocol.ListOptions{})
-	if err := podKind.Decode(listed[0], &own); err != nil || own.GroupVersionKind() != podKind.GVK {
+	if err := codec.Decode(podKind.GVK, listed[0], &own); err != nil || own.GroupVersionKind() != podKind.GVK {
 		t.Errorf("Decode = %+v, %v", own, err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -17,8 +19,8 @@ import (
 // IdentityOf returns the part of an object that kube.SourceOptions.IdentityOnly
 // keeps. It shares no memory with the object. The error is a *watch.Error of
 // the type ErrorBadObject.
-func IdentityOf(object *watch.Object) (*watch.Object, error) {
-	whole, err := kube.As[metav1.PartialObjectMetadata](object)
+func IdentityOf(object *wire.Object) (*wire.Object, error) {
+	whole, err := codec.As[metav1.PartialObjectMetadata](object)
 	if err != nil {
 		return nil, &watch.Error{Type: watch.ErrorBadObject, Message: err.Error(), Err: err}
 	}
@@ -38,7 +40,7 @@ func IdentityOf(object *watch.Object) (*watch.Object, error) {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}
 	}
 
-	identity, err := kube.Encode(&kept)
+	identity, err := codec.Encode(&kept)
 	if err != nil {
 		return nil, &watch.Error{Type: watch.ErrorBadObject, Message: err.Error(), Err: err}
 	}
@@ -75,7 +77,7 @@ const (
 //
 // The error is a *watch.Error, even if only one object is unreadable, or the
 // cause of ctx or of a timeout.
-func (s *Source) Fetch(ctx context.Context, each func(*watch.Object)) (version string, err error) {
+func (s *Source) Fetch(ctx context.Context, each func(*wire.Object)) (version string, err error) {
 	page := protocol.ListOptions{Limit: fetchPageSize}
 	for {
 		version, page.Continue, err = s.fetchPage(ctx, page, each)
@@ -87,7 +89,7 @@ func (s *Source) Fetch(ctx context.Context, each func(*watch.Object)) (version s
 
 // fetchPage reads one page of Fetch.
 func (s *Source) fetchPage(
-	ctx context.Context, o protocol.ListOptions, each func(*watch.Object),
+	ctx context.Context, o protocol.ListOptions, each func(*wire.Object),
 ) (version, continueToken string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchPageTimeout)
 	defer cancel()

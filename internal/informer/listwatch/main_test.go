@@ -88,14 +88,14 @@ func answer(code int, contentType, body string) *http.Response {
 }
 
 // items reads a list to its end.
-func items(t testing.TB, source protocol.Source, o protocol.ListOptions) ([]*watch.Object, wire.ListMeta) {
+func items(t testing.TB, source protocol.Source, o protocol.ListOptions) ([]*wire.Object, wire.ListMeta) {
 	t.Helper()
 	list, err := source.List(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer list.Close()
-	var all []*watch.Object
+	var all []*wire.Object
 	for {
 		object, err := list.Next()
 		if err == io.EOF {

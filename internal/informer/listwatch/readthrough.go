@@ -71,7 +71,7 @@ func (s *Source) assumeList(
 	o kube.SourceOptions,
 	listed func(watch.Key),
 ) (version string, err error) {
-	return NewUnlimited(s.client, s.Kind(), o).Fetch(ctx, func(object *watch.Object) {
+	return NewUnlimited(s.client, s.Kind(), o).Fetch(ctx, func(object *wire.Object) {
 		listed(object.Key())
 		i.Assume(object)
 	})

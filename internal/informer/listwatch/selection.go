@@ -18,6 +18,7 @@ import (
 	operators "k8s.io/apimachinery/pkg/selection"
 
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/writes"
@@ -222,13 +223,13 @@ func (s *Selection) SelectsByContent() bool {
 
 // SelectsByMetadata is like Selects, but looks only at the key and the labels.
 // So the object may be in another version of the API.
-func (s *Selection) SelectsByMetadata(object *watch.Object) (selected, certain bool) {
+func (s *Selection) SelectsByMetadata(object *wire.Object) (selected, certain bool) {
 	if !s.Covers(object.Key()) {
 		return false, true
 	}
 
 	selector := s.selection.labels
-	if selector != nil && !selector.Matches((*wire.Object)(object).Labels()) {
+	if selector != nil && !selector.Matches(object.Labels()) {
 		return false, true
 	}
 	return true, len(s.selection.byContent) == 0
@@ -237,16 +238,16 @@ func (s *Selection) SelectsByMetadata(object *watch.Object) (selected, certain b
 // Selects reports whether the Source selects an object. certain is false if the
 // object lacks a field of the field selector: only the server knows its value
 // then.
-func (s *Selection) Selects(object *watch.Object) (selected, certain bool) {
+func (s *Selection) Selects(object *wire.Object) (selected, certain bool) {
 	selected, certain = s.SelectsByMetadata(object)
 	if certain {
 		return selected, true
 	}
 
-	terms := s.termsFor((*wire.Object)(object))
+	terms := s.termsFor(object)
 	certain = len(terms) == len(s.selection.byContent)
 	var decoded unstructured.Unstructured
-	if len(terms) > 0 && s.Kind().Decode(object, &decoded) != nil {
+	if len(terms) > 0 && codec.Decode(s.Kind().GVK, object, &decoded) != nil {
 		certain = false
 	}
 
@@ -267,7 +268,7 @@ func (s *Selection) Selects(object *watch.Object) (selected, certain bool) {
 }
 
 // SelectsResponse is Selects for an object in the response to a write.
-func (s *Selection) SelectsResponse(w *writes.Write, object *watch.Object) (selected, certain bool) {
+func (s *Selection) SelectsResponse(w *writes.Write, object *wire.Object) (selected, certain bool) {
 	if s.CanStore(w, object) {
 		return s.Selects(object)
 	}
@@ -276,10 +277,10 @@ func (s *Selection) SelectsResponse(w *writes.Write, object *watch.Object) (sele
 
 // CanStore reports whether an object in the response to a write has all that
 // the readers decode.
-func (s *Selection) CanStore(w *writes.Write, object *watch.Object) bool {
+func (s *Selection) CanStore(w *writes.Write, object *wire.Object) bool {
 	kind := s.Kind()
 	readsProtobuf := kind.Protobuf && !s.options.JSON && !s.options.AnyVersion
-	if (*wire.Object)(object).Encoding() == wire.Protobuf && !readsProtobuf {
+	if object.Encoding() == wire.Protobuf && !readsProtobuf {
 		return false
 	}
 	if w.MetadataOnly && !s.options.MetadataOnly {

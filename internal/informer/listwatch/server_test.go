@@ -1,8 +1,6 @@
 package listwatch
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -18,6 +16,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
@@ -91,7 +90,7 @@ func TestSource_readsAKindOnceItIsDefined(t *testing.T) {
 		create(t, server, widget)
 		all, _ := items(t, New(client, kind, kube.SourceOptions{}), protocol.ListOptions{})
 		got := &unstructured.Unstructured{}
-		if err := kind.Decode(all[0], got); err != nil {
+		if err := codec.Decode(kind.GVK, all[0], got); err != nil {
 			t.Fatal(err)
 		}
 		if size, _, _ := unstructured.NestedInt64(got.Object, "spec", "size"); size != 3 || got.GetKind() != "Widget" {
@@ -370,24 +369,11 @@ func TestSource_givesTheSameObjectsInBothEncodings(t *testing.T) {
 			source := New(client, kind, kube.SourceOptions{JSON: encoding == wire.JSON, FieldSelector: "metadata.name=" + name})
 			all, _ := items(t, source, protocol.ListOptions{})
 			got := &unstructured.Unstructured{}
-			if err := kind.Decode(all[0], got); err != nil {
+			if err := codec.Decode(kind.GVK, all[0], got); err != nil {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(got.Object, want.Object); diff != "" {
 				t.Errorf("%s in %s: Decode (-got +want):\n%s", kind, encoding, diff)
-			}
-			document, err := kind.JSON(all[0])
-			if err != nil {
-				t.Fatal(err)
-			}
-			var printed map[string]any
-			var wanted map[string]any
-			raw, err := json.Marshal(want.Object)
-			if err = errors.Join(err, json.Unmarshal(document, &printed), json.Unmarshal(raw, &wanted)); err != nil {
-				t.Fatal(err)
-			}
-			if diff := cmp.Diff(printed, wanted); diff != "" {
-				t.Errorf("%s in %s: JSON (-got +want):\n%s", kind, encoding, diff)
 			}
 		}
 	}

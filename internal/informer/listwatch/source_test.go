@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
@@ -48,7 +49,7 @@ func TestList_keepsManagedFieldsByDefault(t *testing.T) {
 	})
 	for _, keep := range []bool{false, true} {
 		got, _ := items(t, New(client, podKind, kube.SourceOptions{DropManagedFields: !keep}), protocol.ListOptions{})
-		decoded, err := kube.As[corev1.Pod](got[0])
+		decoded, err := codec.As[corev1.Pod](got[0])
 		if err != nil {
 			t.Fatal(err)
 		}

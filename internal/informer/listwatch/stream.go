@@ -44,7 +44,7 @@ func (s *watchStream) Next() (protocol.Event, error) {
 
 	event := protocol.Event{
 		Type:             watch.EventType(frame.Type),
-		Object:           (*watch.Object)(frame.Object),
+		Object:           frame.Object,
 		ResourceVersion:  frame.ResourceVersion,
 		InitialEventsEnd: frame.InitialEventsEnd,
 		More:             frame.More,
@@ -66,7 +66,7 @@ func newListStream(b *responseBody, reading wire.Options) *listStream {
 }
 
 // Next implements protocol.ListStream.
-func (l *listStream) Next() (*watch.Object, error) {
+func (l *listStream) Next() (*wire.Object, error) {
 	if err := l.beginRead(); err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (l *listStream) Next() (*watch.Object, error) {
 	l.endRead()
 
 	object, err = l.source.acceptObject(object)
-	return (*watch.Object)(object), err
+	return object, err
 }
 
 // Meta implements protocol.ListStream.
@@ -92,11 +92,11 @@ func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	s.readable.Store(true)
 
 	if s.options.IdentityOnly {
-		identity, err := IdentityOf((*watch.Object)(object))
+		identity, err := IdentityOf(object)
 		if err != nil {
 			return nil, err
 		}
-		object = (*wire.Object)(identity)
+		object = identity
 	}
 
 	if s.secrets {
@@ -105,16 +105,16 @@ func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	if s.configMaps {
 		object.MarkText()
 	}
-	return (*wire.Object)(s.ApplyView((*watch.Object)(object))), nil
+	return s.ApplyView(object), nil
 }
 
 // ApplyView returns what the Source's view keeps of an object, or the object
 // itself if there is no view.
-func (s *Source) ApplyView(object *watch.Object) *watch.Object {
+func (s *Source) ApplyView(object *wire.Object) *wire.Object {
 	if s.view == nil {
 		return object
 	}
-	return (*watch.Object)(s.view.Apply((*wire.Object)(object)))
+	return s.view.Apply(object)
 }
 
 // responseBody is the body of a successful response. One goroutine reads it.

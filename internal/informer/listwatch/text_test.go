@@ -32,7 +32,7 @@ func TestList_letsTheStoreCompressConfigMaps(t *testing.T) {
 	kind.GVK.Kind = "ConfigMap"
 	kind.GVR.Resource = "configmaps"
 	got, _ := items(t, New(client, kind, kube.SourceOptions{}), protocol.ListOptions{})
-	whole := (*wire.Object)(got[0])
+	whole := got[0]
 
 	liveHeap := func() int {
 		runtime.GC()

@@ -211,14 +211,14 @@ func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 // versions. If a change is out of order, the machine uses LIST instead.
 func (m *machine) handleInitialChange(e *protocol.Event, now time.Time, out *effects) {
 	m.list.live = m.list.live || e.Type != watch.EventAdded
-	version := (*wire.Object)(e.Object).Version().Number()
+	version := e.Object.Version().Number()
 	if m.list.live && version != 0 && version < m.list.newest {
 		out.add(effect{kind: reportError, err: errContradiction})
 		m.openList(now, out)
 		return
 	}
 
-	m.recordListed(e.Type, (*wire.Object)(e.Object))
+	m.recordListed(e.Type, e.Object)
 
 	// Only items extend the deadline. Otherwise the changes of a busy kind would
 	// hide that the server never marks the end of the list.

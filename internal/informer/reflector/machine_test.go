@@ -204,7 +204,7 @@ func parseInput(t *testing.T, words []string) input {
 		return input{kind: received, event: &protocol.Event{
 			Type: protocol.EventBookmark, ResourceVersion: version(word(1)), InitialEventsEnd: word(2) == "end"}}
 	}
-	return input{kind: received, event: &protocol.Event{Type: watch.EventType(words[0]), Object: (*watch.Object)(watchtest.Object(word(1)))}}
+	return input{kind: received, event: &protocol.Event{Type: watch.EventType(words[0]), Object: watchtest.Object(word(1))}}
 }
 
 // version returns "" for "none".

@@ -274,7 +274,7 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 // applyEvent passes an event to the sink. An ADDED event of a streaming list is
 // a list item.
 func (l *loop) applyEvent(e *protocol.Event) {
-	object := (*wire.Object)(e.Object)
+	object := e.Object
 	isListItem := l.m.phase == watch.PhaseStreaming && e.Type == watch.EventAdded
 	if !isListItem {
 		follows := l.r.sink.Apply(e.Type, object)

@@ -24,7 +24,7 @@ const listBatch = 256
 func (l *loop) nextItem() input {
 	for {
 		listed, err := l.list.Next()
-		object := (*wire.Object)(listed)
+		object := listed
 		switch {
 		case err == nil && object != nil:
 			l.counts.Items++

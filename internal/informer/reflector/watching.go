@@ -36,7 +36,7 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 // handleChange handles an event with an object. If the sink finds that the
 // event does not fit its content, the input contradicted follows.
 func (m *machine) handleChange(e *protocol.Event, now time.Time, out *effects) {
-	object := (*wire.Object)(e.Object)
+	object := e.Object
 	m.size.record(e.Type, object)
 
 	// After a change that does not raise the version, equal versions no longer

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // IndexFunc appends to dst the values under which an index keeps the object,
@@ -146,14 +145,14 @@ func (x *index) computeValues(dst []string, object *wire.Object) (values []strin
 		if r := recover(); r != nil {
 			values = []string{Unindexed}
 			err = fmt.Errorf("store: index %q panicked at %s: %v\n%s",
-				x.name, watch.Key(object.Key()), r, debug.Stack())
+				x.name, object.Key(), r, debug.Stack())
 		}
 	}()
 
 	values, err = x.values(dst[:0], object)
 	if err != nil {
 		return []string{Unindexed}, fmt.Errorf(
-			"store: index %q at %s: %w", x.name, watch.Key(object.Key()), err,
+			"store: index %q at %s: %w", x.name, object.Key(), err,
 		)
 	}
 

@@ -34,8 +34,8 @@ func Object(text string, labels ...string) *wire.Object {
 func Key(name string) watch.Key { return watch.Key{Namespace: "ns", Name: name} }
 
 // Text returns the notation of an object, without the default UID, or "-" for nil.
-func Text[O *wire.Object | *watch.Object](object O) string {
-	o := (*wire.Object)(object)
+func Text(object *wire.Object) string {
+	o := object
 	if o == nil {
 		return "-"
 	}

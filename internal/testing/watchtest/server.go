@@ -85,7 +85,7 @@ func (s *Server) recordChange(t watch.EventType, name, text string) {
 	if t == watch.EventDeleted {
 		delete(s.objects, name)
 	}
-	s.history = append(s.history, historyEntry{s.version, protocol.Event{Type: t, Object: (*watch.Object)(o)}})
+	s.history = append(s.history, historyEntry{s.version, protocol.Event{Type: t, Object: o}})
 }
 
 // Content returns the objects in Text's notation, sorted.
@@ -146,7 +146,7 @@ func (s *Server) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 		answer.Meta.Continue = fmt.Sprintf("%d-%d", version, start+int(o.Limit))
 	}
 	for _, item := range answer.Items {
-		answer.Steps = append(answer.Steps, Step{Event: protocol.Event{Object: (*watch.Object)(item)}})
+		answer.Steps = append(answer.Steps, Step{Event: protocol.Event{Object: item}})
 	}
 	answer.End = io.EOF
 	if s.shouldInjectFault("list cut") {
@@ -161,7 +161,7 @@ func (s *Server) sortedObjects() []*wire.Object {
 	for _, o := range s.objects {
 		out = append(out, o)
 	}
-	slices.SortFunc(out, func(a, b *wire.Object) int { return watch.Key(a.Key()).Compare(b.Key()) })
+	slices.SortFunc(out, func(a, b *wire.Object) int { return a.Key().Compare(b.Key()) })
 	return out
 }
 
@@ -175,7 +175,7 @@ func (s *Server) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 	w := &serverWatch{server: s, ctx: ctx}
 	if o.SendInitialEvents {
 		for _, item := range s.sortedObjects() {
-			w.pending = append(w.pending, protocol.Event{Type: watch.EventAdded, Object: (*watch.Object)(item)})
+			w.pending = append(w.pending, protocol.Event{Type: watch.EventAdded, Object: item})
 		}
 		switch {
 		case s.shouldInjectFault("end bookmark withheld"):

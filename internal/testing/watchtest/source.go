@@ -79,7 +79,7 @@ func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 		return nil, answer.Err
 	}
 	for _, item := range answer.Items {
-		answer.Steps = append(answer.Steps, Step{Event: protocol.Event{Object: (*watch.Object)(item)}})
+		answer.Steps = append(answer.Steps, Step{Event: protocol.Event{Object: item}})
 	}
 	if answer.End == nil && answer.Meta.ResourceVersion != "" {
 		answer.End = io.EOF
@@ -174,7 +174,7 @@ func (s *stream) Close() error { return nil }
 type listStream struct{ stream stream }
 
 // Next implements protocol.ListStream.
-func (l *listStream) Next() (*watch.Object, error) {
+func (l *listStream) Next() (*wire.Object, error) {
 	event, err := l.stream.Next()
 	return event.Object, err
 }
@@ -197,7 +197,7 @@ func Modified(text string) Step { return eventStep(watch.EventModified, text) }
 func Deleted(text string) Step { return eventStep(watch.EventDeleted, text) }
 
 func eventStep(t watch.EventType, text string) Step {
-	return Step{Event: protocol.Event{Type: t, Object: (*watch.Object)(Object(text))}}
+	return Step{Event: protocol.Event{Type: t, Object: Object(text)}}
 }
 
 // Bookmark makes a BOOKMARK event.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // backlog counts the removed objects of one namespace that wait for their first
@@ -53,7 +52,7 @@ func (e *Engine) admitRemoval(k controller.Key, box *mailbox, inst *instance) er
 // objectBytes returns the size of the states that an instance keeps in memory.
 func (inst *instance) objectBytes() (bytes int) {
 	// Consecutive causes share a state, which must count only once.
-	states := map[*watch.Object]bool{inst.object: true}
+	states := map[*wire.Object]bool{inst.object: true}
 	for _, c := range inst.causes {
 		states[c.Old] = true
 		states[c.New] = true
@@ -61,7 +60,7 @@ func (inst *instance) objectBytes() (bytes int) {
 	delete(states, nil)
 
 	for object := range states {
-		bytes += (*wire.Object)(object).Size()
+		bytes += object.Size()
 	}
 	return bytes
 }

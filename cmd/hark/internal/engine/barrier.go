@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
@@ -94,7 +95,7 @@ var errKindGone = errors.New("the optional type has just been removed")
 type relatedGroup struct {
 	relation  Relation
 	kind      kube.Kind
-	objects   []*watch.Object
+	objects   []*wire.Object
 	optional  string // that of the source
 	isMissing bool   // the server lacks the optional kind
 }
@@ -106,7 +107,7 @@ func (g relatedGroup) repeats(other relatedGroup) bool {
 		return false
 	}
 	isSameList := g.relation == other.relation && g.optional == other.optional
-	return isSameList && slices.EqualFunc(g.objects, other.objects, func(a, b *watch.Object) bool {
+	return isSameList && slices.EqualFunc(g.objects, other.objects, func(a, b *wire.Object) bool {
 		return a.Key() == b.Key()
 	})
 }
@@ -137,7 +138,7 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 				return nil, err
 			}
 
-			objects = slices.DeleteFunc(objects, func(o *watch.Object) bool {
+			objects = slices.DeleteFunc(objects, func(o *wire.Object) bool {
 				return !hasName(o.Key().Name)
 			})
 			group := relatedGroup{
@@ -206,29 +207,29 @@ func (e *Engine) sourceOf(k controller.Key) *source {
 // currentObject returns a state of a primary object that has passed the
 // barrier, or nil if the source has lost it.
 func (s *source) currentObject(
-	ctx context.Context, b barrier, cached *watch.Object,
-) (*watch.Object, error) {
+	ctx context.Context, b barrier, cached *wire.Object,
+) (*wire.Object, error) {
 	k := cached.Key()
-	fromCache := func() []*watch.Object { return []*watch.Object{cached} }
+	fromCache := func() []*wire.Object { return []*wire.Object{cached} }
 	objects, err := s.currentGroup(ctx, b, k, s.groupOf(cached), fromCache)
 	return sameObject(objects[k], cached), err
 }
 
 // fetchUnselected returns the newest state of an object whatever the selectors
 // say, or nil.
-func (s *source) fetchUnselected(ctx context.Context, known *watch.Object) (*watch.Object, error) {
+func (s *source) fetchUnselected(ctx context.Context, known *wire.Object) (*wire.Object, error) {
 	k := known.Key()
 	o := s.selection.Options()
 	o.LabelSelector = ""
 	o.FieldSelector = ""
 
-	objects := map[watch.Key]*watch.Object{}
+	objects := map[watch.Key]*wire.Object{}
 	err := s.fetch(ctx, listwatch.Narrow(o, k, ""), s.groupOf(known), objects)
 	return sameObject(objects[k], known), err
 }
 
 // sameObject returns object if it is a state of known, and otherwise nil.
-func sameObject(object, known *watch.Object) *watch.Object {
+func sameObject(object, known *wire.Object) *wire.Object {
 	if object == nil || object.UID() != known.UID() {
 		return nil
 	}
@@ -239,8 +240,8 @@ func sameObject(object, known *watch.Object) *watch.Object {
 // kind is missing. Otherwise the kind could return without an event, and no
 // further run would get it.
 func (r Relation) relatedObjects(
-	ctx context.Context, b barrier, s *source, primary *watch.Object,
-) ([]*watch.Object, error) {
+	ctx context.Context, b barrier, s *source, primary *wire.Object,
+) ([]*wire.Object, error) {
 	objects, err := r.currentObjects(ctx, b, s, primary)
 	if !errors.Is(err, errKindGone) {
 		return objects, err
@@ -255,8 +256,8 @@ func (r Relation) relatedObjects(
 // currentObjects returns the objects of a source that belong to a primary
 // object, sorted by key. It may return informer.ErrKindMissing or errKindGone.
 func (r Relation) currentObjects(
-	ctx context.Context, b barrier, s *source, primary *watch.Object,
-) ([]*watch.Object, error) {
+	ctx context.Context, b barrier, s *source, primary *wire.Object,
+) ([]*wire.Object, error) {
 	namespace := r.namespaceOf(primary)
 	if namespace != "" && !s.selection.CoversNamespace(namespace) {
 		return nil, nil
@@ -269,12 +270,12 @@ func (r Relation) currentObjects(
 	defer end()
 
 	group := r.primaryValue(primary)
-	var all []*watch.Object
+	var all []*wire.Object
 	for _, target := range s.listTargets(namespace) {
-		isForeign := func(o *watch.Object) bool {
+		isForeign := func(o *wire.Object) bool {
 			return !r.allows(primary, o) || !s.isInTarget(target, o.Key().Namespace)
 		}
-		objects, err := s.currentGroup(ctx, b, target, group, func() []*watch.Object {
+		objects, err := s.currentGroup(ctx, b, target, group, func() []*wire.Object {
 			indexed := slices.Collect(s.informer.Store().Indexed(string(r), group))
 			return slices.DeleteFunc(indexed, isForeign)
 		})
@@ -284,7 +285,7 @@ func (r Relation) currentObjects(
 		all = append(all, slices.DeleteFunc(slices.Collect(maps.Values(objects)), isForeign)...)
 	}
 
-	slices.SortFunc(all, func(a, b *watch.Object) int { return a.Key().Compare(b.Key()) })
+	slices.SortFunc(all, func(a, b *wire.Object) int { return a.Key().Compare(b.Key()) })
 	return all, nil
 }
 

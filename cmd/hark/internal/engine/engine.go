@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/finalizer"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -187,7 +188,7 @@ type source struct {
 
 	// groupOf returns the same value for all objects that a run gets together.
 	// It reads only metadata.
-	groupOf   func(*watch.Object) string
+	groupOf   func(*wire.Object) string
 	snapshots snapshots
 }
 
@@ -366,7 +367,7 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) e
 	}
 
 	s := &source{selection: selection, informer: i, handler: handler, sorter: sorter}
-	s.groupOf = func(o *watch.Object) string { return o.Key().String() }
+	s.groupOf = func(o *wire.Object) string { return o.Key().String() }
 
 	// The first list is released as soon as it is complete, without waiting for
 	// the other sources. Sync reports the error.

@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
@@ -617,7 +618,7 @@ func TestSummary_countsObjectsThatHaveLeftTheSelection(t *testing.T) {
 }
 
 func TestBuildRequest_failsOnlyACleanupForAMalformedLastState(t *testing.T) {
-	last, err := kube.Encode(&unstructured.Unstructured{Object: map[string]any{
+	last, err := codec.Encode(&unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "v1", "kind": "Pod", "metadata": map[string]any{"name": "a"}, "spec": json.Number("1e999"),
 	}})
 	if err != nil {

@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/watch"
 )
 
 // mailbox records what has happened to one key. It exists while its key has an
@@ -42,7 +42,7 @@ type mailbox struct {
 type instance struct {
 	// object is the newest state, or the last one of a removed object. It is
 	// nil if only the finalizer knows the object.
-	object *watch.Object
+	object *wire.Object
 
 	// causes has the changes since the last run that succeeded or parked the
 	// key. A run takes them, and puts them back if it is to be retried.
@@ -132,7 +132,7 @@ type run struct {
 
 // is reports whether the instance belongs to an object, by its UID. It returns
 // false if either is nil.
-func (inst *instance) is(object *watch.Object) bool {
+func (inst *instance) is(object *wire.Object) bool {
 	if inst == nil || inst.object == nil {
 		return false
 	}
@@ -176,7 +176,7 @@ func (b *mailbox) hasRun() bool {
 // hasChanges reports whether a run for the present object is due.
 func (b *mailbox) hasChanges() bool { return b.present != nil && b.present.hasChanges() }
 
-func (b *mailbox) object() *watch.Object {
+func (b *mailbox) object() *wire.Object {
 	if b.present == nil {
 		return nil
 	}

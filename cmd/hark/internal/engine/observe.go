@@ -8,6 +8,7 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -172,7 +173,7 @@ func (v view) Objects(yield func(watch.Key) bool) {
 }
 
 // Object implements observe.Controller.
-func (v view) Object(k watch.Key) (*watch.Object, bool) {
+func (v view) Object(k watch.Key) (*wire.Object, bool) {
 	object := v.engine.core.Object(controller.Key{Resource: v.resource, Key: k})
 	return object, object != nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
@@ -158,7 +159,7 @@ func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) Author {
 
 // setObject stores the newest state. An object that returns into the selection
 // continues its instance.
-func (b *mailbox) setObject(object *watch.Object) {
+func (b *mailbox) setObject(object *wire.Object) {
 	if b.isReturning(object) {
 		last := len(b.removed) - 1
 		b.present = b.removed[last]
@@ -183,7 +184,7 @@ func (b *mailbox) setObject(object *watch.Object) {
 
 // isReturning reports whether an object is the one that was removed last, and
 // can continue its instance.
-func (b *mailbox) isReturning(object *watch.Object) bool {
+func (b *mailbox) isReturning(object *wire.Object) bool {
 	if b.present != nil || len(b.removed) == 0 {
 		return false
 	}
@@ -257,7 +258,7 @@ func (e *Engine) addOptionsFor(cause *observe.Cause) workqueue.AddOptions {
 
 // laneOf returns the lane that Options.LaneLabel gives an object, or "". The
 // object may be nil.
-func (e *Engine) laneOf(object *watch.Object) string {
+func (e *Engine) laneOf(object *wire.Object) string {
 	name := e.options.LaneLabel
 	if object == nil || name == "" {
 		return ""

@@ -46,7 +46,7 @@ const (
 func (r Relation) IsByNamespace() bool { return r == Namespace || r == Referenced }
 
 // primaryValue and relatedValue are equal for objects that belong together.
-func (r Relation) primaryValue(o *watch.Object) string {
+func (r Relation) primaryValue(o *wire.Object) string {
 	switch r {
 	case Owned:
 		return o.UID()
@@ -56,16 +56,16 @@ func (r Relation) primaryValue(o *watch.Object) string {
 	return string(All)
 }
 
-func (r Relation) relatedValue(o *watch.Object) string {
+func (r Relation) relatedValue(o *wire.Object) string {
 	if r == Owned {
-		return o.OwnerUID()
+		return o.Owner().UID
 	}
 	return r.primaryValue(o)
 }
 
 // namespaceOf returns the namespace of the objects that belong to a primary
 // object, or "" if any can have them.
-func (r Relation) namespaceOf(primary *watch.Object) string {
+func (r Relation) namespaceOf(primary *wire.Object) string {
 	switch r {
 	case Owned:
 		return primary.Key().Namespace
@@ -77,7 +77,7 @@ func (r Relation) namespaceOf(primary *watch.Object) string {
 
 // allows reports whether two objects may belong together. It rejects an owner
 // in another namespace, as the garbage collector does.
-func (r Relation) allows(primary, related *watch.Object) bool {
+func (r Relation) allows(primary, related *wire.Object) bool {
 	return r != Owned || primary.Key().Namespace == "" ||
 		primary.Key().Namespace == related.Key().Namespace
 }
@@ -85,7 +85,7 @@ func (r Relation) allows(primary, related *watch.Object) bool {
 // namesIn returns a test for the names of the related objects that a primary
 // object can have. All names pass for an object that cannot be decoded, because
 // its run reports that.
-func (r Relation) namesIn(kind kube.Kind, primary *watch.Object) func(name string) bool {
+func (r Relation) namesIn(kind kube.Kind, primary *wire.Object) func(name string) bool {
 	everyName := func(string) bool { return true }
 	if r != Referenced {
 		return everyName
@@ -119,8 +119,8 @@ func collectStrings(value any, set map[string]bool) {
 	}
 }
 
-func (r Relation) addIndex(i *informer.Informer, value func(*watch.Object) string) error {
-	return i.AddIndex(string(r), func(dst []string, o *watch.Object) ([]string, error) {
+func (r Relation) addIndex(i *informer.Informer, value func(*wire.Object) string) error {
+	return i.AddIndex(string(r), func(dst []string, o *wire.Object) ([]string, error) {
 		return append(dst, value(o)), nil
 	})
 }
@@ -210,11 +210,11 @@ func (e *Engine) followRelated(ctx context.Context) error {
 // event belongs to.
 func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Key {
 	var keys []controller.Key
-	states := []*watch.Object{event.Old, event.New}
+	states := []*wire.Object{event.Old, event.New}
 	if r == Referenced {
 		// Both states have the same name, and looking at each would decode the
 		// primary objects twice.
-		states = []*watch.Object{cmp.Or(event.New, event.Old)}
+		states = []*wire.Object{cmp.Or(event.New, event.Old)}
 	}
 
 	for _, related := range states {
@@ -248,9 +248,9 @@ var plainName = regexp.MustCompile(`^[\w.:-]+$`)
 
 // mayContain reports whether an object may have a name as a value. It is far
 // quicker than decoding the object.
-func mayContain(o *watch.Object, name string) bool {
+func mayContain(o *wire.Object, name string) bool {
 	return !plainName.MatchString(name) ||
-		bytes.Contains((*wire.Object)(o).AppendBytes(nil), []byte(name))
+		bytes.Contains(o.AppendBytes(nil), []byte(name))
 }
 
 // postRelated adds a cause for those keys whose objects exist, and would pass
@@ -296,7 +296,7 @@ func (b *mailbox) mayHaveMissed(cause *observe.Cause) bool {
 }
 
 // presentObject returns the object of a key as of its last event, or nil.
-func (e *Engine) presentObject(k controller.Key) (*kube.Kind, *watch.Object) {
+func (e *Engine) presentObject(k controller.Key) (*kube.Kind, *wire.Object) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
@@ -349,7 +349,7 @@ func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) erro
 }
 
 // decode returns an object as the program gets it.
-func (e *Engine) decode(kind kube.Kind, o *watch.Object) (map[string]any, error) {
+func (e *Engine) decode(kind kube.Kind, o *wire.Object) (map[string]any, error) {
 	object, err := follow.Decode(kind, o)
 	if !e.options.ManagedFields {
 		unstructured.RemoveNestedField(object, "metadata", "managedFields")

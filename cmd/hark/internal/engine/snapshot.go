@@ -74,9 +74,9 @@ func (s *source) currentGroup(
 	b barrier,
 	target watch.Key,
 	group string,
-	cached func() []*watch.Object,
-) (map[watch.Key]*watch.Object, error) {
-	objects := map[watch.Key]*watch.Object{}
+	cached func() []*wire.Object,
+) (map[watch.Key]*wire.Object, error) {
+	objects := map[watch.Key]*wire.Object{}
 	if b.previous == 0 || s.servesStale(target.Namespace) {
 		for _, o := range cached() {
 			objects[o.Key()] = o
@@ -134,11 +134,11 @@ func (s *source) servesStale(namespace string) bool {
 
 // confirms reports whether an object is as new as the snapshot. listed is "" if
 // the snapshot lacks the object.
-func (snap *snapshot) confirms(o *watch.Object, listed string) bool {
+func (snap *snapshot) confirms(o *wire.Object, listed string) bool {
 	if listed != "" && listed == o.ResourceVersion() {
 		return true
 	}
-	return snap.version > 0 && (*wire.Object)(o).Version().Number() > snap.version
+	return snap.version > 0 && o.Version().Number() > snap.version
 }
 
 // fetch lists whole objects, and adds those of a group to objects.
@@ -146,11 +146,11 @@ func (s *source) fetch(
 	ctx context.Context,
 	o kube.SourceOptions,
 	group string,
-	objects map[watch.Key]*watch.Object,
+	objects map[watch.Key]*wire.Object,
 ) error {
-	_, err := s.list(ctx, o, func(object *watch.Object) {
+	_, err := s.list(ctx, o, func(object *wire.Object) {
 		if s.groupOf(object) == group {
-			object = (*watch.Object)((*wire.Object)(object).Clone())
+			object = object.Clone()
 			objects[object.Key()] = object
 		}
 	})
@@ -165,7 +165,7 @@ func (s *source) optionsFor(target watch.Key) kube.SourceOptions {
 // workers limits the requests. A kind that was removed has no objects, unless
 // it is optional: the error is then errKindGone.
 func (s *source) list(
-	ctx context.Context, o kube.SourceOptions, visit func(*watch.Object),
+	ctx context.Context, o kube.SourceOptions, visit func(*wire.Object),
 ) (version string, err error) {
 	lister := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o)
 	version, err = lister.Fetch(ctx, visit)
@@ -260,7 +260,7 @@ func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, target watch.
 	o.MetadataOnly = true
 	o.JSON = false
 
-	version, err := s.list(ctx, o, func(object *watch.Object) {
+	version, err := s.list(ctx, o, func(object *wire.Object) {
 		group := strings.Clone(s.groupOf(object))
 		listed := objectVersion{object.Key().Clone(), strings.Clone(object.ResourceVersion())}
 		snap.groups[group] = append(snap.groups[group], listed)

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/watch"
 )
 
 // worksOn reports whether the mailbox of a key takes changes. Otherwise it only
@@ -28,7 +28,7 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 	type existing struct {
 		key    controller.Key
 		kind   *kube.Kind
-		object *watch.Object
+		object *wire.Object
 	}
 	var objects []existing
 	e.mu.Lock()

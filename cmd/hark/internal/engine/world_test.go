@@ -60,7 +60,7 @@ type world struct {
 
 	delivering sync.Mutex // guards the fields below; held while an event is delivered
 	version    int
-	states     map[controller.Key]*watch.Object
+	states     map[controller.Key]*wire.Object
 
 	mu       sync.Mutex // guards the fields below
 	runs     []*hook.Request
@@ -151,7 +151,7 @@ func (p program) Run(ctx context.Context, r *hook.Request) (hook.Result, error) 
 // begin starts an engine in a synctest bubble.
 func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) *world {
 	t.Helper()
-	w := &world{t: t, work: work, states: map[controller.Key]*watch.Object{}, ended: make(chan struct{}), feed: make(chan error, 1)}
+	w := &world{t: t, work: work, states: map[controller.Key]*wire.Object{}, ended: make(chan struct{}), feed: make(chan error, 1)}
 	o := s.options()
 	o.Program = program{w}
 	o.AfterEnd = func(r *controller.Reconcile) { w.mu.Lock(); defer w.mu.Unlock(); w.ends = append(w.ends, r) }
@@ -241,7 +241,7 @@ func (w *world) deliver(k kube.Kind, name string, cause watch.Cause, fields ...m
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	state := (*watch.Object)(scanned)
+	state := scanned
 	id := controller.Key{Resource: k.String(), Key: keyOf(name)}
 	event := informer.Event{Type: watch.EventModified, Key: id.Key, Old: w.states[id], New: state, Cause: cause}
 	if event.Old == nil {

@@ -6,9 +6,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // toPrinterEvent converts an informer's event for a printer. Only the states
@@ -43,12 +44,12 @@ func toPrinterEvent(
 
 // Decode decodes an object into a map. For a nil object, which stands for an
 // unknown state, it returns nil and no error.
-func Decode(kind kube.Kind, object *watch.Object) (map[string]any, error) {
+func Decode(kind kube.Kind, object *wire.Object) (map[string]any, error) {
 	if object == nil {
 		return nil, nil
 	}
 	var decoded unstructured.Unstructured
-	if err := kind.Decode(object, &decoded); err != nil {
+	if err := codec.Decode(kind.GVK, object, &decoded); err != nil {
 		return nil, err
 	}
 	return decoded.Object, nil

@@ -23,6 +23,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -47,8 +49,8 @@ func (c shownKeys) Status() observe.Status {
 func (c shownKeys) Keys() []observe.KeyStatus    { return c.keys }
 func (c shownKeys) Objects(func(watch.Key) bool) {}
 func (c shownKeys) Requeue(watch.Key) error      { return nil }
-func (c shownKeys) Object(k watch.Key) (*watch.Object, bool) {
-	object, err := kube.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: k.Name}})
+func (c shownKeys) Object(k watch.Key) (*wire.Object, bool) {
+	object, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: k.Name}})
 	return object, err == nil
 }
 
@@ -133,7 +135,7 @@ func TestInspect_staysTrueUnderABacklog(t *testing.T) {
 			Class: workqueue.Routine, Lane: "tenant-a", Wait: 42 * time.Second},
 		{Key: watch.Key{Namespace: "shop", Name: "limited"}, State: observe.Retrying, Since: since, Failing: true, Tries: 2, Error: "refused", Next: since, Limited: true},
 	}})
-	written, err := kube.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "ci-bot"}}}})
+	written, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "ci-bot"}}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
@@ -164,7 +165,7 @@ func startWholePipeline(f *callRecorder, client *kube.Client) {
 	}
 	go work(f, q, f.job.Last, func(k watch.Key) error {
 		object, _ := objects.Informer.Store().Get(k)
-		return kind.Decode(object, input.New(kind))
+		return codec.Decode(kind.GVK, object, input.New(kind))
 	})
 	objects.Start()
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process

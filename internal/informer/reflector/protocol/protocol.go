@@ -62,7 +62,7 @@ type ListStream interface {
 	// Next returns the next object, or io.EOF after the last one. The object may
 	// be valid only until the next call; Clone returns one that stays valid. After
 	// a *watch.Error of ErrorBadObject the next call returns the next object.
-	Next() (*watch.Object, error)
+	Next() (*wire.Object, error)
 	// Meta returns the list's resourceVersion and its continue token. It is
 	// complete once Next has returned io.EOF.
 	Meta() (resourceVersion, continueToken string)
@@ -91,13 +91,13 @@ const (
 
 // Clone returns an object of a stream in a form that stays valid. It returns
 // any other object itself.
-func Clone(o *watch.Object) *watch.Object { return (*watch.Object)((*wire.Object)(o).Clone()) }
+func Clone(o *wire.Object) *wire.Object { return o.Clone() }
 
 // Event is one event of a Stream. Handlers get an informer.Event.
 type Event struct {
 	Type watch.EventType
 	// Object is set unless Type is EventBookmark or EventError.
-	Object *watch.Object
+	Object *wire.Object
 	// ResourceVersion is set for an EventBookmark. The server has sent every
 	// change up to it.
 	ResourceVersion string

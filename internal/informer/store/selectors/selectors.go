@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/watch"
 )
 
 const (
@@ -92,15 +92,15 @@ func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
 // indexFunc returns the function of the index that answers t.
 func (t term) indexFunc() informer.IndexFunc {
 	if t.Index == ownerIndex {
-		return func(dst []string, o *watch.Object) ([]string, error) {
-			if uid := o.OwnerUID(); uid != "" {
+		return func(dst []string, o *wire.Object) ([]string, error) {
+			if uid := o.Owner().UID; uid != "" {
 				dst = append(dst, uid)
 			}
 			return dst, nil
 		}
 	}
 
-	return func(dst []string, o *watch.Object) ([]string, error) {
+	return func(dst []string, o *wire.Object) ([]string, error) {
 		if value, exists := o.Label(t.label); exists {
 			dst = append(dst, value)
 		}

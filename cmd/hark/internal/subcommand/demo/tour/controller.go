@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
 )
@@ -93,7 +94,7 @@ func newDeployment(name string) *appsv1.Deployment {
 // readyReplicas decodes the newest state of a Deployment's event. It returns -1 if
 // there is none.
 func readyReplicas(e informer.Event) int32 {
-	d, err := kube.As[appsv1.Deployment](e.New)
+	d, err := codec.As[appsv1.Deployment](e.New)
 	if err != nil {
 		return -1
 	}

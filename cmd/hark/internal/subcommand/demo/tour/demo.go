@@ -17,7 +17,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
@@ -273,7 +272,7 @@ func (p *player) printChanges(
 		AllowStale: true,
 		Printed: func(e informer.Event) {
 			if object := e.Object(); object != nil {
-				p.printed.advance(kind.GVR, (*wire.Object)(object).Version().Number())
+				p.printed.advance(kind.GVR, object.Version().Number())
 			}
 			p.events.markPrinted(e)
 		},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -77,7 +78,7 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 // podPhase decodes the newest state of a pod's event. It returns "" if there is
 // none.
 func podPhase(e informer.Event) corev1.PodPhase {
-	pod, err := kube.As[corev1.Pod](e.New)
+	pod, err := codec.As[corev1.Pod](e.New)
 	if err != nil {
 		return ""
 	}

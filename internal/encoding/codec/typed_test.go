@@ -1,4 +1,4 @@
-package kube
+package codec
 
 import (
 	"bytes"
@@ -17,7 +17,6 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // podReader reads a list of pods.
@@ -39,7 +38,7 @@ func podReader(t testing.TB, pods ...*corev1.Pod) *wire.ListReader {
 }
 
 // keptPods returns pods in the three forms of a store: in one piece, in two, and compacted.
-func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, split, compact []*watch.Object) {
+func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, split, compact []*wire.Object) {
 	t.Helper()
 	for _, p := range pods {
 		whole = append(whole, object(t, wire.Protobuf, p))
@@ -51,12 +50,12 @@ func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, split, compact []*watch
 		if err != nil {
 			t.Fatal(err)
 		}
-		split = append(split, (*watch.Object)(o.Clone()))
+		split = append(split, o.Clone())
 		compactor.Compact(o, nil) // the compactor needs some pods to find their common bytes
 	}
 	for _, o := range split {
-		smaller := compactor.Compact((*wire.Object)(o), nil)
-		compact = append(compact, (*watch.Object)(smaller))
+		smaller := compactor.Compact(o, nil)
+		compact = append(compact, smaller)
 	}
 	return whole, split, compact
 }
@@ -77,7 +76,7 @@ func manyPods() []*corev1.Pod {
 func TestAs_decodesEachFormOfAStoredObject(t *testing.T) {
 	pods := manyPods()
 	whole, split, compact := keptPods(t, pods...)
-	for form, objects := range map[string][]*watch.Object{"whole": whole, "split": split, "compact": compact} {
+	for form, objects := range map[string][]*wire.Object{"whole": whole, "split": split, "compact": compact} {
 		for i, o := range objects {
 			got, err := As[corev1.Pod](o)
 			if err != nil {
@@ -98,14 +97,14 @@ func TestAs_decodesEachFormOfAStoredObject(t *testing.T) {
 }
 
 func TestAs_keepsNoBytesOfTheObjectAlive(t *testing.T) {
-	raw := (*wire.Object)(object(t, wire.Protobuf, pod("a", "7"))).AppendBytes(nil)
+	raw := object(t, wire.Protobuf, pod("a", "7")).AppendBytes(nil)
 	watched := weak.Make(&raw[0])
 	o, err := wire.NewObject(wire.Protobuf, raw)
 	if err != nil {
 		t.Fatal(err)
 	}
 	k := o.Key()
-	p, err := As[corev1.Pod]((*watch.Object)(o))
+	p, err := As[corev1.Pod](o)
 	collected(t, "the bytes", func() bool { return watched.Value() == nil })
 	if err != nil || p.Name != k.Name {
 		t.Errorf("As = %v, %v; want %s", p, err, k)
@@ -122,7 +121,7 @@ func TestAs_ofABorrowedObjectStaysValid(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o := (*watch.Object)(next)
+		o := next
 		own, err := As[corev1.Pod](o)
 		if err != nil {
 			t.Fatal(err)
@@ -143,7 +142,7 @@ func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
 		new(struct{ metav1.ObjectMeta }), new(struct{ metav1.TypeMeta }), new(struct{ corev1.Pod }), new(struct{ *corev1.Pod }),
 		new(struct{ metav1.PartialObjectMetadata }), new(ownPod), new(metav1.ObjectMeta), new(corev1.PodSpec), new(map[string]any),
 	} {
-		err := podKind.Decode(object(t, wire.Protobuf, pod("a", "7")), into)
+		err := Decode(podKind, object(t, wire.Protobuf, pod("a", "7")), into)
 		if err == nil || !strings.Contains(err.Error(), "SourceOptions.JSON") {
 			t.Errorf("%T: %v; want an error that names the option", into, err)
 		}

@@ -1,4 +1,7 @@
-package kube
+// Package codec converts between stored objects and the Go types of the API,
+// such as corev1.Pod. Each call decodes anew; package decoded lets readers share
+// the result.
+package codec
 
 import (
 	"errors"
@@ -15,7 +18,6 @@ import (
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // As decodes an object into a new T, such as corev1.Pod. The object must be of
@@ -26,15 +28,17 @@ import (
 // For an object in JSON, T may be any struct with JSON tags. For one in
 // protobuf, types without generated code are an error. An informer chooses the
 // right format for its own type.
-func As[T any](obj *watch.Object) (*T, error) {
+func As[T any](obj *wire.Object) (*T, error) {
 	into := new(T)
-	if err := decode((*wire.Object)(obj), schema.GroupVersionKind{}, into); err != nil {
+	if err := Decode(schema.GroupVersionKind{}, obj, into); err != nil {
 		return nil, err
 	}
 	return into, nil
 }
 
-// Decode decodes an object of this kind, as As does and with the same errors.
+// Decode decodes an object of the kind gvk, as As does and with the same errors.
+// If gvk is empty, the type of into decides.
+//
 // into is a pointer to an API type, a View, an unstructured.Unstructured or a
 // metav1.PartialObjectMetadata, or for an object in JSON to any struct with
 // JSON tags. Decode replaces its content. It sets apiVersion and kind, except in
@@ -42,19 +46,13 @@ func As[T any](obj *watch.Object) (*T, error) {
 //
 // An Unstructured of a built-in kind has only the fields that this program's
 // client-go knows, unless the informer reads JSON: see SourceOptions.JSON.
-func (k Kind) Decode(obj *watch.Object, into any) error {
-	return decode((*wire.Object)(obj), k.GVK, into)
-}
-
-// decode decodes an object of the kind gvk. If that is empty, the type of into
-// decides.
-func decode(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
+func Decode(gvk schema.GroupVersionKind, obj *wire.Object, into any) error {
 	if obj == nil {
 		return errors.New("decode: there is no object")
 	}
 	if err := decodeInto(obj, gvk, into); err != nil {
 		return fmt.Errorf("decode %s at version %s into %T: %w",
-			watch.Key(obj.Key()), obj.ResourceVersion(), into, err)
+			obj.Key(), obj.ResourceVersion(), into, err)
 	}
 	return nil
 }
@@ -145,7 +143,7 @@ func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind,
 	return gvk, fmt.Errorf("the object is %s %s", gvk.GroupVersion(), gvk.Kind)
 }
 
-var errNoKind = errors.New("the object does not name its kind; use Kind.Decode")
+var errNoKind = errors.New("the object does not name its kind")
 
 // decodeUnstructured decodes an object into a map that has apiVersion and kind.
 func decodeUnstructured(

@@ -1,4 +1,4 @@
-package kube
+package codec
 
 import (
 	"encoding/json"
@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -14,11 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // object returns an encoded object.
-func object(t testing.TB, encoding wire.Encoding, o interface{ Marshal() ([]byte, error) }) *watch.Object {
+func object(t testing.TB, encoding wire.Encoding, o interface{ Marshal() ([]byte, error) }) *wire.Object {
 	t.Helper()
 	raw, err := o.Marshal()
 	if encoding == wire.JSON {
@@ -30,17 +28,17 @@ func object(t testing.TB, encoding wire.Encoding, o interface{ Marshal() ([]byte
 	return keep(t, encoding, raw)
 }
 
-func keep(t testing.TB, encoding wire.Encoding, raw []byte) *watch.Object {
+func keep(t testing.TB, encoding wire.Encoding, raw []byte) *wire.Object {
 	t.Helper()
 	kept, err := wire.NewObject(encoding, raw)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return (*watch.Object)(kept)
+	return kept
 }
 
 // inBoth runs a test on a pod in each encoding.
-func inBoth(t *testing.T, f func(t *testing.T, pod *watch.Object)) {
+func inBoth(t *testing.T, f func(t *testing.T, pod *wire.Object)) {
 	for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
 		t.Run(encoding.String(), func(t *testing.T) { f(t, object(t, encoding, pod("a", "7"))) })
 	}
@@ -54,7 +52,7 @@ func wantPod() *corev1.Pod {
 }
 
 func TestAs_decodesAGeneratedTypeWithItsKind(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *watch.Object) {
+	inBoth(t, func(t *testing.T, kept *wire.Object) {
 		got, err := As[corev1.Pod](kept)
 		if err != nil {
 			t.Fatal(err)
@@ -63,7 +61,7 @@ func TestAs_decodesAGeneratedTypeWithItsKind(t *testing.T) {
 			t.Errorf("As (-got +want):\n%s", diff)
 		}
 		into := &corev1.Pod{Spec: corev1.PodSpec{Hostname: "left over"}}
-		if err := podKind.Decode(kept, into); err != nil {
+		if err := Decode(podKind, kept, into); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(into, wantPod()); diff != "" {
@@ -77,9 +75,9 @@ func TestAs_returnsUnstructuredObjectsLikeTheDynamicClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inBoth(t, func(t *testing.T, kept *watch.Object) {
+	inBoth(t, func(t *testing.T, kept *wire.Object) {
 		got := &unstructured.Unstructured{Object: map[string]any{"left": "over"}}
-		if err := podKind.Decode(kept, got); err != nil {
+		if err := Decode(podKind, kept, got); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(got.Object, want); diff != "" {
@@ -107,9 +105,9 @@ func TestAs_returnsUnstructuredNumbersLikeAPIMachinery(t *testing.T) {
 }
 
 func TestAs_decodesOnlyTheMetadata(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *watch.Object) {
+	inBoth(t, func(t *testing.T, kept *wire.Object) {
 		got := &metav1.PartialObjectMetadata{}
-		if err := podKind.Decode(kept, got); err != nil {
+		if err := Decode(podKind, kept, got); err != nil {
 			t.Fatal(err)
 		}
 		want := &metav1.PartialObjectMetadata{TypeMeta: wantPod().TypeMeta, ObjectMeta: wantPod().ObjectMeta}
@@ -140,7 +138,7 @@ func TestAs_decodesACustomTypeFromJSON(t *testing.T) {
 }
 
 func TestAs_returnsACopyForEachCall(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *watch.Object) {
+	inBoth(t, func(t *testing.T, kept *wire.Object) {
 		first, err := As[corev1.Pod](kept)
 		if err != nil {
 			t.Fatal(err)
@@ -165,7 +163,7 @@ func TestAs_returnsACopyForEachCall(t *testing.T) {
 
 func TestDecode_namesTheObjectAndItsVersionInErrors(t *testing.T) {
 	wrong := keep(t, wire.JSON, []byte(`{"apiVersion":"v1","kind":"Pod","metadata":{"namespace":"default","name":"bad","resourceVersion":"9"},"spec":{"priority":"high"}}`))
-	broken := (*wire.Object)(object(t, wire.Protobuf, pod("bad", "9"))).AppendBytes(nil)
+	broken := object(t, wire.Protobuf, pod("bad", "9")).AppendBytes(nil)
 	broken = append(broken, 0x12, 0x02, 0xff, 0xff) // a spec that is no message
 	unnamed := keep(t, wire.JSON, []byte(`{"metadata":{"namespace":"default","name":"bad","resourceVersion":"9"}}`))
 	good := object(t, wire.Protobuf, pod("bad", "9"))
@@ -176,64 +174,22 @@ func TestDecode_namesTheObjectAndItsVersionInErrors(t *testing.T) {
 	}{
 		{"a string for a number", func() error { _, err := As[corev1.Pod](wrong); return err }, "into *v1.Pod: "},
 		{"broken protobuf", func() error { _, err := As[corev1.Pod](keep(t, wire.Protobuf, broken)); return err }, "into *v1.Pod: "},
-		{"another type", func() error { return deploymentKind.Decode(good, new(corev1.Pod)) }, "the object is apps/v1 Deployment"},
-		{"a pointer to nothing", func() error { return podKind.Decode(good, (*corev1.Pod)(nil)) }, "a non-nil pointer"},
-		{"no pointer", func() error { return podKind.Decode(good, corev1.Pod{}) }, "a non-nil pointer"},
-		{"nothing", func() error { return podKind.Decode(good, nil) }, "a non-nil pointer"},
-		{"a type without protobuf", func() error { return podKind.Decode(good, new(gear)) }, "SourceOptions.JSON"},
-		{"unstructured of no kind, protobuf", func() error { _, err := As[unstructured.Unstructured](good); return err }, "Kind.Decode"},
-		{"unstructured of no kind, JSON", func() error { _, err := As[unstructured.Unstructured](unnamed); return err }, "Kind.Decode"},
-		{"unstructured of an unknown kind", func() error { return widgetKind.Decode(good, new(unstructured.Unstructured)) }, "example.com/v1"},
-		{"JSON of an unknown kind", func() error { _, err := widgetKind.JSON(good); return err }, "example.com/v1"},
+		{"another type", func() error { return Decode(nodeKind, good, new(corev1.Pod)) }, "the object is v1 Node"},
+		{"a pointer to nothing", func() error { return Decode(podKind, good, (*corev1.Pod)(nil)) }, "a non-nil pointer"},
+		{"no pointer", func() error { return Decode(podKind, good, corev1.Pod{}) }, "a non-nil pointer"},
+		{"nothing", func() error { return Decode(podKind, good, nil) }, "a non-nil pointer"},
+		{"a type without protobuf", func() error { return Decode(podKind, good, new(gear)) }, "SourceOptions.JSON"},
+		{"unstructured of no kind, protobuf", func() error { _, err := As[unstructured.Unstructured](good); return err }, "does not name its kind"},
+		{"unstructured of no kind, JSON", func() error { _, err := As[unstructured.Unstructured](unnamed); return err }, "does not name its kind"},
+		{"unstructured of an unknown kind", func() error { return Decode(widgetKind, good, new(unstructured.Unstructured)) }, "example.com/v1"},
 	} {
 		err := tc.decode()
 		if err == nil || !strings.Contains(err.Error(), "default/bad at version 9") || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v; want the object, its version and %q", tc.name, err, tc.want)
 		}
 	}
-	if err := podKind.Decode(nil, new(corev1.Pod)); err == nil {
+	if err := Decode(podKind, nil, new(corev1.Pod)); err == nil {
 		t.Error("no object at all was decoded")
-	}
-}
-
-func TestJSON_isOneLineWithTheKindFirst(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *watch.Object) {
-		got, err := podKind.JSON(kept)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !strings.HasPrefix(string(got), `{"apiVersion":"v1","kind":"Pod","metadata":{`) || strings.Contains(string(got), "\n") {
-			t.Errorf("JSON = %s; want apiVersion and kind first, on one line", got)
-		}
-		decoded := new(corev1.Pod)
-		if err := json.Unmarshal(got, decoded); err != nil {
-			t.Fatal(err)
-		}
-		if diff := cmp.Diff(decoded, wantPod()); diff != "" {
-			t.Errorf("what it holds (-got +want):\n%s", diff)
-		}
-	})
-}
-
-func TestJSON_keepsOrderNumbersAndTheKindOfTheDocument(t *testing.T) {
-	for raw, want := range map[string]string{
-		`{ "metadata" : { "name":"w" }, "spec": {"n": 1e2, "big": 123456789012345678901234567890},
-		   "kind":"Gizmo", "apiVersion":"example.com/v9", "a<b":"\u003c" }`: `{"apiVersion":"example.com/v9","kind":"Gizmo","metadata":{"name":"w"},` +
-			`"spec":{"n":1e2,"big":123456789012345678901234567890},"a\u003cb":"\u003c"}`,
-		`{"metadata":{"name":"w"}}`: `{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"w"}}`,
-	} {
-		got, err := widgetKind.JSON(keep(t, wire.JSON, []byte(raw)))
-		if err != nil || string(got) != want {
-			t.Errorf("JSON = %s, %v; want %s", got, err, want)
-		}
-	}
-}
-
-func TestJSON_isValidForAnEmptyProtobufObject(t *testing.T) {
-	minimal := object(t, wire.Protobuf, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "w"}})
-	got, err := deploymentKind.JSON(minimal)
-	if err != nil || !json.Valid(got) {
-		t.Errorf("JSON = %s, %v", got, err)
 	}
 }
 
@@ -254,26 +210,33 @@ func FuzzDecodingNeverPanics(f *testing.F) {
 		if err != nil {
 			return
 		}
-		kept := (*watch.Object)(scanned)
+		kept := scanned
 		typed, err := As[corev1.Pod](kept)
 		if err == nil && typed.Name != kept.Key().Name {
 			t.Errorf("the decoder reads the name %q; the scan %q", typed.Name, kept.Key().Name)
 		}
-		podKind.Decode(kept, new(unstructured.Unstructured))
-		podKind.Decode(kept, new(metav1.PartialObjectMetadata))
-		if document, err := podKind.JSON(kept); err == nil && !json.Valid(document) {
-			t.Errorf("JSON returned %q, which is none", document)
-		}
+		Decode(podKind, kept, new(unstructured.Unstructured))
+		Decode(podKind, kept, new(metav1.PartialObjectMetadata))
 	})
 }
 
-func TestHasProtobuf_holdsOnlyForKindsThatClientGoKnows(t *testing.T) {
-	for _, kind := range []Kind{podKind, nodeKind, widgetKind, deploymentKind} {
-		if got := hasProtobuf(kind.GVK); got != kind.Protobuf {
-			t.Errorf("hasProtobuf(%s) = %v; want %v", kind.GVK, got, kind.Protobuf)
-		}
-	}
-	if hasProtobuf(schema.GroupVersionKind{Group: "apps", Version: "v9", Kind: "Deployment"}) {
-		t.Error("a version newer than client-go has protobuf")
+func pod(name, version string) *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default", Name: name, UID: "uid-1", ResourceVersion: version,
+			Labels: map[string]string{"app": name},
+			ManagedFields: []metav1.ManagedFieldsEntry{{
+				Manager: "kubectl", Operation: "Update", FieldsType: "FieldsV1",
+				FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`),
+			}},
+		},
+		Spec:   corev1.PodSpec{NodeName: "node-1", Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}}},
+		Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
 }
+
+var (
+	podKind    = corev1.SchemeGroupVersion.WithKind("Pod")
+	nodeKind   = corev1.SchemeGroupVersion.WithKind("Node")
+	widgetKind = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
+)

@@ -1,4 +1,4 @@
-package kube
+package codec
 
 import (
 	"strings"
@@ -38,7 +38,7 @@ func TestEncode_keepsTheContent(t *testing.T) {
 		t.Fatal(err)
 	}
 	var other unstructured.Unstructured
-	if err := widgetKind.Decode(encoded, &other); err != nil || cmp.Diff(widget.Object, other.Object) != "" {
+	if err := Decode(widgetKind, encoded, &other); err != nil || cmp.Diff(widget.Object, other.Object) != "" {
 		t.Errorf("decoded %v, %v", other.Object, err)
 	}
 }

@@ -1,17 +1,16 @@
-package kube
+package codec
 
 import (
 	"encoding/json"
 	"fmt"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
-// Encode returns a decoded object as a watch.Object, such as for an observer.
+// Encode returns a decoded object as a wire.Object, such as for an observer.
 // object is a pointer to an API type or to an unstructured.Unstructured. Encode
 // returns an error if the object has no name or cannot be marshaled to JSON.
-func Encode(object any) (*watch.Object, error) {
+func Encode(object any) (*wire.Object, error) {
 	raw, err := json.Marshal(object)
 	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", object, err)
@@ -21,5 +20,5 @@ func Encode(object any) (*watch.Object, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", object, err)
 	}
-	return (*watch.Object)(encoded), nil
+	return encoded, nil
 }
