@@ -22,6 +22,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -190,9 +191,14 @@ func (o *QueueOptions) forCore() workqueue.Options[controller.Key] {
 // Controller watches objects of type T and calls Reconcile for each one that has
 // changed. Its methods are safe for concurrent use. Only Run blocks.
 type Controller[T any] struct {
+	handle
+
 	runner    untypedController
 	reconcile Reconcile[T]
 }
+
+// handle lets Hark's own tests and tools see a Controller as observers do.
+type handle = opaque.Handle[observe.Controller]
 
 // New adds a controller to a Manager. It does nothing before Manager.Run, or its
 // own Run.
@@ -210,6 +216,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 
 	c := &Controller[T]{reconcile: o.Reconcile}
 	r := &c.runner
+	c.handle = opaque.Wrap[observe.Controller](observedController{r})
 	r.name = nameOf(&o, m.client)
 	r.manager = m
 	r.client = m.client
@@ -219,7 +226,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	}
 
 	r.cache = newCache(&o, m.options.Cache)
-	r.cache.rule = m.options.Namespaces.Internal()
+	r.cache.rule = opaque.Unwrap(m.options.Namespaces)
 	r.cache.rule.Shards = controller.ShardsOf(r.elector)
 	r.setLogger(m.options.Logger)
 
@@ -397,6 +404,3 @@ func (c *Controller[T]) Unpark(k Key) bool {
 	}
 	return r.core.IsParked(r.cache.queueKey(k)) && r.enqueue(k, workqueue.AddOptions{}) == nil
 }
-
-// Status returns the current state.
-func (c *Controller[T]) Status() observe.Status { return c.runner.status() }

@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/probes"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -217,7 +218,7 @@ func (m *Manager) beginRun(ctx context.Context, logger *slog.Logger) *factory.Fa
 	m.runs = append(m.runs, ctx.Done())
 	switch {
 	case m.options.Cache.Factory != nil:
-		m.factory = m.options.Cache.Factory.Internal()
+		m.factory = opaque.Unwrap(m.options.Cache.Factory)
 	case m.factory == nil:
 		m.factory = factory.New(m.client, slog.New(informerLogHandler{logger.Handler(), m}))
 	}
@@ -259,10 +260,10 @@ func (l informerLogHandler) Enabled(ctx context.Context, level slog.Level) bool 
 
 // check makes the checks that need no server.
 func (m *Manager) check(controllers []*untypedController) error {
-	if shared := m.options.Cache.Factory; shared != nil && shared.Internal().Client() != m.client {
+	if shared := m.options.Cache.Factory; shared != nil && opaque.Unwrap(shared).Client() != m.client {
 		return errors.New("hark: CacheOptions.Factory has another client than the Manager")
 	}
-	if err := m.options.Namespaces.Internal().Validate(); err != nil {
+	if err := opaque.Unwrap(m.options.Namespaces).Validate(); err != nil {
 		return fmt.Errorf("hark: ManagerOptions.Namespaces: %w", err)
 	}
 

@@ -55,7 +55,7 @@ func (r *untypedController) endReconcile(ended *controller.Reconcile) {
 // connectReads makes a change in any informer of a kind requeue the keys that
 // have read the object. own has the informer of each Watch.
 func (r *untypedController) connectReads(k *cachedKind, own []*factory.Shared) *reads.Kind {
-	metadataOnly := listwatch.OptionsFor(kube.SourceOptions{}, k.goType).MetadataOnly
+	metadataOnly := listwatch.OptionsFor(listwatch.Options{}, k.goType).MetadataOnly
 	tracked := r.tracker.AddKind(reads.OptionsFor(&k.kind, k.informers, metadataOnly))
 
 	for _, shared := range k.informers {

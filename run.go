@@ -155,7 +155,7 @@ func (r *untypedController) connect(ctx context.Context) error {
 
 	// Make the remaining checks before any informer starts.
 	for _, k := range r.cache.kinds {
-		options := listwatch.OptionsFor(kube.SourceOptions{}, k.goType)
+		options := listwatch.OptionsFor(listwatch.Options{}, k.goType)
 		if err := r.factory.CheckView(ctx, k.kind, options); err != nil {
 			return err
 		}

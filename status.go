@@ -9,6 +9,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -58,13 +59,13 @@ func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
 
 	status := &r.missing[at].Reflector
 	if reason == nil {
-		*status = watch.Status{}
+		*status = reflector.Status{}
 		return
 	}
 
 	// Failing keeps the time of the first failure in a row.
 	if status.Reason == nil {
-		status.Phase = watch.PhaseWaiting
+		status.Phase = reflector.PhaseWaiting
 		status.Failing = time.Now()
 	}
 	status.Reason = asWatchError(reason)

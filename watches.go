@@ -164,8 +164,8 @@ func keepsView(e informer.Event) bool { return mayBeFiltered(e) && factory.Keeps
 func (w *Watch) isDispensable() bool { return w.reads || w.optional }
 
 // sourceOptions returns the options of its informer, without the namespaces.
-func (w *Watch) sourceOptions() kube.SourceOptions {
-	o := kube.SourceOptions{
+func (w *Watch) sourceOptions() listwatch.Options {
+	o := listwatch.Options{
 		LabelSelector:     w.labelSelector,
 		FieldSelector:     w.fieldSelector,
 		DropManagedFields: w.dropManagedFields,
@@ -237,7 +237,7 @@ func (r *untypedController) connectKind(k *cachedKind) error {
 // connectFinalizer gives the finalizer the controller's own selection, and a way
 // to acquire a second informer for the objects outside of it.
 func (r *untypedController) connectFinalizer(kind kube.Kind, primary *factory.Shared) error {
-	acquire := func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
+	acquire := func(o listwatch.Options) (*listwatch.Source, *informer.Informer) {
 		shared := r.cache.acquire(r.factory, kind, o, primary.Rule())
 		return shared.Source, shared.Informer
 	}
@@ -246,7 +246,7 @@ func (r *untypedController) connectFinalizer(kind kube.Kind, primary *factory.Sh
 
 // acquire returns a running informer, which the controller uses until disconnect.
 func (c *Cache) acquire(
-	f *factory.Factory, kind kube.Kind, o kube.SourceOptions, rule factory.Rule,
+	f *factory.Factory, kind kube.Kind, o listwatch.Options, rule factory.Rule,
 ) *factory.Shared {
 	i := f.Acquire(kind, o, rule)
 	c.undo = append(c.undo, i.Release)

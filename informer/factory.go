@@ -11,7 +11,9 @@ import (
 
 	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -37,6 +39,8 @@ type Options struct {
 // that For and Select return, and a hark.Controller uses those of the kinds
 // that it watches.
 type Factory struct {
+	handle[*factory.Factory]
+
 	shared  *factory.Factory
 	options Options
 
@@ -51,6 +55,9 @@ type Factory struct {
 	indexes   []addedIndex
 }
 
+// handle gives Hark's other packages the implementation behind a public type.
+type handle[T any] = opaque.Handle[T]
+
 // addedIndex is an index of Informer.AddIndex.
 type addedIndex struct {
 	informer *factory.Shared
@@ -60,8 +67,10 @@ type addedIndex struct {
 // NewFactory returns a factory. Its informers do nothing before Run.
 func NewFactory(client *kube.Client, o Options) *Factory {
 	o.Logger = logs.Adapt(o.Logger)
+	shared := factory.New(client, o.Logger)
 	return &Factory{
-		shared:   factory.New(client, o.Logger),
+		handle:   opaque.Wrap(shared),
+		shared:   shared,
 		options:  o,
 		stopped:  make(chan struct{}),
 		handlers: map[*untyped.Handler]bool{},
@@ -134,7 +143,7 @@ func (f *Factory) isStopped() bool {
 
 // acquire returns a shared informer, which the factory uses until the end of Run.
 func (f *Factory) acquire(
-	kind kube.Kind, o kube.SourceOptions, rule factory.Rule,
+	kind kube.Kind, o listwatch.Options, rule factory.Rule,
 ) (*factory.Shared, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -191,6 +200,3 @@ func (f *Factory) WaitSync(ctx context.Context) error {
 	}
 	return errors.Join(errs...)
 }
-
-// Internal returns the untyped factory. Unstable: it is for Hark's own packages.
-func (f *Factory) Internal() *factory.Factory { return f.shared }

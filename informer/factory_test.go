@@ -146,8 +146,8 @@ func TestFactory_saysWhatIsMissing(t *testing.T) {
 		go func() { _ = f.Run(ctx) }()
 		must(informer.For[corev1.Pod](ctx, f))
 		_, unknownType := informer.For[struct{}](ctx, f)
-		_, selector := informer.Select[corev1.Pod](ctx, f, schema.GroupVersionKind{}, kube.SourceOptions{LabelSelector: "a in ("})
-		_, unknownKind := informer.Select[struct{}](ctx, f, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}, kube.SourceOptions{})
+		_, selector := informer.Select[corev1.Pod](ctx, f, schema.GroupVersionKind{}, informer.SelectOptions{LabelSelector: "a in ("})
+		_, unknownKind := informer.Select[struct{}](ctx, f, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}, informer.SelectOptions{})
 		synctest.Wait()
 		_, late := informer.For[corev1.Secret](t.Context(), f)
 		for want, err := range map[string]error{
@@ -163,7 +163,7 @@ func TestFactory_saysWhatIsMissing(t *testing.T) {
 
 func TestGet_isNotFoundForADeletionUnderASelector(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
-		red := must(informer.Select[corev1.ConfigMap](t.Context(), f, schema.GroupVersionKind{}, kube.SourceOptions{LabelSelector: "color=red"}))
+		red := must(informer.Select[corev1.ConfigMap](t.Context(), f, schema.GroupVersionKind{}, informer.SelectOptions{LabelSelector: "color=red"}))
 		start(t, f.Run)
 		must(0, server.Drop(configMap("default", "a", "")))
 		synctest.Wait()
@@ -204,7 +204,7 @@ func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
 func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
 		gvk := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Gizmo"}
-		gizmos := must(informer.Select[unstructured.Unstructured](t.Context(), f, gvk, kube.SourceOptions{Optional: true}))
+		gizmos := must(informer.Select[unstructured.Unstructured](t.Context(), f, gvk, informer.SelectOptions{Optional: true}))
 		var added, missed atomic.Int32
 		must(gizmos.AddHandler(informer.Handler[unstructured.Unstructured]{
 			OnAdd:           func(*unstructured.Unstructured) { added.Add(1) },

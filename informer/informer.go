@@ -18,7 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -31,7 +31,7 @@ var (
 	ErrNotSynced = watch.ErrNotSynced
 
 	// ErrKindMissing means that the server does not have a kind that is watched
-	// with SourceOptions.Optional, as when its CRD is not installed.
+	// with SelectOptions.Optional, as when its CRD is not installed.
 	ErrKindMissing = untyped.ErrKindMissing
 
 	// ErrStopped means that the context of Factory.Run has ended, so the store is
@@ -46,6 +46,8 @@ var (
 // Informer is a shared informer for objects of the Go type T. It is safe for
 // concurrent use.
 type Informer[T any] struct {
+	handle[*factory.Shared]
+
 	shared  *factory.Shared
 	factory *Factory
 	decodes decoded.Cache
@@ -54,7 +56,7 @@ type Informer[T any] struct {
 // For returns the informer of all objects of a type, such as corev1.Pod, in the
 // namespaces of Options. It waits and fails as Select does.
 func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
-	return Select[T](ctx, f, schema.GroupVersionKind{}, kube.SourceOptions{})
+	return Select[T](ctx, f, schema.GroupVersionKind{}, SelectOptions{})
 }
 
 // Select returns the informer of the objects that o selects. An empty
@@ -65,9 +67,9 @@ func For[T any](ctx context.Context, f *Factory) (*Informer[T], error) {
 // it waits. It fails if ctx ends first, if the kind of T is unknown, or if the
 // selection or the view is invalid. After Factory.Run it returns ErrStopped.
 func Select[T any](
-	ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o kube.SourceOptions,
+	ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o SelectOptions,
 ) (*Informer[T], error) {
-	rule := f.options.Namespaces.rule
+	rule := opaque.Unwrap(f.options.Namespaces)
 	err := rule.Validate()
 	if err != nil {
 		return nil, err
@@ -76,8 +78,8 @@ func Select[T any](
 		rule = factory.Rule{}
 	}
 
-	o = listwatch.OptionsFor(o, reflect.TypeFor[T]())
-	if err := o.Validate(); err != nil {
+	source := listwatch.OptionsFor(o.sourceOptions(), reflect.TypeFor[T]())
+	if err := source.Validate(); err != nil {
 		return nil, err
 	}
 
@@ -98,18 +100,15 @@ func Select[T any](
 		}
 	}
 
-	if err := f.shared.CheckView(ctx, kind, o); err != nil {
+	if err := f.shared.CheckView(ctx, kind, source); err != nil {
 		return nil, err
 	}
-	shared, err := f.acquire(kind, o, rule)
+	shared, err := f.acquire(kind, source, rule)
 	if err != nil {
 		return nil, err
 	}
-	return &Informer[T]{shared: shared, factory: f}, nil
+	return &Informer[T]{handle: opaque.Wrap(shared), shared: shared, factory: f}, nil
 }
-
-// Status returns the state of the watch, the store and the handlers of all users.
-func (i *Informer[T]) Status() watch.InformerStatus { return i.shared.Informer.Status() }
 
 // decode returns the view that the store keeps for an object, or else decodes
 // the object.
@@ -352,6 +351,3 @@ func (x *Index[T]) list(ctx context.Context, value string, access decoded.Access
 	}
 	return objects, err
 }
-
-// Internal returns the untyped informer. Unstable: it is for Hark's own packages.
-func (i *Informer[T]) Internal() *factory.Shared { return i.shared }

@@ -5,7 +5,8 @@ import (
 
 	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/opaque"
 )
 
 // Namespaces says which namespaces informers and controllers watch. The zero
@@ -14,17 +15,13 @@ import (
 // watched. If a namespace is no longer watched, its objects are not reported as
 // deleted. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
-type Namespaces struct{ rule factory.Rule }
-
-// Internal returns the rule for the namespaces. Unstable: it is for Hark's own
-// packages.
-func (n Namespaces) Internal() factory.Rule { return n.rule }
+type Namespaces struct{ handle[factory.Rule] }
 
 // NamedNamespaces selects namespaces by their names. Each has its own watch, so
 // a Role in each is enough, without a ClusterRole. No name, or
 // metav1.NamespaceAll among them, means all namespaces.
 func NamedNamespaces(names ...string) Namespaces {
-	return Namespaces{factory.Rule{Names: factory.NamesOf(names...)}}
+	return Namespaces{opaque.Wrap(factory.Rule{Names: factory.NamesOf(names...)})}
 }
 
 // LabeledNamespaces selects namespaces by a label selector, such as
@@ -32,7 +29,7 @@ func NamedNamespaces(names ...string) Namespaces {
 // to list and watch Namespaces, and a Role in each namespace or a ClusterRole.
 // "" means all namespaces.
 func LabeledNamespaces(selector string) Namespaces {
-	return Namespaces{factory.Rule{Selector: selector}}
+	return Namespaces{opaque.Wrap(factory.Rule{Selector: selector})}
 }
 
 // NamespaceSet is a set of namespaces that the program changes while informers
@@ -52,7 +49,7 @@ func NewNamespaceSet() *NamespaceSet {
 // Namespaces returns the value for an option Namespaces. It follows later calls
 // of Set.
 func (s *NamespaceSet) Namespaces() Namespaces {
-	return Namespaces{factory.Rule{Set: s.set}}
+	return Namespaces{opaque.Wrap(factory.Rule{Set: s.set})}
 }
 
 // Set replaces the namespaces. They need not exist. It returns at once: new
@@ -63,7 +60,7 @@ func (s *NamespaceSet) Set(namespaces ...string) error {
 		if name == "" {
 			return errors.New("informer: a namespace of a NamespaceSet has no name")
 		}
-		if err := (kube.SourceOptions{Namespace: name}).Validate(); err != nil {
+		if err := (listwatch.Options{Namespace: name}).Validate(); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -61,7 +62,7 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 		if all, err := maps.List(t.Context(), "", nil); len(all) != 1 || !errors.Is(err, informer.ErrNotSynced) {
 			t.Errorf("List of all = %d objects, %v; want the other one and ErrNotSynced", len(all), err)
 		}
-		if watches := maps.Status().Watches; len(watches) != 2 || !watches[0].Unavailable || watches[1].Reason != nil {
+		if watches := opaque.Unwrap(maps).Informer.Status().Watches; len(watches) != 2 || !watches[0].Unavailable || watches[1].Reason != nil {
 			t.Errorf("the watches are %+v; want that only the first is unavailable", watches)
 		}
 	})

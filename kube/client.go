@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/informer/reflector/restore"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/writes"
 )
 
@@ -42,10 +43,16 @@ const (
 
 // Client talks to one API server as one user. It is safe for concurrent use.
 type Client struct {
-	connection *connection.Connection
-	scheme     *runtime.Scheme
-	discovery  *discoveryCache
+	handle
+
+	scheme    *runtime.Scheme
+	discovery *discoveryCache
 }
+
+// handle gives Hark's informers the connection behind a Client.
+type handle = opaque.Handle[*connection.Connection]
+
+func (c *Client) connection() *connection.Connection { return opaque.Unwrap(c) }
 
 // Connect returns a Client for the cluster that kubectl would use, or for that
 // of the program's pod. It sends nothing. It returns the errors of LoadConfig
@@ -112,7 +119,11 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		Writes:          hub,
 		Restores:        new(restore.Notifier),
 	}
-	return &Client{connection: shared, scheme: cmp.Or(o.Scheme, scheme.Scheme), discovery: kinds}, nil
+	return &Client{
+		handle:    opaque.Wrap(shared),
+		scheme:    cmp.Or(o.Scheme, scheme.Scheme),
+		discovery: kinds,
+	}, nil
 }
 
 // Config returns a copy of the configuration, for other clients of the same
@@ -120,12 +131,12 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 // Client show these writes at once. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md. Add to its
 // WrapTransport only by Wrap, and do not change its Host.
-func (c *Client) Config() *rest.Config { return rest.CopyConfig(c.connection.Config) }
+func (c *Client) Config() *rest.Config { return rest.CopyConfig(c.connection().Config) }
 
 // HTTP returns the http.Client, so that a typed clientset can share its
 // connections: see NewForConfigAndClient of client-go. It follows no redirect
 // to another host. Informers show its writes, as for Config.
-func (c *Client) HTTP() *http.Client { return c.connection.HTTP }
+func (c *Client) HTTP() *http.Client { return c.connection().HTTP }
 
 // CloseIdle closes idle connections. Other clients with the same configuration
 // may share them.
@@ -169,6 +180,3 @@ func firstPositive(durations ...time.Duration) time.Duration {
 	}
 	return 0
 }
-
-// Internal returns the connection. Unstable: it is for Hark's own packages.
-func (c *Client) Internal() *connection.Connection { return c.connection }

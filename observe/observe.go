@@ -3,9 +3,6 @@
 // imports none of them. A program lists its observers in
 // [github.com/gocampus/hark.ManagerOptions.Observers].
 //
-// Package standalone shows informers and a workqueue.Pool to the same
-// observers, without a controller.
-//
 // This package is not stable: its API may change in any minor release. See
 // https://github.com/gocampus/hark/blob/main/docs/reference/compatibility.md.
 package observe

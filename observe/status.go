@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -100,8 +102,8 @@ type Informer struct {
 	// (apps/v1)".
 	Name    string
 	Kind    kube.Kind
-	Options kube.SourceOptions
-	watch.InformerStatus
+	Options listwatch.Options
+	informer.Status
 	// All iterates over the objects in its store. It may be nil.
 	All iter.Seq[*wire.Object] `json:"-"`
 }

@@ -71,7 +71,7 @@ func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error)
 
 // newInformer returns an informer for one Lease.
 func (c *leaseClient) newInformer(name string) *informer.Informer {
-	source := listwatch.NewUnlimited(c.client, leaseKind, kube.SourceOptions{
+	source := listwatch.NewUnlimited(c.client, leaseKind, listwatch.Options{
 		Namespace:     c.namespace,
 		FieldSelector: "metadata.name=" + name,
 	})

@@ -16,7 +16,7 @@ import (
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -45,7 +45,7 @@ func metadataOf(gvk schema.GroupVersionKind) *metav1.PartialObjectMetadata {
 
 // contentOptions returns the options for fetching the objects of an informer.
 // They ask for JSON, which can be decoded into any Go type.
-func contentOptions(i *dropin.SharedIndexInformer) kube.SourceOptions {
+func contentOptions(i *dropin.SharedIndexInformer) listwatch.Options {
 	o := i.Selection().Options()
 	o.JSON = true
 	return o

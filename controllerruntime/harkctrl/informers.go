@@ -18,6 +18,8 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -83,9 +85,9 @@ func (c *harkCache) describeInformers() (all []observe.Informer) {
 		kind := kube.Kind{GVK: gvk}
 		kind.GVR, _ = meta.UnsafeGuessKindToResource(gvk)
 		all = append(all, observe.Informer{
-			Name:           kind.String(),
-			Kind:           kind,
-			InformerStatus: watch.InformerStatus{Reflector: f.status},
+			Name:   kind.String(),
+			Kind:   kind,
+			Status: informer.Status{Reflector: f.status},
 		})
 	}
 	c.mu.Unlock()
@@ -101,18 +103,18 @@ func describeInformer(i *dropin.SharedIndexInformer) observe.Informer {
 	options := i.Selection().Options()
 	options.AllowStale = true
 	return observe.Informer{
-		Name:           i.Name(),
-		Kind:           i.Kind(),
-		Options:        options,
-		InformerStatus: i.Status(),
-		All:            i.Core().Store().All(),
+		Name:    i.Name(),
+		Kind:    i.Kind(),
+		Options: options,
+		Status:  i.Status(),
+		All:     i.Core().Store().All(),
 	}
 }
 
 // failedKind is a kind that has no informer, because discovery lacks it or has
 // failed.
 type failedKind struct {
-	status  watch.Status
+	status  reflector.Status
 	lastTry time.Time
 }
 
@@ -161,8 +163,8 @@ func (c *harkCache) noteTry(gvk schema.GroupVersionKind, err error) {
 	}
 
 	before := c.failed[gvk].status
-	c.failed[gvk] = failedKind{lastTry: time.Now(), status: watch.Status{
-		Phase:    watch.PhaseWaiting,
+	c.failed[gvk] = failedKind{lastTry: time.Now(), status: reflector.Status{
+		Phase:    reflector.PhaseWaiting,
 		Reason:   reason,
 		Failures: before.Failures + 1,
 		Failing:  cmp.Or(before.Failing, time.Now()),

@@ -35,14 +35,10 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
-	"github.com/gocampus/hark/observe/standalone"
 	"github.com/gocampus/hark/replicas"
-	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // difference is a known difference from controller-runtime's metrics. docs/start/from-controller-runtime.md must have it too.
@@ -55,15 +51,13 @@ type difference struct {
 }
 
 var differences = []difference{
-	{"harkctrl|controller|standalone", `\w+ hark_`, "extra", "these are Hark's own metrics"},
-	{"controller|standalone", `\w+ (certwatcher_|controller_runtime_(conversion_)?webhook_)`, "missing", "Hark serves no webhooks"},
-	{"controller|standalone", `\w+ (go|process)_`, "missing", "the registry is the program's, which adds these collectors"},
-	{"controller|standalone", `standby (controller_runtime|workqueue)_`, "extra", "a standby has these series at 0; controller-runtime has none"},
-	{"controller|standalone", `busy controller_runtime_reconcile_time_seconds`, "extra", "Hark has it at 0 before the first reconcile has ended"},
-	{"standalone", `\w+ leader_election_master_status`, "missing", "a pool has no Lease"},
-	{"harkctrl|controller|standalone", `\w+ rest_client_requests_total\{`, "value", "Hark sends other requests, and counts all of them"},
-	{"controller|standalone", `\w+ rest_client_requests_total\{.*"POST"`, "missing", "Hark writes no Event when it becomes the leader"},
-	{"standalone", `\w+ rest_client_requests_total\{.*"PUT"`, "missing", "a pool has no Lease"},
+	{"harkctrl|controller", `\w+ hark_`, "extra", "these are Hark's own metrics"},
+	{"controller", `\w+ (certwatcher_|controller_runtime_(conversion_)?webhook_)`, "missing", "Hark serves no webhooks"},
+	{"controller", `\w+ (go|process)_`, "missing", "the registry is the program's, which adds these collectors"},
+	{"controller", `standby (controller_runtime|workqueue)_`, "extra", "a standby has these series at 0; controller-runtime has none"},
+	{"controller", `busy controller_runtime_reconcile_time_seconds`, "extra", "Hark has it at 0 before the first reconcile has ended"},
+	{"harkctrl|controller", `\w+ rest_client_requests_total\{`, "value", "Hark sends other requests, and counts all of them"},
+	{"controller", `\w+ rest_client_requests_total\{.*"POST"`, "missing", "Hark writes no Event when it becomes the leader"},
 }
 
 // The test runs itself once for each program, because controller-runtime's registry is global.
@@ -100,7 +94,7 @@ func TestMetrics_equalThoseOfControllerRuntime(t *testing.T) {
 			t.Errorf("controller-runtime has %s %q; want %s", key, stock[key], want)
 		}
 	}
-	for _, program := range []string{"harkctrl", "controller", "standalone"} {
+	for _, program := range []string{"harkctrl", "controller"} {
 		t.Run(program, func(t *testing.T) { compareScrapes(t, program, stock, scrapeInChild(t, program)) })
 	}
 }
@@ -259,7 +253,7 @@ func scrapeWorkload(w *world, program string) scrapes {
 	case "stock", "harkctrl":
 		registry = l.startManager(w, config, program == "stock")
 	default:
-		registry = l.startHark(w, config, program == "standalone")
+		registry = l.startHark(w, config)
 	}
 
 	s := scrapes{}
@@ -310,7 +304,7 @@ func (l *workload) startManager(w *world, config *rest.Config, isStock bool) pro
 	return ctrlmetrics.Registry
 }
 
-func (l *workload) startHark(w *world, config *rest.Config, isStandalone bool) prometheus.Gatherer {
+func (l *workload) startHark(w *world, config *rest.Config) prometheus.Gatherer {
 	registry := prometheus.NewPedanticRegistry()
 	observers := []observe.Observer{must(metrics.New(registry, metrics.Options{}))}
 	client := must(kube.New(must(metrics.CountRequests(config, registry)), kube.Options{}))
@@ -321,23 +315,6 @@ func (l *workload) startHark(w *world, config *rest.Config, isStandalone bool) p
 	}
 	var running sync.WaitGroup
 	w.Cleanup(running.Wait)
-	if isStandalone {
-		factory := informer.NewFactory(client, informer.Options{})
-		configMaps := must(informer.For[corev1.ConfigMap](w.Context(), factory))
-		queue := workqueue.New(workqueue.Options[hark.Key]{Fair: true})
-		must(configMaps.AddHandler(informer.Handler[corev1.ConfigMap]{OnEvent: func(e informer.Event) {
-			if e.Cause == watch.CauseInitial {
-				queue.AddWith(e.Key, workqueue.AddOptions{Class: workqueue.Routine})
-			} else {
-				queue.Add(e.Key)
-			}
-		}}))
-		pool := standalone.NewPool(queue, work, workqueue.PoolOptions[hark.Key]{Workers: 1, Timeout: workloadTimeout, Logger: logger},
-			standalone.Options{Name: "configmap", Informers: []standalone.Informer{configMaps}, Observers: observers})
-		running.Go(func() { _ = factory.Run(w.Context()) })
-		running.Go(func() { _ = pool.Run(w.Context()) })
-		return registry
-	}
 	elector := must(replicas.New(client, replicas.Options{Namespace: "default", Name: "operator"}))
 	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: observers, Logger: logger})
 	hark.New(manager, hark.Options[corev1.ConfigMap]{

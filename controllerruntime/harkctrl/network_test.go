@@ -26,13 +26,15 @@ import (
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	untyped "github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-type hasStatus interface{ Status() watch.InformerStatus }
+type hasStatus interface{ Status() untyped.Status }
 
 // informersOfSecrets start an informer with each of Hark's APIs. All of them log
 // to cacheLog.
@@ -52,7 +54,7 @@ var informersOfSecrets = map[string]func(*world) hasStatus{
 		factory := informer.NewFactory(must(kube.New(w.config, kube.Options{})), informer.Options{Logger: log})
 		i := must(informer.For[corev1.Secret](w.Context(), factory))
 		go factory.Run(w.Context())
-		return i
+		return opaque.Unwrap(i).Informer
 	},
 }
 

@@ -18,8 +18,8 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/watch"
 )
 
 // A Wrapper that is set up wrongly would silently miss changes. The checks in
@@ -95,7 +95,7 @@ func (w *Wrapper) checkController(ctx context.Context) error {
 // isUnwatched reports whether a running informer has no handlers but those of
 // wrappers, which are the only ones with a name.
 func isUnwatched(i *dropin.SharedIndexInformer) bool {
-	isForeign := func(h watch.HandlerStatus) bool { return h.Name == "" }
+	isForeign := func(h informer.HandlerStatus) bool { return h.Name == "" }
 	return !i.IsStopped() && !slices.ContainsFunc(i.Status().Handlers, isForeign)
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -33,7 +34,7 @@ func randomReadMethod(r *random) readMethod {
 type reader struct {
 	name     string
 	resource resource
-	options  kube.SourceOptions
+	options  informer.SelectOptions
 
 	// read returns the objects that it has found, by name. A list takes only the namespace of the key.
 	read func(readMethod, hark.Key) (map[string]*state, error)
@@ -73,14 +74,14 @@ func (h *historyChecker) startReaders(client *kube.Client) {
 	cluster := informer.NewFactory(client, informer.Options{Logger: h.logger})
 	smallSet := informer.NewFactory(client, informer.Options{Logger: h.logger, Namespaces: h.smallSet.Namespaces()})
 	largeSet := informer.NewFactory(client, informer.Options{Logger: h.logger, Namespaces: h.largeSet.Namespaces()})
-	all := kube.SourceOptions{}
-	byLabel := kube.SourceOptions{LabelSelector: selectedOnly}
-	byField := kube.SourceOptions{FieldSelector: "spec.nodeName=" + nodeName}
+	all := informer.SelectOptions{}
+	byLabel := informer.SelectOptions{LabelSelector: selectedOnly}
+	byField := informer.SelectOptions{FieldSelector: "spec.nodeName=" + nodeName}
 
 	addInformer[corev1.ConfigMap](h, "typed", cluster, configMaps, all)
 	addInformer[configMapView](h, "view, by label", cluster, configMaps, byLabel)
 	addInformer[metav1.PartialObjectMetadata](h, "metadata", cluster, configMaps, all)
-	addInformer[corev1.ConfigMap](h, "a watch for each namespace", smallSet, configMaps, kube.SourceOptions{DropManagedFields: true})
+	addInformer[corev1.ConfigMap](h, "a watch for each namespace", smallSet, configMaps, informer.SelectOptions{DropManagedFields: true})
 	addInformer[corev1.ConfigMap](h, "shared watch, by label", largeSet, configMaps, byLabel)
 	addInformer[corev1.Pod](h, "typed, by field", cluster, pods, byField)
 	addInformer[podView](h, "view, shared watch", largeSet, pods, all)
@@ -97,7 +98,7 @@ func (h *historyChecker) startReaders(client *kube.Client) {
 	h.startReaderOnDemand(client)
 }
 
-func addInformer[T any](h *historyChecker, name string, factory *informer.Factory, r resource, options kube.SourceOptions) {
+func addInformer[T any](h *historyChecker, name string, factory *informer.Factory, r resource, options informer.SelectOptions) {
 	cache, err := informer.Select[T](h.t.Context(), factory, r.gvk(), options)
 	h.must(err)
 	h.readers = append(h.readers, &reader{
@@ -105,7 +106,7 @@ func addInformer[T any](h *historyChecker, name string, factory *informer.Factor
 		resource:      r,
 		options:       options,
 		read:          readFunc(h.t.Context(), cache.Get, cache.List),
-		keptResponses: func() int { return cache.Status().Assumed },
+		keptResponses: func() int { return opaque.Unwrap(cache).Informer.Status().Assumed },
 	})
 }
 
@@ -128,7 +129,7 @@ func (h *historyChecker) startReaderOnDemand(client *kube.Client) {
 	}
 	keptResponses := func() int {
 		sum := 0
-		for _, status := range controller.Status().Informers {
+		for _, status := range opaque.Unwrap(controller).Status().Informers {
 			sum += status.Assumed
 		}
 		return sum

@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/e2e/cluster"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -92,7 +93,7 @@ func (s tenants) run(c *cluster.Cluster, user string) (controller *hark.Controll
 				return
 			}
 		}
-		s.t.Fatalf("%s is not reconciled: %+v", namespace, controller.Status().Informers)
+		s.t.Fatalf("%s is not reconciled: %+v", namespace, opaque.Unwrap(controller).Status().Informers)
 	}
 }
 
@@ -122,13 +123,13 @@ func TestScope_followsLabelsOnARealServer(t *testing.T) {
 			s.label(late, user)
 			s.allow(user, "configmaps", late)
 			await(late)
-			status := controller.Status().Informers[0]
+			status := opaque.Unwrap(controller).Status().Informers[0]
 			if len(status.Watches) != wantWatches || user == "wide" && status.Reflector.Counts.Relists > 0 {
 				t.Errorf("%d watches and %d relists; want %d and none", len(status.Watches), status.Reflector.Counts.Relists, wantWatches)
 			}
 
 			s.label(late, "nobody")
-			for start := time.Now(); controller.Status().Informers[0].Objects != many; time.Sleep(5 * time.Millisecond) {
+			for start := time.Now(); opaque.Unwrap(controller).Status().Informers[0].Objects != many; time.Sleep(5 * time.Millisecond) {
 				if time.Since(start) > time.Minute {
 					t.Fatal("the object of the namespace stays")
 				}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	untyped "github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/watch"
 )
 
 // cache is the informer or controller of a user. It returns objects as the text of describe.
@@ -23,7 +23,7 @@ type cache struct {
 	get      func(hark.Key) (string, error)
 	list     func(query) ([]string, error)
 	isSynced func() bool
-	status   func() watch.InformerStatus
+	status   func() untyped.Status
 }
 
 // query selects objects for a list. The zero value selects all.
@@ -94,7 +94,7 @@ func (k typed[T]) start(w *world) cache {
 
 func (k typed[T]) startInformer(w *world) cache {
 	factory := informer.NewFactory(w.client, informer.Options{Logger: rig.Quiet, Namespaces: w.namespaces})
-	i, err := informer.Select[T](w.t.Context(), factory, k.gvk, kube.SourceOptions{AllowStale: w.allowStale})
+	i, err := informer.Select[T](w.t.Context(), factory, k.gvk, informer.SelectOptions{AllowStale: w.allowStale})
 	rig.Must(w.t, err)
 	index, err := i.AddIndex("value", indexByValue[T])
 	rig.Must(w.t, err)
@@ -121,7 +121,7 @@ func (k typed[T]) startInformer(w *world) cache {
 			return describeAll(objects), err
 		},
 		isSynced: func() bool { return isClosed(synced) },
-		status:   i.Status,
+		status:   opaque.Unwrap(i).Informer.Status,
 	}
 }
 
@@ -221,7 +221,7 @@ func (k typed[T]) startReader(w *world) cache {
 func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 	w.run(c.Run)
 	w.t.Cleanup(func() {
-		if n := c.Status().Counts.Failures; n > 0 {
+		if n := opaque.Unwrap(c).Status().Counts.Failures; n > 0 {
 			w.t.Errorf("%d reconciles have failed: %+v", n, c.Parked())
 		}
 	})
@@ -235,19 +235,19 @@ func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 			return describeAll(objects), err
 		},
 		isSynced: func() bool { return isClosed(c.Synced()) },
-		status:   func() watch.InformerStatus { return w.informerStatus(c.Status()) },
+		status:   func() untyped.Status { return w.informerStatus(opaque.Unwrap(c).Status()) },
 	}
 }
 
 // informerStatus returns the status of the objects' informer, from that of a controller.
-func (w *world) informerStatus(s observe.Status) watch.InformerStatus {
+func (w *world) informerStatus(s observe.Status) untyped.Status {
 	for _, i := range s.Informers {
 		if i.Kind.GVR.Resource == w.resource {
-			return i.InformerStatus
+			return i.Status
 		}
 	}
 	w.t.Fatalf("the status has no informer of %s", w.resource)
-	return watch.InformerStatus{}
+	return untyped.Status{}
 }
 
 func listOptions(q query) []hark.ListOption {

@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/workqueue"
@@ -281,7 +282,7 @@ func TestParked_keepsALimitedNumberOfDeletedObjects(t *testing.T) {
 			rig.Must(t, w.Delete(t.Context(), rig.ConfigMap(fmt.Sprint("m", i))))
 			synctest.Wait()
 		}
-		if n := c.Status().Queue.Parked; n != 1000 {
+		if n := opaque.Unwrap(c).Status().Queue.Parked; n != 1000 {
 			t.Errorf("%d keys are parked; want 1000", n)
 		}
 	})

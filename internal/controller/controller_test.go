@@ -22,6 +22,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -352,7 +353,7 @@ func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 		rig.Start(t, c)
 		rig.Settle(time.Hour)
 		parked := c.Parked()
-		if runs != 1 || len(parked) != 1 || parked[0].Item.Name != "bad" || c.Status().Queue.Parked != 1 {
+		if runs != 1 || len(parked) != 1 || parked[0].Item.Name != "bad" || opaque.Unwrap(c).Status().Queue.Parked != 1 {
 			t.Fatalf("%d runs, parked %+v; want one run, and the key parked", runs, parked)
 		}
 		if !c.Unpark(parked[0].Item) {

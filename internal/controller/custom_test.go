@@ -15,7 +15,6 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 )
 
 // countedSite is a custom resource that counts how often its JSON is decoded.
@@ -41,7 +40,7 @@ func TestGet_decodesTheJSONOfACustomResourceAtMostTwice(t *testing.T) {
 		_, err := w.Load(strings.NewReader(`{"apiVersion": "example.com/v1", "kind": "Site", "metadata": {"namespace": "default", "name": "a"}, "hosts": ["one"]}`))
 		rig.Must(t, err)
 		factory := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
-		sites, err := informer.Select[countedSite](t.Context(), factory, gvk, kube.SourceOptions{})
+		sites, err := informer.Select[countedSite](t.Context(), factory, gvk, informer.SelectOptions{})
 		rig.Must(t, err)
 		c := hark.New(managerSharing(w, factory), hark.Options[countedSite]{GVK: gvk,
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *countedSite) (hark.Result, error) {

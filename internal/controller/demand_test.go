@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -67,7 +68,7 @@ func TestOnDemand_keepsAnObjectWhileAKeyDependsOnIt(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), large))
 		var values lines
 		r := startReading(t, w, secretsOnDemand(), readNamed(&values))
-		for object := range r.Status().Informers[1].All {
+		for object := range opaque.Unwrap(r).Status().Informers[1].All {
 			if _, kept := object.Annotation("applied"); kept {
 				t.Error("the informer has the annotation")
 			}

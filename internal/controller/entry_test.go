@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -82,10 +83,10 @@ func TestScope_forgetsTheFailingKeysOfANamespaceThatLeaves(t *testing.T) {
 			}})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
-		before := c.Status().Queue.Parked
+		before := opaque.Unwrap(c).Status().Queue.Parked
 		labelTenant(t, w, "leaves", false)
 		rig.Settle(time.Second)
-		if after := c.Status().Queue.Parked; before != 4 || after != 2 {
+		if after := opaque.Unwrap(c).Status().Queue.Parked; before != 4 || after != 2 {
 			t.Errorf("%d keys are parked before, and %d after; want 2 in each namespace that is watched", before, after)
 		}
 	})

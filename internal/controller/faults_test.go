@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -371,7 +372,7 @@ func TestNotYet_hidesNoFailureBesideIt(t *testing.T) {
 				breakWatches(w, harktest.Fault{Resource: "secrets", Code: 503})
 				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 				rig.Settle(time.Minute)
-				if failures := controller.Status().Counts.Failures; (failures > 0) != c.isFailure {
+				if failures := opaque.Unwrap(controller).Status().Counts.Failures; (failures > 0) != c.isFailure {
 					t.Errorf("%s: %d failures", name, failures)
 				}
 			})

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
@@ -146,7 +147,7 @@ func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 				broken.cut.Store("secrets")
 				w.CloseWatches()
 				rig.Settle(time.Minute)
-				if !broken.Status().Replicas.Leases[0].Working {
+				if !opaque.Unwrap(broken).Status().Replicas.Leases[0].Working {
 					t.Errorf("alone, with %q cut at the start: it does not work", cutAtStart)
 				}
 				healthy := startReplica(t, w, shards, "", idle)
@@ -173,9 +174,9 @@ func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 			first.seen.want(t, "a present")
 			second := startReplica(t, w, shards, "", idle)
 			rig.Settle(time.Minute) // it may ask for Leases before its first watch has failed
-			before := second.Status().Replicas.Leases
+			before := opaque.Unwrap(second).Status().Replicas.Leases
 			rig.Settle(5 * time.Minute)
-			if after := second.Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b replicas.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
+			if after := opaque.Unwrap(second).Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b replicas.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
 				t.Errorf("the Leases keep moving: %v, then %v", before, after)
 			}
 			first.cut.Store("coordination")
@@ -223,8 +224,8 @@ func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
 		}
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(10 * time.Minute)
-		if r.Status().Counts.Runs != 0 {
-			t.Errorf("a standby counts %d reconciles", r.Status().Counts.Runs)
+		if opaque.Unwrap(r).Status().Counts.Runs != 0 {
+			t.Errorf("a standby counts %d reconciles", opaque.Unwrap(r).Status().Counts.Runs)
 		}
 		lift()
 		rig.Settle(time.Minute)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -139,7 +140,7 @@ func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
 			rig.Settle(1500 * time.Millisecond)
 
 			s.take()
-			backlog := c.Status().Queue.QueuedRoutine
+			backlog := opaque.Unwrap(c).Status().Queue.QueuedRoutine
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
 			rig.Settle(time.Second)
 			if names, _ := s.take(); backlog < 20 || !slices.Equal(names, []string{"new"}) {
@@ -223,8 +224,8 @@ func TestRetryLimit_boundsRetriesAndDelaysNoChange(t *testing.T) {
 			Reconcile: s.taking(0, errors.New("throttled"))})
 		rig.Start(t, c)
 		rig.Settle(20 * time.Second)
-		if names, _ := s.take(); len(names) < 490 || len(names) > 501 || c.Status().Queue.Failing != 300 {
-			t.Errorf("%d reconciles in 20 s, %+v; want 300, 10 retries a second, and all keys failing", len(names), c.Status().Queue)
+		if names, _ := s.take(); len(names) < 490 || len(names) > 501 || opaque.Unwrap(c).Status().Queue.Failing != 300 {
+			t.Errorf("%d reconciles in 20 s, %+v; want 300, 10 retries a second, and all keys failing", len(names), opaque.Unwrap(c).Status().Queue)
 		}
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("o1", "v", "2")))
@@ -294,7 +295,7 @@ func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T)
 		if len(lines) != 1 || !strings.Contains(lines[0], "key=default/stuck") || !strings.Contains(lines[0], "hangUntil") {
 			t.Errorf("the log has %q; want one line with key and stack", lines)
 		}
-		if status := first.Status(); status.Stuck != 1 || status.Counts.Timeouts != 1 {
+		if status := opaque.Unwrap(first).Status(); status.Stuck != 1 || status.Counts.Timeouts != 1 {
 			t.Errorf("%d stuck, %d timeouts; want 1 each", status.Stuck, status.Counts.Timeouts)
 		}
 

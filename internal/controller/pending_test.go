@@ -18,6 +18,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
@@ -94,8 +95,8 @@ func TestPendingWrite_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 		if pod, err := hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA); err != nil || pod.DeletionTimestamp == nil {
 			t.Errorf("Get = %v, %v; want a terminating Pod", pod, err)
 		}
-		if names, _ := s.take(); len(names) != 4 || c.Status().Counts.Failures > 0 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
-			t.Errorf("reconciles %v, counts %+v, log %q; want 4, no failure, and one warning", names, c.Status().Counts, s.logged(""))
+		if names, _ := s.take(); len(names) != 4 || opaque.Unwrap(c).Status().Counts.Failures > 0 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
+			t.Errorf("reconciles %v, counts %+v, log %q; want 4, no failure, and one warning", names, opaque.Unwrap(c).Status().Counts, s.logged(""))
 		}
 		if lists, watches := countRequests(w, isSmallList), countRequests(w, isWatch); lists != 5 || watches > 0 {
 			t.Errorf("%d lists and %d new watches; want 5 and none", lists, watches)
@@ -281,7 +282,7 @@ func TestOwnWrites_ofAnUnavailableKindAreNotKept(t *testing.T) {
 		rig.Settle(time.Minute)
 		rig.Must(t, errorOf(w.Clientset().CoreV1().Secrets("default").Create(t.Context(), secret("default", "a", ""), metav1.CreateOptions{})))
 		rig.Settle(time.Minute)
-		if kept := c.Status().Informers[1].Assumed; kept > 0 {
+		if kept := opaque.Unwrap(c).Status().Informers[1].Assumed; kept > 0 {
 			t.Errorf("the store keeps %d objects", kept)
 		}
 	})
@@ -310,7 +311,7 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 			}
 			rig.Must(t, get())
 		}
-		if s := c.Status().Informers[0]; s.Objects != megabytes || s.Assumed > megabytes/2 {
+		if s := opaque.Unwrap(c).Status().Informers[0]; s.Objects != megabytes || s.Assumed > megabytes/2 {
 			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Assumed)
 		}
 		if lines := log.logged("too many writes"); len(lines) != 1 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/replicas"
@@ -244,10 +245,10 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 	for _, s := range c.distinctSources() {
 		watches := s.Informer.Watches()
 		isShutOut := s.Informer.CannotListAnyPart()
-		anyWorks := slices.ContainsFunc(watches, func(w watch.PartStatus) bool {
+		anyWorks := slices.ContainsFunc(watches, func(w informer.WatchStatus) bool {
 			return !failsFor(w, tolerance)
 		})
-		blocks := func(w watch.PartStatus) bool {
+		blocks := func(w informer.WatchStatus) bool {
 			isDispensable := w.Unavailable || w.Namespace != "" && anyWorks
 			return failsFor(w, tolerance) && (isShutOut || !isDispensable)
 		}
@@ -283,7 +284,7 @@ func (c *Controller) stalledSources() (stalled []*Source, problem error) {
 // failsFor reports whether a watch has failed for some time in a way that keeps
 // this process from working. An unreadable object is no such reason: the other
 // processes cannot read it either.
-func failsFor(w watch.PartStatus, tolerance time.Duration) bool {
+func failsFor(w informer.WatchStatus, tolerance time.Duration) bool {
 	if w.Reason == nil {
 		return false
 	}
@@ -292,8 +293,8 @@ func failsFor(w watch.PartStatus, tolerance time.Duration) bool {
 
 // isMakingProgress reports whether a list is running, and has delivered objects
 // lately.
-func isMakingProgress(w watch.PartStatus) bool {
-	lists := w.Phase == watch.PhaseStreaming || w.Phase == watch.PhaseListing
+func isMakingProgress(w informer.WatchStatus) bool {
+	lists := w.Phase == reflector.PhaseStreaming || w.Phase == reflector.PhaseListing
 	return lists && time.Since(w.LastEvent) < failingLimit
 }
 

@@ -31,7 +31,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 )
 
 var (
@@ -55,7 +54,7 @@ func startReader[T any](t *testing.T, config *rest.Config, o informer.Options) r
 	rig.Start(t, c)
 	kind, err := client.KindFor(t.Context(), configMapGVK)
 	rig.Must(t, err)
-	source := listwatch.New(client, kind, listwatch.OptionsFor(kube.SourceOptions{}, reflect.TypeFor[T]()))
+	source := listwatch.New(client, kind, listwatch.OptionsFor(listwatch.Options{}, reflect.TypeFor[T]()))
 	plain := informer.New(source, o)
 	go func() { _ = plain.Run(t.Context()) }()
 	return reader[T]{c.Cache(), source, plain}
@@ -173,7 +172,7 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 					wantEqual(t, size < 5000, server == serves)
 					rig.Must(t, w.Change(t.Context(), m, func() { m.Data["x"] += "x" }))
 				}
-				whole := listwatch.New(r.source.Client(), r.source.Kind(), kube.SourceOptions{})
+				whole := listwatch.New(r.source.Client(), r.source.Kind(), listwatch.Options{})
 				uid, _, err := whole.Lookup(t.Context(), defaultA)
 				if server == 500 {
 					uid, _, err = whole.Lookup(t.Context(), defaultA)

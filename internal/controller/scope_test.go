@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/membership"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
@@ -140,7 +141,9 @@ func inEachPlacement(t *testing.T, test func(*testing.T, rig.Rig)) {
 	}
 }
 
-func objectsOf(c *hark.Controller[corev1.ConfigMap]) int { return c.Status().Informers[0].Objects }
+func objectsOf(c *hark.Controller[corev1.ConfigMap]) int {
+	return opaque.Unwrap(c).Status().Informers[0].Objects
+}
 
 func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
@@ -253,7 +256,7 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 			setValue(t, w, "allowed", fmt.Sprint(round))
 			rig.Settle(time.Minute)
 			seen.want(t, fmt.Sprint("allowed", round))
-			if reason := c.Status().Informers[1].Reflector.Reason; reason == nil || !strings.Contains(reason.Message, `"late"`) {
+			if reason := opaque.Unwrap(c).Status().Informers[1].Reflector.Reason; reason == nil || !strings.Contains(reason.Message, `"late"`) {
 				t.Errorf("the status has the reason %v; want the namespace", reason)
 			}
 			if _, err := hark.Get[corev1.Secret](t.Context(), c.Cache(), hark.Key{Namespace: "late", Name: "s"}); !errors.Is(err, hark.ErrNotSynced) {
@@ -635,7 +638,7 @@ func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
 		rig.Must(t, stopHolder())
 		for second := range 30 {
 			rig.Settle(time.Second)
-			l := next.Status().Replicas.Leases[0]
+			l := opaque.Unwrap(next).Status().Replicas.Leases[0]
 			if l.Reason == "NotSynced" || l.Working != (second >= 27) {
 				t.Errorf("after %d s: %+v; want a ready process that works after 28 s", second+1, l)
 			}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -109,7 +110,7 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 		calls.Store(0)
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "v", "2")))
 		rig.Settle(time.Second)
-		if handlers := maps.Status().Handlers; len(handlers) > 0 || calls.Load() > 0 {
+		if handlers := opaque.Unwrap(maps).Informer.Status().Handlers; len(handlers) > 0 || calls.Load() > 0 {
 			t.Errorf("%d handlers are left, and an update calls %d filters and indexes", len(handlers), calls.Load())
 		}
 	})

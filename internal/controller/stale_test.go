@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -78,7 +79,7 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 					if _, err := hark.List[corev1.Secret](t.Context(), c.Cache(), hark.InNamespace("default")); !errors.Is(err, hark.ErrNotSynced) {
 						t.Errorf("List returned %v; want ErrNotSynced", err)
 					}
-					status := c.Status()
+					status := opaque.Unwrap(c).Status()
 					if !strings.Contains(status.Waiting, "secrets") || readyz(manager) != http.StatusServiceUnavailable {
 						t.Errorf("the status says %q, and /readyz %d", status.Waiting, readyz(manager))
 					}
@@ -86,8 +87,8 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 					rig.Settle(40 * time.Second) // the longest pause of a watch
 					seen.dropRepeats()
 					seen.want(t, "default/a found true")
-					if len(s.logged("ERROR")) > 0 || c.Status().Counts.Failures > 0 || readyz(manager) != http.StatusOK {
-						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", c.Status().Counts, readyz(manager), s.logged(""))
+					if len(s.logged("ERROR")) > 0 || opaque.Unwrap(c).Status().Counts.Failures > 0 || readyz(manager) != http.StatusOK {
+						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", opaque.Unwrap(c).Status().Counts, readyz(manager), s.logged(""))
 					}
 				})
 			})
@@ -277,8 +278,8 @@ func TestAllowStale_goesOnWithAnOldCache(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 		seen.want(t, "default/a found false")
-		if readyz(manager) != http.StatusOK || !c.Status().Informers[1].Reflector.Stale {
-			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", readyz(manager), c.Status().Informers[1].Reflector)
+		if readyz(manager) != http.StatusOK || !opaque.Unwrap(c).Status().Informers[1].Reflector.Stale {
+			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", readyz(manager), opaque.Unwrap(c).Status().Informers[1].Reflector)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller/keystatus"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -38,11 +39,11 @@ func (c *Controller) Status() observe.Status {
 		selection := source.Selection
 		status := source.Informer.Status()
 		s.Informers = append(s.Informers, observe.Informer{
-			Name:           selection.NameUnder(status.Scope),
-			Kind:           selection.Kind(),
-			Options:        selection.Options(),
-			InformerStatus: status,
-			All:            source.Informer.Store().All(),
+			Name:    selection.NameUnder(status.Scope),
+			Kind:    selection.Kind(),
+			Options: selection.Options(),
+			Status:  status,
+			All:     source.Informer.Store().All(),
 		})
 	}
 
@@ -63,7 +64,7 @@ func (c *Controller) Status() observe.Status {
 func describeStaleKind(informers []observe.Informer) string {
 	follows := map[schema.GroupKind]bool{}
 	for _, i := range informers {
-		isCurrent := func(w watch.PartStatus) bool { return !w.Stale && !w.Unavailable }
+		isCurrent := func(w informer.WatchStatus) bool { return !w.Stale && !w.Unavailable }
 		isDispensable := i.Options.Optional || i.Options.AllowStale
 		if isDispensable || !i.Reflector.Stale || slices.ContainsFunc(i.Watches, isCurrent) {
 			follows[i.Kind.GVK.GroupKind()] = true

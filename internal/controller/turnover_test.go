@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -218,7 +219,7 @@ func TestRun_letsOneControllerAtATimeUseAFinalizerOnAnObject(t *testing.T) {
 		}
 		synced := func(c *hark.Controller[corev1.ConfigMap]) bool {
 			rig.Settle(time.Second)
-			return c.Status().Synced
+			return opaque.Unwrap(c).Status().Synced
 		}
 		first, elsewhere := in("default"), in("other")
 		stopFirst := rig.Start(t, first)

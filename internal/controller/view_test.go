@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
@@ -23,7 +22,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
@@ -99,7 +98,7 @@ func checkPrimaryView[K any](t *testing.T) {
 		}
 		changePod(t, w, "a", setIP("10.0.0.1"))
 		seen.want(t, "a10.0.0.1")
-		if status := c.Status().Informers[0]; status.Bytes > 500 || !strings.Contains(status.Name, "view") {
+		if status := opaque.Unwrap(c).Status().Informers[0]; status.Bytes > 500 || !strings.Contains(status.Name, "view") {
 			t.Errorf("%s keeps %d bytes; want only the view", status.Name, status.Bytes)
 		}
 		rig.Must(t, w.Drop(podNamed("a")))
@@ -243,7 +242,7 @@ func checkWrongView[K any](t *testing.T) {
 		w := rig.New(t)
 		watch := hark.Reads[misspelled[K]]().OfKind(podGVK)
 		controllerErr := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watch}}).Run(t.Context())
-		_, informerErr := informer.Select[misspelled[K]](t.Context(), informer.NewFactory(w.Client, informer.Options{}), podGVK, kube.SourceOptions{})
+		_, informerErr := informer.Select[misspelled[K]](t.Context(), informer.NewFactory(w.Client, informer.Options{}), podGVK, informer.SelectOptions{})
 		for _, err := range []error{controllerErr, informerErr} {
 			if err == nil || !strings.Contains(err.Error(), `there is no field status.podIp: give it the tag `+"`json:\"podIP\"`") {
 				t.Errorf("got %v; want the name of the field", err)
@@ -255,8 +254,8 @@ func checkWrongView[K any](t *testing.T) {
 func TestView_failsAtTheStartIfItsInformerCannotFillIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := informer.NewFactory(rig.New(t).Client, informer.Options{})
-		_, otherKind := informer.Select[address](t.Context(), f, configMapGVK, kube.SourceOptions{})
-		_, metadata := informer.Select[address](t.Context(), f, podGVK, kube.SourceOptions{MetadataOnly: true})
+		_, otherKind := informer.Select[address](t.Context(), f, configMapGVK, informer.SelectOptions{})
+		_, metadata := informer.Select[address](t.Context(), f, podGVK, informer.SelectOptions{MetadataOnly: true})
 		for want, err := range map[string]error{"Kind=ConfigMap": otherKind, "MetadataOnly": metadata} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("Select: %v; want an error about %s", err, want)
@@ -308,28 +307,11 @@ func failsAtTheStart[T any](want string) func(*testing.T) {
 	return func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := informer.NewFactory(rig.New(t).Client, informer.Options{})
-			if _, err := informer.Select[T](t.Context(), f, podGVK, kube.SourceOptions{}); err == nil || !strings.Contains(err.Error(), want) {
+			if _, err := informer.Select[T](t.Context(), f, podGVK, informer.SelectOptions{}); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("Select: %v; want %q", err, want)
 			}
 		})
 	}
-}
-
-func TestView_doesNotCutTheObjectsOfAnotherTypeWithItsOptions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), podNamed("a")))
-		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
-		pods, err := informer.Select[corev1.Pod](t.Context(), f, podGVK, listwatch.OptionsFor(kube.SourceOptions{}, reflect.TypeFor[address]()))
-		rig.Must(t, err)
-		rig.Start(t, f)
-		rig.Must(t, f.WaitSync(t.Context()))
-		pod, err := pods.Get(t.Context(), defaultA)
-		rig.Must(t, err)
-		if len(pod.Spec.Containers) != 1 {
-			t.Errorf("the pod has %d containers; want one", len(pod.Spec.Containers))
-		}
-	})
 }
 
 func TestGenerationChanged_readsTheGenerationOfAView(t *testing.T) {

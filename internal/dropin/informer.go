@@ -272,7 +272,7 @@ func (i *SharedIndexInformer) Name() string {
 
 // Status returns the current state. Objects of a kind or version that the
 // server no longer has count as stale.
-func (i *SharedIndexInformer) Status() watch.InformerStatus {
+func (i *SharedIndexInformer) Status() informer.Status {
 	s := i.core.Status()
 	isMissing := s.Reflector.Reason != nil && s.Reflector.Reason.Type == watch.ErrorNotFound
 	if isMissing && s.Objects > 0 {
@@ -290,7 +290,7 @@ func (i *SharedIndexInformer) logger() klog.Logger {
 }
 
 // logStatus is the reflector's OnStatus.
-func (i *SharedIndexInformer) logStatus(status watch.Status) {
+func (i *SharedIndexInformer) logStatus(status reflector.Status) {
 	// client-go logs "Caches populated" at this level.
 	if status.Synced && !i.hasLoggedSync.Swap(true) {
 		i.logger().V(2).Info("Caches populated by Hark's informer",

@@ -116,7 +116,7 @@ func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 		kind.Namespaced = c.Namespace != ""
 	}
 
-	o := kube.SourceOptions{
+	o := listwatch.Options{
 		Namespace:     c.Namespace,
 		LabelSelector: c.LabelSelector,
 		FieldSelector: c.FieldSelector,

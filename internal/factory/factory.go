@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -36,7 +37,7 @@ type Factory struct {
 // identity is equal for users that can share an informer.
 type identity struct {
 	kind    kube.Kind
-	options kube.SourceOptions
+	options listwatch.Options
 	rule    Rule
 }
 
@@ -56,7 +57,7 @@ func (f *Factory) Client() *kube.Client { return f.client }
 // Acquire returns the informer of a kind and selection, and counts one more
 // user. The user must call Release once. A cluster-scoped kind ignores the
 // rule.
-func (f *Factory) Acquire(kind kube.Kind, o kube.SourceOptions, r Rule) *Shared {
+func (f *Factory) Acquire(kind kube.Kind, o listwatch.Options, r Rule) *Shared {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.acquire(identityOf(kind, o, r))
@@ -75,7 +76,7 @@ func (f *Factory) acquire(id identity) *Shared {
 
 // identityOf normalizes a selection, so that users who spell it differently
 // still share an informer.
-func identityOf(kind kube.Kind, o kube.SourceOptions, r Rule) identity {
+func identityOf(kind kube.Kind, o listwatch.Options, r Rule) identity {
 	// A single namespace needs no scope, because the request can select it.
 	if names := r.Names.List(); len(names) == 1 && r.Shards == nil {
 		o.Namespace = names[0]

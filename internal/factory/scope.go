@@ -12,11 +12,10 @@ import (
 
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/kube"
 )
 
 // Rule says which namespaces an informer has. The zero Rule leaves that to its
-// kube.SourceOptions. Informers with equal rules have equal scopes.
+// informer.SelectOptions. Informers with equal rules have equal scopes.
 type Rule struct {
 	// At most one of Names, Selector and Set is used. Selector is a label
 	// selector for Namespaces.
@@ -56,7 +55,7 @@ func (n Names) List() []string {
 // Validate returns an error if a name or the selector is malformed.
 func (r Rule) Validate() error {
 	for _, name := range r.Names.List() {
-		if err := (kube.SourceOptions{Namespace: name}).Validate(); err != nil {
+		if err := (listwatch.Options{Namespace: name}).Validate(); err != nil {
 			return err
 		}
 	}

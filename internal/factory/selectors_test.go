@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/store/selectors"
 	"github.com/gocampus/hark/kube"
 )
@@ -55,7 +56,7 @@ func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Shared, *ra
 			client := must(kube.New(server.Config(), kube.Options{}))
 			defer client.CloseIdle()
 			kind := must(client.KindFor(t.Context(), corev1.SchemeGroupVersion.WithKind("ConfigMap")))
-			i := New(client, slog.New(slog.DiscardHandler)).Acquire(kind, kube.SourceOptions{}, rule)
+			i := New(client, slog.New(slog.DiscardHandler)).Acquire(kind, listwatch.Options{}, rule)
 			defer i.Release()
 			i.Start()
 			must(0, i.Informer.WaitSync(t.Context()))

@@ -72,7 +72,7 @@ func newShared(f *Factory, id identity) *Shared {
 				"hint", "it gets later events, but not this one again", "stack", string(p.Stack))
 		},
 		Reflector: reflector.Options{
-			OnStatus: func(watch.Status) { logStatus() },
+			OnStatus: func(reflector.Status) { logStatus() },
 			OnStale:  logStatus,
 		},
 	})
@@ -316,7 +316,7 @@ func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLo
 // isExpectedFailure reports whether healthy servers fail in this way too:
 // versions expire, and a watch cache that starts asks for a pause. The status
 // must have a Reason.
-func isExpectedFailure(s watch.Status) bool {
+func isExpectedFailure(s reflector.Status) bool {
 	transient := s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests
 	return transient && s.Failures < 3
 }

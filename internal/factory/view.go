@@ -14,6 +14,8 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -35,7 +37,7 @@ const schemaTimeout = 10 * time.Second
 // CheckView returns an error if the options have a view of another kind. For a
 // kind without a Go type, it checks the fields by the server's schema. If the
 // server has no schema, CheckView logs that. The options must be valid.
-func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o kube.SourceOptions) error {
+func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o listwatch.Options) error {
 	if o.View == nil {
 		return nil
 	}
@@ -81,7 +83,7 @@ func (f *Factory) fetchSchemas(ctx context.Context, kind kube.Kind) (*view.Docum
 		group = "api"
 	}
 
-	c := f.client.Internal()
+	c := opaque.Unwrap(f.client)
 	address := c.Base.JoinPath("openapi/v3", group, kind.GVK.Version).String()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {

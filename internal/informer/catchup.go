@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/scope/placement"
-	"github.com/gocampus/hark/watch"
 )
 
 // CatchUp makes sure that no later read is older than the server was at the
@@ -48,7 +48,7 @@ func (i *Informer) WaitCaughtUp(ctx context.Context) error {
 // WaitSyncUnlessFailing is like WaitSync, but also returns nil when the
 // requests keep failing or hang.
 func (i *Informer) WaitSyncUnlessFailing(ctx context.Context) error {
-	return waitUnlessFailing(ctx, i.synced, func() watch.Status {
+	return waitUnlessFailing(ctx, i.synced, func() reflector.Status {
 		status, _ := i.parts.status()
 		return status
 	})
@@ -216,7 +216,7 @@ const (
 
 // waitUnlessFailing returns nil when done is closed, or when the requests of a
 // watch keep failing or hang.
-func waitUnlessFailing(ctx context.Context, done <-chan struct{}, status func() watch.Status) error {
+func waitUnlessFailing(ctx context.Context, done <-chan struct{}, status func() reflector.Status) error {
 	start := time.Now()
 	for {
 		select {
@@ -236,8 +236,8 @@ func waitUnlessFailing(ctx context.Context, done <-chan struct{}, status func() 
 }
 
 // keepsFailing reports whether a watch pauses after several failures in a row.
-func keepsFailing(s watch.Status) bool {
-	return s.Phase == watch.PhaseWaiting && s.Failures >= repeatedFailures
+func keepsFailing(s reflector.Status) bool {
+	return s.Phase == reflector.PhaseWaiting && s.Failures >= repeatedFailures
 }
 
 // hasFailed reports whether the informer goes on without the lists of the watcher.

@@ -114,7 +114,7 @@ func TestHandlers_getTheirEventsBeforeACallback(t *testing.T) {
 				i := New(source, Options{Reflector: reflector.Options{
 					NoStreaming: true,
 					OnBadObject: func(*watch.Error) { look() },
-					OnStatus: func(s watch.Status) {
+					OnStatus: func(s reflector.Status) {
 						if s.Reason != nil {
 							look()
 						}

@@ -349,13 +349,13 @@ func (h *Handler) pendingEvents() int {
 }
 
 // Status returns the current state.
-func (h *Handler) Status() watch.HandlerStatus {
+func (h *Handler) Status() HandlerStatus {
 	synced := chans.IsClosed(h.synced)
 	pending := h.pendingEvents()
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return watch.HandlerStatus{
+	return HandlerStatus{
 		Name:      h.options.Name,
 		Synced:    synced,
 		Pending:   pending,

@@ -26,12 +26,12 @@ type Options struct {
 	// watches, also concurrently.
 	Reflector reflector.Options
 
-	// Optional says that the server may lack the kind. See kube.SourceOptions and
+	// Optional says that the server may lack the kind. See informer.SelectOptions and
 	// Informer.BeginRead.
 	Optional bool
 
 	// AllowStale lets reads succeed although the watch keeps failing. See
-	// kube.SourceOptions and Informer.BeginRead.
+	// informer.SelectOptions and Informer.BeginRead.
 	AllowStale bool
 
 	// TrustsWatch stores each event of the watch as it comes, as client-go does.

@@ -327,7 +327,7 @@ func TestInformer_returnsErrStoppedAfterItStops(t *testing.T) {
 func TestStatus_showsEachPhase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var seen []string
-		o := reflector.Options{OnStatus: func(s watch.Status) {
+		o := reflector.Options{OnStatus: func(s reflector.Status) {
 			text := s.Phase.String()
 			if s.Reason != nil {
 				text += ": " + s.Reason.Error()

@@ -41,7 +41,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(script(before(), gone(200))...)
 		var states []string
-		i := New(source, Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
+		i := New(source, Options{Reflector: reflector.Options{OnStatus: func(s reflector.Status) {
 			states = append(states, s.Phase.String())
 		}}})
 		var l recorder
@@ -60,7 +60,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 			t.Errorf("states %q while the kind is missing; want none", states)
 		}
 		s := i.Status().Reflector
-		if s.Phase != watch.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound || !s.Retry.After(time.Now()) {
+		if s.Phase != reflector.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound || !s.Retry.After(time.Now()) {
 			t.Errorf("status %+v; want waiting for a kind that is not found", s)
 		}
 		expect(t, "store", content(i.Store()), []string{"x@90", "y@95"})
@@ -70,7 +70,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 		synctest.Wait()
 		expect(t, "events", l.take(), []string{"DELETED y@95 > - relist final state unknown", "DELETED x@90 > - relist final state unknown",
 			"ADDED - > x/new@5 relist", "MODIFIED x/new@5 > x/new@8 watch"})
-		if s := i.Status().Reflector; s.Reason != nil || s.Phase != watch.PhaseWatching || s.ResourceVersion != "8" {
+		if s := i.Status().Reflector; s.Reason != nil || s.Phase != reflector.PhaseWatching || s.ResourceVersion != "8" {
 			t.Errorf("status %+v; want no failure", s)
 		}
 	})

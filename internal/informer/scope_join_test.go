@@ -42,7 +42,7 @@ func startSharing(t *testing.T) *sharing {
 	client := rig.Connect(t, config)
 	kind, err := kube.KindOf[corev1.ConfigMap](t.Context(), client)
 	rig.Must(t, err)
-	s.Informer = informer.New(listwatch.New(client, kind, kube.SourceOptions{}), informer.Options{Scope: informer.Scope{Namespaces: s.scope}})
+	s.Informer = informer.New(listwatch.New(client, kind, listwatch.Options{}), informer.Options{Scope: informer.Scope{Namespaces: s.scope}})
 	go func() { _ = s.Run(t.Context()) }()
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/delta"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
@@ -57,7 +58,7 @@ type partSet struct {
 	// isScopeKnown is set when the machine has had its first Update.
 	isScopeKnown bool
 
-	endedCounts watch.Counts // of the watchers that have stopped
+	endedCounts reflector.Counts // of the watchers that have stopped
 }
 
 func newPartSet(i *Informer, source protocol.Source, scope Scope) *partSet {

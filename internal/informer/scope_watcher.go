@@ -9,6 +9,7 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
@@ -97,12 +98,12 @@ func (w *watcher) needsOwnWatches(reason *watch.Error) bool {
 
 // isReplaced reports whether watches per namespace replace this forbidden one.
 // Its status is then not reported.
-func (w *watcher) isReplaced(status watch.Status) bool {
+func (w *watcher) isReplaced(status reflector.Status) bool {
 	return w.needsOwnWatches(status.Reason) && (!status.Synced || w.isRetired.Load())
 }
 
 // handleStatus is the reflector's OnStatus.
-func (w *watcher) handleStatus(status watch.Status) {
+func (w *watcher) handleStatus(status reflector.Status) {
 	i := w.informer
 
 	// Every case wakes those who wait for a change, because a step does that too.

@@ -5,17 +5,68 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 
+// Status is the state of an informer.
+type Status struct {
+	// Reflector is the state of its watch. If it has several watches, Reflector
+	// describes the one with the worst problem, and has the sums of their counts.
+	Reflector reflector.Status
+	// Scope describes the namespaces of an informer, such as "namespaces with
+	// team=web". It is "" for all, and for a single named one.
+	Scope string
+	// Watches has each watch of the informer.
+	Watches  []WatchStatus
+	Handlers []HandlerStatus
+
+	// Objects is the number of objects in the store.
+	Objects int
+	// Bytes is the size of the objects as the server sent them. The store usually
+	// takes less memory.
+	Bytes int
+	// Assumed is the number of objects that the store shows as this process has
+	// written them, because the watch has not delivered these versions yet.
+	Assumed int
+	// PendingWrites is the number of writes whose results the store does not have
+	// yet. Their readers wait.
+	PendingWrites int
+	// IndexFailures counts the calls of index functions that failed or panicked.
+	IndexFailures uint64
+	// LastIndexError is the newest failure, or nil.
+	LastIndexError error
+}
+
+// WatchStatus is the state of one watch of an informer, which may have one for
+// each namespace.
+type WatchStatus struct {
+	// Namespace is "" for a watch of all that the informer selects.
+	Namespace string
+	// Unavailable is set if the informer goes on without the objects of this
+	// watch, because its list is forbidden, its first list fails, or its optional
+	// kind is missing.
+	Unavailable bool
+	reflector.Status
+}
+
+// HandlerStatus is the state of an event handler.
+type HandlerStatus struct {
+	Name      string
+	Synced    bool   // it has handled the objects that existed when it was added
+	Pending   int    // waiting events
+	Delivered uint64 // calls of the handler
+	Panics    uint64
+}
+
 // Status returns the current state.
-func (i *Informer) Status() watch.InformerStatus {
+func (i *Informer) Status() Status {
 	i.mu.Lock()
 	handlers := slices.Clone(i.handlers)
 	i.mu.Unlock()
 
-	s := watch.InformerStatus{Scope: i.Scope().String()}
+	s := Status{Scope: i.Scope().String()}
 	s.Reflector, s.Watches = i.parts.status()
 	for _, w := range i.parts.allWatchers() {
 		stored := w.store.Stats()
@@ -34,7 +85,7 @@ func (i *Informer) Status() watch.InformerStatus {
 }
 
 // Watches returns the state of each watch.
-func (i *Informer) Watches() []watch.PartStatus {
+func (i *Informer) Watches() []WatchStatus {
 	_, watches := i.parts.status()
 	return watches
 }
@@ -63,7 +114,7 @@ func (i *Informer) CannotListAnyPart() bool {
 // status returns a summary and the state of each watch. The summary is the
 // state of the watch with the worst problem, with the counts of all watches,
 // including those that have ended.
-func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
+func (s *partSet) status() (all reflector.Status, watches []WatchStatus) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
@@ -78,29 +129,29 @@ func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 		status.Stale = status.Reason != nil && w.isStale(watch.Key{})
 		isUnavailable := s.machine.FailureOf(w.name) != placement.NoFailure ||
 			w.unavailable.Load() != nil
-		watches = append(watches, watch.PartStatus{
+		watches = append(watches, WatchStatus{
 			Namespace:   w.name,
 			Unavailable: isUnavailable,
 			Status:      status,
 		})
 	}
-	slices.SortFunc(watches, func(a, b watch.PartStatus) int {
+	slices.SortFunc(watches, func(a, b WatchStatus) int {
 		return cmp.Compare(a.Namespace, b.Namespace)
 	})
 
 	isSynced := chans.IsClosed(s.informer.synced)
 	switch {
 	case len(watches) > 0:
-		bySeverity := func(a, b watch.PartStatus) int { return cmp.Compare(severity(a), severity(b)) }
+		bySeverity := func(a, b WatchStatus) int { return cmp.Compare(severity(a), severity(b)) }
 		all = slices.MaxFunc(watches, bySeverity).Status
 	case chans.IsClosed(s.informer.ended):
-		all.Phase = watch.PhaseStopped
+		all.Phase = reflector.PhaseStopped
 	case isSynced:
-		all.Phase = watch.PhaseWatching
+		all.Phase = reflector.PhaseWatching
 	}
 
 	all.Synced = isSynced
-	all.Stale = slices.ContainsFunc(watches, func(w watch.PartStatus) bool { return w.Stale })
+	all.Stale = slices.ContainsFunc(watches, func(w WatchStatus) bool { return w.Stale })
 	all.Counts = counts
 	return all, watches
 }
@@ -108,7 +159,7 @@ func (s *partSet) status() (all watch.Status, watches []watch.PartStatus) {
 // severity ranks a watch for the summary; higher is worse. A failure that the
 // informer cannot go on without ranks above one that it can, and a missing kind
 // is the mildest of those.
-func severity(w watch.PartStatus) int {
+func severity(w WatchStatus) int {
 	switch {
 	case w.Reason != nil && !w.Unavailable:
 		return 4
@@ -116,13 +167,13 @@ func severity(w watch.PartStatus) int {
 		return 3
 	case w.Reason != nil:
 		return 2
-	case w.Phase != watch.PhaseWatching:
+	case w.Phase != reflector.PhaseWatching:
 		return 1
 	}
 	return 0
 }
 
-func addCounts(a, b watch.Counts) watch.Counts {
+func addCounts(a, b reflector.Counts) reflector.Counts {
 	a.Lists += b.Lists
 	a.Watches += b.Watches
 	a.Relists += b.Relists

@@ -48,7 +48,7 @@ func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, pr
 		return err
 	}
 	f := informer.NewFactory(client, informer.Options{Resync: resyncPeriod})
-	selection := kube.SourceOptions{Namespace: namespace, LabelSelector: minReplicas}
+	selection := informer.SelectOptions{Namespace: namespace, LabelSelector: minReplicas}
 	deployments, err := informer.Select[appsv1.Deployment](ctx, f, schema.GroupVersionKind{}, selection)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -67,7 +68,7 @@ func (r *recorder) subscribeToWrites() {
 	for _, kind := range kinds {
 		if !slices.ContainsFunc(kind.selectors, labels.Selector.Empty) {
 			r.subscriptions = append(r.subscriptions,
-				client.Internal().Writes.Subscribe(kind.resource.Group, kind))
+				opaque.Unwrap(client).Writes.Subscribe(kind.resource.Group, kind))
 		}
 	}
 }

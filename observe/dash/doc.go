@@ -31,6 +31,4 @@
 //
 // Programs can read the same data as JSON, for example from /api/state.
 // [github.com/gocampus/hark/internal/display/dashapi] describes the documents.
-//
-// Package standalone shows informers and a workqueue.Pool without a controller.
 package dash

@@ -15,7 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
@@ -101,7 +103,7 @@ func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []das
 
 // informerDocument converts the state of an informer for the documents.
 func informerDocument(status observe.Informer) dashapi.Informer {
-	kind, s := status.Kind, status.InformerStatus
+	kind, s := status.Kind, status.Status
 	r := s.Reflector
 	i := dashapi.Informer{
 		ID:              kind.String(),
@@ -113,7 +115,7 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 		Phase:           r.Phase.String(),
 		Since:           r.Since,
 		Synced:          r.Synced,
-		Stale:           r.Stale && r.Phase != watch.PhaseStopped,
+		Stale:           r.Stale && r.Phase != reflector.PhaseStopped,
 		AllowStale:      status.Options.AllowStale,
 		Failures:        r.Failures,
 		Retry:           r.Retry,
@@ -136,9 +138,9 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 
 	// The state is a simplified phase, unless a failure overrides it.
 	switch r.Phase {
-	case watch.PhaseStreaming, watch.PhaseIdle, watch.PhaseWaiting:
+	case reflector.PhaseStreaming, reflector.PhaseIdle, reflector.PhaseWaiting:
 		i.State = "listing"
-	case watch.PhaseChecking:
+	case reflector.PhaseChecking:
 		i.State = "watching"
 	}
 	if r.Reason != nil {
@@ -187,7 +189,7 @@ func informerDocument(status observe.Informer) dashapi.Informer {
 const maxNamespaces = 10
 
 // failingNamespaces returns the namespaces whose own watches fail.
-func failingNamespaces(watches []watch.PartStatus) (namespaces []string) {
+func failingNamespaces(watches []informer.WatchStatus) (namespaces []string) {
 	for _, w := range watches {
 		if w.Reason != nil && w.Namespace != "" {
 			namespaces = append(namespaces, w.Namespace)
@@ -198,7 +200,7 @@ func failingNamespaces(watches []watch.PartStatus) (namespaces []string) {
 
 // describeSelection says which objects are selected. scope is that of
 // watch.InformerStatus.
-func describeSelection(kind kube.Kind, o kube.SourceOptions, scope string) string {
+func describeSelection(kind kube.Kind, o listwatch.Options, scope string) string {
 	parts := []string{"all namespaces"}
 	switch {
 	case !kind.Namespaced:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
@@ -16,8 +17,8 @@ func TestInformerDocument_countsAStaleCacheFromTheFirstFailure(t *testing.T) {
 	now := time.Now()
 	failing := now.Add(-time.Hour)
 	var status observe.Informer
-	status.Reflector = watch.Status{
-		Phase: watch.PhaseListing, Since: now, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorExpired}, Failing: failing,
+	status.Reflector = reflector.Status{
+		Phase: reflector.PhaseListing, Since: now, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorExpired}, Failing: failing,
 	}
 	if i := informerDocument(status); i.State != "stale" || !i.Since.Equal(failing) {
 		t.Errorf("%s since %v; want stale since %v", i.State, i.Since, failing)

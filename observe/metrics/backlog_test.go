@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/observe/standalone"
+	"github.com/gocampus/hark/observe/metrics"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -36,7 +36,7 @@ func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 			return workqueue.Result{}, nil
 		}
 		pool := workqueue.PoolOptions[watch.Key]{Workers: 1, Timeout: time.Second, Logger: slog.New(slog.DiscardHandler)}
-		go standalone.NewPool(queue, work, pool, standalone.Options{Name: "jobs", Observers: []observe.Observer{collector}}).Run(t.Context())
+		go observePool(collector, queue, work, pool).Run(t.Context())
 		series := countSeries(t, registry)
 
 		for i := range 10_000 {
@@ -61,6 +61,38 @@ func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 	})
 }
 
+// poolStatus presents a pool as a controller with the name "jobs".
+type poolStatus struct {
+	observe.Controller
+	pool *workqueue.Pool[watch.Key]
+}
+
+func (p poolStatus) Status() observe.Status {
+	stats := p.pool.Stats()
+	status := observe.Status{Name: "jobs", Queue: p.pool.Queue().Stats(), Counts: stats.Counts}
+	for _, run := range stats.Running {
+		if run.Stuck {
+			status.Stuck++
+		}
+	}
+	return status
+}
+
+// observePool returns a new pool that reports its runs to the collector.
+func observePool(
+	collector *metrics.Collector, queue *workqueue.Queue[watch.Key],
+	work func(context.Context, watch.Key) (workqueue.Result, error), o workqueue.PoolOptions[watch.Key],
+) *workqueue.Pool[watch.Key] {
+	var hooks observe.Hooks
+	o.OnEnd = func(run workqueue.Attempt[watch.Key]) {
+		r := &observe.Reconcile{Attempt: run}
+		hooks.Ended(hooks.Started(context.Background(), r), r)
+	}
+	pool := workqueue.NewPool(queue, work, o)
+	hooks = collector.Attach(poolStatus{pool: pool})
+	return pool
+}
+
 func countSeries(t *testing.T, registry *prometheus.Registry) int {
 	t.Helper()
 	n, err := testutil.GatherAndCount(registry)
@@ -74,10 +106,10 @@ func countSeries(t *testing.T, registry *prometheus.Registry) int {
 func TestCollector_showsAWaitOfSixMinutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		collector, registry := newCollector(t)
-		queue := workqueue.New(workqueue.Options[string]{})
-		work := func(context.Context, string) (workqueue.Result, error) { return workqueue.Result{}, nil }
-		pool := standalone.NewPool(queue, work, workqueue.PoolOptions[string]{}, standalone.Options{Observers: []observe.Observer{collector}})
-		queue.Add("a")
+		queue := workqueue.New(workqueue.Options[watch.Key]{})
+		work := func(context.Context, watch.Key) (workqueue.Result, error) { return workqueue.Result{}, nil }
+		pool := observePool(collector, queue, work, workqueue.PoolOptions[watch.Key]{})
+		queue.Add(watch.Key{Name: "a"})
 		time.Sleep(6 * time.Minute)
 		go pool.Run(t.Context())
 		synctest.Wait()

@@ -4,10 +4,6 @@
 // [github.com/gocampus/hark.ManagerOptions.Observers]. [CountRequests] adds the
 // requests of a client.
 //
-// Package standalone gives informers and a workqueue.Pool the same metrics,
-// without a controller. No label has the name, the namespace or the tenant of
-// an object, so the cardinality does not grow with the cluster.
-//
 // The names, labels, types and buckets of these metrics are those of
 // controller-runtime, so existing dashboards and alerts keep working.
 // https://github.com/gocampus/hark/blob/main/docs/start/from-controller-runtime.md

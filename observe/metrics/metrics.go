@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
@@ -320,7 +321,7 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 
 	// Controllers share informers and Leases. Gather them by name first, so
 	// that each series is sent only once.
-	informers := map[string]watch.InformerStatus{}
+	informers := map[string]informer.Status{}
 	leases := map[string]replicas.LeaseStatus{}
 	for _, controller := range controllers {
 		status := controller.status()
@@ -337,7 +338,7 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 			}
 			i.Reflector.Failures = max(i.Reflector.Failures, informers[name].Reflector.Failures)
 			i.Reflector.Stale = i.Reflector.Stale || informers[name].Reflector.Stale
-			informers[name] = i.InformerStatus
+			informers[name] = i.Status
 		}
 
 		for _, l := range status.Replicas.Leases {
@@ -440,7 +441,7 @@ func (c *controller) collectQueued(out func(prometheus.Metric), status *observe.
 	sendMetric(out, oldest, waited, c.name)
 }
 
-func collectInformer(out func(prometheus.Metric), name string, status watch.InformerStatus) {
+func collectInformer(out func(prometheus.Metric), name string, status informer.Status) {
 	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
 	send(objects, float64(status.Objects), name)
 	send(events, float64(status.Reflector.Counts.Events), name)

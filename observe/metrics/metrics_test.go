@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/outcome"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
@@ -87,7 +88,7 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		<-controller.Synced()
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		status := controller.Status()
+		status := opaque.Unwrap(controller).Status()
 		if status.Counts.Failures < 4 {
 			t.Errorf("%d failures; want some of bad, one of hopeless, one of slow", status.Counts.Failures)
 		}

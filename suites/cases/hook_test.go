@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -71,7 +72,7 @@ func TestCase45_FailingHookDoesNotBlockOthers(t *testing.T) {
 		if n := h.failures.get(); n < 1 || n > 30 {
 			t.Errorf("the failing key ran %d times in an hour; want 1 to 30", n)
 		}
-		s := h.controller.Status()
+		s := opaque.Unwrap(h.controller).Status()
 		if seen := s.Queue.Parked + s.Queue.Delayed; seen != 1 {
 			t.Errorf("%d keys are delayed or parked; want only the failing one", seen)
 		}

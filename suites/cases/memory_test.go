@@ -15,7 +15,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 )
 
 const (
@@ -74,7 +73,7 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 	client := rig.Connect(t, server.Config())
 	kind, err := client.Resolve(t.Context(), "configmaps")
 	rig.Must(t, err)
-	i := informer.New(listwatch.New(client, kind, kube.SourceOptions{Namespace: "default", JSON: way.encoding == wire.JSON}), informer.Options{
+	i := informer.New(listwatch.New(client, kind, listwatch.Options{Namespace: "default", JSON: way.encoding == wire.JSON}), informer.Options{
 		Indexes: map[string]informer.IndexFunc{"number": byNumber}, Reflector: reflector.Options{MinBackoff: 10 * time.Millisecond}})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})

@@ -11,7 +11,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -20,8 +19,8 @@ import (
 func (w *world) widgets(o reflector.Options) (i *informer.Informer, events, states *recorder) {
 	w.make(widgetDefinition(), newWidget("x", int64(1)), newWidget("y", int64(1)))
 	events, states = &recorder{}, &recorder{}
-	o.OnStatus = func(s watch.Status) { states.add(s.Phase.String()) }
-	i = informer.New(listwatch.New(w.Client, widgetKind, kube.SourceOptions{}), informer.Options{Reflector: o})
+	o.OnStatus = func(s reflector.Status) { states.add(s.Phase.String()) }
+	i = informer.New(listwatch.New(w.Client, widgetKind, listwatch.Options{}), informer.Options{Reflector: o})
 	w.handle(i, func(e informer.Event) { events.add(string(e.Type) + " " + e.Key.Name) }, informer.HandlerOptions{MaxPending: 100})
 	w.run(i)
 	rig.Settle(time.Second)
@@ -42,7 +41,7 @@ func (w *world) checkHour(i *informer.Informer, states *recorder) {
 	}
 	expect(w.t, "states in an hour", states.take(), "")
 	s := status(i)
-	if s.Phase != watch.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound || !strings.Contains(s.Reason.Error(), "widgets.example.com") {
+	if s.Phase != reflector.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound || !strings.Contains(s.Reason.Error(), "widgets.example.com") {
 		w.t.Errorf("status %+v; want waiting for the kind, by name", s)
 	}
 }
@@ -59,7 +58,7 @@ func TestCase13_DefinitionIsDeletedAndMadeAgain(t *testing.T) {
 		expect(t, "after the backoff", l.take(), "ADDED x")
 		w.make(newWidget("z", int64(2)))
 		expect(t, "then", l.take(), "ADDED z")
-		if s := status(i); s.Reason != nil || s.Phase != watch.PhaseWatching {
+		if s := status(i); s.Reason != nil || s.Phase != reflector.PhaseWatching {
 			t.Errorf("status %+v; want no failure", s)
 		}
 	})

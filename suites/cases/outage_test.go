@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/watch"
 )
 
 // The first request after the outage gets 410, and the list follows at once. Until it is complete,
@@ -20,7 +19,7 @@ func TestCase53_OutageInWhichTheVersionExpired(t *testing.T) {
 		w.create("a=1", "b=1")
 		var i *informer.Informer
 		var outage cell[bool]
-		i = w.newInformer(informer.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
+		i = w.newInformer(informer.Options{Reflector: reflector.Options{OnStatus: func(s reflector.Status) {
 			if n := i.Store().Len(); outage.get() && s.Reason == nil && n != 1 {
 				t.Errorf("phase %s without a reason; the store still has %d objects", s.Phase, n)
 			}

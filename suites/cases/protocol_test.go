@@ -13,7 +13,6 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/watch"
 )
 
 // withheld has faults in which the bookmark at the end of the initial events never comes.
@@ -30,7 +29,7 @@ func TestCase07_EndOfInitialEventsNeverComes(t *testing.T) {
 		fault.Verb = "watch"
 		lift := w.Inject(fault)
 		var reasons recorder
-		i, l := w.startRecorded(informer.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
+		i, l := w.startRecorded(informer.Options{Reflector: reflector.Options{OnStatus: func(s reflector.Status) {
 			if s.Reason != nil && !s.Synced {
 				reasons.add(s.Reason.Error())
 			}
@@ -62,7 +61,7 @@ func TestCase07_ServerClosesBeforeTheEndOfInitialEvents(t *testing.T) {
 		w.CloseWatches()
 		rig.Settle(time.Second)
 		expect(t, "store", content(i), "a=1")
-		if s := status(i); !s.Synced || s.Phase != watch.PhaseWatching {
+		if s := status(i); !s.Synced || s.Phase != reflector.PhaseWatching {
 			t.Errorf("status %+v; want it synced, by a list", s)
 		}
 	})
@@ -80,7 +79,7 @@ func TestCase07_ListFollowsAnyFailedStreamingList(t *testing.T) {
 		fault.Verb = "watch"
 		w.Inject(fault)
 		busy := fault.Code == 429 || fault.RetryAfter > 0
-		i := w.start(informer.Options{Reflector: reflector.Options{OnStatus: func(s watch.Status) {
+		i := w.start(informer.Options{Reflector: reflector.Options{OnStatus: func(s reflector.Status) {
 			if s.Reason != nil && !s.Synced && !busy {
 				t.Errorf("the status shows %v", s.Reason)
 			}

@@ -16,7 +16,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -103,7 +102,7 @@ func TestCase11_ErrorAppearsWhenTheObjectIsRead(t *testing.T) {
 		w := newWorld(t, everyWay[1])
 		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetKind.GVK}))
 		w.make(newWidget("one", int64(1)), newWidget("two", "big"))
-		i := w.run(informer.New(listwatch.New(w.Client, widgetKind, kube.SourceOptions{}), informer.Options{}))
+		i := w.run(informer.New(listwatch.New(w.Client, widgetKind, listwatch.Options{}), informer.Options{}))
 		rig.Must(t, i.WaitSync(t.Context()))
 		if o, err := codec.As[widget](object(t, i, "one")); err != nil || o.Spec.Size != 1 {
 			t.Errorf("one = %+v, %v", o, err)

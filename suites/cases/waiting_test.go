@@ -17,6 +17,8 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -28,7 +30,7 @@ func (w *world) shared() *factory.Factory {
 
 // acquire uses an informer of a factory until release is called, or the test ends.
 func (w *world) acquire(set *factory.Factory, kind kube.Kind) (i *factory.Shared, release func()) {
-	i = set.Acquire(kind, kube.SourceOptions{}, factory.Rule{})
+	i = set.Acquire(kind, listwatch.Options{}, factory.Rule{})
 	i.Start()
 	release = sync.OnceFunc(i.Release)
 	w.t.Cleanup(release)
@@ -70,7 +72,7 @@ func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 		}
 		rig.Must(t, refused.Informer.WaitSync(within(t, 20*36*time.Second)))
 		rig.Settle(time.Second)
-		if s := refused.Informer.Status().Reflector; s.Reason != nil || s.Phase != watch.PhaseWatching || refused.Informer.Store().Len() == 0 {
+		if s := refused.Informer.Status().Reflector; s.Reason != nil || s.Phase != reflector.PhaseWatching || refused.Informer.Store().Len() == 0 {
 			t.Errorf("status %+v; want no failure", s)
 		}
 		checkPauses(t, w, 30*time.Second)
@@ -110,7 +112,7 @@ func TestCase12_PermissionIsLostAndGivenAgain(t *testing.T) {
 		rig.Settle(time.Hour)
 		w.set("a=2")
 		w.Compact()
-		if s := status(i); !s.Synced || s.Phase != watch.PhaseWaiting || s.Reason.Type != watch.ErrorForbidden {
+		if s := status(i); !s.Synced || s.Phase != reflector.PhaseWaiting || s.Reason.Type != watch.ErrorForbidden {
 			t.Errorf("status %+v; want waiting, because it is forbidden", s)
 		}
 		if retry := status(i).Retry; !retry.After(time.Now()) {
@@ -150,7 +152,7 @@ func TestCase23_StopInterruptsEverythingAtOnce(t *testing.T) {
 		if passed := time.Since(before); passed != 0 {
 			t.Errorf("Run returned after %s", passed)
 		}
-		if s := status(i); s.Phase != watch.PhaseStopped {
+		if s := status(i); s.Phase != reflector.PhaseStopped {
 			t.Errorf("phase %s; want stopped", s.Phase)
 		}
 	})

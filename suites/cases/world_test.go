@@ -12,9 +12,9 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // world is a rig with one way to list and watch. Its objects are ConfigMaps in
@@ -168,7 +168,7 @@ func describe(r harktest.Request) string {
 func (w *world) rv() string { return fmt.Sprint(w.Version()) }
 
 // source returns a source of ConfigMaps with the world's encoding.
-func (w *world) source(o kube.SourceOptions) *listwatch.Source {
+func (w *world) source(o listwatch.Options) *listwatch.Source {
 	o.JSON = w.way.encoding == wire.JSON
 	return listwatch.New(w.Client, w.kind, o)
 }
@@ -189,7 +189,7 @@ func (w *world) startRecorded(o informer.Options) (*informer.Informer, *recorder
 
 // newInformer returns an informer that does not run yet.
 func (w *world) newInformer(o informer.Options) *informer.Informer {
-	return informer.New(w.source(kube.SourceOptions{Namespace: "default"}), o)
+	return informer.New(w.source(listwatch.Options{Namespace: "default"}), o)
 }
 
 func (w *world) run(i *informer.Informer) *informer.Informer {
@@ -232,7 +232,7 @@ func expect(t *testing.T, what string, got []string, want string) {
 }
 
 // status returns the reflector's status when all goroutines are blocked.
-func status(i *informer.Informer) watch.Status {
+func status(i *informer.Informer) reflector.Status {
 	synctest.Wait()
 	return i.Status().Reflector
 }

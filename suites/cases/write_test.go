@@ -13,8 +13,9 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 )
 
 // written updates a ConfigMap with client-go and returns the response.
@@ -101,7 +102,7 @@ func TestCase25_ResponseIsVisibleWhileTheWatchIsSilent(t *testing.T) {
 // passed its version.
 func TestCase25_ResponseOutsideTheSelectionIsDropped(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
-		i := w.run(informer.New(w.source(kube.SourceOptions{Namespace: "kube-system"}), informer.Options{}))
+		i := w.run(informer.New(w.source(listwatch.Options{Namespace: "kube-system"}), informer.Options{}))
 		rig.Settle(time.Second)
 		m := rig.ConfigMap("stray", "n", "1")
 		rig.Must(t, w.Create(t.Context(), m))
@@ -142,7 +143,7 @@ func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 		if n := writes.get(); n != 1 {
 			t.Errorf("%d writes in the end; want 1", n)
 		}
-		for what, i := range c.Status().Informers {
+		for what, i := range opaque.Unwrap(c).Status().Informers {
 			if i.Assumed != 0 {
 				t.Errorf("informer %d: the store still has %d responses; want none", what, i.Assumed)
 			}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -340,7 +341,7 @@ func (c *controller) shardOf(i id) int {
 
 // handlerNames returns the names of all handlers of the controller's informers.
 func (c *controller) handlerNames() (names []string) {
-	for _, informer := range c.Status().Informers {
+	for _, informer := range opaque.Unwrap(c).Status().Informers {
 		for _, handler := range informer.Handlers {
 			names = append(names, handler.Name)
 		}
@@ -351,7 +352,7 @@ func (c *controller) handlerNames() (names []string) {
 func (c *controller) cache() cache { return c.combination.cacheOf(context.Background(), c.Cache()) }
 
 func (c *controller) status() figures {
-	s := c.Status()
+	s := opaque.Unwrap(c).Status()
 	f := figures{succeeded: int(s.Counts.Succeeded), failed: int(s.Counts.Failures), panicked: int(s.Counts.Panics),
 		parked: s.Queue.Parked, running: len(s.Running), queued: s.Queue.Queued}
 	for _, informer := range s.Informers {

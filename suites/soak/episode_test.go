@@ -64,17 +64,17 @@ func newFollowers(t *testing.T, w *world, seed uint64) []*follower {
 	}
 	strict := seed%4 != 0
 	all := &follower{name: "all", selects: func(watch.Key, truth) bool { return true }}
-	all.informer = informer.New(listwatch.New(client, kind, kube.SourceOptions{}), informer.Options{Reflector: shortTimes(false)})
+	all.informer = informer.New(listwatch.New(client, kind, listwatch.Options{}), informer.Options{Reflector: shortTimes(false)})
 	all.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
 	all.handle(t, "slow", 3*time.Second, strict, informer.HandlerOptions{MaxPending: -1, Resync: 10 * time.Minute})
 
 	one := &follower{name: "one namespace, listed as JSON", selects: func(k watch.Key, _ truth) bool { return k.Namespace == "default" }}
-	one.informer = informer.New(listwatch.New(client, kind, kube.SourceOptions{Namespace: "default", JSON: true}),
+	one.informer = informer.New(listwatch.New(client, kind, listwatch.Options{Namespace: "default", JSON: true}),
 		informer.Options{Reflector: shortTimes(true)})
 	one.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
 
 	red := &follower{name: "red", selects: func(_ watch.Key, o truth) bool { return o.team == "red" }}
-	red.informer = informer.New(listwatch.New(client, kind, kube.SourceOptions{LabelSelector: "team=red"}), informer.Options{Reflector: shortTimes(false)})
+	red.informer = informer.New(listwatch.New(client, kind, listwatch.Options{LabelSelector: "team=red"}), informer.Options{Reflector: shortTimes(false)})
 	red.handle(t, "busy", 50*time.Millisecond, strict, informer.HandlerOptions{MaxPending: 3, Resync: time.Minute})
 	return []*follower{all, one, red}
 }

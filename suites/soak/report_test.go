@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 )
 
 // report has the totals of all episodes.
@@ -15,7 +15,7 @@ type report struct {
 	changes  int
 	faults   map[string]int // injected
 	met      int            // faulty requests
-	counts   watch.Counts
+	counts   reflector.Counts
 	events   int // events that handlers received
 }
 
@@ -33,7 +33,7 @@ func (r *report) add(other report) {
 	r.count(other.counts)
 }
 
-func (r *report) count(c watch.Counts) {
+func (r *report) count(c reflector.Counts) {
 	r.counts.Lists += c.Lists
 	r.counts.Watches += c.Watches
 	r.counts.Relists += c.Relists

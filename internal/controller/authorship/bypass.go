@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -15,7 +16,7 @@ import (
 func ReportBypass(
 	client *kube.Client, next controller.Func, report func(controller.Key),
 ) controller.Func {
-	hub := client.Internal().Writes
+	hub := opaque.Unwrap(client).Writes
 	var isReported atomic.Bool
 
 	return func(ctx context.Context, call *controller.Reconcile) (workqueue.Result, error) {

@@ -36,7 +36,7 @@ type source struct {
 
 // Watch returns a running informer with other options for the kind of a primary
 // source.
-type Watch func(kube.SourceOptions) (*listwatch.Source, *informer.Informer)
+type Watch func(listwatch.Options) (*listwatch.Source, *informer.Informer)
 
 // AddSource must be called for each primary source of the controller. An object
 // keeps its finalizer when it leaves the selectors. So under selectors AddSource
@@ -74,8 +74,8 @@ func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) erro
 
 // wholeKind returns options for the metadata of all objects that may ever have
 // been selected.
-func wholeKind(selected kube.SourceOptions) kube.SourceOptions {
-	whole := kube.SourceOptions{
+func wholeKind(selected listwatch.Options) listwatch.Options {
+	whole := listwatch.Options{
 		Namespace:         selected.Namespace,
 		MetadataOnly:      true,
 		DropManagedFields: true,

@@ -45,7 +45,7 @@ func As[T any](obj *wire.Object) (*T, error) {
 // a View or a plain struct.
 //
 // An Unstructured of a built-in kind has only the fields that this program's
-// client-go knows, unless the informer reads JSON: see SourceOptions.JSON.
+// client-go knows, unless the informer reads JSON: see SelectOptions.JSON.
 func Decode(gvk schema.GroupVersionKind, obj *wire.Object, into any) error {
 	if obj == nil {
 		return errors.New("decode: there is no object")
@@ -190,5 +190,5 @@ func decodeBuiltIn(obj *wire.Object, gvk schema.GroupVersionKind) (runtime.Objec
 	return object, decodeTyped(obj, object)
 }
 
-// metadataKind is the kind that objects name under SourceOptions.MetadataOnly.
+// metadataKind is the kind that objects name under SelectOptions.MetadataOnly.
 const metadataKind = "PartialObjectMetadata"

@@ -178,7 +178,7 @@ func TestDecode_namesTheObjectAndItsVersionInErrors(t *testing.T) {
 		{"a pointer to nothing", func() error { return Decode(podKind, good, (*corev1.Pod)(nil)) }, "a non-nil pointer"},
 		{"no pointer", func() error { return Decode(podKind, good, corev1.Pod{}) }, "a non-nil pointer"},
 		{"nothing", func() error { return Decode(podKind, good, nil) }, "a non-nil pointer"},
-		{"a type without protobuf", func() error { return Decode(podKind, good, new(gear)) }, "SourceOptions.JSON"},
+		{"a type without protobuf", func() error { return Decode(podKind, good, new(gear)) }, "SelectOptions.JSON"},
 		{"unstructured of no kind, protobuf", func() error { _, err := As[unstructured.Unstructured](good); return err }, "does not name its kind"},
 		{"unstructured of no kind, JSON", func() error { _, err := As[unstructured.Unstructured](unnamed); return err }, "does not name its kind"},
 		{"unstructured of an unknown kind", func() error { return Decode(widgetKind, good, new(unstructured.Unstructured)) }, "example.com/v1"},

@@ -28,7 +28,7 @@ func decodeTyped(obj *wire.Object, into any) error {
 	}
 
 	if !view.HasOwnUnmarshal(reflect.TypeOf(into).Elem()) {
-		return errors.New("this type cannot be decoded from protobuf; set SourceOptions.JSON")
+		return errors.New("this type cannot be decoded from protobuf; set SelectOptions.JSON")
 	}
 	return decodeFromCopy(obj, into.(protobufDecoder).Unmarshal)
 }

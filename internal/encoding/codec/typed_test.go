@@ -143,7 +143,7 @@ func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
 		new(struct{ metav1.PartialObjectMetadata }), new(ownPod), new(metav1.ObjectMeta), new(corev1.PodSpec), new(map[string]any),
 	} {
 		err := Decode(podKind, object(t, wire.Protobuf, pod("a", "7")), into)
-		if err == nil || !strings.Contains(err.Error(), "SourceOptions.JSON") {
+		if err == nil || !strings.Contains(err.Error(), "SelectOptions.JSON") {
 			t.Errorf("%T: %v; want an error that names the option", into, err)
 		}
 	}

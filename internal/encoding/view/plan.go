@@ -55,7 +55,7 @@ type Plan struct {
 // protobufDecoder is implemented by the types with generated protobuf code.
 type protobufDecoder interface{ Unmarshal([]byte) error }
 
-var errNoProtobuf = errors.New("this view cannot be decoded from protobuf; set SourceOptions.JSON")
+var errNoProtobuf = errors.New("this view cannot be decoded from protobuf; set SelectOptions.JSON")
 
 // New returns the plan of a view type. The error names a field that the kind
 // lacks, or has with another type.

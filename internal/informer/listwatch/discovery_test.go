@@ -42,7 +42,7 @@ func afterOneList(t *testing.T, test func(*testing.T, *discoveryServer, *Source)
 			server := &discoveryServer{listCode: 200, discoveryCode: 200}
 			config := &rest.Config{Host: "http://server", Transport: transport(server.roundTrip)}
 			client := connect(t, config, kube.Options{})
-			source := New(client, deploymentKind, kube.SourceOptions{Optional: isOptional})
+			source := New(client, deploymentKind, Options{Optional: isOptional})
 			items(t, source, protocol.ListOptions{})
 			test(t, server, source)
 		})

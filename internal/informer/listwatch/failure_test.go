@@ -85,7 +85,7 @@ func checkAnswer(t *testing.T, mediaType string, status metav1.Status, want watc
 		w.WriteHeader(int(status.Code))
 		io.WriteString(w, failure(t, mediaType, status))
 	})
-	err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+	err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 	if err.Type != want || err.Code != int(status.Code) {
 		t.Errorf("the list fails with %s, code %d; want %s", err.Type, err.Code, want)
 	}
@@ -101,7 +101,7 @@ func checkErrorEvent(t *testing.T, mediaType string, status metav1.Status, want 
 		status.Status = metav1.StatusFailure
 		writeEvent(t, w, mediaType, "ERROR", &status)
 	})
-	stream, err := New(client, podKind, kube.SourceOptions{}).Watch(t.Context(), protocol.WatchOptions{})
+	stream, err := New(client, podKind, Options{}).Watch(t.Context(), protocol.WatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,7 @@ func TestForbidden_keepsTheServersMessage(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 		io.WriteString(w, failure(t, wire.ContentTypeJSON, metav1.Status{Code: 403, Reason: metav1.StatusReasonForbidden, Message: words}))
 	})
-	err := listError(t.Context(), New(client, podKind, kube.SourceOptions{Namespace: "default"}))
+	err := listError(t.Context(), New(client, podKind, Options{Namespace: "default"}))
 	if got := watchError(t, err).Message; got != words {
 		t.Errorf("the message is %q; want %q", got, words)
 	}
@@ -170,7 +170,7 @@ func TestRetryAfter_isReadFromTheResponse(t *testing.T) {
 						Details: &metav1.StatusDetails{RetryAfterSeconds: tc.details},
 					}))
 				})
-				err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+				err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 				if err.RetryAfter != tc.want || err.Type != watch.ErrorTooManyRequests {
 					t.Errorf("%s, wait %s; want %s", err.Type, err.RetryAfter, tc.want)
 				}
@@ -216,7 +216,7 @@ func TestList_quotesAResponseThatIsNotFromAnAPIServer(t *testing.T) {
 				w.WriteHeader(tc.code)
 				io.WriteString(w, tc.body)
 			})
-			err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+			err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 			if err.Type != tc.kind || err.Message != tc.want || err.Code != tc.code {
 				t.Errorf("the error is %s, %d, %s; want %s, %s", err.Type, err.Code, err.Message, tc.kind, tc.want)
 			}
@@ -235,7 +235,7 @@ func TestList_limitsWhatItReadsOfAnErrorResponse(t *testing.T) {
 				}
 			}
 		})
-		err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+		err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 		if len(err.Message) > 400 {
 			t.Errorf("%d: the message has %d bytes", code, len(err.Message))
 		}
@@ -263,7 +263,7 @@ func TestSource_reportsNetworkErrorsAsUnavailableWithTheirCause(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			client := connect(t, &rest.Config{Host: tc.host}, kube.Options{})
-			err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+			err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 			if err.Type != watch.ErrorUnavailable || !tc.cause(err.Err) || err.Code != 0 {
 				t.Errorf("the error is %s, code %d, cause %v; want unavailable", err.Type, err.Code, err.Err)
 			}
@@ -290,14 +290,14 @@ func TestSource_followsARedirectOnlyOnTheSameHost(t *testing.T) {
 			http.Redirect(w, r, login.Config().Host+"/login?state=secret", http.StatusFound)
 		}
 	})
-	if err := listError(t.Context(), New(client, podKind, kube.SourceOptions{Namespace: "near"})); err != io.EOF {
+	if err := listError(t.Context(), New(client, podKind, Options{Namespace: "near"})); err != io.EOF {
 		t.Errorf("a redirect on the host: %v; want a list", err)
 	}
 	for namespace, want := range map[string]string{
 		"loop": `list pods in namespace "loop": the server answered 302 Found: a redirect that is not followed, to /api/v1/namespaces/loop/pods`,
 		"far":  `list pods in namespace "far": the server answered 302 Found: a redirect that is not followed, to ` + login.Config().Host + "/login",
 	} {
-		err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{Namespace: namespace})))
+		err := watchError(t, listError(t.Context(), New(client, podKind, Options{Namespace: namespace})))
 		if err.Type != watch.ErrorUnavailable || err.Message != want {
 			t.Errorf("the error is %s, %q; want unavailable, %q", err.Type, err.Message, want)
 		}
@@ -328,7 +328,7 @@ func TestRequests_endWithoutAResponseInTime(t *testing.T) {
 				for timeout, o := range map[time.Duration]kube.Options{2 * time.Minute: {}, 3 * time.Second: {ResponseTimeout: 3 * time.Second}} {
 					client := connect(t, &rest.Config{Host: "server.test", Transport: behaviour}, o)
 					start := time.Now()
-					err := watchError(t, listError(t.Context(), New(client, nodeKind, kube.SourceOptions{})))
+					err := watchError(t, listError(t.Context(), New(client, nodeKind, Options{})))
 					if waited := time.Since(start); waited != timeout || err.Type != watch.ErrorUnavailable {
 						t.Errorf("after %s: %s; want unavailable after %s", waited, err.Type, timeout)
 					}
@@ -344,7 +344,7 @@ func TestRequests_endWithoutAResponseInTime(t *testing.T) {
 func TestList_namesAProxyThatRefuses(t *testing.T) {
 	proxy, _ := url.Parse("http://127.0.0.1:1")
 	client := connect(t, &rest.Config{Host: "http://server.test", Proxy: http.ProxyURL(proxy)}, kube.Options{})
-	_, err := New(client, podKind, kube.SourceOptions{}).List(t.Context(), protocol.ListOptions{})
+	_, err := New(client, podKind, Options{}).List(t.Context(), protocol.ListOptions{})
 	if e := watchError(t, err); !strings.Contains(e.Message, "no connection to the proxy: dial tcp 127.0.0.1:1: ") {
 		t.Errorf("the error is %q; want the proxy named", e.Message)
 	}

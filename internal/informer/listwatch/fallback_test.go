@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -40,11 +41,11 @@ func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					pods := informer.New(New(client, kind, kube.SourceOptions{}), informer.Options{})
+					pods := informer.New(New(client, kind, Options{}), informer.Options{})
 					ctx, cancel := context.WithCancel(t.Context())
 					go pods.Run(ctx)
 					time.Sleep(10 * time.Second)
-					if s := pods.Status().Reflector; s.Phase != watch.PhaseWatching || s.Reason != nil {
+					if s := pods.Status().Reflector; s.Phase != reflector.PhaseWatching || s.Reason != nil {
 						t.Errorf("%s: %v", s.Phase, s.Reason)
 					}
 					cancel()
@@ -75,7 +76,7 @@ func TestSource_fallbackEndsWithTheOutage(t *testing.T) {
 						return answer(c.codes[len(sent)-1], acceptJSON, ""), nil
 					}
 					return answer(200, acceptJSON, ""), nil
-				})}, kube.Options{}), podKind, kube.SourceOptions{MetadataOnly: c.metadata})
+				})}, kube.Options{}), podKind, Options{MetadataOnly: c.metadata})
 
 				for range 3 {
 					time.Sleep(c.wait)
@@ -109,7 +110,7 @@ func TestLookup_believesA404OnlyIfDiscoveryAgrees(t *testing.T) {
 				return next.RoundTrip(r)
 			})
 		})
-		_, _, err := New(connect(t, config, kube.Options{}), c.kind, kube.SourceOptions{}).Lookup(t.Context(), watch.Key{Name: "a"})
+		_, _, err := New(connect(t, config, kube.Options{}), c.kind, Options{}).Lookup(t.Context(), watch.Key{Name: "a"})
 		if (err == nil) != c.gone {
 			t.Errorf("%s with 404 for %s: %v", c.kind, c.refused, err)
 		}
@@ -118,7 +119,7 @@ func TestLookup_believesA404OnlyIfDiscoveryAgrees(t *testing.T) {
 
 func TestDecode_setsTheKindOfAnOwnStruct(t *testing.T) {
 	var own struct{ metav1.TypeMeta }
-	o := OptionsFor(kube.SourceOptions{MetadataOnly: true}, reflect.TypeOf(own))
+	o := OptionsFor(Options{MetadataOnly: true}, reflect.TypeOf(own))
 	if !o.MetadataOnly {
 		t.Error("For has cleared MetadataOnly")
 	}
@@ -139,7 +140,7 @@ func TestSource_followsABuiltInKindToItsServedVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	removed.GVR.Version, removed.GVK.Version = "v1beta2", "v1beta2"
-	source := New(client, removed, kube.SourceOptions{AnyVersion: true})
+	source := New(client, removed, Options{AnyVersion: true})
 	items(t, source, protocol.ListOptions{})
 	if source.Kind().GVR.Version != "v1" {
 		t.Errorf("the source reads %s", source.Kind().GVR)
@@ -158,7 +159,7 @@ func TestStatus_hasAReasonUntilAnUnreadableObjectIsRead(t *testing.T) {
 				return next.RoundTrip(r)
 			})
 		})
-		pods := informer.New(New(connect(t, config, kube.Options{}), podKind, kube.SourceOptions{}), informer.Options{})
+		pods := informer.New(New(connect(t, config, kube.Options{}), podKind, Options{}), informer.Options{})
 		go pods.Run(t.Context())
 		for time.Sleep(time.Second); time.Now().Before(repair); time.Sleep(time.Second) {
 			if pods.Status().Reflector.Reason == nil {

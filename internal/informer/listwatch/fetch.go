@@ -12,11 +12,10 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-// IdentityOf returns the part of an object that kube.SourceOptions.IdentityOnly
+// IdentityOf returns the part of an object that Options.IdentityOnly
 // keeps. It shares no memory with the object. The error is a *watch.Error of
 // the type ErrorBadObject.
 func IdentityOf(object *wire.Object) (*wire.Object, error) {
@@ -50,7 +49,7 @@ func IdentityOf(object *wire.Object) (*wire.Object, error) {
 // Narrow returns options that select only a target within what o selects: the
 // object of a key, or the namespace of a key without a name. labelSelector may
 // be "".
-func Narrow(o kube.SourceOptions, target watch.Key, labelSelector string) kube.SourceOptions {
+func Narrow(o Options, target watch.Key, labelSelector string) Options {
 	// The caller knows the kind already, so no discovery is needed.
 	o.Optional = false
 	if target.Namespace != "" {

@@ -6,7 +6,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/internal/encoding/view"
-	"github.com/gocampus/hark/kube"
 )
 
 // OptionsFor returns o with the wire format for objects that are decoded into
@@ -14,7 +13,7 @@ import (
 // metav1.PartialObjectMetadata gets only metadata. All other types, such as
 // unstructured.Unstructured, get JSON, which has all fields of the server. For
 // a kube.View, the informer keeps only its fields.
-func OptionsFor(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
+func OptionsFor(o Options, t reflect.Type) Options {
 	if kindType := view.KindType(t); kindType != nil {
 		return optionsForView(optionsForWhole(o, kindType), t)
 	}
@@ -22,7 +21,7 @@ func OptionsFor(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 }
 
 // optionsForWhole chooses the format for a type that is not a view.
-func optionsForWhole(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
+func optionsForWhole(o Options, t reflect.Type) Options {
 	o.View = nil
 	o.JSON = o.JSON || !view.HasOwnUnmarshal(t)
 	isMetadata := t == reflect.TypeFor[metav1.PartialObjectMetadata]()
@@ -31,10 +30,10 @@ func optionsForWhole(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
 }
 
 // optionsForView adapts the options of a kind to its view t.
-func optionsForView(o kube.SourceOptions, t reflect.Type) kube.SourceOptions {
+func optionsForView(o Options, t reflect.Type) Options {
 	o.View = t
 
-	// An invalid view is reported later, by SourceOptions.Validate.
+	// An invalid view is reported later, by Options.Validate.
 	if plan, err := view.New(t); err == nil {
 		o.JSON = o.JSON || !plan.ReadsProtobuf
 		o.MetadataOnly = o.MetadataOnly || plan.MetadataOnly

@@ -39,7 +39,7 @@ func TestWatch_mayBeQuietForLongerThanTheRequestTimeout(t *testing.T) {
 		})}, kube.Options{})
 		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Hour, errors.New("an hour is over"))
 		defer cancel()
-		stream, err := New(client, podKind, kube.SourceOptions{}).Watch(ctx, protocol.WatchOptions{})
+		stream, err := New(client, podKind, Options{}).Watch(ctx, protocol.WatchOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestList_needsAResponseWithinTheConfiguredTimeout(t *testing.T) {
 			return nil, r.Context().Err()
 		})}, kube.Options{})
 		start := time.Now()
-		listError(t.Context(), New(client, podKind, kube.SourceOptions{}))
+		listError(t.Context(), New(client, podKind, Options{}))
 		if waited := time.Since(start); waited != 3*time.Second {
 			t.Errorf("it waited %s; want 3s", waited)
 		}
@@ -79,7 +79,7 @@ func TestSource_returnsTheCauseOfAnEndedContext(t *testing.T) {
 				time.Sleep(time.Second)
 				cancel(stop)
 			}()
-			if _, err := New(client, podKind, kube.SourceOptions{}).List(ctx, protocol.ListOptions{}); err != stop {
+			if _, err := New(client, podKind, Options{}).List(ctx, protocol.ListOptions{}); err != stop {
 				t.Errorf("List: %v; want the cause, unwrapped", err)
 			}
 		})
@@ -90,7 +90,7 @@ func TestSource_returnsTheCauseOfAnEndedContext(t *testing.T) {
 			client := connect(t, &rest.Config{Host: "server.test", QPS: 0.001, Burst: 1, Transport: transport(func(*http.Request) (*http.Response, error) {
 				return answer(http.StatusNotFound, "text/plain", ""), nil
 			})}, kube.Options{})
-			source := New(client, podKind, kube.SourceOptions{})
+			source := New(client, podKind, Options{})
 			watchError(t, listError(ctx, source)) // takes the only token
 			go func() {
 				time.Sleep(time.Second)
@@ -126,7 +126,7 @@ func TestRequests_followTheConfiguredRateLimit(t *testing.T) {
 				}
 				start := time.Now()
 				for range 12 {
-					watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+					watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 				}
 				if got := time.Since(start).Round(time.Millisecond); got != tc.want {
 					t.Errorf("12 requests took %s; want %s", got, tc.want)
@@ -143,7 +143,7 @@ func TestRequests_failIfTheRateLimitExceedsTheDeadline(t *testing.T) {
 		})}, kube.Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		source := New(client, podKind, kube.SourceOptions{})
+		source := New(client, podKind, Options{})
 		listError(ctx, source)
 		if err := watchError(t, listError(ctx, source)); err.Type != watch.ErrorUnavailable {
 			t.Errorf("the error is %s (%v); want unavailable", err.Type, err)
@@ -178,7 +178,7 @@ func TestList_alwaysClosesTheBody(t *testing.T) {
 				a.Body = body
 				return a, nil
 			})}, kube.Options{})
-			list, err := New(client, podKind, kube.SourceOptions{}).List(t.Context(), protocol.ListOptions{})
+			list, err := New(client, podKind, Options{}).List(t.Context(), protocol.ListOptions{})
 			for err == nil {
 				_, err = list.Next()
 			}
@@ -204,7 +204,7 @@ func TestRequests_rejectAResponseAtTheTimeout(t *testing.T) {
 			a.Body = body
 			return a, nil
 		})}, kube.Options{})
-		stream, err := New(client, podKind, kube.SourceOptions{}).Watch(t.Context(), protocol.WatchOptions{})
+		stream, err := New(client, podKind, Options{}).Watch(t.Context(), protocol.WatchOptions{})
 		if stream != nil || watchError(t, err).Type != watch.ErrorUnavailable || body.closed != 1 {
 			t.Errorf("Watch = %v, %v, body closed %d times; want no stream, unavailable, once", stream, err, body.closed)
 		}
@@ -230,7 +230,7 @@ func TestSource_passesWarningsOfTheServerToTheHandler(t *testing.T) {
 			a.Header.Set("Warning", `299 - "v1 ComponentStatus is deprecated"`)
 			return a, nil
 		})
-		listError(klog.NewContext(t.Context(), logger), New(connect(t, config, kube.Options{}), podKind, kube.SourceOptions{}))
+		listError(klog.NewContext(t.Context(), logger), New(connect(t, config, kube.Options{}), podKind, Options{}))
 	}
 	want := warnings{"v1 ComponentStatus is deprecated"}
 	if log := logger.GetSink().(ktesting.Underlier).GetBuffer().Data(); len(log) != 1 {
@@ -251,7 +251,7 @@ func TestRequests_haveAUserAgent(t *testing.T) {
 			}
 			return answer(http.StatusNotFound, "text/plain", ""), nil
 		})}, kube.Options{})
-		listError(t.Context(), New(client, podKind, kube.SourceOptions{}))
+		listError(t.Context(), New(client, podKind, Options{}))
 		if got != want {
 			t.Errorf("User-Agent is %q; want %q", got, want)
 		}

@@ -17,7 +17,7 @@ import (
 )
 
 // GuessKind returns a kind that the server has not confirmed. A Source with
-// SourceOptions.Optional replaces it.
+// SelectOptions.Optional replaces it.
 func GuessKind(gvk schema.GroupVersionKind) kube.Kind {
 	resource, singular := meta.UnsafeGuessKindToResource(gvk)
 	return kube.Kind{

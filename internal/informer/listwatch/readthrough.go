@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector/restore"
 	"github.com/gocampus/hark/internal/writes"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -68,7 +67,7 @@ func (s *Source) ReadCreated(
 func (s *Source) assumeList(
 	ctx context.Context,
 	i *informer.Informer,
-	o kube.SourceOptions,
+	o Options,
 	listed func(watch.Key),
 ) (version string, err error) {
 	return NewUnlimited(s.client, s.Kind(), o).Fetch(ctx, func(object *wire.Object) {

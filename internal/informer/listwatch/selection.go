@@ -32,7 +32,7 @@ type Selection struct {
 	// kind may be replaced if AnyVersion or Optional is set. The Sources that are
 	// derived from one another share it.
 	kind    *atomic.Pointer[kube.Kind]
-	options kube.SourceOptions
+	options Options
 	// namespaces is the sorted argument of Source.Within. Nil means no limit.
 	namespaces []string
 	// view is nil unless only the fields of a view are kept.
@@ -41,12 +41,12 @@ type Selection struct {
 }
 
 // NewSelection returns the Selection of a kind.
-func NewSelection(kind kube.Kind, o kube.SourceOptions) *Selection {
+func NewSelection(kind kube.Kind, o Options) *Selection {
 	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly
 	s := &Selection{kind: new(atomic.Pointer[kube.Kind]), options: o, selection: parseSelection(o)}
 	s.kind.Store(&kind)
 	if t := o.View; t != nil && !o.IdentityOnly {
-		// The error can be ignored here, because kube.SourceOptions.Validate returns
+		// The error can be ignored here, because Options.Validate returns
 		// it, and so does each read.
 		s.view, _ = view.New(t)
 	}
@@ -100,7 +100,7 @@ const (
 
 // parseSelection parses the selectors of o. It ignores invalid ones, because
 // the server refuses them anyway.
-func parseSelection(o kube.SourceOptions) (s parsedSelectors) {
+func parseSelection(o Options) (s parsedSelectors) {
 	if parsed, err := labels.Parse(o.LabelSelector); err == nil && !parsed.Empty() {
 		s.labels = parsed
 	}
@@ -126,7 +126,7 @@ func matchesRequirement(term fields.Requirement, value string) bool {
 }
 
 // Options returns the options of the Source.
-func (s *Selection) Options() kube.SourceOptions { return s.options }
+func (s *Selection) Options() Options { return s.options }
 
 // Client returns the client that has made the Source.
 func (s *Source) Client() *kube.Client { return s.client }
@@ -148,7 +148,7 @@ func (s *Selection) Name() string {
 
 // DescribeContent says which part of each object a Source keeps: "metadata
 // only". It returns "" for whole objects.
-func DescribeContent(o kube.SourceOptions) string {
+func DescribeContent(o Options) string {
 	switch {
 	case o.IdentityOnly:
 		return "identity only"
@@ -211,8 +211,8 @@ var NamespaceKind = kube.Kind{
 }
 
 // NamespaceOptions returns the options of that informer.
-func NamespaceOptions(selector string) kube.SourceOptions {
-	return kube.SourceOptions{LabelSelector: selector, MetadataOnly: true, DropManagedFields: true}
+func NamespaceOptions(selector string) Options {
+	return Options{LabelSelector: selector, MetadataOnly: true, DropManagedFields: true}
 }
 
 // SelectsByContent reports whether the selectors may leave out an object whose
@@ -338,7 +338,7 @@ func (s *Source) IsKindGone(ctx context.Context, err error) bool {
 func (s *Source) lookupOnce(
 	ctx context.Context, k watch.Key, whole bool,
 ) (uid string, exists bool, err error) {
-	one := New(s.client, s.Kind(), kube.SourceOptions{
+	one := New(s.client, s.Kind(), Options{
 		Namespace:    k.Namespace,
 		MaxObject:    s.options.MaxObject,
 		MetadataOnly: true,

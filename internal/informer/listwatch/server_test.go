@@ -88,7 +88,7 @@ func TestSource_readsAKindOnceItIsDefined(t *testing.T) {
 		widget.SetNamespace("default")
 		widget.SetName("w")
 		create(t, server, widget)
-		all, _ := items(t, New(client, kind, kube.SourceOptions{}), protocol.ListOptions{})
+		all, _ := items(t, New(client, kind, Options{}), protocol.ListOptions{})
 		got := &unstructured.Unstructured{}
 		if err := codec.Decode(kind.GVK, all[0], got); err != nil {
 			t.Fatal(err)
@@ -124,7 +124,7 @@ func TestWatch_readsAStreamingListOverEveryProtocol(t *testing.T) {
 				server, client := apiOf(t, o)
 				a, b := newPod("a"), newPod("b")
 				create(t, server, a, b)
-				source := New(client, podKind, kube.SourceOptions{Namespace: "default", JSON: encoding == wire.JSON})
+				source := New(client, podKind, Options{Namespace: "default", JSON: encoding == wire.JSON})
 				stream, err := source.Watch(t.Context(), protocol.WatchOptions{SendInitialEvents: true, Timeout: time.Hour})
 				if err != nil {
 					t.Fatal(err)
@@ -152,18 +152,18 @@ func TestList_leavesSelectorsToTheServer(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	create(t, server, newPod("a"), newPod("b"), newPod("c"))
 	for _, tc := range []struct {
-		options kube.SourceOptions
+		options Options
 		want    int
 	}{
-		{kube.SourceOptions{LabelSelector: "app in (a,b)"}, 2},
-		{kube.SourceOptions{FieldSelector: "metadata.name=c"}, 1},
-		{kube.SourceOptions{Namespace: "kube-system"}, 0},
+		{Options{LabelSelector: "app in (a,b)"}, 2},
+		{Options{FieldSelector: "metadata.name=c"}, 1},
+		{Options{Namespace: "kube-system"}, 0},
 	} {
 		if got, _ := items(t, New(client, podKind, tc.options), protocol.ListOptions{}); len(got) != tc.want {
 			t.Errorf("%+v: %d pods; want %d", tc.options, len(got), tc.want)
 		}
 	}
-	err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{LabelSelector: "a in ("})))
+	err := watchError(t, listError(t.Context(), New(client, podKind, Options{LabelSelector: "a in ("})))
 	if err.Type != watch.ErrorInvalid {
 		t.Errorf("a selector that does not parse: %s (%v); want invalid", err.Type, err)
 	}
@@ -174,7 +174,7 @@ func TestList_readsPagesToTheEnd(t *testing.T) {
 	for i := range 7 {
 		create(t, server, newPod(fmt.Sprintf("p%d", i)))
 	}
-	source := New(client, podKind, kube.SourceOptions{})
+	source := New(client, podKind, Options{})
 	var names []string
 	o := protocol.ListOptions{Limit: 3}
 	for {
@@ -203,7 +203,7 @@ func TestList_readsALongListWithAndWithoutCompression(t *testing.T) {
 		config := server.Config()
 		config.DisableCompression = plain
 		client := connect(t, config, kube.Options{})
-		if got, _ := items(t, New(client, podKind, kube.SourceOptions{}), protocol.ListOptions{}); len(got) != 300 {
+		if got, _ := items(t, New(client, podKind, Options{}), protocol.ListOptions{}); len(got) != 300 {
 			t.Errorf("DisableCompression %v: %d pods; want 300", plain, len(got))
 		}
 	}
@@ -212,7 +212,7 @@ func TestList_readsALongListWithAndWithoutCompression(t *testing.T) {
 func TestSource_classifiesVersionsThatTheServerCannotServe(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	create(t, server, newPod("a"), newPod("b"))
-	source := New(client, podKind, kube.SourceOptions{})
+	source := New(client, podKind, Options{})
 	list, err := source.List(t.Context(), protocol.ListOptions{Limit: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -265,7 +265,7 @@ func TestSource_classifiesFaultsOfTheServer(t *testing.T) {
 			create(t, server, newPod("a"))
 			tc.fault.Verb, tc.fault.Resource = "list", "pods"
 			defer server.Inject(tc.fault)()
-			err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+			err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 			if err.Type != tc.want || err.RetryAfter != tc.fault.RetryAfter {
 				t.Errorf("%s, wait %s (%v); want %s, %s", err.Type, err.RetryAfter, err, tc.want, tc.fault.RetryAfter)
 			}
@@ -289,7 +289,7 @@ func TestWatch_classifiesFaultsWithinTheStream(t *testing.T) {
 				create(t, server, newPod("a"), newPod("b"), newPod("c"))
 				tc.fault.Verb = "watch"
 				defer server.Inject(tc.fault)()
-				stream, err := New(client, podKind, kube.SourceOptions{JSON: encoding == wire.JSON}).Watch(t.Context(), protocol.WatchOptions{SendInitialEvents: true})
+				stream, err := New(client, podKind, Options{JSON: encoding == wire.JSON}).Watch(t.Context(), protocol.WatchOptions{SendInitialEvents: true})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -317,14 +317,14 @@ func TestWatch_classifiesFaultsWithinTheStream(t *testing.T) {
 func TestList_reportsARefusedConnectionAsUnavailable(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	up := server.GoDown()
-	err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+	err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 	if err.Type != watch.ErrorUnavailable || !strings.Contains(err.Message, "was refused") {
 		t.Errorf("%s, %q; want unavailable, and that it was refused", err.Type, err.Message)
 	}
 	if err := up(); err != nil {
 		t.Fatal(err)
 	}
-	if err := listError(t.Context(), New(client, podKind, kube.SourceOptions{})); err != io.EOF {
+	if err := listError(t.Context(), New(client, podKind, Options{})); err != io.EOF {
 		t.Errorf("when the server is back: %v; want a list", err)
 	}
 }
@@ -334,7 +334,7 @@ func TestList_timesOutOnASilentServer(t *testing.T) {
 		server, client := apiOf(t, harktest.Options{InMemory: true})
 		defer server.Inject(harktest.Fault{Verb: "list", Silent: true})()
 		start := time.Now()
-		err := watchError(t, listError(t.Context(), New(client, podKind, kube.SourceOptions{})))
+		err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 		if err.Type != watch.ErrorUnavailable || time.Since(start) != 2*time.Minute {
 			t.Errorf("%s after %s; want unavailable after %s", err.Type, time.Since(start), 2*time.Minute)
 		}
@@ -366,7 +366,7 @@ func TestSource_givesTheSameObjectsInBothEncodings(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
-			source := New(client, kind, kube.SourceOptions{JSON: encoding == wire.JSON, FieldSelector: "metadata.name=" + name})
+			source := New(client, kind, Options{JSON: encoding == wire.JSON, FieldSelector: "metadata.name=" + name})
 			all, _ := items(t, source, protocol.ListOptions{})
 			got := &unstructured.Unstructured{}
 			if err := codec.Decode(kind.GVK, all[0], got); err != nil {

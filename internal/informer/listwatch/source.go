@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -51,11 +52,11 @@ type Source struct {
 var _ protocol.Source = (*Source)(nil)
 
 // New returns the Source of a kind. It sends nothing.
-func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
+func New(c *kube.Client, kind kube.Kind, o Options) *Source {
 	s := &Source{
 		Selection:  NewSelection(kind, o),
 		client:     c,
-		connection: *c.Internal(),
+		connection: *opaque.Unwrap(c),
 		secrets:    kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
 		configMaps: kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
 		reading:    wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
@@ -73,7 +74,7 @@ func New(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
 }
 
 // NewUnlimited is like New, but its lists do not wait for the client's rate limit.
-func NewUnlimited(c *kube.Client, kind kube.Kind, o kube.SourceOptions) *Source {
+func NewUnlimited(c *kube.Client, kind kube.Kind, o Options) *Source {
 	s := New(c, kind, o)
 	s.connection.Limiter = flowcontrol.NewFakeAlwaysRateLimiter()
 	return s
@@ -105,7 +106,7 @@ func (s *Source) inNamespace(namespace string) *Source {
 
 // withOptions returns a Source with other options. The two share their kind, so
 // if one discovers another version, both use it.
-func (s *Source) withOptions(o kube.SourceOptions) *Source {
+func (s *Source) withOptions(o Options) *Source {
 	narrowed := New(s.client, s.Kind(), o)
 	narrowed.kind = s.kind
 	return narrowed

@@ -32,7 +32,7 @@ func TestList_readsItemsAndMetadataInBothEncodings(t *testing.T) {
 			w.Header().Set("Content-Type", mediaType)
 			w.Write(encode(t, mediaType, list))
 		})
-		got, meta := items(t, New(client, podKind, kube.SourceOptions{}), protocol.ListOptions{})
+		got, meta := items(t, New(client, podKind, Options{}), protocol.ListOptions{})
 		if len(got) != 2 || got[1].Key().String() != "default/b" || got[1].ResourceVersion() != "2" {
 			t.Errorf("the items are %v; want a@1 and b@2", got)
 		}
@@ -48,7 +48,7 @@ func TestList_keepsManagedFieldsByDefault(t *testing.T) {
 		w.Write(encode(t, wire.ContentTypeProtobuf, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 	})
 	for _, keep := range []bool{false, true} {
-		got, _ := items(t, New(client, podKind, kube.SourceOptions{DropManagedFields: !keep}), protocol.ListOptions{})
+		got, _ := items(t, New(client, podKind, Options{DropManagedFields: !keep}), protocol.ListOptions{})
 		decoded, err := codec.As[corev1.Pod](got[0])
 		if err != nil {
 			t.Fatal(err)
@@ -66,43 +66,43 @@ func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
 	watching := func(o protocol.WatchOptions) func(*testing.T, *Source) {
 		return func(t *testing.T, s *Source) { s.Watch(t.Context(), o) }
 	}
-	everything := kube.SourceOptions{Namespace: "shop", LabelSelector: "app in (a,b)", FieldSelector: "metadata.name=x"}
+	everything := Options{Namespace: "shop", LabelSelector: "app in (a,b)", FieldSelector: "metadata.name=x"}
 	for _, tc := range []struct {
 		name    string
 		prefix  string
 		kind    kube.Kind
-		options kube.SourceOptions
+		options Options
 		send    func(*testing.T, *Source)
 		path    string
 		query   string // as it is read
 	}{
-		{"a consistent list", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{}), "/api/v1/pods", ""},
-		{"any state", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{ResourceVersion: "0"}),
+		{"a consistent list", "", podKind, Options{}, list(protocol.ListOptions{}), "/api/v1/pods", ""},
+		{"any state", "", podKind, Options{}, list(protocol.ListOptions{ResourceVersion: "0"}),
 			"/api/v1/pods", "resourceVersion=0"},
-		{"a state not older", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{ResourceVersion: "9"}),
+		{"a state not older", "", podKind, Options{}, list(protocol.ListOptions{ResourceVersion: "9"}),
 			"/api/v1/pods", "resourceVersion=9"},
-		{"a first page", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{Limit: 500}), "/api/v1/pods", "limit=500"},
-		{"a first page not older", "", podKind, kube.SourceOptions{}, list(protocol.ListOptions{Limit: 500, ResourceVersion: "9"}),
+		{"a first page", "", podKind, Options{}, list(protocol.ListOptions{Limit: 500}), "/api/v1/pods", "limit=500"},
+		{"a first page not older", "", podKind, Options{}, list(protocol.ListOptions{Limit: 500, ResourceVersion: "9"}),
 			"/api/v1/pods", "limit=500&resourceVersion=9&resourceVersionMatch=NotOlderThan"},
-		{"a further page, whose token has the version", "", podKind, kube.SourceOptions{},
+		{"a further page, whose token has the version", "", podKind, Options{},
 			list(protocol.ListOptions{Limit: 500, Continue: "tok&en", ResourceVersion: "9"}),
 			"/api/v1/pods", "continue=tok&en&limit=500"},
 		{"selectors and a namespace", "", podKind, everything, list(protocol.ListOptions{}),
 			"/api/v1/namespaces/shop/pods", "fieldSelector=metadata.name=x&labelSelector=app in (a,b)"},
 		{"a named group", "", widgetKind, everything, list(protocol.ListOptions{}),
 			"/apis/example.com/v1/namespaces/shop/widgets", "fieldSelector=metadata.name=x&labelSelector=app in (a,b)"},
-		{"a cluster-scoped kind has no namespace", "", nodeKind, kube.SourceOptions{Namespace: "shop"}, list(protocol.ListOptions{}),
+		{"a cluster-scoped kind has no namespace", "", nodeKind, Options{Namespace: "shop"}, list(protocol.ListOptions{}),
 			"/api/v1/nodes", ""},
-		{"a server behind a path", "/clusters/c1/", podKind, kube.SourceOptions{}, list(protocol.ListOptions{}),
+		{"a server behind a path", "/clusters/c1/", podKind, Options{}, list(protocol.ListOptions{}),
 			"/clusters/c1/api/v1/pods", ""},
-		{"a watch from a version", "", podKind, kube.SourceOptions{}, watching(protocol.WatchOptions{ResourceVersion: "9", Timeout: 5 * time.Minute}),
+		{"a watch from a version", "", podKind, Options{}, watching(protocol.WatchOptions{ResourceVersion: "9", Timeout: 5 * time.Minute}),
 			"/api/v1/pods", "allowWatchBookmarks=true&resourceVersion=9&timeoutSeconds=300&watch=1"},
 		{"a streaming list", "", podKind, everything, watching(protocol.WatchOptions{SendInitialEvents: true}),
 			"/api/v1/namespaces/shop/pods", "allowWatchBookmarks=true&fieldSelector=metadata.name=x&labelSelector=app in (a,b)" +
 				"&resourceVersionMatch=NotOlderThan&sendInitialEvents=true&watch=1"},
-		{"a streaming list not older", "", podKind, kube.SourceOptions{}, watching(protocol.WatchOptions{SendInitialEvents: true, ResourceVersion: "9"}),
+		{"a streaming list not older", "", podKind, Options{}, watching(protocol.WatchOptions{SendInitialEvents: true, ResourceVersion: "9"}),
 			"/api/v1/pods", "allowWatchBookmarks=true&resourceVersion=9&resourceVersionMatch=NotOlderThan&sendInitialEvents=true&watch=1"},
-		{"a part of a second is a second", "", podKind, kube.SourceOptions{}, watching(protocol.WatchOptions{Timeout: time.Millisecond}),
+		{"a part of a second is a second", "", podKind, Options{}, watching(protocol.WatchOptions{Timeout: time.Millisecond}),
 			"/api/v1/pods", "allowWatchBookmarks=true&timeoutSeconds=1&watch=1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -129,7 +129,7 @@ func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
 func TestList_rejectsANamespaceThatIsAPath(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s was requested", r.URL) })
 	for _, namespace := range []string{"..", ".", "a/b", "a%2fb"} {
-		err := listError(t.Context(), New(client, podKind, kube.SourceOptions{Namespace: namespace}))
+		err := listError(t.Context(), New(client, podKind, Options{Namespace: namespace}))
 		if e := watchError(t, err); e.Type != watch.ErrorInvalid {
 			t.Errorf("namespace %q: %s; want invalid", namespace, e.Type)
 		}
@@ -151,7 +151,7 @@ func TestRequests_haveTheAcceptHeaderOfKindAndOptions(t *testing.T) {
 			got = r.Header.Get("Accept")
 			return answer(http.StatusServiceUnavailable, "text/plain", ""), nil
 		})}, kube.Options{})
-		New(client, tc.kind, kube.SourceOptions{JSON: tc.json}).List(t.Context(), protocol.ListOptions{})
+		New(client, tc.kind, Options{JSON: tc.json}).List(t.Context(), protocol.ListOptions{})
 		if got != tc.want {
 			t.Errorf("%s, JSON %v: Accept is %q; want %q", tc.kind, tc.json, got, tc.want)
 		}
@@ -170,7 +170,7 @@ func TestList_usesOnlyJSONAfterProtobufWasRejected(t *testing.T) {
 			w.Header().Set("Content-Type", "application/json")
 			w.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 		})
-		source := New(client, podKind, kube.SourceOptions{})
+		source := New(client, podKind, Options{})
 		for range 2 {
 			if got, _ := items(t, source, protocol.ListOptions{}); len(got) != 1 {
 				t.Fatalf("%d: %d items; want 1", code, len(got))
@@ -194,7 +194,7 @@ func TestList_readsACompressedBody(t *testing.T) {
 			z.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 			z.Close()
 		})
-		if got, _ := items(t, New(client, podKind, kube.SourceOptions{}), protocol.ListOptions{}); len(got) != 1 {
+		if got, _ := items(t, New(client, podKind, Options{}), protocol.ListOptions{}); len(got) != 1 {
 			t.Errorf("%d items; want 1", len(got))
 		}
 	})
@@ -210,7 +210,7 @@ func TestList_reportsACutCompressedBodyAsUnavailable(t *testing.T) {
 		w.Header().Set("Content-Encoding", "gzip")
 		w.Write(whole.Bytes()[:whole.Len()/2])
 	})
-	err := listError(t.Context(), New(client, podKind, kube.SourceOptions{}))
+	err := listError(t.Context(), New(client, podKind, Options{}))
 	if e := watchError(t, err); e.Type != watch.ErrorUnavailable || !strings.Contains(e.Message, "connection was lost") {
 		t.Errorf("the error is %s, %q; want unavailable, and that the connection was lost", e.Type, e.Message)
 	}
@@ -225,7 +225,7 @@ func TestList_reusesTheConnectionForTheNextPage(t *testing.T) {
 			w.(http.Flusher).Flush() // chunked, so that the end of the body is a read of its own
 			w.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 		})
-		source := New(client, podKind, kube.SourceOptions{})
+		source := New(client, podKind, Options{})
 		for range 3 {
 			items(t, source, protocol.ListOptions{})
 		}
@@ -244,7 +244,7 @@ func replaced(t *testing.T) *kube.Client {
 }
 
 func TestSource_goesOnWithAnotherVersion(t *testing.T) {
-	source := New(replaced(t), widgetKind, kube.SourceOptions{AnyVersion: true})
+	source := New(replaced(t), widgetKind, Options{AnyVersion: true})
 	if _, meta := items(t, source, protocol.ListOptions{}); meta.ResourceVersion == "" {
 		t.Error("the list has no version")
 	}
@@ -254,7 +254,7 @@ func TestSource_goesOnWithAnotherVersion(t *testing.T) {
 }
 
 func TestSource_namesTheVersionThatIsServed(t *testing.T) {
-	_, err := New(replaced(t), widgetKind, kube.SourceOptions{}).List(t.Context(), protocol.ListOptions{})
+	_, err := New(replaced(t), widgetKind, Options{}).List(t.Context(), protocol.ListOptions{})
 	want := "list widgets.example.com in all namespaces: " +
 		`the server doesn't have a resource type "widgets" in group "example.com" and version "v1", but in version "v2"`
 	if e := watchError(t, err); e.Type != watch.ErrorNotFound || e.Message != want {

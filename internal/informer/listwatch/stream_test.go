@@ -26,7 +26,7 @@ import (
 // open opens a watch of pods.
 func open(t testing.TB, client *kube.Client) protocol.Stream {
 	t.Helper()
-	stream, err := New(client, podKind, kube.SourceOptions{}).Watch(t.Context(), protocol.WatchOptions{})
+	stream, err := New(client, podKind, Options{}).Watch(t.Context(), protocol.WatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func TestWatch_reportsAFrameOverTheLimitAsABadObject(t *testing.T) {
 			w.Header().Set("Content-Type", mediaType)
 			w.Write(frames(t, mediaType, huge, pod("a", "3")))
 		})
-		stream, err := New(client, podKind, kube.SourceOptions{MaxObject: 4 << 10}).Watch(t.Context(), protocol.WatchOptions{})
+		stream, err := New(client, podKind, Options{MaxObject: 4 << 10}).Watch(t.Context(), protocol.WatchOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -236,7 +236,7 @@ func TestWatch_endsWithItsContextWhenHalfOpen(t *testing.T) {
 	})
 	timeout := errors.New("timeout")
 	ctx, cancel := context.WithCancelCause(t.Context())
-	stream, err := New(client, podKind, kube.SourceOptions{}).Watch(ctx, protocol.WatchOptions{})
+	stream, err := New(client, podKind, Options{}).Watch(ctx, protocol.WatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

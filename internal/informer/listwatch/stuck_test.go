@@ -40,7 +40,7 @@ func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
 		Host: "https://" + listener.Addr().String(), TLSClientConfig: rest.TLSClientConfig{Insecure: true},
 	}, kube.Options{})
 	ctx, cancel := context.WithCancel(t.Context())
-	stream, err := New(client, definitionKind, kube.SourceOptions{}).Watch(ctx, protocol.WatchOptions{})
+	stream, err := New(client, definitionKind, Options{}).Watch(ctx, protocol.WatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

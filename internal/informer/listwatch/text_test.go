@@ -13,7 +13,6 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/kube"
 )
 
 func TestList_letsTheStoreCompressConfigMaps(t *testing.T) {
@@ -31,7 +30,7 @@ func TestList_letsTheStoreCompressConfigMaps(t *testing.T) {
 	kind := podKind
 	kind.GVK.Kind = "ConfigMap"
 	kind.GVR.Resource = "configmaps"
-	got, _ := items(t, New(client, kind, kube.SourceOptions{}), protocol.ListOptions{})
+	got, _ := items(t, New(client, kind, Options{}), protocol.ListOptions{})
 	whole := got[0]
 
 	liveHeap := func() int {

@@ -27,7 +27,7 @@ func TestWatch_usesTheConfigurationsTransportWithoutItsRateLimit(t *testing.T) {
 		"HTTP/1.1 ":     {TLSClientConfig: rest.TLSClientConfig{NextProtos: []string{"http/1.1"}}, DisableCompression: true},
 	} {
 		config.Host, config.Insecure, config.RateLimiter = server.URL, true, flowcontrol.NewFakeNeverRateLimiter()
-		stream, err := New(connect(t, config, kube.Options{}), podKind, kube.SourceOptions{}).Watch(t.Context(), protocol.WatchOptions{})
+		stream, err := New(connect(t, config, kube.Options{}), podKind, Options{}).Watch(t.Context(), protocol.WatchOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}

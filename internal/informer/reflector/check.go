@@ -50,7 +50,7 @@ func (m *machine) openVersionCheck(limit time.Duration, now time.Time, out *effe
 	m.noBookmarks = !m.bookmarks && m.checksSilence
 	m.silence = 0
 
-	m.startDeadlines(watch.PhaseChecking, now, limit, limit)
+	m.startDeadlines(PhaseChecking, now, limit, limit)
 	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1, VersionOnly: true}})
 }
 
@@ -137,7 +137,7 @@ func (m *machine) continueAfterCheck(now time.Time, out *effects) {
 // beside the running watch, or nil.
 func (m *machine) takeFailedCheck() *watch.Error {
 	failure := m.checkFailure
-	if failure == nil || m.phase != watch.PhaseWatching {
+	if failure == nil || m.phase != PhaseWatching {
 		return nil
 	}
 

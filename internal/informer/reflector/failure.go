@@ -13,9 +13,9 @@ import (
 // handleFailure decides which request follows a failed one, and when.
 func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	switch {
-	case m.phase == watch.PhaseWatching:
+	case m.phase == PhaseWatching:
 		m.handleWatchFailure(err, now, out)
-	case m.phase == watch.PhaseChecking && !isKindGone(err):
+	case m.phase == PhaseChecking && !isKindGone(err):
 		m.handleCheckFailure(err, now, out)
 	case m.needsListFallback(err):
 		// Only a refusal of the parameters rules streaming lists out for good.
@@ -42,7 +42,7 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		// Choose the form of the next try. If the first list has met a server error,
 		// the server's cache may still answer while etcd does not.
 		m.list.unpaged = m.list.unpaged || m.list.token != ""
-		isFirstList := m.phase == watch.PhaseListing && !m.synced
+		isFirstList := m.phase == PhaseListing && !m.synced
 		m.list.cached = isFirstList && m.list.read == "" && err.Code >= 500
 		m.list.fallback = m.list.cached || m.retriesWithoutStreaming(err)
 		m.retryAfterFailure(err, out)
@@ -56,7 +56,7 @@ func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return false
-	case m.phase != watch.PhaseStreaming:
+	case m.phase != PhaseStreaming:
 		return allowsEarlyRetry(err)
 	}
 	return err.Type != watch.ErrorTooManyRequests || m.failures > 0
@@ -111,7 +111,7 @@ func (m *machine) isFirstListBroken(err *watch.Error) bool {
 // hasFallbackRequest reports whether another request takes the place of the
 // failed one. Only the failure of that request is reported.
 func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
-	if m.phase == watch.PhaseChecking || m.proof.isRunning() {
+	if m.phase == PhaseChecking || m.proof.isRunning() {
 		return !isKindGone(err)
 	}
 
@@ -122,7 +122,7 @@ func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
 // needsUnpagedList reports whether err ends a list after its first page, and a
 // list without pages follows at once.
 func (m *machine) needsUnpagedList(err *watch.Error) bool {
-	if m.phase != watch.PhaseListing || m.list.token == "" {
+	if m.phase != PhaseListing || m.list.token == "" {
 		return false
 	}
 	return !m.list.unpaged && err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
@@ -148,7 +148,7 @@ func allowsEarlyRetry(err *watch.Error) bool {
 // LIST's failure is reported.
 func (m *machine) needsListFallback(err *watch.Error) bool {
 	switch {
-	case m.phase != watch.PhaseStreaming, errors.Is(err, syscall.ECONNREFUSED):
+	case m.phase != PhaseStreaming, errors.Is(err, syscall.ECONNREFUSED):
 		return false
 	case err.Type == watch.ErrorExpired, err.Type == watch.ErrorTooLargeVersion:
 		// If the request has named a version, that is the cause, and a LIST would

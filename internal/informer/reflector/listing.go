@@ -86,7 +86,7 @@ var errContradiction = &watch.Error{
 // then.
 func (m *machine) handleInconsistentEvent(now time.Time, out *effects) {
 	isRelistPlanned := m.consistent && !m.due.IsZero()
-	if m.phase != watch.PhaseWatching || m.listHadNoVersion() || isRelistPlanned {
+	if m.phase != PhaseWatching || m.listHadNoVersion() || isRelistPlanned {
 		return
 	}
 
@@ -110,9 +110,9 @@ func (m *machine) handleInconsistentEvent(now time.Time, out *effects) {
 // a change of any object.
 func (m *machine) handleUnreadable(now time.Time) {
 	switch m.phase {
-	case watch.PhaseListing, watch.PhaseStreaming:
+	case PhaseListing, PhaseStreaming:
 		m.list.incomplete = true
-	case watch.PhaseWatching:
+	case PhaseWatching:
 		// The first list comes soon. If the object stays unreadable, further ones
 		// follow at the much longer intervals of reread.
 		m.scheduleRelist(now, m.tuning.reread)
@@ -125,7 +125,7 @@ func (m *machine) handleUnreadable(now time.Time) {
 
 // openStreamingList begins a list that arrives as the initial events of a watch.
 func (m *machine) openStreamingList(now time.Time, out *effects) {
-	m.startDeadlines(watch.PhaseStreaming, now, m.tuning.listIdle, m.tuning.initialLimit)
+	m.startDeadlines(PhaseStreaming, now, m.tuning.listIdle, m.tuning.initialLimit)
 	m.timeout = m.tuning.watchTimeout()
 
 	m.beginList(out)
@@ -136,7 +136,7 @@ func (m *machine) openStreamingList(now time.Time, out *effects) {
 
 // openList begins a list by LIST requests.
 func (m *machine) openList(now time.Time, out *effects) {
-	m.startDeadlines(watch.PhaseListing, now, m.tuning.listIdle, m.tuning.initialLimit)
+	m.startDeadlines(PhaseListing, now, m.tuning.listIdle, m.tuning.initialLimit)
 	m.beginList(out)
 	m.openPage(now, out)
 }
@@ -198,7 +198,7 @@ func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 		version := wire.ParseVersion(e.ResourceVersion)
 		if m.acceptListOrRelist(version, in.stale, now, out) {
 			// The same request goes on as an ordinary watch.
-			m.phase = watch.PhaseWatching
+			m.phase = PhaseWatching
 			m.progress = true
 			m.limit = m.answered.Add(m.timeout + m.tuning.grace)
 			m.finishList(version, now, out)
@@ -292,7 +292,7 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 
 // handlePageEnd handles the end of a list or of one page.
 func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
-	if m.phase == watch.PhaseChecking {
+	if m.phase == PhaseChecking {
 		m.handleVersionCheck(in.version, now, out)
 		return
 	}

@@ -14,7 +14,7 @@ import (
 type machine struct {
 	tuning settings
 
-	phase watch.Phase
+	phase Phase
 	// resume is the version up to which the sink has every change. A watch starts
 	// there. It stays zero while listHadNoVersion.
 	resume wire.Version
@@ -275,11 +275,11 @@ func (m *machine) openNextRequest(now time.Time, out *effects) {
 
 // startDeadlines starts the times of a request: something must arrive within
 // idle, and the request ends after limit.
-func (m *machine) startDeadlines(phase watch.Phase, now time.Time, idle, limit time.Duration) {
+func (m *machine) startDeadlines(phase Phase, now time.Time, idle, limit time.Duration) {
 	m.phase = phase
 	m.answered = time.Time{}
 	m.progress = false
-	m.replaying = phase == watch.PhaseWatching
+	m.replaying = phase == PhaseWatching
 
 	m.opened = now
 	m.limit = now.Add(limit)
@@ -289,7 +289,7 @@ func (m *machine) startDeadlines(phase watch.Phase, now time.Time, idle, limit t
 // recordResponse records that the server has answered the running request.
 func (m *machine) recordResponse(now time.Time) {
 	m.answered = now
-	if m.phase == watch.PhaseStreaming {
+	if m.phase == PhaseStreaming {
 		m.extendDeadline(now, m.tuning.initialIdle)
 	}
 }
@@ -298,7 +298,7 @@ func (m *machine) recordResponse(now time.Time) {
 // next list.
 func (m *machine) extendDeadline(now time.Time, by time.Duration) {
 	m.deadline = now.Add(by)
-	isSilenceNormal := m.noBookmarks && m.phase == watch.PhaseWatching
+	isSilenceNormal := m.noBookmarks && m.phase == PhaseWatching
 	if m.limit.Before(m.deadline) || isSilenceNormal {
 		m.deadline = m.limit
 	}
@@ -308,4 +308,4 @@ func (m *machine) extendDeadline(now time.Time, by time.Duration) {
 }
 
 // relistPending reports whether a list is due after the running watch.
-func (m *machine) relistPending() bool { return m.phase == watch.PhaseWatching && !m.due.IsZero() }
+func (m *machine) relistPending() bool { return m.phase == PhaseWatching && !m.due.IsZero() }

@@ -152,11 +152,11 @@ func (p *player) play(t *testing.T, words []string) []string {
 // check checks the invariants of machine.
 func (m *machine) check() error {
 	switch {
-	case m.phase == watch.PhaseWatching && m.list != listState{}:
+	case m.phase == PhaseWatching && m.list != listState{}:
 		return errors.New("watching during a list")
-	case m.list.token != "" && m.phase != watch.PhaseListing:
+	case m.list.token != "" && m.phase != PhaseListing:
 		return fmt.Errorf("continue token kept in phase %s", m.phase)
-	case m.phase == watch.PhaseChecking && m.resume == (wire.Version{}):
+	case m.phase == PhaseChecking && m.resume == (wire.Version{}):
 		return errors.New("checking without a version")
 	case m.proof.isRunning() && !m.due.IsZero():
 		return errors.New("a list is due during a proof")

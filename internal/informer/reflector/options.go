@@ -58,7 +58,7 @@ type Options struct {
 	CustomSource bool
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return
 	// soon. For ErrListStalled, another goroutine than that of Run calls it.
-	OnStatus func(watch.Status)
+	OnStatus func(Status)
 	// OnStale is called when watch.Status.Stale may have changed, also from
 	// another goroutine than OnStatus. It must return soon.
 	OnStale func()

@@ -101,7 +101,7 @@ func (m *machine) shouldTryProof(now time.Time) bool {
 // askForVersion lists one object. The request has the selectors of the watch,
 // so it needs no further permission.
 func (m *machine) askForVersion(now time.Time, out *effects) {
-	m.startDeadlines(watch.PhaseChecking, now, checkTimeout, checkTimeout)
+	m.startDeadlines(PhaseChecking, now, checkTimeout, checkTimeout)
 	options := protocol.ListOptions{Limit: 1, VersionOnly: true, SkipRateLimit: true}
 	out.add(effect{kind: openList, list: options})
 }
@@ -120,7 +120,7 @@ func (m *machine) stepProof(in input, now time.Time, out *effects) {
 	case pauseEnded:
 		m.askForVersion(now, out)
 	case timedOut:
-		if m.phase == watch.PhaseWatching && !m.proof.hasBacklog {
+		if m.phase == PhaseWatching && !m.proof.hasBacklog {
 			m.noProofUntil = now.Add(proofRetryInterval)
 		}
 		m.listNow(now, out)
@@ -155,7 +155,7 @@ func (m *machine) handleTargetVersion(version wire.Version, now time.Time, out *
 func (m *machine) openProofWatch(now time.Time, out *effects) {
 	m.proof.hasBacklog = false
 	m.timeout = proofWatchTimeout
-	m.startDeadlines(watch.PhaseWatching, now, proofIdle, max(m.proof.end.Sub(now), proofIdle))
+	m.startDeadlines(PhaseWatching, now, proofIdle, max(m.proof.end.Sub(now), proofIdle))
 
 	out.add(effect{
 		kind:  openWatch,

@@ -26,7 +26,7 @@ type Reflector struct {
 	mu sync.Mutex
 	// status lacks ResourceVersion and Stale, which Status takes from resume and
 	// isStale.
-	status  watch.Status
+	status  Status
 	resume  wire.Version
 	synced  chan struct{}
 	stopped chan struct{} // closed when Run has ended
@@ -69,8 +69,8 @@ func (r *Reflector) Run(ctx context.Context) error {
 		}
 
 		close(r.stopped)
-		r.updateStatus(func(s *watch.Status) {
-			s.Phase = watch.PhaseStopped
+		r.updateStatus(func(s *Status) {
+			s.Phase = PhaseStopped
 			s.Retry = time.Time{}
 		})
 	}()
@@ -118,7 +118,7 @@ type loop struct {
 	isConsistent bool // the running list is a consistent read
 	contradicts  bool // the last event contradicts the sink
 
-	counts watch.Counts
+	counts Counts
 	last   time.Time // when the last item or event arrived
 
 	// followsByLists is set when a LIST succeeds after a failure, and cleared when
@@ -155,7 +155,7 @@ func (l *loop) nextInput(ctx context.Context) input {
 func (l *loop) nextEvent() input {
 	read := l.stream.Next
 	awaitsRecovery := l.endFailure != nil || l.reason != nil && !l.m.relistPending()
-	if awaitsRecovery && l.m.phase == watch.PhaseWatching {
+	if awaitsRecovery && l.m.phase == PhaseWatching {
 		read = l.readEventAfterFailure
 	}
 
@@ -275,10 +275,10 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 // a list item.
 func (l *loop) applyEvent(e *protocol.Event) {
 	object := e.Object
-	isListItem := l.m.phase == watch.PhaseStreaming && e.Type == watch.EventAdded
+	isListItem := l.m.phase == PhaseStreaming && e.Type == watch.EventAdded
 	if !isListItem {
 		follows := l.r.sink.Apply(e.Type, object)
-		l.contradicts = !follows && l.m.phase == watch.PhaseWatching
+		l.contradicts = !follows && l.m.phase == PhaseWatching
 		return
 	}
 

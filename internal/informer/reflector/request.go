@@ -33,7 +33,7 @@ func (l *loop) nextItem() input {
 			l.updateWatchdog()
 
 			// A version check is a list too, but its item is not meant for the sink.
-			if l.m.phase == watch.PhaseListing {
+			if l.m.phase == PhaseListing {
 				l.m.recordListed(watch.EventAdded, object)
 				if isStale := l.r.sink.Put(object); isStale {
 					l.stale = true
@@ -181,7 +181,7 @@ var ErrListStalled = &watch.Error{
 // updateWatchdog passes the machine's deadline on. The lists of a drop-in have
 // none, as in client-go, but one that hangs must not look healthy.
 func (l *loop) updateWatchdog() {
-	isList := l.m.phase == watch.PhaseListing || l.m.phase == watch.PhaseStreaming
+	isList := l.m.phase == PhaseListing || l.m.phase == PhaseStreaming
 	if isList && l.m.tuning.likeClientGo {
 		l.guard.setDeadline(time.Now().Add(time.Minute), l.r.reportStalledList)
 	} else {
@@ -191,7 +191,7 @@ func (l *loop) updateWatchdog() {
 
 // reportStalledList sets a Reason that lasts until the loop publishes its state.
 func (r *Reflector) reportStalledList(d *watchdog) {
-	r.updateStatus(func(s *watch.Status) {
+	r.updateStatus(func(s *Status) {
 		// The loop may have gone on since the timer has fired.
 		if d.isOverdue() {
 			s.Reason = ErrListStalled

@@ -92,7 +92,7 @@ func (l *loop) endStaleness() {
 // must be called before the machine's step.
 func (l *loop) provesCurrent(in input, now time.Time) bool {
 	switch l.m.phase {
-	case watch.PhaseWatching:
+	case PhaseWatching:
 		if in.kind == closed {
 			return l.m.watchEndIsNormal(now)
 		}
@@ -101,7 +101,7 @@ func (l *loop) provesCurrent(in input, now time.Time) bool {
 		// current only when no further event is waiting.
 		isEvent := in.kind == received && in.event.Err == nil
 		return isEvent && !in.event.More
-	case watch.PhaseChecking:
+	case PhaseChecking:
 		return in.kind == pageEnded && in.version == l.m.resume
 	}
 	return false

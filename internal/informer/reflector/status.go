@@ -1,235 +1,90 @@
 package reflector
 
 import (
-	"context"
 	"fmt"
 	"time"
 
-	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
 
-// Status returns the current state.
-func (r *Reflector) Status() watch.Status {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+// Status is the state of an informer's list and watch.
+type Status struct {
+	Phase Phase
+	Since time.Time // when Phase began
+	// Synced is true once the store has held one complete state.
+	Synced bool
+	// ResourceVersion is the version from which a broken watch would resume.
+	ResourceVersion string
+	// Reason is the newest failure. It is nil again after the next event, or after
+	// a watch has stayed open for 5 seconds. If the store may have missed a
+	// change, it stays until the next complete list.
+	Reason *watch.Error
+	// Failing is when the current failures began. It is zero without a Reason.
+	Failing time.Time
+	// Stale is set when requests have failed for 40 seconds without a success, or
+	// have been silent for 160, so that the store may be far behind the server.
+	// It is set earlier if they keep
+	// a new leader from catching up. It ends with the next complete list, or when
+	// a watch works again. The empty store of a kind whose CRD is removed is not
+	// stale.
+	Stale bool
+	// Retry is the time of the next try, in PhaseWaiting.
+	Retry time.Time
+	// Failures counts the failures since the last event.
+	Failures int
+	// LastEvent is when the server last sent anything.
+	LastEvent time.Time
 
-	status := r.status
-	status.ResourceVersion = r.resume.String()
-	status.Stale = r.IsStale()
-	return status
+	Counts Counts
 }
 
-// Synced is closed when the sink has held one complete state.
-func (r *Reflector) Synced() <-chan struct{} { return r.synced }
-
-// WaitSync waits until the sink has held one complete state. If ctx ends first,
-// the error has its cause and the newest failure. It is ErrStopped if Run ends
-// first.
-func (r *Reflector) WaitSync(ctx context.Context) error {
-	select {
-	case <-r.synced:
-		return nil
-	case <-r.stopped:
-	case <-ctx.Done():
-	}
-
-	// Several channels may have been ready at once. Success takes precedence.
-	status := r.Status()
-	switch {
-	case status.Synced:
-		return nil
-	case ctx.Err() == nil:
-		return ErrStopped
-	}
-
-	if status.Reason != nil {
-		return fmt.Errorf("not synced (%w): %s: %w", context.Cause(ctx), status.Phase, status.Reason)
-	}
-	return fmt.Errorf("not synced (%w): %s", context.Cause(ctx), status.Phase)
+// Counts are totals since Run began.
+type Counts struct {
+	Lists          uint64 // requests for a list or a page of one
+	Watches        uint64 // requests for a watch or a streaming list
+	Relists        uint64 // complete lists after the first
+	Events         uint64 // events received, without bookmarks
+	Bookmarks      uint64
+	Items          uint64 // objects received in lists
+	BadObjects     uint64 // objects and events that could not be read
+	Contradictions uint64 // times that the server contradicted itself, each followed by a list
+	Timeouts       uint64 // requests closed because nothing arrived
 }
 
-// publishState copies the state of the loop to Reflector.Status.
-func (l *loop) publishState() {
-	phase := l.m.phase
-	var retry time.Time
-	switch {
-	case l.waiting:
-		phase = watch.PhaseWaiting
-		retry = time.Now().Add(l.pausing)
-	case l.m.wasMissing && isKindMissing(l.reason):
-		// A missing kind stays in this phase during its retries too.
-		phase = watch.PhaseWaiting
-	}
+// Phase is the current activity of an informer's reflector.
+type Phase uint8
 
-	l.r.updateStatus(func(s *watch.Status) {
-		s.Phase = phase
-		s.Retry = retry
-		s.Reason = l.reason
-		l.r.resume = l.m.resume
-		s.ResourceVersion = l.m.resume.String()
-		s.Synced = l.m.synced
-		s.Failures = l.m.failures
-		s.LastEvent = l.last
-		s.Counts = l.counts
-	})
+const (
+	// PhaseIdle means that Run has not been called.
+	PhaseIdle Phase = iota
+	// PhaseStreaming means that a streaming list is being received.
+	PhaseStreaming
+	// PhaseListing means that a list is being received.
+	PhaseListing
+	// PhaseWatching means that a watch is delivering changes.
+	PhaseWatching
+	// PhaseChecking means that the reflector is asking for the server's current
+	// version, for example after silent or failed watches.
+	PhaseChecking
+	// PhaseWaiting is the pause after a failure, which Status.Reason names. While
+	// the server does not have the kind, the phase stays PhaseWaiting during
+	// retries too.
+	PhaseWaiting
+	// PhaseStopped means that Run has returned.
+	PhaseStopped
+)
+
+var phaseNames = [...]string{
+	"idle", "streaming", "listing", "watching", "checking", "waiting", "stopped",
 }
 
-// updateStatus changes the status. It calls OnStatus if the phase, the reason
-// or Synced is new.
-func (r *Reflector) updateStatus(change func(*watch.Status)) {
-	r.mu.Lock()
-	before := r.status
-	change(&r.status)
-
-	if r.status.Phase != before.Phase {
-		r.status.Since = time.Now()
+// String returns the phase as one lower-case word.
+func (p Phase) String() string {
+	if int(p) >= len(phaseNames) {
+		return fmt.Sprintf("phase %d", uint8(p))
 	}
-	switch {
-	case r.status.Reason == nil:
-		r.status.Failing = time.Time{}
-	case before.Reason == nil:
-		r.status.Failing = time.Now()
-	}
-
-	after := r.status
-	if after.Synced && !before.Synced {
-		close(r.synced)
-	}
-	r.mu.Unlock()
-
-	// OnStatus is the caller's code, so it runs without the lock.
-	hasChanged := after.Phase != before.Phase ||
-		after.Reason != before.Reason ||
-		after.Synced != before.Synced
-	if hasChanged && r.options.OnStatus != nil {
-		r.options.OnStatus(after)
-	}
+	return phaseNames[p]
 }
 
-// repeatsMissingKind reports whether a failure says nothing new about a missing
-// kind, so that the earlier one remains the reason.
-func repeatsMissingKind(earlier, err *watch.Error) bool {
-	if !isKindMissing(earlier) || !isKindMissing(err) {
-		return false
-	}
-	addsCause := earlier.Err == nil && err.Err != nil
-	return !addsCause && isKindGone(earlier) == isKindGone(err)
-}
-
-// markStarted leaves PhaseIdle. It panics if Run has been called before.
-func (r *Reflector) markStarted() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	if r.status.Phase != watch.PhaseIdle {
-		panic("reflector: Run called twice")
-	}
-
-	r.status.Phase = watch.PhaseWaiting
-	r.status.Since = time.Now()
-}
-
-// publishCounts publishes the numbers that every event changes.
-func (l *loop) publishCounts() {
-	r := l.r
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	r.resume = l.m.resume
-	r.status.Failures = l.m.failures
-	r.status.LastEvent = l.last
-	r.status.Counts = l.counts
-}
-
-// clearFailure clears the reason. While a list is due, its cause remains the
-// reason.
-func (l *loop) clearFailure() {
-	if !l.m.relistPending() {
-		l.reason = nil
-		l.relistReason = nil
-	} else if l.relistReason != nil {
-		l.reason = l.relistReason
-	}
-}
-
-// recordInput counts the input, and reports a failure before the machine reacts.
-func (l *loop) recordInput(in input, now time.Time) {
-	switch {
-	case in.kind == unreadable:
-		l.counts.BadObjects++
-		l.relistReason = in.err
-		l.reason = in.err
-		if l.r.options.OnBadObject != nil {
-			l.r.sink.Flush()
-			l.r.options.OnBadObject(in.err)
-		}
-	case in.kind == timedOut && l.m.phase == watch.PhaseWatching && l.m.listDue(now):
-		// The watch was ended to make way for a list, which is no failure.
-	case in.kind == timedOut:
-		l.counts.Timeouts++
-		if !l.m.isTimeoutExpected(now) {
-			l.reportFailure(errSilent)
-		}
-	case in.kind == failed:
-		l.reportRequestFailure(in.err, now)
-	case in.kind != received:
-		// The remaining cases are about events.
-	case in.event.Type == protocol.EventError:
-		l.reportRequestFailure(in.event.Err, now)
-	case in.event.Type == protocol.EventBookmark:
-		l.last = now
-		l.counts.Bookmarks++
-	default:
-		l.last = now
-		l.counts.Events++
-	}
-}
-
-// reportRequestFailure reports the failure of a request, unless another one
-// takes its place.
-func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
-	if !l.m.hasFallbackRequest(err, now) {
-		l.reportFailure(err)
-	}
-}
-
-// reportFailure counts a failure towards staleness, and publishes it as
-// Status.Reason.
-func (l *loop) reportFailure(err *watch.Error) {
-	l.r.sink.Flush()
-	l.faulted = true
-	l.noteFailure(err)
-	if !repeatsMissingKind(l.reason, err) {
-		l.reason = err
-	}
-	l.publishState()
-}
-
-// synced reports whether Synced has been published. The machine's own flag is
-// set a little earlier.
-func (l *loop) synced() bool {
-	select {
-	case <-l.r.synced:
-		return true
-	default:
-		return false
-	}
-}
-
-// publishStep updates the status after a step. quiet says that the step has
-// changed only counters, and madeProgress is the result of machine.isProgress.
-func (l *loop) publishStep(quiet, madeProgress bool) {
-	switch {
-	case quiet:
-		l.publishCounts()
-	case l.failure != nil && l.m.phase == watch.PhaseWatching:
-		// The watch could not be opened. The next step handles that failure, and
-		// publishes the state together with its reason.
-	default:
-		if madeProgress && !l.faulted && l.m.phase == watch.PhaseWatching {
-			l.clearFailure()
-		}
-		l.publishState()
-	}
-}
+// MarshalText implements encoding.TextMarshaler. It never fails.
+func (p Phase) MarshalText() ([]byte, error) { return []byte(p.String()), nil }

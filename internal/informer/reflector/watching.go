@@ -16,7 +16,7 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	switch {
 	case e.Type == protocol.EventError:
 		m.handleFailure(e.Err, now, out)
-	case m.phase == watch.PhaseStreaming:
+	case m.phase == PhaseStreaming:
 		m.handleInitialEvent(in, now, out)
 	case e.Type == protocol.EventBookmark:
 		m.bookmarks = true
@@ -84,7 +84,7 @@ func (m *machine) openWatch(now time.Time, out *effects) {
 		m.timeout *= 2
 	}
 
-	m.startDeadlines(watch.PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
+	m.startDeadlines(PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
 	out.add(effect{
 		kind:  openWatch,
 		watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout},
@@ -104,7 +104,7 @@ var anyVersion = wire.ParseVersion("0")
 
 // handleWatchEnd handles the regular end of a watch.
 func (m *machine) handleWatchEnd(now time.Time, out *effects) {
-	if m.phase == watch.PhaseStreaming {
+	if m.phase == PhaseStreaming {
 		// The stream has ended before the bookmark that completes the list.
 		m.fallBackToList(now, out)
 		return
@@ -125,7 +125,7 @@ var errEnded = &watch.Error{
 // watchWasHealthy reports whether the running watch has stayed open for long
 // enough that the next one may start at once.
 func (m *machine) watchWasHealthy(now time.Time) bool {
-	isOpen := m.phase == watch.PhaseWatching && !m.answered.IsZero()
+	isOpen := m.phase == PhaseWatching && !m.answered.IsZero()
 	return isOpen && now.Sub(m.answered) >= healthyWatch
 }
 
@@ -135,20 +135,20 @@ const healthyWatch = 5 * time.Second
 // watchEndIsNormal is like watchWasHealthy for a watch that ends without an
 // error from the server. As in client-go, a second since the request is enough.
 func (m *machine) watchEndIsNormal(now time.Time) bool {
-	isOpen := m.phase == watch.PhaseWatching && !m.answered.IsZero()
+	isOpen := m.phase == PhaseWatching && !m.answered.IsZero()
 	return isOpen && now.Sub(m.opened) >= time.Second
 }
 
 // handleTimeout handles a deadline that has passed.
 func (m *machine) handleTimeout(now time.Time, out *effects) {
 	switch {
-	case m.phase == watch.PhaseStreaming:
+	case m.phase == PhaseStreaming:
 		// The server does not mark the end of the initial events.
 		m.noStream = true
 		m.openList(now, out)
-	case m.phase == watch.PhaseWatching && m.listDue(now):
+	case m.phase == PhaseWatching && m.listDue(now):
 		m.openNextRequest(now, out)
-	case m.phase == watch.PhaseWatching:
+	case m.phase == PhaseWatching:
 		m.mayHaveDiverged = m.mayHaveDiverged || m.answered.IsZero()
 
 		// In all other cases, openVersionCheck decides whether bookmarks are missing.
@@ -171,12 +171,12 @@ var errSilent = &watch.Error{
 // server.
 func (m *machine) isTimeoutExpected(now time.Time) bool {
 	// A watch may well be silent if the server has never sent a bookmark.
-	if m.phase == watch.PhaseWatching && !m.proof.isRunning() {
+	if m.phase == PhaseWatching && !m.proof.isRunning() {
 		return !m.bookmarks && !m.answered.IsZero() && now.Before(m.limit)
 	}
 
 	// An old server may never end a streaming list, but it does begin one.
-	if m.phase == watch.PhaseStreaming && m.answered.IsZero() {
+	if m.phase == PhaseStreaming && m.answered.IsZero() {
 		return false
 	}
 	return m.hasFallbackRequest(errSilent, now)
@@ -189,7 +189,7 @@ func (m *machine) isProgress(in input, now time.Time) bool {
 	case received:
 		return true
 	case pageEnded:
-		return m.phase != watch.PhaseChecking && !m.polling
+		return m.phase != PhaseChecking && !m.polling
 	case closed:
 		return m.watchEndIsNormal(now)
 	}

@@ -66,7 +66,7 @@ type process struct {
 type cache struct {
 	name     string
 	resource schema.GroupVersionResource
-	options  kube.SourceOptions
+	options  informer.SelectOptions
 	// list returns a line for each object.
 	list func() ([]string, error)
 	// describe returns the line for an object of the server.
@@ -163,9 +163,9 @@ func watchInAllWays[T any](
 	p *process, resource schema.GroupVersionResource, kind, fieldSelector string,
 ) {
 	gvk := resource.GroupVersion().WithKind(kind)
-	own := kube.SourceOptions{Namespace: p.namespace}
+	own := informer.SelectOptions{Namespace: p.namespace}
 	if resource == namespaces {
-		own = kube.SourceOptions{FieldSelector: "metadata.name=" + p.namespace}
+		own = informer.SelectOptions{FieldSelector: "metadata.name=" + p.namespace}
 		fieldSelector += "," + own.FieldSelector
 	}
 
@@ -179,7 +179,7 @@ func watchInAllWays[T any](
 	// ConfigMaps show that the usual writes cause no list, so they do without
 	// the informers below. They get one for another namespace instead.
 	if resource == configMaps {
-		watchAs[T](p, resource, gvk, kube.SourceOptions{Namespace: "kube-node-lease"})
+		watchAs[T](p, resource, gvk, informer.SelectOptions{Namespace: "kube-node-lease"})
 		return
 	}
 
@@ -194,7 +194,7 @@ func watchAs[T any](
 	p *process,
 	resource schema.GroupVersionResource,
 	gvk schema.GroupVersionKind,
-	o kube.SourceOptions,
+	o informer.SelectOptions,
 ) {
 	inf, err := informer.Select[T](p.ctx, p.factory, gvk, o)
 	p.must(err)

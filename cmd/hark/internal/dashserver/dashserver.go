@@ -14,6 +14,9 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -121,9 +124,9 @@ func (b *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 			GVR:        schema.ParseGroupResource(resource).WithVersion(""),
 			Namespaced: true,
 		},
-		Options: kube.SourceOptions{Namespace: namespace},
-		InformerStatus: watch.InformerStatus{Reflector: watch.Status{
-			Phase:   watch.PhaseWaiting,
+		Options: listwatch.Options{Namespace: namespace},
+		Status: informer.Status{Reflector: reflector.Status{
+			Phase:   reflector.PhaseWaiting,
 			Failing: time.Now(),
 			Reason:  &watch.Error{Type: watch.ErrorNotFound, Message: reason.Error()},
 		}},

@@ -23,7 +23,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/workqueue"
 )
 
@@ -34,7 +33,7 @@ func newRelating(t *testing.T, s settings) (f selecting, follow func()) {
 	return f, func() {
 		client := rig.Connect(f.t, f.server.Config())
 		for _, r := range s.Relations {
-			source := listwatch.New(client, kind("", "Secret", "secrets"), kube.SourceOptions{LabelSelector: "on", AllowStale: s.AllowStale})
+			source := listwatch.New(client, kind("", "Secret", "secrets"), listwatch.Options{LabelSelector: "on", AllowStale: s.AllowStale})
 			i := informer.New(source, informer.Options{AllowStale: s.AllowStale})
 			f.do(f.engine.AddRelated(r, source, i))
 			go i.Run(t.Context())
@@ -304,7 +303,7 @@ func TestBarrier_doesNotLeaveARunWithAnOptionalTypeThatIsBack(t *testing.T) {
 		f.do(f.server.Create(t.Context(), definition.DeepCopy()))
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
 		client := rig.Connect(f.t, f.server.Config())
-		source := listwatch.New(client, widgets, kube.SourceOptions{JSON: true, Optional: true})
+		source := listwatch.New(client, widgets, listwatch.Options{JSON: true, Optional: true})
 		i := informer.New(source, informer.Options{Optional: true})
 		f.do(f.engine.AddOptional(All, "widgets", source, i))
 		go i.Run(t.Context())

@@ -28,7 +28,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -348,7 +347,7 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) e
 	options := informer.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
 	if e.finalizer != nil {
 		options.OnMissedChanges = e.core.RequeueAll
-		startInformer := func(o kube.SourceOptions) (*listwatch.Source, *informer.Informer) {
+		startInformer := func(o listwatch.Options) (*listwatch.Source, *informer.Informer) {
 			return e.startFinalizerInformer(listwatch.New(selection.Client(), selection.Kind(), o),
 				i.Scope())
 		}
@@ -397,7 +396,7 @@ const FinalizerFailed = "a request for the finalizer failed, retrying"
 func (e *Engine) startFinalizerInformer(
 	selection *listwatch.Source, scope informer.Scope,
 ) (*listwatch.Source, *informer.Informer) {
-	onStatus := func(status watch.Status) {
+	onStatus := func(status reflector.Status) {
 		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
 			return
 		}

@@ -602,7 +602,7 @@ func TestSummary_countsObjectsThatHaveLeftTheSelection(t *testing.T) {
 				}
 				return hook.Result{}, err
 			})
-			source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "new"})
+			source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), listwatch.Options{LabelSelector: "new"})
 			i, labels := informer.New(source, informer.Options{}), map[string]string{"new": ""}
 			if err := errors.Join(err, server.Put(object("good", labels), object("bad", labels)), w.engine.AddPrimary(source, i)); err != nil {
 				t.Fatal(err)

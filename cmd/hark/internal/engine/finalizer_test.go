@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -56,7 +55,7 @@ func beginSelecting(t *testing.T, s settings, work func(context.Context, *hook.R
 
 func (f selecting) addSource() {
 	client := rig.Connect(f.t, f.server.Config())
-	source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), kube.SourceOptions{LabelSelector: "on"})
+	source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), listwatch.Options{LabelSelector: "on"})
 	i := informer.New(source, informer.Options{})
 	f.do(f.engine.AddPrimary(source, i))
 	go i.Run(f.t.Context())

@@ -215,7 +215,7 @@ const listedInterval = 20 * time.Millisecond
 // that is "". Unless a cluster-wide watch works, a scope is listed namespace by
 // namespace, because the process may have no permission for more.
 func (s *source) listTargets(namespace string) []watch.Key {
-	watchesAll := func(w watch.PartStatus) bool { return w.Namespace == "" && w.Reason == nil }
+	watchesAll := func(w informer.WatchStatus) bool { return w.Namespace == "" && w.Reason == nil }
 	if namespace != "" || s.informer.Scope().IsAll() {
 		return []watch.Key{{Namespace: namespace}}
 	}

@@ -22,7 +22,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -43,10 +42,10 @@ func beginScoping(t *testing.T, s settings, work func(context.Context, *hook.Req
 	f.world = begin(t, s, work)
 	f.scope.Set(tenants)
 	client := rig.Connect(f.t, f.server.Config())
-	secrets := listwatch.New(client, kind("", "Secret", "secrets"), kube.SourceOptions{})
+	secrets := listwatch.New(client, kind("", "Secret", "secrets"), listwatch.Options{})
 	related := informer.New(secrets, informer.Options{Scope: informer.Scope{Namespaces: f.scope}})
 	f.do(f.engine.AddRelated(Namespace, secrets, related))
-	configMaps := listwatch.New(client, kind("", "ConfigMap", "configmaps"), kube.SourceOptions{})
+	configMaps := listwatch.New(client, kind("", "ConfigMap", "configmaps"), listwatch.Options{})
 	primary := informer.New(configMaps, informer.Options{Scope: informer.Scope{Namespaces: f.scope}})
 	f.do(f.engine.AddPrimary(configMaps, primary))
 	go related.Run(t.Context())

@@ -11,7 +11,6 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -126,7 +125,7 @@ func (s *source) servesStale(namespace string) bool {
 	if !s.selection.Options().AllowStale {
 		return false
 	}
-	return slices.ContainsFunc(s.informer.Watches(), func(w watch.PartStatus) bool {
+	return slices.ContainsFunc(s.informer.Watches(), func(w informer.WatchStatus) bool {
 		coversNamespace := namespace == "" || w.Namespace == "" || w.Namespace == namespace
 		return w.Stale && coversNamespace
 	})
@@ -144,7 +143,7 @@ func (snap *snapshot) confirms(o *wire.Object, listed string) bool {
 // fetch lists whole objects, and adds those of a group to objects.
 func (s *source) fetch(
 	ctx context.Context,
-	o kube.SourceOptions,
+	o listwatch.Options,
 	group string,
 	objects map[watch.Key]*wire.Object,
 ) error {
@@ -157,7 +156,7 @@ func (s *source) fetch(
 	return err
 }
 
-func (s *source) optionsFor(target watch.Key) kube.SourceOptions {
+func (s *source) optionsFor(target watch.Key) listwatch.Options {
 	return listwatch.Narrow(s.selection.Options(), target, "")
 }
 
@@ -165,7 +164,7 @@ func (s *source) optionsFor(target watch.Key) kube.SourceOptions {
 // workers limits the requests. A kind that was removed has no objects, unless
 // it is optional: the error is then errKindGone.
 func (s *source) list(
-	ctx context.Context, o kube.SourceOptions, visit func(*wire.Object),
+	ctx context.Context, o listwatch.Options, visit func(*wire.Object),
 ) (version string, err error) {
 	lister := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o)
 	version, err = lister.Fetch(ctx, visit)

@@ -51,7 +51,7 @@ type Options struct {
 	Handle func(kube.Kind, informer.Event)
 	// SkipExisting leaves the objects of the first list out of Out.
 	SkipExisting bool
-	// JSON asks for JSON; see kube.SourceOptions.
+	// JSON asks for JSON; see listwatch.Options.
 	JSON bool
 	// Printed is called after each written event. It may be nil.
 	Printed func(informer.Event)
@@ -74,7 +74,7 @@ type Options struct {
 	// Scopes is required for targets with a ScopeRule or OtherNamespaces. The
 	// caller runs it.
 	Scopes *Scopes
-	// AllowStale is passed on to kube.SourceOptions.
+	// AllowStale is passed on to listwatch.Options.
 	AllowStale bool
 	// OnStale is called with the name of a kind when its cache becomes stale. It
 	// must return quickly. It may be nil.

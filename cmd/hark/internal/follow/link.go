@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -25,10 +26,10 @@ type connectionReporter struct {
 
 // nextNotice records a new state of the watch, and returns the lines to print
 // for it, if any.
-func (l *connectionReporter) nextNotice(status watch.Status) []string {
+func (l *connectionReporter) nextNotice(status reflector.Status) []string {
 	switch {
 	case status.Reason == nil:
-		if l.troubles == nil || status.Phase == watch.PhaseStopped {
+		if l.troubles == nil || status.Phase == reflector.PhaseStopped {
 			return nil
 		}
 		l.troubles = nil
@@ -83,8 +84,8 @@ func (l *connectionReporter) name() string {
 // interruptsEvents reports whether a failure interrupts events or makes
 // everything be listed again. Other failures are handled at once, such as a
 // server without streaming lists.
-func interruptsEvents(status watch.Status) bool {
-	return status.Phase == watch.PhaseWatching || status.Phase == watch.PhaseWaiting ||
+func interruptsEvents(status reflector.Status) bool {
+	return status.Phase == reflector.PhaseWatching || status.Phase == reflector.PhaseWaiting ||
 		status.Reason.Type == watch.ErrorExpired
 }
 

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -24,7 +25,7 @@ var pods = kube.Kind{
 }
 
 // messages returns the messages for a sequence of states.
-func messages(l *connectionReporter, lang text.Lang, states ...watch.Status) []string {
+func messages(l *connectionReporter, lang text.Lang, states ...reflector.Status) []string {
 	l.lang = lang
 	var lines []string
 	for _, state := range states {
@@ -33,19 +34,19 @@ func messages(l *connectionReporter, lang text.Lang, states ...watch.Status) []s
 	return lines
 }
 
-func failing(phase watch.Phase, kind watch.ErrorType, message string) watch.Status {
-	return watch.Status{Phase: phase, Reason: &watch.Error{Type: kind, Message: message}}
+func failing(phase reflector.Phase, kind watch.ErrorType, message string) reflector.Status {
+	return reflector.Status{Phase: phase, Reason: &watch.Error{Type: kind, Message: message}}
 }
 
 const checkServer = "try: if this keeps happening, check the API server and any proxy in front of it"
 
-var well = watch.Status{Phase: watch.PhaseWatching, Synced: true}
+var well = reflector.Status{Phase: reflector.PhaseWatching, Synced: true}
 
 func TestConnectionReporter_reportsALostConnectionOnce(t *testing.T) {
-	refused := failing(watch.PhaseWaiting, watch.ErrorUnavailable, "refused")
+	refused := failing(reflector.PhaseWaiting, watch.ErrorUnavailable, "refused")
 	got := messages(&connectionReporter{kind: pods}, text.English,
 		well, refused,
-		failing(watch.PhaseWatching, watch.ErrorUnavailable, "refused"), refused, refused, // failed attempts
+		failing(reflector.PhaseWatching, watch.ErrorUnavailable, "refused"), refused, refused, // failed attempts
 		well, well, refused, well)
 	want := []string{
 		"Pod: connection lost, reconnecting: refused",
@@ -62,7 +63,7 @@ func TestConnectionReporter_reportsALostConnectionOnce(t *testing.T) {
 
 func TestConnectionReporter_reportsAShortDisconnectionToo(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods}, text.English,
-		well, failing(watch.PhaseWatching, watch.ErrorUnavailable, "reset"), well)
+		well, failing(reflector.PhaseWatching, watch.ErrorUnavailable, "reset"), well)
 	want := []string{
 		"Pod: connection lost, reconnecting: reset",
 		checkServer,
@@ -75,9 +76,9 @@ func TestConnectionReporter_reportsAShortDisconnectionToo(t *testing.T) {
 
 func TestConnectionReporter_reportsANewReason(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods, namespace: "shop"}, text.Chinese,
-		failing(watch.PhaseWaiting, watch.ErrorUnavailable, "refused"),
-		failing(watch.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
-		failing(watch.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
+		failing(reflector.PhaseWaiting, watch.ErrorUnavailable, "refused"),
+		failing(reflector.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
+		failing(reflector.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
 		well)
 	want := []string{
 		"Pod：连接断开，正在重连：refused",
@@ -93,10 +94,10 @@ func TestConnectionReporter_reportsANewReason(t *testing.T) {
 
 func TestConnectionReporter_omitsErrorsWithAWorkaround(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods}, text.English,
-		failing(watch.PhaseStreaming, watch.ErrorInvalid, "sendInitialEvents is forbidden"), // an old server without streaming lists
-		failing(watch.PhaseListing, watch.ErrorInvalid, "sendInitialEvents is forbidden"),
+		failing(reflector.PhaseStreaming, watch.ErrorInvalid, "sendInitialEvents is forbidden"), // an old server without streaming lists
+		failing(reflector.PhaseListing, watch.ErrorInvalid, "sendInitialEvents is forbidden"),
 		well,
-		watch.Status{Phase: watch.PhaseStopped})
+		reflector.Status{Phase: reflector.PhaseStopped})
 	if len(got) > 0 {
 		t.Errorf("said %q", got)
 	}
@@ -113,7 +114,7 @@ func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 		{connectionReporter{kind: pods}, `cannot list resource "pods"`, "try: kubectl auth can-i list pods -A"},
 		{connectionReporter{kind: nodes, namespace: "shop"}, `cannot list resource "nodes"`, "try: kubectl auth can-i list nodes"},
 	} {
-		got := messages(&tc.link, text.English, failing(watch.PhaseWaiting, watch.ErrorForbidden, tc.message))
+		got := messages(&tc.link, text.English, failing(reflector.PhaseWaiting, watch.ErrorForbidden, tc.message))
 		if len(got) != 2 || got[1] != tc.want {
 			t.Errorf("said %q; want %q", got, tc.want)
 		}
@@ -123,7 +124,7 @@ func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 func TestConnectionReporter_hasAMessageAndAHintForEveryErrorType(t *testing.T) {
 	for kind := watch.ErrorUnavailable; kind < watch.ErrorBadObject; kind++ {
 		for _, lang := range []text.Lang{text.English, text.Chinese} {
-			got := messages(&connectionReporter{kind: pods}, lang, failing(watch.PhaseWaiting, kind, "the reason"))
+			got := messages(&connectionReporter{kind: pods}, lang, failing(reflector.PhaseWaiting, kind, "the reason"))
 			if len(got) != 2 || !strings.Contains(got[0], "the reason") || !strings.Contains(got[0], "Pod") || strings.ContainsAny(got[0], "{}") {
 				t.Errorf("%s in %s: %q", kind, lang, got)
 			}
@@ -136,21 +137,21 @@ func TestConnectionReporter_hasAMessageAndAHintForEveryErrorType(t *testing.T) {
 
 func TestIsPermanent_holdsOnlyForAFirstRejection(t *testing.T) {
 	for _, tc := range []struct {
-		status watch.Status
+		status reflector.Status
 		want   bool
 	}{
-		{failing(watch.PhaseWaiting, watch.ErrorInvalid, ""), true},
-		{failing(watch.PhaseWaiting, watch.ErrorUnauthorized, ""), true},
-		{failing(watch.PhaseWaiting, watch.ErrorForbidden, ""), false},
-		{failing(watch.PhaseWaiting, watch.ErrorUnavailable, ""), false},
-		{failing(watch.PhaseStreaming, watch.ErrorInvalid, ""), false},
-		{watch.Status{Phase: watch.PhaseWaiting, Synced: true, Reason: &watch.Error{Type: watch.ErrorUnauthorized}}, false},
+		{failing(reflector.PhaseWaiting, watch.ErrorInvalid, ""), true},
+		{failing(reflector.PhaseWaiting, watch.ErrorUnauthorized, ""), true},
+		{failing(reflector.PhaseWaiting, watch.ErrorForbidden, ""), false},
+		{failing(reflector.PhaseWaiting, watch.ErrorUnavailable, ""), false},
+		{failing(reflector.PhaseStreaming, watch.ErrorInvalid, ""), false},
+		{reflector.Status{Phase: reflector.PhaseWaiting, Synced: true, Reason: &watch.Error{Type: watch.ErrorUnauthorized}}, false},
 		{well, false},
 	} {
 		if got := isPermanent(tc.status, false); got != tc.want {
 			t.Errorf("final(%+v) = %v; want %v", tc.status, got, tc.want)
 		}
-		waits := tc.status.Reason == nil || tc.status.Phase == watch.PhaseStreaming || tc.status.Reason.Type == watch.ErrorUnavailable
+		waits := tc.status.Reason == nil || tc.status.Phase == reflector.PhaseStreaming || tc.status.Reason.Type == watch.ErrorUnavailable
 		if got := isPermanent(tc.status, true); got == waits {
 			t.Errorf("final(%+v) without waiting = %v; want %v", tc.status, got, !waits)
 		}
@@ -169,8 +170,8 @@ func TestFieldSelector_addsTheName(t *testing.T) {
 
 // While the server is down, each reason is printed once, with a hint where to look.
 func TestConnectionReporter_printsEachReasonOnceWithAHint(t *testing.T) {
-	failed := func(err error) watch.Status {
-		return watch.Status{Phase: watch.PhaseWaiting, Reason: &watch.Error{Type: watch.ErrorUnavailable, Message: "watch pods: " + err.Error(), Err: err}}
+	failed := func(err error) reflector.Status {
+		return reflector.Status{Phase: reflector.PhaseWaiting, Reason: &watch.Error{Type: watch.ErrorUnavailable, Message: "watch pods: " + err.Error(), Err: err}}
 	}
 	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8001}
 	cut := failed(fmt.Errorf("wire: at byte 6977: the stream cannot be read: %w", io.ErrUnexpectedEOF))

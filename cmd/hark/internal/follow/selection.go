@@ -22,13 +22,13 @@ type Selection struct {
 	LabelSelector, FieldSelector string
 	// Scope limits the namespaces further. It is ignored for cluster-scoped kinds.
 	Scope ScopeRule
-	// Optional is passed on to kube.SourceOptions.
+	// Optional is passed on to listwatch.Options.
 	Optional bool
 }
 
 // SourceOptions returns the selection for a listwatch.Source.
-func (s Selection) SourceOptions() kube.SourceOptions {
-	return kube.SourceOptions{
+func (s Selection) SourceOptions() listwatch.Options {
+	return listwatch.Options{
 		Namespace:     s.Namespace,
 		LabelSelector: s.LabelSelector,
 		FieldSelector: fieldSelector(s.FieldSelector, s.Name),

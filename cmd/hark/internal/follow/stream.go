@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
@@ -71,10 +72,10 @@ func (s *stream) run(ctx context.Context) error {
 	showing.Go(func() {
 		s.follower.options.Dash.ShowInformer(ctx, func() observe.Informer {
 			return observe.Informer{
-				Kind:           s.kind,
-				Options:        s.source.Options(),
-				InformerStatus: i.Status(),
-				All:            i.Store().All(),
+				Kind:    s.kind,
+				Options: s.source.Options(),
+				Status:  i.Status(),
+				All:     i.Store().All(),
 			}
 		})
 	})
@@ -90,7 +91,7 @@ func (s *stream) reportSlowList(ctx context.Context) {
 	if limit == 0 || sleep.For(ctx, limit) != nil {
 		return
 	}
-	isListing := func(w watch.PartStatus) bool { return !w.Synced && w.Phase != watch.PhaseWaiting }
+	isListing := func(w informer.WatchStatus) bool { return !w.Synced && w.Phase != reflector.PhaseWaiting }
 	if slices.ContainsFunc(s.informer.Watches(), isListing) {
 		s.follower.printNotice(text.WaitingForList, "kind", cmp.Or(s.kind.GVK.Kind, s.kind.String()))
 	}
@@ -149,7 +150,7 @@ func (f *Follower) print(event printer.Event) error {
 }
 
 // handleStatus handles a new state of any watch.
-func (s *stream) handleStatus(watch.Status) {
+func (s *stream) handleStatus(reflector.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -182,7 +183,7 @@ func (s *stream) handleStale() {
 	defer s.mu.Unlock()
 
 	wasStale := s.isStale
-	s.isStale = slices.ContainsFunc(s.informer.Watches(), func(w watch.PartStatus) bool {
+	s.isStale = slices.ContainsFunc(s.informer.Watches(), func(w informer.WatchStatus) bool {
 		return w.Stale
 	})
 	if onStale := s.follower.options.OnStale; s.isStale && !wasStale && onStale != nil {
@@ -193,12 +194,12 @@ func (s *stream) handleStale() {
 // reportPresence prints one notice for all watches when an optional kind is
 // missing or has appeared. A missing optional kind is not a failure, so the
 // watches that report it are left out of the result.
-func (s *stream) reportPresence(watches []watch.PartStatus) []watch.PartStatus {
-	missesKind := func(w watch.PartStatus) bool {
+func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.WatchStatus {
+	missesKind := func(w informer.WatchStatus) bool {
 		return w.Reason != nil && w.Reason.Type == watch.ErrorNotFound
 	}
-	isWatching := func(w watch.PartStatus) bool {
-		return w.Phase == watch.PhaseWatching && w.Reason == nil
+	isWatching := func(w informer.WatchStatus) bool {
+		return w.Phase == reflector.PhaseWatching && w.Reason == nil
 	}
 
 	isMissing := slices.ContainsFunc(watches, missesKind)
@@ -215,7 +216,7 @@ func (s *stream) reportPresence(watches []watch.PartStatus) []watch.PartStatus {
 
 // reportWatch reports the state of one watch, and ends the Follower if the server
 // refuses a request and a retry cannot help.
-func (s *stream) reportWatch(link *connectionReporter, status watch.Status) {
+func (s *stream) reportWatch(link *connectionReporter, status reflector.Status) {
 	if status.Synced && !s.kind.Watchable {
 		return // the list is all that this kind offers
 	}
@@ -250,7 +251,7 @@ func (s *stream) mayListAnything() bool {
 }
 
 // shouldGiveUp reports whether the first list has failed too often.
-func (s *stream) shouldGiveUp(status watch.Status) bool {
+func (s *stream) shouldGiveUp(status reflector.Status) bool {
 	limit := s.follower.options.Tries
 	return limit > 0 && !status.Synced && status.Reason != nil && status.Failures >= limit
 }
@@ -259,8 +260,8 @@ func (s *stream) shouldGiveUp(status watch.Status) bool {
 // request: the request itself is invalid, or the credentials are. Credentials of
 // a watch that has worked may be renewed. With NoWait a missing permission or
 // resource is final too.
-func isPermanent(status watch.Status, noWait bool) bool {
-	if status.Phase != watch.PhaseWaiting || status.Reason == nil {
+func isPermanent(status reflector.Status, noWait bool) bool {
+	if status.Phase != reflector.PhaseWaiting || status.Reason == nil {
 		return false
 	}
 	switch status.Reason.Type {

@@ -25,6 +25,7 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -449,7 +450,7 @@ func (l *live) dashAddress() string {
 func TestInspect_saysWhyKeysWait(t *testing.T) {
 	keys := []observe.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "a"}, State: observe.Waiting, Failing: true, Error: "no answer yet"}}
 	stale := observe.Informer{Kind: kube.Kind{GVR: corev1.SchemeGroupVersion.WithResource("secrets")}}
-	stale.Reflector = watch.Status{Phase: watch.PhaseWaiting, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorForbidden, Message: "no right"}}
+	stale.Reflector = reflector.Status{Phase: reflector.PhaseWaiting, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorForbidden, Message: "no right"}}
 	for _, c := range []struct {
 		informers []observe.Informer
 		lang      string

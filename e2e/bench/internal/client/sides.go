@@ -26,6 +26,8 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -157,7 +159,7 @@ func startHarkPipeline(f *callRecorder, config *rest.Config) error {
 func startWholePipeline(f *callRecorder, client *kube.Client) {
 	ctx, shared := context.Background(), informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
 	kind := input.Must(client.KindFor(ctx, f.job.Set.Kind.GVK))
-	objects, q := shared.Internal().Acquire(kind, kube.SourceOptions{}, factory.Rule{}), workqueue.New(workqueue.Options[watch.Key]{})
+	objects, q := opaque.Unwrap(shared).Acquire(kind, listwatch.Options{}, factory.Rule{}), workqueue.New(workqueue.Options[watch.Key]{})
 	input.Must(objects.Informer.Handle(func(e untyped.Event) { q.Add(e.Key) }, untyped.HandlerOptions{}))
 	if f.job.ReadFor > 0 {
 		pods := input.Must(informer.For[corev1.Pod](ctx, shared))

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -131,5 +132,5 @@ func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
 // counts returns the number of watch events, of keys that the handler added, and
 // of runs of the worker.
 func (b *burstWorker) counts() (events, adds, runs uint64) {
-	return b.pipeline.informer.Status().Reflector.Counts.Events, b.pipeline.adds.Load(), b.runs.Load()
+	return opaque.Unwrap(b.pipeline.informer).Informer.Status().Reflector.Counts.Events, b.pipeline.adds.Load(), b.runs.Load()
 }

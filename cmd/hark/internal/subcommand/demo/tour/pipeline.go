@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
 )
@@ -28,7 +27,7 @@ func (p *player) startPipeline(ctx context.Context, tasks *taskGroup, line *pipe
 	work func(context.Context, watch.Key) error, o workqueue.PoolOptions[watch.Key],
 ) (err error) {
 	f := informer.NewFactory(p.client, informer.Options{})
-	selection := kube.SourceOptions{Namespace: namespace, FieldSelector: "metadata.name=" + name}
+	selection := informer.SelectOptions{Namespace: namespace, FieldSelector: "metadata.name=" + name}
 	line.informer, err = informer.Select[corev1.ConfigMap](
 		ctx, f, schema.GroupVersionKind{}, selection)
 	if err != nil {

@@ -1,0 +1,61 @@
+package informer
+
+import (
+	"github.com/gocampus/hark/internal/informer/listwatch"
+)
+
+// SelectOptions select the objects that an informer reads. The zero value
+// selects all objects of the kind.
+type SelectOptions struct {
+	// Namespace is the namespace to read, or "" for all. It is ignored for
+	// cluster-scoped kinds.
+	Namespace string
+
+	// LabelSelector and FieldSelector are in the API's text form. An empty
+	// selector selects all objects.
+	LabelSelector string
+	FieldSelector string
+
+	// DropManagedFields removes metadata.managedFields, often half of an object.
+	// Do not set it if you use client-go's Extract functions: the next Apply would
+	// erase fields.
+	DropManagedFields bool
+
+	// MaxObject limits the bytes of one object; 0 means 16 MiB.
+	MaxObject int
+
+	// Optional lets the informer count as synced even if the CRD of the kind is
+	// not installed, or RBAC forbids it. Its reads then return an error. It begins
+	// to watch when the kind becomes available, and calls each handler's
+	// OnMissedChanges whenever the kind comes or goes. See
+	// https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
+	Optional bool
+
+	// AllowStale is for a program that must go on with a stale cache. Reads then
+	// also succeed while the watch has been failing for a long time, and the first
+	// list may come from the API server's cache if etcd does not answer.
+	AllowStale bool
+
+	// JSON asks for JSON instead of protobuf. Select sets it for a Go
+	// type without generated code. Custom resources are always in JSON.
+	JSON bool
+
+	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that
+	// cannot do that sends whole objects.
+	MetadataOnly bool
+}
+
+// sourceOptions converts the options for the internal informer.
+func (o SelectOptions) sourceOptions() listwatch.Options {
+	return listwatch.Options{
+		Namespace:         o.Namespace,
+		LabelSelector:     o.LabelSelector,
+		FieldSelector:     o.FieldSelector,
+		DropManagedFields: o.DropManagedFields,
+		MaxObject:         o.MaxObject,
+		Optional:          o.Optional,
+		AllowStale:        o.AllowStale,
+		JSON:              o.JSON,
+		MetadataOnly:      o.MetadataOnly,
+	}
+}

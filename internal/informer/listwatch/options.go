@@ -1,0 +1,69 @@
+package listwatch
+
+import (
+	"fmt"
+	"reflect"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark/internal/encoding/view"
+)
+
+// Options select the objects that a Source reads, and the form in which it keeps
+// them. The zero value selects all objects of the kind. Options are comparable,
+// so that users with equal options can share an informer.
+type Options struct {
+	// These fields are documented at the public informer.SelectOptions.
+	Namespace         string
+	LabelSelector     string
+	FieldSelector     string
+	DropManagedFields bool
+	MaxObject         int
+	Optional          bool
+	AllowStale        bool
+	JSON              bool
+	MetadataOnly      bool
+
+	// AnyVersion continues with another version of the kind if the server removes
+	// this one. Cached objects stay in the old version until they change. Only
+	// JSON can be decoded across versions, so a kind in an alpha or beta version
+	// is then read in JSON.
+	AnyVersion bool
+
+	// View is the type of a kube.View whose fields alone are kept, or nil.
+	// OptionsFor sets it from the Go type of an informer.
+	View reflect.Type
+
+	// IdentityOnly is like MetadataOnly, but keeps only the namespace, name, UID,
+	// resourceVersion, labels, controlling owner, and the state of a deletion.
+	// It serves hark.Watch.OnDemand.
+	IdentityOnly bool
+}
+
+// Validate returns an error if the namespace or a selector is malformed.
+// informer.Select calls it.
+func (o Options) Validate() error {
+	if t := o.View; t != nil {
+		plan, err := view.New(t)
+		if err != nil {
+			return err
+		}
+		if o.MetadataOnly && !o.IdentityOnly && !plan.MetadataOnly {
+			return fmt.Errorf("the view %s needs more than MetadataOnly gives it", t)
+		}
+	}
+
+	if _, err := labels.Parse(o.LabelSelector); err != nil {
+		return fmt.Errorf("label selector %q: %w", o.LabelSelector, err)
+	}
+	if _, err := fields.ParseSelector(o.FieldSelector); err != nil {
+		return fmt.Errorf("field selector %q: %w", o.FieldSelector, err)
+	}
+
+	if wrong := content.IsDNS1123Label(o.Namespace); o.Namespace != "" && len(wrong) > 0 {
+		return fmt.Errorf("namespace %q: %s", o.Namespace, wrong[0])
+	}
+	return nil
+}
