@@ -17,16 +17,16 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/authorship"
 	"github.com/gocampus/hark/internal/controller/cached"
-	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Key is the namespace and name of an object: see watch.Key.
@@ -198,7 +198,7 @@ type Controller[T any] struct {
 }
 
 // handle lets Hark's own tests and tools see a Controller as observers do.
-type handle = opaque.Handle[observe.Controller]
+type handle = opaque.Handle[telemetry.Controller]
 
 // New adds a controller to a Manager. It does nothing before Manager.Run, or its
 // own Run.
@@ -216,7 +216,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 
 	c := &Controller[T]{reconcile: o.Reconcile}
 	r := &c.runner
-	c.handle = opaque.Wrap[observe.Controller](observedController{r})
+	c.handle = opaque.Wrap[telemetry.Controller](observedController{r})
 	r.name = nameOf(&o, m.client)
 	r.manager = m
 	r.client = m.client

@@ -10,8 +10,8 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/logs"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // loggers has the loggers of a controller. It is replaced, never modified.
@@ -76,7 +76,7 @@ func logReports(o *controller.Options, log func() *slog.Logger) {
 		log().Warn(what, "error", err, "hint", hint)
 	}
 
-	o.OnLoop = func(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
+	o.OnLoop = func(k controller.Key, loop workqueue.Loop, cause telemetry.Cause) {
 		line := log().With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest)
 		line = withChange(line, cause)
 		line.Warn("hot loop: each reconcile causes the next one, slowing the key down; write only what differs")
@@ -112,7 +112,7 @@ func logReports(o *controller.Options, log func() *slog.Logger) {
 
 // withChange adds the object and the names of the changed fields to a logger. It
 // leaves out their values, which may be those of a Secret.
-func withChange(log *slog.Logger, cause observe.Cause) *slog.Logger {
+func withChange(log *slog.Logger, cause telemetry.Cause) *slog.Logger {
 	if cause.Kind != nil {
 		log = log.With("object", cause.Kind.String()+"/"+cause.Key.String(), "event", cause.Type)
 	}

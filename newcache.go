@@ -13,13 +13,13 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/gocampus/hark/internal/controller/cached"
-	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/kube"
 )
 

@@ -14,15 +14,15 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/authorship"
 	"github.com/gocampus/hark/internal/controller/finalizer"
-	"github.com/gocampus/hark/internal/controller/reads"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // untypedController is the part of a Controller that does not depend on its type.
@@ -30,7 +30,7 @@ type untypedController struct {
 	name       string
 	manager    *Manager
 	client     *kube.Client
-	elector    *replicas.Elector // may be nil
+	elector    *election.Elector // may be nil
 	factory    *factory.Factory  // nil before Run
 	cache      *Cache
 	core       *controller.Controller
@@ -51,7 +51,7 @@ type untypedController struct {
 
 	// missing stands in for the informers in the status until they exist. It has
 	// the order of Cache.kinds.
-	missing []observe.Informer
+	missing []telemetry.Informer
 
 	// lost has the first maxLost keys whose cleanups were given up.
 	lost []controller.Key
@@ -192,14 +192,14 @@ func (r *untypedController) enqueue(k Key, o workqueue.AddOptions) error {
 	case !r.core.HasNamespace(key):
 		return ErrNotSynced
 	}
-	return r.core.Enqueue(key, controller.CauseWithoutObject(observe.ReasonProgram), o)
+	return r.core.Enqueue(key, controller.CauseWithoutObject(telemetry.ReasonProgram), o)
 }
 
 // authorOf implements controller.Options.AuthorOf. Progress of the finalizer
 // counts as another writer's change, so that the next step does not wait for a
 // backoff.
 func (r *untypedController) authorOf(
-	k controller.Key, cause observe.Cause,
+	k controller.Key, cause telemetry.Cause,
 ) (author workqueue.Author, isDecided bool) {
 	isOfTheKey := r.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
 	event := informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}
@@ -210,7 +210,7 @@ func (r *untypedController) authorOf(
 }
 
 func (r *untypedController) enqueueChange(
-	k controller.Key, cause observe.Cause, author workqueue.Author,
+	k controller.Key, cause telemetry.Cause, author workqueue.Author,
 ) {
 	r.core.EnqueueChange(k, cause, author, "")
 }
@@ -274,7 +274,7 @@ func (r *untypedController) logReconcile(ended *controller.Reconcile) {
 		log.Error("reconcile panicked", append(details, "stack", string(p.Stack))...)
 		return
 	}
-	if errors.Is(ended.Err, replicas.ErrHandedOver) {
+	if errors.Is(ended.Err, election.ErrHandedOver) {
 		log.Info("reconcile interrupted by a planned failover; the next leader repeats it",
 			details...)
 		return

@@ -10,14 +10,14 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // status returns the status of the core, with the kinds that have no informer yet.
-func (r *untypedController) status() observe.Status {
+func (r *untypedController) status() telemetry.Status {
 	// Look at the channel first. If it is closed, the status that follows is
 	// sure to have all informers.
 	connected := chans.IsClosed(r.cache.connected)
@@ -50,7 +50,7 @@ func (r *untypedController) reportMissingKind(k *cachedKind, reason error) {
 		if names := r.ruleFor(k.watches[0]).Names.List(); len(names) == 1 {
 			options.Namespace = names[0]
 		}
-		r.missing = append(r.missing, observe.Informer{
+		r.missing = append(r.missing, telemetry.Informer{
 			Name:    k.gvk.GroupKind().String(),
 			Kind:    listwatch.GuessKind(k.gvk),
 			Options: options,
@@ -85,12 +85,12 @@ func asWatchError(err error) *watch.Error {
 	return converted
 }
 
-// observedController implements observe.Controller and observe.ReadTracker.
+// observedController implements telemetry.Controller and telemetry.ReadTracker.
 type observedController struct{ *untypedController }
 
-func (c observedController) Status() observe.Status { return c.status() }
+func (c observedController) Status() telemetry.Status { return c.status() }
 
-func (c observedController) Keys() []observe.KeyStatus {
+func (c observedController) Keys() []telemetry.KeyStatus {
 	if !chans.IsClosed(c.cache.connected) {
 		return nil
 	}
@@ -113,9 +113,9 @@ func (c observedController) Object(k watch.Key) (*wire.Object, bool) {
 	return object, object != nil
 }
 
-func (c observedController) Reads(k watch.Key) []observe.Read { return c.tracker.Of(k) }
+func (c observedController) Reads(k watch.Key) []telemetry.Read { return c.tracker.Of(k) }
 
-func (c observedController) MissingObjects() map[watch.Key]observe.Read {
+func (c observedController) MissingObjects() map[watch.Key]telemetry.Read {
 	return c.tracker.MissingObjects()
 }
 

@@ -5,7 +5,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	clientqueue "k8s.io/client-go/util/workqueue"
 
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // NewQueue is like NewTypedRateLimitingQueue of client-go, but namespaces share

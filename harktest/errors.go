@@ -14,7 +14,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/internal/logs"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // This file records what goes wrong in the controller during a trial, which is

@@ -26,8 +26,8 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 )
 
@@ -85,7 +85,7 @@ type harkCache struct {
 	cache.Cache
 	options   cache.Options // the user's, with Scheme and Mapper
 	byObject  map[schema.GroupVersionKind]cache.ByObject
-	metrics   observe.Observer
+	metrics   telemetry.Observer
 	client    *kube.Client // for reads on demand
 	isStarted atomic.Bool
 
@@ -232,8 +232,8 @@ func (c *harkCache) Start(ctx context.Context) error {
 // attach attaches the metrics and the observers of a manager to a controller,
 // and returns their hooks. The metrics are attached only once, even if they are
 // among the observers.
-func (c *harkCache) attach(settings *managerSettings, to observe.Controller) []observe.Hooks {
-	hooks := []observe.Hooks{c.metrics.Attach(to)}
+func (c *harkCache) attach(settings *managerSettings, to telemetry.Controller) []telemetry.Hooks {
+	hooks := []telemetry.Hooks{c.metrics.Attach(to)}
 	for _, observer := range settings.observers {
 		if observer != c.metrics {
 			hooks = append(hooks, observer.Attach(to))

@@ -20,20 +20,20 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
-// observedCache implements observe.Controller for the informers of a cache.
+// observedCache implements telemetry.Controller for the informers of a cache.
 type observedCache struct {
 	cache    *harkCache
 	settings *managerSettings
 }
 
-// Status implements observe.Controller.
-func (o observedCache) Status() observe.Status {
-	s := observe.Status{Name: "cache", InformersOnly: true, Informers: o.cache.describeInformers()}
+// Status implements telemetry.Controller.
+func (o observedCache) Status() telemetry.Status {
+	s := telemetry.Status{Name: "cache", InformersOnly: true, Informers: o.cache.describeInformers()}
 	switch {
 	case slices.ContainsFunc(s.Informers, isUnsynced):
 		// This comes first, because a manager joins the election only after its
@@ -51,7 +51,7 @@ func (o observedCache) Status() observe.Status {
 	failures := stockFailures.byController()
 	for _, name := range slices.Sorted(maps.Keys(runs)) {
 		if _, isWrapped := o.settings.wrapped.Load(name); !isWrapped {
-			s.Unobserved = append(s.Unobserved, observe.Unobserved{
+			s.Unobserved = append(s.Unobserved, telemetry.Unobserved{
 				Name:     name,
 				Runs:     runs[name],
 				Failures: failures[name],
@@ -61,21 +61,21 @@ func (o observedCache) Status() observe.Status {
 	return s
 }
 
-func (observedCache) Keys() []observe.KeyStatus             { return nil }
+func (observedCache) Keys() []telemetry.KeyStatus           { return nil }
 func (observedCache) Objects(func(watch.Key) bool)          {}
 func (observedCache) Object(watch.Key) (*wire.Object, bool) { return nil, false }
 func (observedCache) Requeue(watch.Key) error {
 	return errors.New("harkctrl: a cache has no queue")
 }
 
-func isUnsynced(i observe.Informer) bool { return !i.Reflector.Synced }
+func isUnsynced(i telemetry.Informer) bool { return !i.Reflector.Synced }
 
-func byName(a, b observe.Informer) int { return cmp.Compare(a.Name, b.Name) }
+func byName(a, b telemetry.Informer) int { return cmp.Compare(a.Name, b.Name) }
 
 // describeInformers describes the informers of the cache, sorted by name. It
 // includes those that could not be created, and forgets the abandoned ones among
 // them.
-func (c *harkCache) describeInformers() (all []observe.Informer) {
+func (c *harkCache) describeInformers() (all []telemetry.Informer) {
 	c.mu.Lock()
 	informers := slices.Clone(c.informers)
 	maps.DeleteFunc(c.failed, func(_ schema.GroupVersionKind, f failedKind) bool {
@@ -84,7 +84,7 @@ func (c *harkCache) describeInformers() (all []observe.Informer) {
 	for gvk, f := range c.failed {
 		kind := kube.Kind{GVK: gvk}
 		kind.GVR, _ = meta.UnsafeGuessKindToResource(gvk)
-		all = append(all, observe.Informer{
+		all = append(all, telemetry.Informer{
 			Name:   kind.String(),
 			Kind:   kind,
 			Status: informer.Status{Reflector: f.status},
@@ -99,10 +99,10 @@ func (c *harkCache) describeInformers() (all []observe.Informer) {
 	return all
 }
 
-func describeInformer(i *dropin.SharedIndexInformer) observe.Informer {
+func describeInformer(i *dropin.SharedIndexInformer) telemetry.Informer {
 	options := i.Selection().Options()
 	options.AllowStale = true
-	return observe.Informer{
+	return telemetry.Informer{
 		Name:    i.Name(),
 		Kind:    i.Kind(),
 		Options: options,

@@ -15,23 +15,23 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/controller/keystatus"
-	"github.com/gocampus/hark/internal/controller/versions"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/internal/stuck"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/telemetry/keystatus"
+	"github.com/gocampus/hark/internal/telemetry/versions"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
-// observedController implements observe.Controller and observe.ReadTracker for a
+// observedController implements telemetry.Controller and telemetry.ReadTracker for a
 // Wrapper. record.go feeds it.
 type observedController struct {
 	wrapper  *Wrapper
 	settings *managerSettings
-	hooks    []observe.Hooks
+	hooks    []telemetry.Hooks
 	runs     *stuck.Detector[watch.Key]
 	// versions is nil if the metrics are the only observer. Then no causes,
 	// errors or Secrets are kept.
@@ -45,7 +45,7 @@ type observedController struct {
 	keys map[watch.Key]lastRun
 	// changedReads has the newest change of what an object has read, until its
 	// next reconcile.
-	changedReads map[watch.Key]observe.Cause
+	changedReads map[watch.Key]telemetry.Cause
 	// outcomes counts the entries of keys by their outcome.
 	outcomes map[workqueue.Outcome]int
 	counts   workqueue.Counts
@@ -76,7 +76,7 @@ func (w *Wrapper) attach(ctx context.Context) *observedController {
 				Caller: "(*observedController).Reconcile",
 			}),
 			keys:         map[watch.Key]lastRun{},
-			changedReads: map[watch.Key]observe.Cause{},
+			changedReads: map[watch.Key]telemetry.Cause{},
 			outcomes:     map[workqueue.Outcome]int{},
 		}
 		if len(settings.observers) > 0 {
@@ -133,14 +133,14 @@ func (o *observedController) kind() *kube.Kind {
 	return &kube.Kind{GVK: o.wrapper.kind, GVR: resource}
 }
 
-// Status implements observe.Controller.
-func (o *observedController) Status() observe.Status {
+// Status implements telemetry.Controller.
+func (o *observedController) Status() telemetry.Status {
 	// The metric has the number of workers only once the controller has started.
 	// Until then it may have that of an earlier controller with the same name.
 	o.runs.SetWorkers(stockWorkers.byController()[o.wrapper.options.Name])
 
 	runs := o.runs.Stats()
-	s := observe.Status{
+	s := telemetry.Status{
 		Name:         o.wrapper.options.Name,
 		Kind:         *o.kind(),
 		ForeignQueue: true,
@@ -170,7 +170,7 @@ func (o *observedController) Status() observe.Status {
 
 // addInformers adds the informers of For and of the tracked reads to a status,
 // and says what the controller is waiting for.
-func (o *observedController) addInformers(s *observe.Status) {
+func (o *observedController) addInformers(s *telemetry.Status) {
 	w := o.wrapper
 	primary := w.primaryInformers()
 	for _, i := range primary {
@@ -207,7 +207,7 @@ func (o *observedController) addInformers(s *observe.Status) {
 	// starts only when the whole cache has synced, so any informer may hold it
 	// up.
 	for _, i := range o.settings.cache.Load().describeInformers() {
-		hasSameName := func(own observe.Informer) bool { return own.Name == i.Name }
+		hasSameName := func(own telemetry.Informer) bool { return own.Name == i.Name }
 		if isUnsynced(i) && !slices.ContainsFunc(s.Informers, hasSameName) {
 			s.Informers = append(s.Informers, i)
 		}
@@ -220,8 +220,8 @@ func (o *observedController) addInformers(s *observe.Status) {
 	s.Synced = true
 }
 
-// Keys implements observe.Controller.
-func (o *observedController) Keys() (keys []observe.KeyStatus) {
+// Keys implements telemetry.Controller.
+func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 	o.mu.Lock()
 	last := maps.Clone(o.keys)
 	o.mu.Unlock()
@@ -229,7 +229,7 @@ func (o *observedController) Keys() (keys []observe.KeyStatus) {
 	// The first state that is added for a key wins, so the most certain sources
 	// come first.
 	isListed := map[watch.Key]bool{}
-	add := func(k watch.Key, s observe.KeyStatus) {
+	add := func(k watch.Key, s telemetry.KeyStatus) {
 		if s.State != "" && !isListed[k] {
 			isListed[k] = true
 			s.Key = k
@@ -239,8 +239,8 @@ func (o *observedController) Keys() (keys []observe.KeyStatus) {
 
 	for _, run := range o.runs.Stats().Running {
 		before := last[run.Item].describe()
-		add(run.Item, observe.KeyStatus{
-			State: observe.Running, Since: run.Started, Stuck: run.Stuck, Stack: run.Stack,
+		add(run.Item, telemetry.KeyStatus{
+			State: telemetry.Running, Since: run.Started, Stuck: run.Stuck, Stack: run.Stack,
 			Failing: before.Failing, Tries: before.Tries, Error: before.Error,
 		})
 	}
@@ -260,7 +260,7 @@ func (o *observedController) Keys() (keys []observe.KeyStatus) {
 	for k, run := range last {
 		s := run.describe()
 		if isDue := !run.due.IsZero() && time.Since(run.due) > 0; isDue && mayBeQueued {
-			s = observe.KeyStatus{State: observe.Queued, Since: run.due}
+			s = telemetry.KeyStatus{State: telemetry.Queued, Since: run.due}
 		}
 		add(k, s)
 	}
@@ -271,24 +271,24 @@ func (o *observedController) Keys() (keys []observe.KeyStatus) {
 	for k := range o.Objects {
 		// A change that has queued nothing leaves its object done. Most are
 		// writes of the status, which a predicate drops.
-		if state := o.versions.State(k); state != observe.Outdated || mayBeQueued {
-			add(k, observe.KeyStatus{State: state})
+		if state := o.versions.State(k); state != telemetry.Outdated || mayBeQueued {
+			add(k, telemetry.KeyStatus{State: state})
 		}
 	}
 	return keys
 }
 
 // stateAfter has the state in which each outcome leaves a key.
-var stateAfter = map[workqueue.Outcome]observe.State{
-	workqueue.Requeued: observe.Scheduled,
-	workqueue.Retried:  observe.Retrying,
-	workqueue.Parked:   observe.Parked,
+var stateAfter = map[workqueue.Outcome]telemetry.State{
+	workqueue.Requeued: telemetry.Scheduled,
+	workqueue.Retried:  telemetry.Retrying,
+	workqueue.Parked:   telemetry.Parked,
 }
 
 // describe returns the status of a key after this reconcile. It may search the
 // error for Secrets, so the caller must hold no lock.
-func (l lastRun) describe() observe.KeyStatus {
-	s := observe.KeyStatus{State: stateAfter[l.outcome], Since: l.ended, Next: l.due}
+func (l lastRun) describe() telemetry.KeyStatus {
+	s := telemetry.KeyStatus{State: stateAfter[l.outcome], Since: l.ended, Next: l.due}
 	if l.err != nil {
 		s.Failing = true
 		s.Tries = l.tries
@@ -299,20 +299,20 @@ func (l lastRun) describe() observe.KeyStatus {
 }
 
 // describePending is like describe for a key that is queued or delayed.
-func (l lastRun) describePending(e *workqueue.Entry[reconcile.Request]) observe.KeyStatus {
+func (l lastRun) describePending(e *workqueue.Entry[reconcile.Request]) telemetry.KeyStatus {
 	s := l.describe()
 	s.Next = e.Due
 	switch {
 	case e.Due.IsZero():
-		s.State = observe.Queued
+		s.State = telemetry.Queued
 		s.Since = e.Queued
-	case s.State != observe.Retrying:
-		s.State = observe.Scheduled
+	case s.State != telemetry.Retrying:
+		s.State = telemetry.Scheduled
 	}
 	return s
 }
 
-// Objects implements observe.Controller.
+// Objects implements telemetry.Controller.
 func (o *observedController) Objects(yield func(watch.Key) bool) {
 	for _, i := range o.wrapper.primaryInformers() {
 		for object := range i.Core().Store().All() {
@@ -323,7 +323,7 @@ func (o *observedController) Objects(yield func(watch.Key) bool) {
 	}
 }
 
-// Object implements observe.Controller.
+// Object implements telemetry.Controller.
 func (o *observedController) Object(k watch.Key) (*wire.Object, bool) {
 	for _, i := range o.wrapper.primaryInformers() {
 		if object, exists := i.Core().Store().Get(k); exists {
@@ -333,7 +333,7 @@ func (o *observedController) Object(k watch.Key) (*wire.Object, bool) {
 	return nil, false
 }
 
-// Requeue implements observe.Controller. It adds the request with the ordinary
+// Requeue implements telemetry.Controller. It adds the request with the ordinary
 // priority, because all of its retries would inherit a higher one.
 func (o *observedController) Requeue(k watch.Key) error {
 	if !o.Status().Synced {
@@ -343,10 +343,10 @@ func (o *observedController) Requeue(k watch.Key) error {
 	return nil
 }
 
-// Reads implements observe.ReadTracker.
-func (o *observedController) Reads(k watch.Key) []observe.Read { return o.wrapper.tracker.Of(k) }
+// Reads implements telemetry.ReadTracker.
+func (o *observedController) Reads(k watch.Key) []telemetry.Read { return o.wrapper.tracker.Of(k) }
 
-// MissingObjects implements observe.ReadTracker.
-func (o *observedController) MissingObjects() map[watch.Key]observe.Read {
+// MissingObjects implements telemetry.ReadTracker.
+func (o *observedController) MissingObjects() map[watch.Key]telemetry.Read {
 	return o.wrapper.tracker.MissingObjects()
 }

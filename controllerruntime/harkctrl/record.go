@@ -18,11 +18,11 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/stuck"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // lastRun is what remains of a key's last reconcile.
@@ -98,8 +98,8 @@ func (o *observedController) Reconcile(
 
 // begin records the start of a reconcile, and returns its description. It also
 // returns a profiler label that no other running reconcile has.
-func (o *observedController) begin(k watch.Key) (r *observe.Reconcile, label string) {
-	r = &observe.Reconcile{
+func (o *observedController) begin(k watch.Key) (r *telemetry.Reconcile, label string) {
+	r = &telemetry.Reconcile{
 		Attempt: workqueue.Attempt[watch.Key]{Item: k, Started: time.Now(), Tries: 1},
 		Kind:    o.kind(),
 	}
@@ -135,13 +135,13 @@ func (o *observedController) begin(k watch.Key) (r *observe.Reconcile, label str
 }
 
 // addCauses adds the object, and what has changed since its last reconcile.
-func (o *observedController) addCauses(r *observe.Reconcile) {
+func (o *observedController) addCauses(r *telemetry.Reconcile) {
 	o.firstList.Do(o.versions.RememberFirstList)
 
-	var change observe.Cause
+	var change telemetry.Cause
 	r.Object, change = o.versions.Advance(r.Kind, r.Item)
 	if r.Object == nil {
-		r.Absence = observe.NotFound
+		r.Absence = telemetry.NotFound
 	}
 	if change.Reason != "" {
 		r.Causes = append(r.Causes, change)
@@ -154,12 +154,12 @@ func (o *observedController) addCauses(r *observe.Reconcile) {
 		delete(o.changedReads, r.Item)
 	}
 	if len(r.Causes) == 0 {
-		r.Causes = append(r.Causes, observe.Cause{Reason: observe.ReasonOther})
+		r.Causes = append(r.Causes, telemetry.Cause{Reason: telemetry.ReasonOther})
 	}
 }
 
 // setOutcome records in r what controller-runtime will do with a result.
-func setOutcome(r *observe.Reconcile, result reconcile.Result, err error, panicked any) {
+func setOutcome(r *telemetry.Reconcile, result reconcile.Result, err error, panicked any) {
 	// The methods of an error that is a nil pointer may panic.
 	if value := reflect.ValueOf(err); value.Kind() == reflect.Pointer && value.IsNil() {
 		err = fmt.Errorf("the error is a nil %T", err)
@@ -185,7 +185,7 @@ func setOutcome(r *observe.Reconcile, result reconcile.Result, err error, panick
 
 // end records the end of a reconcile, and frees its label. It replaces r.Err by
 // an error that hides the values of Secrets.
-func (o *observedController) end(r *observe.Reconcile, run *run, label string) {
+func (o *observedController) end(r *telemetry.Reconcile, run *run, label string) {
 	last := lastRun{outcome: r.Outcome, tries: r.Tries, ended: time.Now(), loop: r.Loop}
 	if r.Next > 0 {
 		last.due = last.ended.Add(r.Next)

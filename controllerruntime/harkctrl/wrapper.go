@@ -21,10 +21,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/delta"
+	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -44,7 +44,7 @@ func serve(t *testing.T, s scene) *server {
 	t.Helper()
 	srv := &server{scene: s}
 	mux := http.NewServeMux()
-	files := http.FileServerFS(os.DirFS("../../observe/dash/page"))
+	files := http.FileServerFS(os.DirFS("../../internal/dash/page"))
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'")
 		w.Header().Set("Cache-Control", "no-store")

@@ -14,8 +14,8 @@ import (
 	"github.com/gocampus/hark/informer"
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/observe"
 )
 
 // cache is the informer or controller of a user. It returns objects as the text of describe.
@@ -240,7 +240,7 @@ func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 }
 
 // informerStatus returns the status of the objects' informer, from that of a controller.
-func (w *world) informerStatus(s observe.Status) untyped.Status {
+func (w *world) informerStatus(s telemetry.Status) untyped.Status {
 	for _, i := range s.Informers {
 		if i.Kind.GVR.Resource == w.resource {
 			return i.Status

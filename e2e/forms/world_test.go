@@ -19,11 +19,11 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/membership"
+	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/replicas"
 )
 
 const (
@@ -49,7 +49,7 @@ type world struct {
 	namespaces informer.Namespaces
 	names      []string               // of namespaces, if they are chosen by name
 	set        *informer.NamespaceSet // of namespaces, if the program sets them
-	elector    *replicas.Elector
+	elector    *election.Elector
 
 	// A test may set these before start.
 	resource   string // of the objects: "secrets" or "nodes"
@@ -120,8 +120,8 @@ func (w *world) setForbidden(namespaces ...string) {
 	w.forbidden = namespaces
 }
 
-func (w *world) newElector() *replicas.Elector {
-	elector, err := replicas.New(w.client, replicas.Options{
+func (w *world) newElector() *election.Elector {
+	elector, err := election.New(w.client, election.Options{
 		Name: "test", Namespace: "default", Shards: 3, ByNamespace: true, DivideCache: true, Logger: rig.Quiet,
 		RetryPeriod: leasePeriod, RenewDeadline: 3 * leasePeriod, LeaseDuration: 4 * leasePeriod,
 	})

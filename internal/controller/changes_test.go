@@ -18,9 +18,9 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 var keyA = hark.Key{Namespace: "default", Name: "a"}
@@ -301,8 +301,8 @@ func TestController_searchesAnErrorOnlyForAReaderAndForFewSecrets(t *testing.T) 
 			}
 			failure := &countedError{text: "cannot log in with " + password}
 			observed := make(chan error, 1)
-			ended := hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed <- r.Err }}
-			manager := w.ManagerWith(hark.ManagerOptions{Logger: rig.Quiet, Observers: []observe.Observer{ended}})
+			ended := hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) { observed <- r.Err }}
+			manager := w.ManagerWith(hark.ManagerOptions{Logger: rig.Quiet, Observers: []telemetry.Observer{ended}})
 			rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 				Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
 				Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
@@ -343,8 +343,8 @@ func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 		}
 		var log strings.Builder
 		var observed lines
-		ended := hooks{Ended: func(_ context.Context, r *observe.Reconcile) { observed.add(r.Err.Error()) }}
-		manager := w.ManagerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []observe.Observer{ended}})
+		ended := hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) { observed.add(r.Err.Error()) }}
+		manager := w.ManagerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []telemetry.Observer{ended}})
 		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 			Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {

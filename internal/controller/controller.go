@@ -11,12 +11,12 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller/expiring"
+	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/membership"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Key identifies an object of any kind.
@@ -40,7 +40,7 @@ type Options struct {
 	// tell yet, it returns false, and must then call EnqueueChange itself before
 	// the key's running reconcile ends. If AuthorOf is nil, every change counts
 	// as another writer's.
-	AuthorOf func(Key, observe.Cause) (author workqueue.Author, isDecided bool)
+	AuthorOf func(Key, telemetry.Cause) (author workqueue.Author, isDecided bool)
 	// OnEnd is called after each call of Reconcile, before the key can run again
 	// and its term can end.
 	OnEnd func(*Reconcile)
@@ -52,7 +52,7 @@ type Options struct {
 	OnProblem func(what string, err error)
 	// OnLoop is called once for a hot loop, when the queue begins to slow its key
 	// down. The cause is that of the reconcile which is about to start.
-	OnLoop func(Key, workqueue.Loop, observe.Cause)
+	OnLoop func(Key, workqueue.Loop, telemetry.Cause)
 	// OnFight is called once for a key that keeps making the same change, because
 	// another writer keeps undoing it.
 	OnFight func(Key, Fight)
@@ -76,7 +76,7 @@ type Options struct {
 	// MaxPending is passed on to informer.HandlerOptions.
 	MaxPending int
 	// Replicas says which keys this process works on; nil means all.
-	Replicas *replicas.Elector
+	Replicas *election.Elector
 }
 
 // QueueOptions returns the default of Options.Queue. Each namespace is a lane.

@@ -27,7 +27,7 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // These tests check that a small fault stays small: it delays only the keys that need what has failed.

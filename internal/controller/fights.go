@@ -10,9 +10,9 @@ import (
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/encoding/codec"
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // A fight is a key that makes the very same change to an object again and again,
@@ -42,7 +42,7 @@ const (
 type Fight struct {
 	// Change is the newest change that the key has made, and Repeats how often it
 	// has made it in a row.
-	Change  observe.Cause
+	Change  telemetry.Cause
 	Repeats int
 	// Writer is the field manager of the last other writer, or "" if that is not
 	// known.
@@ -52,8 +52,8 @@ type Fight struct {
 // fights has the objects that keys have changed lately.
 type fights struct {
 	mu      sync.Mutex
-	objects expiring.Map[uint64, contest]  // by the hash of key and object
-	current ongoing[uint64, observe.Fight] // by the same hash; Since is not set
+	objects expiring.Map[uint64, contest]    // by the hash of key and object
+	current ongoing[uint64, telemetry.Fight] // by the same hash; Since is not set
 }
 
 // contest is what is known of the changes that a key makes to one object.
@@ -71,8 +71,8 @@ var fightSeed = maphash.MakeSeed()
 
 // DetectFight looks at a change that concerns a key, and may call
 // Options.OnFight. The caller must hold no lock.
-func (c *Controller) DetectFight(k Key, cause observe.Cause, author workqueue.Author) {
-	if cause.Reason != observe.ReasonWatch || cause.Kind == nil {
+func (c *Controller) DetectFight(k Key, cause telemetry.Cause, author workqueue.Author) {
+	if cause.Reason != telemetry.ReasonWatch || cause.Kind == nil {
 		return
 	}
 	if fight, isNew := c.fights.note(k, &cause, author); isNew {
@@ -82,7 +82,7 @@ func (c *Controller) DetectFight(k Key, cause observe.Cause, author workqueue.Au
 
 // note records a change. isNew is true for the one that makes a fight certain.
 func (f *fights) note(
-	k Key, cause *observe.Cause, author workqueue.Author,
+	k Key, cause *telemetry.Cause, author workqueue.Author,
 ) (fight Fight, isNew bool) {
 	id := maphash.Comparable(fightSeed, [2]Key{k, {cause.Kind.GVR.Resource, cause.Key}})
 
@@ -116,7 +116,7 @@ func (f *fights) note(
 	}
 
 	if state.changes >= reported {
-		f.current.note(id, observe.Fight{Key: k.Key, Change: *cause, Writer: state.writer})
+		f.current.note(id, telemetry.Fight{Key: k.Key, Change: *cause, Writer: state.writer})
 	}
 	f.objects.Set(id, state)
 
@@ -126,7 +126,7 @@ func (f *fights) note(
 
 // writerOf returns the field manager that has made a change, or "" unless there
 // is exactly one.
-func writerOf(cause *observe.Cause) string {
+func writerOf(cause *telemetry.Cause) string {
 	writers, _ := cause.Writers()
 	if len(writers) != 1 {
 		return ""
@@ -136,7 +136,7 @@ func writerOf(cause *observe.Cause) string {
 
 // hashOfChange returns the same number for changes that give the same fields the
 // same values. It returns 0 if the event does not show what has changed.
-func hashOfChange(cause *observe.Cause) uint64 {
+func hashOfChange(cause *telemetry.Cause) uint64 {
 	if cause.Type != watch.EventModified {
 		return maphash.String(fightSeed, string(cause.Type))
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // Finish delays the next leader of the shard, so it allows only a few retries
@@ -60,7 +60,7 @@ func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
 	defer t.controller.mu.Unlock()
 
 	// Most waits end within a moment, so they are no reason to give up.
-	if last.Outcome == observe.OutcomeWaiting {
+	if last.Outcome == telemetry.OutcomeWaiting {
 		return
 	}
 

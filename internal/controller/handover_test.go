@@ -18,11 +18,11 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
 )
 
 // replica is a process with a Lease.
@@ -54,7 +54,7 @@ func startReplicaWith(t *testing.T, w rig.Rig, shards int, cut string, shared ha
 	shared.Logger = cmp.Or(shared.Logger, rig.Quiet)
 	o.Watches = append(o.Watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false })) // a late event would cause a further reconcile
 	var err error
-	shared.Replicas, err = replicas.New(w.Client, replicas.Options{Name: "x", Shards: shards, Logger: shared.Logger})
+	shared.Replicas, err = election.New(w.Client, election.Options{Name: "x", Shards: shards, Logger: shared.Logger})
 	rig.Must(t, err)
 	work := o.Reconcile
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
@@ -176,7 +176,7 @@ func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 			rig.Settle(time.Minute) // it may ask for Leases before its first watch has failed
 			before := opaque.Unwrap(second).Status().Replicas.Leases
 			rig.Settle(5 * time.Minute)
-			if after := opaque.Unwrap(second).Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b replicas.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
+			if after := opaque.Unwrap(second).Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b election.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
 				t.Errorf("the Leases keep moving: %v, then %v", before, after)
 			}
 			first.cut.Store("coordination")
@@ -233,9 +233,9 @@ func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
 	})
 }
 
-type hooks observe.Hooks
+type hooks telemetry.Hooks
 
-func (h hooks) Attach(observe.Controller) observe.Hooks { return observe.Hooks(h) }
+func (h hooks) Attach(telemetry.Controller) telemetry.Hooks { return telemetry.Hooks(h) }
 
 func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 	randtest.SkipIfShort(t)
@@ -243,12 +243,12 @@ func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-			blocked := hooks{Ended: func(context.Context, *observe.Reconcile) { time.Sleep(time.Hour) }}
+			blocked := hooks{Ended: func(context.Context, *telemetry.Reconcile) { time.Sleep(time.Hour) }}
 			want := "a present"
 			if hook == "Started" {
-				blocked, want = hooks{Started: func(ctx context.Context, _ *observe.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
+				blocked, want = hooks{Started: func(ctx context.Context, _ *telemetry.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
 			}
-			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []observe.Observer{blocked}}, idle)
+			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []telemetry.Observer{blocked}}, idle)
 			standby := startReplica(t, w, 1, "", idle)
 			go func() { _ = leader.stop() }()
 			rig.Settle(time.Second)

@@ -2,7 +2,7 @@ package controller
 
 import (
 	"github.com/gocampus/hark/internal/controller/expiring"
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
 )
 
 // loops finds the cause of a hot loop for Options.OnLoop. The queue detects the
@@ -11,7 +11,7 @@ import (
 type loops struct {
 	// causes has the keys that are one reconcile short of a hot loop, with their
 	// newest own change.
-	causes expiring.Map[Key, observe.Cause]
+	causes expiring.Map[Key, telemetry.Cause]
 	// slowed has the keys whose last reconcile was slowed down.
 	slowed ongoing[Key, struct{}]
 }
@@ -32,7 +32,7 @@ func (c *Controller) followLoop(r *Reconcile) {
 		// The key is not looping.
 	case r.Loop.Runs == burst:
 		// The empty entry asks noteCause to fill it in.
-		c.loops.causes.Set(r.Key, observe.Cause{})
+		c.loops.causes.Set(r.Key, telemetry.Cause{})
 	case r.Loop.Runs == burst+1:
 		cause, _ := c.loops.causes.Get(r.Key)
 		c.loops.causes.Delete(r.Key)
@@ -41,7 +41,7 @@ func (c *Controller) followLoop(r *Reconcile) {
 }
 
 // noteCause keeps an own change of a key that is about to be in a hot loop.
-func (l *loops) noteCause(k Key, cause observe.Cause) {
+func (l *loops) noteCause(k Key, cause telemetry.Cause) {
 	if _, isExpected := l.causes.Get(k); isExpected && cause.IsChange() {
 		l.causes.Set(k, cause)
 	}

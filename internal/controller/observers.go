@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 const (
@@ -31,7 +31,7 @@ type observers struct {
 	goroutines sync.WaitGroup
 
 	mu         sync.Mutex
-	hooks      []observe.Hooks             // only appended to
+	hooks      []telemetry.Hooks           // only appended to
 	launch     func(func(context.Context)) // nil before Run
 	notes      map[Key]*note
 	causeBytes int // the sum of causeBytes(note.causes)
@@ -39,22 +39,22 @@ type observers struct {
 
 // note is what observers are told about a key besides its state.
 type note struct {
-	causes  []observe.Cause // of the next reconcile
-	current *observe.Cause  // the newest cause of the running reconcile, or nil
-	err     error           // of the last reconcile, from Secrets.Hide
+	causes  []telemetry.Cause // of the next reconcile
+	current *telemetry.Cause  // the newest cause of the running reconcile, or nil
+	err     error             // of the last reconcile, from Secrets.Hide
 }
 
 // observation is the state that observers.started stores in a Reconcile for
 // observers.ended.
 type observation struct {
-	hooks []observe.Hooks
+	hooks []telemetry.Hooks
 	ctx   context.Context // the result of their Started
 }
 
 func (o *observers) init() { o.notes = map[Key]*note{} }
 
 // Observe adds the hooks of an observer, before or during Run.
-func (c *Controller) Observe(hooks observe.Hooks) {
+func (c *Controller) Observe(hooks telemetry.Hooks) {
 	o := &c.observers
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -85,7 +85,7 @@ func (o *observers) wait() {
 	o.goroutines.Wait()
 }
 
-func (o *observers) all() []observe.Hooks {
+func (o *observers) all() []telemetry.Hooks {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.hooks
@@ -100,7 +100,7 @@ func (o *observers) connected(client *kube.Client) {
 }
 
 // ReportChange calls the observers' Changed hooks if the cause is a change.
-func (c *Controller) ReportChange(cause observe.Cause) {
+func (c *Controller) ReportChange(cause telemetry.Cause) {
 	if !cause.IsChange() {
 		return
 	}
@@ -112,7 +112,7 @@ func (c *Controller) ReportChange(cause observe.Cause) {
 }
 
 // ReportFiltered calls the observers' Filtered hooks.
-func (c *Controller) ReportFiltered(cause observe.Cause) {
+func (c *Controller) ReportFiltered(cause telemetry.Cause) {
 	for _, hooks := range c.observers.all() {
 		if hooks.Filtered != nil {
 			hooks.Filtered(cause)
@@ -121,9 +121,9 @@ func (c *Controller) ReportFiltered(cause observe.Cause) {
 }
 
 // CauseOf returns the cause for an event.
-func CauseOf(kind *kube.Kind, e informer.Event) observe.Cause {
-	return observe.Cause{
-		Reason:   observe.Reason(e.Cause.String()),
+func CauseOf(kind *kube.Kind, e informer.Event) telemetry.Cause {
+	return telemetry.Cause{
+		Reason:   telemetry.Reason(e.Cause.String()),
 		Received: e.Received,
 		Queued:   time.Now(),
 		Merged:   e.Merged,
@@ -132,15 +132,15 @@ func CauseOf(kind *kube.Kind, e informer.Event) observe.Cause {
 }
 
 // CauseWithoutObject returns a cause that does not refer to an object.
-func CauseWithoutObject(reason observe.Reason) observe.Cause {
+func CauseWithoutObject(reason telemetry.Reason) telemetry.Cause {
 	now := time.Now()
-	return observe.Cause{Reason: reason, Received: now, Queued: now}
+	return telemetry.Cause{Reason: reason, Received: now, Queued: now}
 }
 
 // AppendCauses appends more to causes. Once there are maxCauses, it merges each
 // further one into the last. For example, updates of one object from version 8
 // to 9 and from 9 to 10 become one update from 8 to 10.
-func AppendCauses(causes []observe.Cause, more ...observe.Cause) []observe.Cause {
+func AppendCauses(causes []telemetry.Cause, more ...telemetry.Cause) []telemetry.Cause {
 	for _, next := range more {
 		if len(causes) < maxCauses {
 			causes = append(causes, next)
@@ -159,7 +159,7 @@ func AppendCauses(causes []observe.Cause, more ...observe.Cause) []observe.Cause
 }
 
 // continues reports whether a cause modifies the object of an earlier one.
-func continues(next, earlier *observe.Cause) bool {
+func continues(next, earlier *telemetry.Cause) bool {
 	if next.New == nil || earlier.New == nil {
 		return false
 	}
@@ -169,7 +169,7 @@ func continues(next, earlier *observe.Cause) bool {
 
 // MarkTried returns a copy of causes that says that a reconcile has failed for
 // them.
-func MarkTried(causes []observe.Cause) []observe.Cause {
+func MarkTried(causes []telemetry.Cause) []telemetry.Cause {
 	tried := slices.Clone(causes) // observers may keep the original
 	for i := range tried {
 		tried[i].Tried = true
@@ -178,7 +178,7 @@ func MarkTried(causes []observe.Cause) []observe.Cause {
 }
 
 // causeBytes returns the total size of the old objects in causes.
-func causeBytes(causes []observe.Cause) int {
+func causeBytes(causes []telemetry.Cause) int {
 	bytes := 0
 	for i := range causes {
 		if old := causes[i].Old; old != nil {
@@ -199,7 +199,7 @@ func (o *observers) noteOf(k Key) *note {
 }
 
 // takeCauses removes the causes from a note and returns them. The caller holds mu.
-func (o *observers) takeCauses(n *note) []observe.Cause {
+func (o *observers) takeCauses(n *note) []telemetry.Cause {
 	causes := n.causes
 	n.causes = nil
 	o.causeBytes -= causeBytes(causes)
@@ -207,13 +207,13 @@ func (o *observers) takeCauses(n *note) []observe.Cause {
 }
 
 // addCauses appends causes to a note. The caller holds mu.
-func (o *observers) addCauses(n *note, causes ...observe.Cause) {
+func (o *observers) addCauses(n *note, causes ...telemetry.Cause) {
 	n.causes = AppendCauses(o.takeCauses(n), causes...)
 	o.causeBytes += causeBytes(n.causes)
 }
 
 // noteCause adds a cause to the next reconcile of a key. It ignores the zero cause.
-func (o *observers) noteCause(k Key, cause observe.Cause) {
+func (o *observers) noteCause(k Key, cause telemetry.Cause) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.hooks) == 0 || cause.Reason == "" {
@@ -260,7 +260,7 @@ func (o *observers) started(ctx context.Context, r *Reconcile) context.Context {
 	n := o.noteOf(r.Key)
 	r.Causes = o.takeCauses(n)
 	if len(r.Causes) == 0 {
-		r.Causes = append(r.Causes, CauseWithoutObject(observe.ReasonRequeue))
+		r.Causes = append(r.Causes, CauseWithoutObject(telemetry.ReasonRequeue))
 	}
 	newest := r.Causes[len(r.Causes)-1]
 	n.current = &newest
@@ -287,8 +287,8 @@ func (o *observers) ended(r *Reconcile) {
 	// Observers get a copy, whose error does not reveal the values of Secrets.
 	shown := r.Reconcile
 	shown.Err = r.hiddenError()
-	if r.Absence == observe.NotFound && r.followsDeletion() {
-		shown.Absence = observe.Deleted
+	if r.Absence == telemetry.NotFound && r.followsDeletion() {
+		shown.Absence = telemetry.Deleted
 	}
 
 	o.mu.Lock()
@@ -298,20 +298,20 @@ func (o *observers) ended(r *Reconcile) {
 
 	// Causes that this reconcile has not dealt with carry over to the next one,
 	// ahead of those that have arrived meanwhile.
-	var again []observe.Cause
+	var again []telemetry.Cause
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
 		again = MarkTried(r.Causes)
-	case observe.OutcomeWaiting:
+	case telemetry.OutcomeWaiting:
 		again = r.Causes
-	case observe.OutcomeSkipped:
+	case telemetry.OutcomeSkipped:
 		if r.Object != nil || r.term == nil {
 			again = r.Causes
 		}
 	}
 	o.addCauses(n, slices.Concat(again, o.takeCauses(n))...)
 
-	if r.Outcome != observe.OutcomeSkipped {
+	if r.Outcome != telemetry.OutcomeSkipped {
 		n.err = shown.Err
 	}
 	if len(n.causes) == 0 && n.err == nil {
@@ -332,13 +332,13 @@ func (r *Reconcile) followsDeletion() bool {
 	if r.source == nil || r.source.Selection.SelectsByContent() {
 		return false
 	}
-	return slices.ContainsFunc(r.Causes, func(c observe.Cause) bool {
+	return slices.ContainsFunc(r.Causes, func(c telemetry.Cause) bool {
 		return c.Type == watch.EventDeleted && r.Key == Key{c.Kind.String(), c.Key}
 	})
 }
 
 // describe adds the note of a key to its status.
-func (o *observers) describe(k Key, s *observe.KeyStatus) {
+func (o *observers) describe(k Key, s *telemetry.KeyStatus) {
 	var err error
 	o.mu.Lock()
 	if n := o.notes[k]; n != nil {

@@ -8,9 +8,9 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // A layer may send requests that the user has not written, such as the patch for
@@ -59,7 +59,7 @@ func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error)
 	}
 
 	pause := max(OutageBackoff.Delay(failures), retryAfterOf(err))
-	c.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: pause})
+	c.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: pause})
 	return waitingError{err}
 }
 

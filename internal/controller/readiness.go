@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
-	"github.com/gocampus/hark/internal/membership"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -220,7 +220,7 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 		if l.Working && c.terms[shard] == nil {
 			return true, true
 		}
-		if l.Reason == replicas.ReasonNotSynced && !l.Working {
+		if l.Reason == election.ReasonNotSynced && !l.Working {
 			blocked = true
 		}
 		if l.Vacant {

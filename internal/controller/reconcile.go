@@ -8,12 +8,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Func reconciles one key. Its errors are those of the packages workqueue and
@@ -24,7 +24,7 @@ type Func func(context.Context, *Reconcile) (workqueue.Result, error)
 // nil. A layer may change what observers are told: Object, Absence, Last and
 // Causes.
 type Reconcile struct {
-	observe.Reconcile
+	telemetry.Reconcile
 	Key Key
 	// Secrets has the Secrets that the reconcile has read. Observers do not get
 	// their values.
@@ -112,7 +112,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 // MayRunElsewhere reports whether a reconcile was interrupted because another
 // process may take over its key.
 func (r *Reconcile) MayRunElsewhere() bool {
-	return errors.Is(r.Err, replicas.ErrLeaseLost) || errors.Is(r.Err, replicas.ErrHandedOver)
+	return errors.Is(r.Err, election.ErrLeaseLost) || errors.Is(r.Err, election.ErrHandedOver)
 }
 
 // stuckLimit is how long a term waits for a reconcile whose context has ended.
@@ -179,7 +179,7 @@ func (r *Reconcile) readObject(ctx context.Context) {
 	}
 
 	if r.Object == nil {
-		r.Absence = observe.NotFound
+		r.Absence = telemetry.NotFound
 	}
 }
 
@@ -246,7 +246,7 @@ func (c *Controller) forgetLocked(k Key) {
 func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	k := attempt.Item
 	isComplete := attempt.Err == nil && attempt.Result.RequeueAfter <= 0
-	isFinished := attempt.Outcome == observe.OutcomeSkipped || isComplete
+	isFinished := attempt.Outcome == telemetry.OutcomeSkipped || isComplete
 	isUnfinishedAbsent := !isFinished && c.Object(k) == nil
 
 	// The key becomes recent before it stops running, so that RequeueAll always
@@ -274,7 +274,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	}
 
 	r.Attempt = withPlainKey(attempt)
-	if attempt.Outcome == observe.OutcomeWaiting {
+	if attempt.Outcome == telemetry.OutcomeWaiting {
 		c.waited.Set(k, r.Waits+1)
 	} else {
 		c.waited.Delete(k)

@@ -16,12 +16,12 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/replicas"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // seeds is the number of random histories in a test of replicas:
@@ -53,7 +53,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	w := rig.New(t)
 	r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
 	type process struct {
-		elector *replicas.Elector
+		elector *election.Elector
 		network *flaky.Network
 		stop    func() error
 	}
@@ -63,7 +63,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		config := w.Config()
 		flaky.Install(config, network.Wrap)
 		client := rig.Connect(t, config)
-		elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet})
+		elector, err := election.New(client, election.Options{Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet})
 		rig.Must(t, err)
 		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector, Logger: rig.Quiet})
 		return process{elector, network, rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -144,7 +144,7 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b")))
 		var seen lines
 		launch := func(name string) (stop func() error) {
-			elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Identity: name, Logger: rig.Quiet})
+			elector, err := election.New(w.Client, election.Options{Namespace: "default", Name: "x", Identity: name, Logger: rig.Quiet})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
 			return rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -181,7 +181,7 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), secret("default", "s", "red")))
 		var seen lines
 		launch := func(name string) (stop context.CancelFunc) {
-			elector, err := replicas.New(w.Client, replicas.Options{Name: "x", Identity: name, Logger: rig.Quiet})
+			elector, err := election.New(w.Client, election.Options{Name: "x", Identity: name, Logger: rig.Quiet})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Replicas: elector})
 			hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -228,7 +228,7 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
-		elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+		elector, err := election.New(w.Client, election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
 		rig.Must(t, err)
 		var seen lines
 		manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
@@ -275,7 +275,7 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 		var mu sync.Mutex
 		runs := map[hark.Key]string{} // the processes that ran it
 		for _, name := range []string{"a", "b"} {
-			elector, err := replicas.New(w.Client, replicas.Options{Name: "x", Identity: name, Shards: 6, Logger: rig.Quiet})
+			elector, err := election.New(w.Client, election.Options{Name: "x", Identity: name, Shards: 6, Logger: rig.Quiet})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
 			rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -310,7 +310,7 @@ func TestReplicas_endBeforeTheServerOfATest(t *testing.T) {
 			client, err := kube.New(harktest.StartWith(t, harktest.Options{InMemory: true}).Config(), kube.Options{})
 			rig.Must(t, err)
 			for range 2 {
-				elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+				elector, err := election.New(client, election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
 				rig.Must(t, err)
 				manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Logger: rig.Quiet})
 				c := hark.New(manager, hark.Options[corev1.Namespace]{

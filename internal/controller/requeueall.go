@@ -10,8 +10,8 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // The controller requeues all keys after a change whose keys are not known: a
@@ -74,7 +74,7 @@ func (c *Controller) RequeueAll() {
 	// without an object. Queue them here.
 	for _, k := range keys {
 		if c.Object(k) == nil {
-			c.enqueue(k, CauseWithoutObject(observe.ReasonRequeueAll), routine)
+			c.enqueue(k, CauseWithoutObject(telemetry.ReasonRequeueAll), routine)
 		}
 	}
 	chans.TrySignal(c.requeueAll.requested)
@@ -115,11 +115,11 @@ func (c *Controller) runRequeueAll(ctx context.Context) {
 		}
 
 		rounds++
-		c.enqueueObjects(all, observe.ReasonRequeueAll)
+		c.enqueueObjects(all, telemetry.ReasonRequeueAll)
 		for _, enqueueOwnKeys := range c.requeueAll.listeners {
 			enqueueOwnKeys()
 		}
-		c.enqueueMappedKeys(ctx, all, observe.ReasonRequeueAll)
+		c.enqueueMappedKeys(ctx, all, telemetry.ReasonRequeueAll)
 
 		select {
 		case <-time.After(requeueAllPauses.Delay(rounds)):

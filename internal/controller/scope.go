@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -237,7 +237,7 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 			listed = append(listed, listedObject{p.source, object})
 		}
 	}
-	c.enqueueListed(listed, observe.ReasonScope)
+	c.enqueueListed(listed, telemetry.ReasonScope)
 
 	// The keys without an object remain: those whose object was deleted while the
 	// part was closed, and those to which other sources map.
@@ -261,7 +261,7 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	lacksObject := func(k Key) bool { return p.Has(k) && c.Object(k) == nil }
 	for _, name := range s.references.to(p) {
 		if object, exists := s.Informer.Store().Get(name); exists && ctx.Err() == nil {
-			c.enqueueKeysOf(s, object, observe.ReasonScope, lacksObject)
+			c.enqueueKeysOf(s, object, telemetry.ReasonScope, lacksObject)
 		}
 	}
 	if s.Informer.Scope() != p.source.Informer.Scope() {
@@ -273,7 +273,7 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	isUnqueued := func(k Key) bool { return !p.Has(k) || c.Object(k) == nil }
 	for _, object := range s.Informer.Store().InPart(p.name) {
 		if ctx.Err() == nil {
-			c.enqueueKeysOf(s, object, observe.ReasonScope, isUnqueued)
+			c.enqueueKeysOf(s, object, telemetry.ReasonScope, isUnqueued)
 		}
 	}
 }
@@ -315,7 +315,7 @@ func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
 // handleScopeEvent handles an object that has entered or left the scope. It
 // queues the mapped keys in other parts, as for a change. followScope handles
 // the keys in the object's own part.
-func (c *Controller) handleScopeEvent(s *Source, cause observe.Cause, e informer.Event) {
+func (c *Controller) handleScopeEvent(s *Source, cause telemetry.Cause, e informer.Event) {
 	if s.Primary {
 		if e.New == nil {
 			c.handleDroppedObject(Key{s.resource, e.Key})
@@ -360,7 +360,7 @@ func (c *Controller) enqueueIfGone(k Key) {
 	c.mu.Unlock()
 
 	if wasDropped && c.Object(k) == nil {
-		c.enqueue(k, CauseWithoutObject(observe.ReasonScope), routine)
+		c.enqueue(k, CauseWithoutObject(telemetry.ReasonScope), routine)
 	}
 }
 
@@ -438,7 +438,7 @@ func (c *Controller) forgetPart(p Part) {
 
 // ShardsOf returns the shards of an Elector for a scope, or nil unless it
 // divides the cache. e may be nil.
-func ShardsOf(e *replicas.Elector) informer.Shards {
+func ShardsOf(e *election.Elector) informer.Shards {
 	if e == nil || !e.DividesCache() {
 		return nil
 	}
@@ -448,7 +448,7 @@ func ShardsOf(e *replicas.Elector) informer.Shards {
 // electorShards implements informer.Shards. A process has a shard until it has
 // released the Lease, or sees another holder. So the shard outlasts the last
 // reconcile of its term, and a late renewal.
-type electorShards struct{ elector *replicas.Elector }
+type electorShards struct{ elector *election.Elector }
 
 func (s electorShards) ShardOf(namespace string) int {
 	return s.elector.ShardOf(watch.Key{Namespace: namespace})

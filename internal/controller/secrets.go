@@ -10,9 +10,9 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // maxSecretBytes limits the total size of the Secrets that are remembered for
@@ -95,7 +95,7 @@ func withheldText(err error) string {
 // hiddenError returns the error of a reconcile without the values of the Secrets
 // that it has got or read.
 func (r *Reconcile) hiddenError() error {
-	if r.Err == nil || r.Outcome == observe.OutcomeSkipped {
+	if r.Err == nil || r.Outcome == telemetry.OutcomeSkipped {
 		return r.Err
 	}
 	r.Secrets.Add(r.Kind, r.Object, r.Last)

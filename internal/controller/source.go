@@ -14,10 +14,10 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Source is an informer, and what its changes mean for the controller.
@@ -40,7 +40,7 @@ type Source struct {
 	Form any
 	// Expect is factory.Shared.ExpectEvent. A source with a Form needs it.
 	Expect func(informer.PendingWrite)
-	// Read is a note for observers: see observe.Cause.
+	// Read is a note for observers: see telemetry.Cause.
 	Read bool
 
 	// resource is the Key.Resource of the source's objects.
@@ -154,7 +154,7 @@ var ErrNotWorking = errors.New("this process does not work on the key")
 
 // Enqueue makes a key dirty, now or after a delay. The cause is a note for
 // observers. Enqueue returns ErrNotWorking if the key has no term.
-func (c *Controller) Enqueue(k Key, cause observe.Cause, o workqueue.AddOptions) error {
+func (c *Controller) Enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
 	// Options.Lane must be called without the lock.
 	if o.Lane == "" && c.options.Lane != nil {
 		o.Lane = c.options.Lane(k)
@@ -165,7 +165,7 @@ func (c *Controller) Enqueue(k Key, cause observe.Cause, o workqueue.AddOptions)
 }
 
 // enqueueLocked is Enqueue for a caller that holds mu and has chosen the lane.
-func (c *Controller) enqueueLocked(k Key, cause observe.Cause, o workqueue.AddOptions) error {
+func (c *Controller) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
 	t := c.termOf(k)
 	if t == nil {
 		return ErrNotWorking
@@ -201,14 +201,14 @@ func isDueNow(o workqueue.AddOptions) bool {
 }
 
 // enqueue is like Enqueue. A key without a term is left to the next term.
-func (c *Controller) enqueue(k Key, cause observe.Cause, o workqueue.AddOptions) {
+func (c *Controller) enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) {
 	_ = c.Enqueue(k, cause, o)
 }
 
 // EnqueueChange makes a key dirty for a change of an object. batch is that of
 // workqueue.AddOptions.
 func (c *Controller) EnqueueChange(
-	k Key, cause observe.Cause, author workqueue.Author, batch string,
+	k Key, cause telemetry.Cause, author workqueue.Author, batch string,
 ) {
 	c.enqueue(k, cause, workqueue.AddOptions{Author: author, Batch: batch})
 	c.DetectFight(k, cause, author)
@@ -220,7 +220,7 @@ const maxDirectKeys = 8
 // BatchOf returns the workqueue.AddOptions.Batch for an event with the given
 // number of keys. If there are many, they share one lane, so that a change of a
 // single object does not wait behind them. Each namespace has its own batches.
-func BatchOf(cause observe.Cause, keys int) string {
+func BatchOf(cause telemetry.Cause, keys int) string {
 	if keys <= maxDirectKeys || cause.Kind == nil {
 		return ""
 	}
@@ -339,7 +339,7 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 }
 
 func (c *Controller) authorOf(
-	k Key, cause observe.Cause,
+	k Key, cause telemetry.Cause,
 ) (author workqueue.Author, isDecided bool) {
 	if c.options.AuthorOf == nil {
 		return workqueue.Other, true
@@ -406,7 +406,7 @@ type listedObject struct {
 }
 
 // enqueueObjects queues the keys of all objects that wanted selects.
-func (c *Controller) enqueueObjects(wanted func(Key) bool, reason observe.Reason) {
+func (c *Controller) enqueueObjects(wanted func(Key) bool, reason telemetry.Reason) {
 	var all []listedObject
 	for _, s := range c.primarySources() {
 		for object := range s.Informer.Store().All() {
@@ -419,7 +419,7 @@ func (c *Controller) enqueueObjects(wanted func(Key) bool, reason observe.Reason
 }
 
 // enqueueListed queues the keys of some objects, the newest first.
-func (c *Controller) enqueueListed(all []listedObject, reason observe.Reason) {
+func (c *Controller) enqueueListed(all []listedObject, reason telemetry.Reason) {
 	slices.SortFunc(all, func(a, b listedObject) int {
 		return CompareNewestFirst(a.object, b.object)
 	})
@@ -441,7 +441,7 @@ func (c *Controller) enqueueListed(all []listedObject, reason observe.Reason) {
 // without an object that wanted selects. Such a key may name an object that
 // Reconcile is to create.
 func (c *Controller) enqueueMappedKeys(
-	ctx context.Context, wanted func(Key) bool, reason observe.Reason,
+	ctx context.Context, wanted func(Key) bool, reason telemetry.Reason,
 ) {
 	for _, s := range c.allSources() {
 		if s.Primary || s.Map == nil {
@@ -461,17 +461,17 @@ func (c *Controller) enqueueMappedKeys(
 // enqueueKeysOf maps an existing object, and queues the keys that wanted selects
 // as routine work.
 func (c *Controller) enqueueKeysOf(
-	s *Source, object *wire.Object, reason observe.Reason, wanted func(Key) bool,
+	s *Source, object *wire.Object, reason telemetry.Reason, wanted func(Key) bool,
 ) {
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)
 	keys, err := c.mapEvent(s, kind, e)
 	switch {
-	case err == nil, reason == observe.ReasonRequeueAll:
+	case err == nil, reason == telemetry.ReasonRequeueAll:
 		// In a round of RequeueAll, handleEvent has already reported the error.
 	case !isIncompleteNamespace(e.Key.Namespace, err):
 		c.options.OnProblem("mapping failed", err)
-	case reason == observe.ReasonScope:
+	case reason == telemetry.ReasonScope:
 		c.handleMappingError(s, e, err)
 	}
 

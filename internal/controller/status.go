@@ -7,17 +7,17 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/controller/keystatus"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/telemetry/keystatus"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Status returns the current state.
-func (c *Controller) Status() observe.Status {
-	s := observe.Status{
+func (c *Controller) Status() telemetry.Status {
+	s := telemetry.Status{
 		Name:         c.options.Name,
 		FieldManager: c.options.FieldManager,
 		Synced:       chans.IsClosed(c.synced),
@@ -38,7 +38,7 @@ func (c *Controller) Status() observe.Status {
 		}
 		selection := source.Selection
 		status := source.Informer.Status()
-		s.Informers = append(s.Informers, observe.Informer{
+		s.Informers = append(s.Informers, telemetry.Informer{
 			Name:    selection.NameUnder(status.Scope),
 			Kind:    selection.Kind(),
 			Options: selection.Options(),
@@ -47,7 +47,7 @@ func (c *Controller) Status() observe.Status {
 		})
 	}
 
-	isUnlisted := func(i observe.Informer) bool {
+	isUnlisted := func(i telemetry.Informer) bool {
 		return !i.Reflector.Synced && !i.Options.Optional
 	}
 	if s.Synced && !slices.ContainsFunc(s.Informers, isUnlisted) {
@@ -61,7 +61,7 @@ func (c *Controller) Status() observe.Status {
 // describeStaleKind describes a required kind none of whose watches is up to
 // date, or returns "" if there is none. One working watch is enough, because the
 // failure of a namespace stops only the keys that need it.
-func describeStaleKind(informers []observe.Informer) string {
+func describeStaleKind(informers []telemetry.Informer) string {
 	follows := map[schema.GroupKind]bool{}
 	for _, i := range informers {
 		isCurrent := func(w informer.WatchStatus) bool { return !w.Stale && !w.Unavailable }
@@ -80,7 +80,7 @@ func describeStaleKind(informers []observe.Informer) string {
 }
 
 // WaitingFor says why a controller with these informers is not synced.
-func WaitingFor(informers []observe.Informer) string {
+func WaitingFor(informers []telemetry.Informer) string {
 	if len(informers) == 0 {
 		return "waiting for the kinds that it watches"
 	}
@@ -102,9 +102,9 @@ func WaitingFor(informers []observe.Informer) string {
 
 // replicasStatus returns the state of the Leases. A Lease whose term is not open
 // yet is not working.
-func (c *Controller) replicasStatus() replicas.Status {
+func (c *Controller) replicasStatus() election.Status {
 	if c.options.Replicas == nil {
-		return replicas.Status{}
+		return election.Status{}
 	}
 
 	status := c.options.Replicas.Status()
@@ -126,9 +126,9 @@ func (c *Controller) replicasStatus() replicas.Status {
 
 		// The process still leads, so a failed renewal cannot be the reason why
 		// this controller is not working yet.
-		reasonApplies := l.Reason == replicas.ReasonNotSynced || hasHandedOver && l.Reason != ""
+		reasonApplies := l.Reason == election.ReasonNotSynced || hasHandedOver && l.Reason != ""
 		if !reasonApplies {
-			l.Reason = replicas.ReasonCatchingUp
+			l.Reason = election.ReasonCatchingUp
 			l.Message = "this process has the lease, and makes its caches current before it works"
 		}
 	}
@@ -145,11 +145,11 @@ func (c *Controller) Parked() []workqueue.Attempt[watch.Key] {
 }
 
 // Keys returns the keys of a resource that are not idle, as
-// observe.Controller.Keys does.
-func (c *Controller) Keys(resource string) []observe.KeyStatus {
-	var keys []observe.KeyStatus
+// telemetry.Controller.Keys does.
+func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
+	var keys []telemetry.KeyStatus
 	listed := map[Key]bool{}
-	add := func(k Key, s observe.KeyStatus) {
+	add := func(k Key, s telemetry.KeyStatus) {
 		if k.Resource != resource || listed[k] {
 			return
 		}
@@ -171,14 +171,14 @@ func (c *Controller) Keys(resource string) []observe.KeyStatus {
 	status := c.options.Replicas.Status()
 	for _, k := range c.ObjectKeys() {
 		switch c.stateOutsideQueue(k) {
-		case observe.Queued:
-			add(k, observe.KeyStatus{State: observe.Queued})
-		case observe.Elsewhere:
+		case telemetry.Queued:
+			add(k, telemetry.KeyStatus{State: telemetry.Queued})
+		case telemetry.Elsewhere:
 			holder := status.Leases[c.shardOf(k)].Holder
 			if holder == status.Identity {
 				holder = ""
 			}
-			add(k, observe.KeyStatus{State: observe.Elsewhere, Holder: holder})
+			add(k, telemetry.KeyStatus{State: telemetry.Elsewhere, Holder: holder})
 		}
 	}
 	return keys
@@ -186,14 +186,14 @@ func (c *Controller) Keys(resource string) []observe.KeyStatus {
 
 // stateOutsideQueue returns the state of a key that the queue does not have, or
 // "" if it is idle.
-func (c *Controller) stateOutsideQueue(k Key) observe.State {
+func (c *Controller) stateOutsideQueue(k Key) telemetry.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch t := c.termOf(k); {
 	case t == nil, t.state == suspended:
-		return observe.Elsewhere
+		return telemetry.Elsewhere
 	case t.state == catchingUp:
-		return observe.Queued
+		return telemetry.Queued
 	}
 	return ""
 }

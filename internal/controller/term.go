@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/membership"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // Term is one period of leadership for a shard. It outlasts a late renewal of
@@ -75,11 +75,11 @@ func (c *Controller) Listen(l TermListener) { c.listeners = append(c.listeners, 
 func (t *Term) Has(k Key) bool { return t.controller.shardOf(k) == t.shard }
 
 // Reason returns the cause that the first reconciles of the term have.
-func (t *Term) Reason() observe.Reason {
+func (t *Term) Reason() telemetry.Reason {
 	if t.controller.options.Replicas == nil {
-		return observe.ReasonInitial
+		return telemetry.ReasonInitial
 	}
-	return observe.ReasonTakeover
+	return telemetry.ReasonTakeover
 }
 
 // Closed reports whether the term has ended cleanly, or is about to.
@@ -129,10 +129,10 @@ type grant struct {
 
 // whyEnded returns the reason why a grant is no longer valid.
 func (g *grant) whyEnded() error {
-	if cause := context.Cause(g.ctx); errors.Is(cause, replicas.ErrHandedOver) {
+	if cause := context.Cause(g.ctx); errors.Is(cause, election.ErrHandedOver) {
 		return cause
 	}
-	return replicas.ErrLeaseLost
+	return election.ErrLeaseLost
 }
 
 // valid reports whether reconciles may still run under the grant.
@@ -156,7 +156,7 @@ func (g *grant) ending() <-chan struct{} {
 // Lease when lead returns.
 func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
 	ctx, giveUp := context.WithCancelCause(ctx)
-	defer giveUp(replicas.ErrHandedOver)
+	defer giveUp(election.ErrHandedOver)
 
 	g := &grant{lease: lease, ctx: ctx, giveUp: giveUp, done: make(chan struct{})}
 	select {
@@ -299,7 +299,7 @@ func (c *Controller) enqueueMappedKeysOfNewTerms(ctx context.Context) {
 
 		c.enqueueMappedKeys(ctx, func(k Key) bool {
 			return shards[c.shardOf(k)]
-		}, observe.ReasonTakeover)
+		}, telemetry.ReasonTakeover)
 	}
 }
 
@@ -383,7 +383,7 @@ func (t *Term) close(g *grant) {
 	defer cancel()
 	stopLimit := context.AfterFunc(ctx, func() {
 		if c.options.Timeout <= 0 && !chans.IsClosed(c.stopping) {
-			g.giveUp(replicas.ErrHandedOver)
+			g.giveUp(election.ErrHandedOver)
 		}
 	})
 	defer stopLimit()

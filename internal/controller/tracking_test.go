@@ -15,8 +15,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/observe"
 )
 
 // reading is a controller of ConfigMaps whose reconciles call a function.
@@ -25,13 +25,13 @@ type reading struct {
 	*hark.Controller[corev1.ConfigMap]
 	t       *testing.T
 	runs    lines // the names of the keys
-	tracker observe.ReadTracker
+	tracker telemetry.ReadTracker
 	stop    func() error
 }
 
-func (r *reading) Attach(c observe.Controller) observe.Hooks {
-	r.tracker = c.(observe.ReadTracker)
-	return observe.Hooks{}
+func (r *reading) Attach(c telemetry.Controller) telemetry.Hooks {
+	r.tracker = c.(telemetry.ReadTracker)
+	return telemetry.Hooks{}
 }
 
 // readFunc makes the reads of a reconcile.
@@ -85,11 +85,11 @@ func getSecret(ctx context.Context, c *hark.Cache, name string) (*corev1.Secret,
 func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var causes lines
-		started := hooks{Started: func(ctx context.Context, r *observe.Reconcile) context.Context {
+		started := hooks{Started: func(ctx context.Context, r *telemetry.Reconcile) context.Context {
 			causes.add(fmt.Sprint(r.Causes[0].Key.Name, " ", r.Causes[0].Read))
 			return ctx
 		}}
-		shared := hark.ManagerOptions{Observers: []observe.Observer{started}}
+		shared := hark.ManagerOptions{Observers: []telemetry.Observer{started}}
 		r := startReadingWith(t, rig.New(t), shared, hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 			_, _ = getSecret(ctx, c, "x")
 			return nil
@@ -225,7 +225,7 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 		var changes lines
 		watch := hark.Reads(func(old, new *corev1.ConfigMap) bool { return old.Data["x"] != new.Data["x"] })
 		shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"),
-			Observers: []observe.Observer{hooks{Changed: func(c observe.Cause) { changes.add(c.Key.Name) }}}}
+			Observers: []telemetry.Observer{hooks{Changed: func(c telemetry.Cause) { changes.add(c.Key.Name) }}}}
 		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch}, Filter: func(_, _ *corev1.ConfigMap) bool { return false }}
 		r := startReadingWith(t, rig.New(t), shared, o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 			if m.Name == "a" {

@@ -12,10 +12,10 @@ import (
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // A cache may answer a read with "not yet": see watch.NotYetError. If a
@@ -217,7 +217,7 @@ func (c *Controller) endWait(done <-chan struct{}) {
 	keys := c.waits.byChannel[done]
 	for _, k := range slices.SortedFunc(maps.Keys(keys), CompareKeys) {
 		// A key without a term is not lost, because the next term queues every key.
-		_ = c.enqueueLocked(k, observe.Cause{}, keys[k])
+		_ = c.enqueueLocked(k, telemetry.Cause{}, keys[k])
 		c.waits.forget(k)
 	}
 	delete(c.waits.byChannel, done)

@@ -11,9 +11,9 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // confirmations sends the small lists that end the pending writes of an

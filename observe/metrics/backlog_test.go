@@ -14,10 +14,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/observe/metrics"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
@@ -63,13 +63,13 @@ func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 
 // poolStatus presents a pool as a controller with the name "jobs".
 type poolStatus struct {
-	observe.Controller
+	telemetry.Controller
 	pool *workqueue.Pool[watch.Key]
 }
 
-func (p poolStatus) Status() observe.Status {
+func (p poolStatus) Status() telemetry.Status {
 	stats := p.pool.Stats()
-	status := observe.Status{Name: "jobs", Queue: p.pool.Queue().Stats(), Counts: stats.Counts}
+	status := telemetry.Status{Name: "jobs", Queue: p.pool.Queue().Stats(), Counts: stats.Counts}
 	for _, run := range stats.Running {
 		if run.Stuck {
 			status.Stuck++
@@ -83,9 +83,9 @@ func observePool(
 	collector *metrics.Collector, queue *workqueue.Queue[watch.Key],
 	work func(context.Context, watch.Key) (workqueue.Result, error), o workqueue.PoolOptions[watch.Key],
 ) *workqueue.Pool[watch.Key] {
-	var hooks observe.Hooks
+	var hooks telemetry.Hooks
 	o.OnEnd = func(run workqueue.Attempt[watch.Key]) {
-		r := &observe.Reconcile{Attempt: run}
+		r := &telemetry.Reconcile{Attempt: run}
 		hooks.Ended(hooks.Started(context.Background(), r), r)
 	}
 	pool := workqueue.NewPool(queue, work, o)
@@ -152,8 +152,8 @@ func TestCollector_neverLowersTheAdds(t *testing.T) {
 }
 
 type fixedStatus struct {
-	observe.Controller
+	telemetry.Controller
 	queue workqueue.Stats
 }
 
-func (f *fixedStatus) Status() observe.Status { return observe.Status{Name: "x", Queue: f.queue} }
+func (f *fixedStatus) Status() telemetry.Status { return telemetry.Status{Name: "x", Queue: f.queue} }

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // failures records since when each key of a controller has been failing. A mere
@@ -28,8 +28,8 @@ type failure struct {
 // not come, as after a failover.
 const overdueRetry = 20 * time.Minute
 
-func (f *failures) observeEnd(r *observe.Reconcile) {
-	if r.Outcome == observe.OutcomeWaiting {
+func (f *failures) observeEnd(r *telemetry.Reconcile) {
+	if r.Outcome == telemetry.OutcomeWaiting {
 		return
 	}
 
@@ -83,7 +83,7 @@ func (f *failures) forgetDeleted(k watch.Key) {
 }
 
 // countOthers returns how many of the given keys are neither failing nor parked.
-func (f *failures) countOthers(keys map[watch.Key]observe.Read) (others int) {
+func (f *failures) countOthers(keys map[watch.Key]telemetry.Read) (others int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for k := range keys {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
 )
 
 // The bounds of controller-runtime's buckets, in seconds. Queries name them in
@@ -62,12 +62,12 @@ func newHistograms(name string) histograms {
 	}
 }
 
-func (h *histograms) observeStart(ctx context.Context, r *observe.Reconcile) context.Context {
+func (h *histograms) observeStart(ctx context.Context, r *telemetry.Reconcile) context.Context {
 	h.waits.Observe(r.Waited.Seconds())
 	return ctx
 }
 
-func (h *histograms) observeEnd(_ context.Context, r *observe.Reconcile) {
+func (h *histograms) observeEnd(_ context.Context, r *telemetry.Reconcile) {
 	h.works.Observe(r.Duration.Seconds())
 	if r.IsCounted() {
 		h.durations.Observe(r.Duration.Seconds())

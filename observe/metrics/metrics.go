@@ -12,11 +12,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Options of a Collector. The zero value is ready to use.
@@ -26,7 +26,7 @@ type Options struct {
 	OmitStandard bool
 }
 
-// Collector is an observe.Observer that exports metrics. It adds each reconcile
+// Collector is an telemetry.Observer that exports metrics. It adds each reconcile
 // to three histograms, and reads everything else from its controllers when
 // Prometheus asks. It is safe for concurrent use.
 type Collector struct {
@@ -37,8 +37,8 @@ type Collector struct {
 
 type controller struct {
 	name       string
-	status     func() observe.Status
-	reads      observe.ReadTracker // nil if it tracks none, or has stopped
+	status     func() telemetry.Status
+	reads      telemetry.ReadTracker // nil if it tracks none, or has stopped
 	histograms histograms
 	failures   failures
 
@@ -103,14 +103,14 @@ func registerStandard(registry prometheus.Registerer, metrics prometheus.Collect
 	return fmt.Errorf("metrics: %w", err)
 }
 
-// Attach implements observe.Observer. The second controller of one name has the
+// Attach implements telemetry.Observer. The second controller of one name has the
 // label NAME-2. The metrics of a controller end when it stops. Those of the
 // last controller stay until another one is attached.
-func (c *Collector) Attach(to observe.Controller) observe.Hooks {
+func (c *Collector) Attach(to telemetry.Controller) telemetry.Hooks {
 	status := to.Status()
 	name := sanitizeLabel(status.Name)
 	added := &controller{name: name, status: to.Status}
-	added.reads, _ = to.(observe.ReadTracker)
+	added.reads, _ = to.(telemetry.ReadTracker)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -126,13 +126,13 @@ func (c *Collector) Attach(to observe.Controller) observe.Hooks {
 	added.histograms = newHistograms(added.name)
 	c.controllers = append(c.controllers, added)
 
-	return observe.Hooks{
+	return telemetry.Hooks{
 		Started: added.histograms.observeStart,
-		Ended: func(ctx context.Context, r *observe.Reconcile) {
+		Ended: func(ctx context.Context, r *telemetry.Reconcile) {
 			added.histograms.observeEnd(ctx, r)
 			added.failures.observeEnd(r)
 		},
-		Changed: func(change observe.Cause) {
+		Changed: func(change telemetry.Cause) {
 			if change.Type == watch.EventDeleted && change.Kind.GVK == status.Kind.GVK {
 				added.failures.forgetDeleted(change.Key)
 			}
@@ -159,7 +159,7 @@ func (c *Collector) remove(stopped *controller) {
 		c.stopped = true
 		c.controllers = []*controller{{
 			name:       stopped.name,
-			status:     func() observe.Status { return last },
+			status:     func() telemetry.Status { return last },
 			histograms: stopped.histograms,
 			adds:       added,
 		}}
@@ -322,7 +322,7 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 	// Controllers share informers and Leases. Gather them by name first, so
 	// that each series is sent only once.
 	informers := map[string]informer.Status{}
-	leases := map[string]replicas.LeaseStatus{}
+	leases := map[string]election.LeaseStatus{}
 	for _, controller := range controllers {
 		status := controller.status()
 		if !status.InformersOnly {
@@ -361,7 +361,7 @@ const (
 	routinePriority = "-100"
 )
 
-func (c *controller) collect(out func(prometheus.Metric), status *observe.Status) {
+func (c *controller) collect(out func(prometheus.Metric), status *telemetry.Status) {
 	name := c.name
 	w, q := &status.Counts, &status.Queue
 	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
@@ -404,7 +404,7 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 	}
 	send(allBusy, busy, name)
 
-	var lacking map[watch.Key]observe.Read
+	var lacking map[watch.Key]telemetry.Read
 	if c.reads != nil {
 		lacking = c.reads.MissingObjects()
 	}
@@ -421,7 +421,7 @@ func (c *controller) collect(out func(prometheus.Metric), status *observe.Status
 }
 
 // collectQueued reports as much about the queued keys as the queue tells.
-func (c *controller) collectQueued(out func(prometheus.Metric), status *observe.Status) {
+func (c *controller) collectQueued(out func(prometheus.Metric), status *telemetry.Status) {
 	q := &status.Queue
 	if status.LengthOnly {
 		sendMetric(out, depth, float64(q.Queued), c.name, c.name, "")

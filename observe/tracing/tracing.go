@@ -21,8 +21,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/internal/encoding/codec"
-	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue/outcome"
 )
 
 // Annotation holds the W3C trace context of the last change of an object.
@@ -32,7 +32,7 @@ const Annotation = "hark.gocampus.github.io/traceparent"
 
 const scope = "github.com/gocampus/hark/observe/tracing"
 
-// Observer is an observe.Observer that makes a span named "reconcile NAME" of
+// Observer is an telemetry.Observer that makes a span named "reconcile NAME" of
 // each reconcile. The span has an event for each cause, and is linked to the
 // trace in the object's Annotation.
 type Observer struct{ tracer trace.Tracer }
@@ -50,11 +50,11 @@ func New(provider trace.TracerProvider) *Observer {
 // context will not do, because a later observer may have started its own.
 type spanKey struct{ *Observer }
 
-// Attach implements observe.Observer.
-func (o *Observer) Attach(c observe.Controller) observe.Hooks {
+// Attach implements telemetry.Observer.
+func (o *Observer) Attach(c telemetry.Controller) telemetry.Hooks {
 	name := c.Status().Name
-	return observe.Hooks{
-		Started: func(ctx context.Context, r *observe.Reconcile) context.Context {
+	return telemetry.Hooks{
+		Started: func(ctx context.Context, r *telemetry.Reconcile) context.Context {
 			return o.startSpan(ctx, name, r)
 		},
 		Ended: o.endSpan,
@@ -62,7 +62,7 @@ func (o *Observer) Attach(c observe.Controller) observe.Hooks {
 }
 
 func (o *Observer) startSpan(
-	ctx context.Context, name string, r *observe.Reconcile,
+	ctx context.Context, name string, r *telemetry.Reconcile,
 ) context.Context {
 	k := r.Item.Clone()
 	options := []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(
@@ -95,7 +95,7 @@ func (o *Observer) startSpan(
 	return context.WithValue(ctx, spanKey{o}, span)
 }
 
-func (o *Observer) endSpan(ctx context.Context, r *observe.Reconcile) {
+func (o *Observer) endSpan(ctx context.Context, r *telemetry.Reconcile) {
 	span := ctx.Value(spanKey{o}).(trace.Span)
 	if !r.IsCounted() {
 		// This discards the span, which is only exported when it ends.

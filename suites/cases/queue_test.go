@@ -14,7 +14,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 func TestCase31_DrainRunsWhatIsQueued(t *testing.T) {

@@ -29,9 +29,9 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/replicas"
 )
 
 // kind is the kind that the clients watch.
@@ -177,7 +177,7 @@ func runHark[T any](ctx context.Context, c *client) error {
 		},
 	}
 	if w.lease {
-		shared.Replicas, err = replicas.New(connection, replicas.Options{Namespace: w.namespace, Name: c.name, Logger: shared.Logger})
+		shared.Replicas, err = election.New(connection, election.Options{Namespace: w.namespace, Name: c.name, Logger: shared.Logger})
 		if err != nil {
 			return err
 		}

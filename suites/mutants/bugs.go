@@ -26,7 +26,7 @@ const (
 const (
 	core      = "internal/controller/"
 	finalizer = "internal/controller/finalizer/"
-	reads     = "internal/controller/reads/"
+	reads     = "internal/reads/"
 	factory   = "internal/factory/"
 	informer  = "internal/informer/"
 	engine    = "cmd/hark/internal/engine/"
@@ -111,19 +111,19 @@ var bugs = []bug{
 	{"tombstone-outlives-restore", informer + "store/overlay.go", "(isListed || t.version > version)", never},
 
 	// The work queue.
-	{"requeue-after-has-jitter", "workqueue/failure.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
-	{"pace-counts-other-writers", "workqueue/queue.go", "q.request(e, q.newRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
-	{"parked-key-drops-own-patch", "workqueue/own.go", "case author == Self:", "case author == Self, BUG && e.isParked():"},
+	{"requeue-after-has-jitter", "internal/workqueue/failure.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
+	{"pace-counts-other-writers", "internal/workqueue/queue.go", "q.request(e, q.newRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
+	{"parked-key-drops-own-patch", "internal/workqueue/own.go", "case author == Self:", "case author == Self, BUG && e.isParked():"},
 	{"batch-ignored", core + "source.go", "keys <= maxDirectKeys", always},
-	{"timer-not-moved", "workqueue/schedule.go", "q.timerDue <= due", always},
-	{"add-while-running-lost", "workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},
-	{"limit-has-no-timer", "workqueue/schedule.go", "due = min(due, max(q.token.due, 1))", omit},
-	{"pace-forgets-idle-key", "workqueue/queue.go", "q.options.Pace.Burst > 0 && !q.closed", never},
-	{"routine-work-starves", "workqueue/order.go", "routine > 0 && changeLead >= changeBurst", never},
+	{"timer-not-moved", "internal/workqueue/schedule.go", "q.timerDue <= due", always},
+	{"add-while-running-lost", "internal/workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},
+	{"limit-has-no-timer", "internal/workqueue/schedule.go", "due = min(due, max(q.token.due, 1))", omit},
+	{"pace-forgets-idle-key", "internal/workqueue/queue.go", "q.options.Pace.Burst > 0 && !q.closed", never},
+	{"routine-work-starves", "internal/workqueue/order.go", "routine > 0 && changeLead >= changeBurst", never},
 
 	// Leases.
-	{"valid-ignores-clock", "replicas/term.go", "s.term == t.shared && !s.mayWork(now)", never},
-	{"late-member-gets-no-term", "replicas/member.go", "s.shareTerm(now)", omit},
+	{"valid-ignores-clock", "internal/election/term.go", "s.term == t.shared && !s.mayWork(now)", never},
+	{"late-member-gets-no-term", "internal/election/member.go", "s.shareTerm(now)", omit},
 
 	// Views and shared decodes.
 	{"views-always-equal", "internal/encoding/view/view.go", "reflect.DeepEqual(before, after)", always},
@@ -196,8 +196,8 @@ var beyondSimulation = map[string]string{
 	"read-overtakes-write":       "controllerruntime/harkctrl",
 	"restore-not-reported":       "internal/controller",
 	"other-form-not-awaited":     "internal/controller",
-	"routine-work-starves":       "workqueue",
+	"routine-work-starves":       "internal/workqueue",
 	"tombstone-outlives-restore": informer + "store",
-	"valid-ignores-clock":        "replicas",
+	"valid-ignores-clock":        "internal/election",
 	"withdrawal-not-replayed":    "controllerruntime/harkctrl",
 }

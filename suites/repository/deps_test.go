@@ -14,9 +14,9 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"internal/outcome", "internal/membership", "internal/chans", "internal/logs", "internal/informer/reflector/restore", "internal/encoding/dedup", "internal/scope/placement", "internal/controller/expiring"},
+	{"internal/workqueue/outcome", "internal/election/membership", "internal/chans", "internal/logs", "internal/informer/reflector/restore", "internal/encoding/dedup", "internal/scope/placement", "internal/controller/expiring"},
 	{"internal/stuck"},
-	{"workqueue", "internal/key", "replicas/internal/lease", "kube/internal/bounded", "internal/display/diff",
+	{"workqueue", "internal/key", "internal/election/lease", "kube/internal/bounded", "internal/display/diff",
 		"internal/display/podstatus", "internal/probes", "internal/display/redact", "internal/sleep", "internal/display/dashapi"},
 	{"internal/encoding/wire"},
 	{"watch", "internal/encoding/flat"},
@@ -31,9 +31,9 @@ var layers = [][]string{
 	{"informer", "internal/dropin"},
 	{"clientgo"},
 	{"observe"},
-	{"internal/controller/keystatus", "internal/controller/versions"},
+	{"internal/telemetry/keystatus", "internal/telemetry/versions"},
 	{"internal/controller"},
-	{"internal/controller/authorship", "internal/controller/finalizer", "internal/controller/reads"},
+	{"internal/controller/authorship", "internal/controller/finalizer", "internal/reads"},
 	{"internal/controller/cached"},
 	{"."},
 	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/standalone", "observe/tracing"},
@@ -46,7 +46,7 @@ var layers = [][]string{
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
 var plain = []string{
 	"internal/key", "internal/encoding/dedup", "internal/encoding/wire", "watch", "internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store", "internal/informer/reflector", "internal/informer",
-	"internal/scope/placement", "replicas/internal/lease",
+	"internal/scope/placement", "internal/election/lease",
 }
 
 // layerOf returns the line and the entry of a package in layers, or -1.

@@ -20,13 +20,13 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/dash"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/observe/metrics"
-	"github.com/gocampus/hark/replicas"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // controller is the subject of the test.
@@ -35,7 +35,7 @@ type controller struct {
 	client      *kube.Client
 	writer      writer
 	factory     *informer.Factory // nil without combination.Shared
-	elector     *replicas.Elector // nil without shards
+	elector     *election.Elector // nil without shards
 	registry    *prometheus.Registry
 	combination *combination
 }
@@ -53,7 +53,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		c.factory = informer.NewFactory(client, informer.Options{Logger: logger})
 	}
 	if r.Shards > 0 {
-		c.elector, err = replicas.New(client, replicas.Options{Namespace: "default", Name: leaseName, RenewDeadline: renewDeadline,
+		c.elector, err = election.New(client, election.Options{Namespace: "default", Name: leaseName, RenewDeadline: renewDeadline,
 			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, DivideCache: r.DivideCache, RetryPeriod: r.RetryPeriod, Logger: logger})
 		if err != nil {
 			return nil, err
@@ -187,12 +187,12 @@ func namespacesOf(r *replica) informer.Namespaces {
 // slowObserver takes HookTime in each hook, and stands still while its process is paused.
 type slowObserver struct{ *replica }
 
-func (o slowObserver) Attach(observe.Controller) observe.Hooks {
+func (o slowObserver) Attach(telemetry.Controller) telemetry.Hooks {
 	pause := func() { o.spend(o.HookTime) }
-	return observe.Hooks{
-		Filtered: func(observe.Cause) { pause() },
-		Started:  func(ctx context.Context, _ *observe.Reconcile) context.Context { pause(); return ctx },
-		Ended:    func(context.Context, *observe.Reconcile) { pause() },
+	return telemetry.Hooks{
+		Filtered: func(telemetry.Cause) { pause() },
+		Started:  func(ctx context.Context, _ *telemetry.Reconcile) context.Context { pause(); return ctx },
+		Ended:    func(context.Context, *telemetry.Reconcile) { pause() },
 	}
 }
 

@@ -27,10 +27,10 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/expiring"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/internal/writes"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // maxUndecided bounds the events of a key that wait for a response. Further ones
@@ -39,7 +39,7 @@ const maxUndecided = 1024
 
 // Tracker has the recent writes of all reconciles. It is safe for concurrent use.
 type Tracker struct {
-	decided func(controller.Key, observe.Cause, workqueue.Author)
+	decided func(controller.Key, telemetry.Cause, workqueue.Author)
 	seed    maphash.Seed
 	// expected has the hash of each change that a write has made or may have. An
 	// event that comes after its entry has expired counts as another writer's,
@@ -86,13 +86,13 @@ type reconcile struct {
 	sending []*writes.Request
 	// undecided has the events that one of these requests may have caused. An
 	// event can overtake the response.
-	undecided []observe.Cause
+	undecided []telemetry.Cause
 }
 
 // New returns a tracker. It calls decided, without a lock, for each change that
 // AuthorOf has left open. If a reconcile waits for its writes, that happens
 // before it ends.
-func New(decided func(controller.Key, observe.Cause, workqueue.Author)) *Tracker {
+func New(decided func(controller.Key, telemetry.Cause, workqueue.Author)) *Tracker {
 	return &Tracker{
 		decided: decided,
 		seed:    maphash.MakeSeed(),
@@ -212,10 +212,10 @@ func (t *Tracker) get(c change) workqueue.Author {
 // a response that has not come yet, isDecided is false, and the tracker passes
 // the change on later: see New.
 func (t *Tracker) AuthorOf(
-	k controller.Key, cause observe.Cause,
+	k controller.Key, cause telemetry.Cause,
 ) (author workqueue.Author, isDecided bool) {
 	// An event from a list, or a merged one, may also contain changes of others.
-	if cause.Reason != observe.ReasonWatch || cause.Merged > 0 {
+	if cause.Reason != telemetry.ReasonWatch || cause.Merged > 0 {
 		return workqueue.Other, true
 	}
 
@@ -240,7 +240,7 @@ func (t *Tracker) AuthorOf(
 
 // lookUp returns the author that expect has recorded for an event, or Other.
 // It may also record a removal.
-func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) workqueue.Author {
+func (t *Tracker) lookUp(k controller.Key, cause *telemetry.Cause) workqueue.Author {
 	object := cause.New
 	if object == nil {
 		object = cause.Old
@@ -273,7 +273,7 @@ func (t *Tracker) lookUp(k controller.Key, cause *observe.Cause) workqueue.Autho
 }
 
 // mayCause reports whether a request may write the object of an event.
-func mayCause(r *writes.Request, cause *observe.Cause) bool {
+func mayCause(r *writes.Request, cause *telemetry.Cause) bool {
 	isSameResource := r.Resource.GroupResource() == cause.Kind.GVR.GroupResource()
 	if !isSameResource || r.Key.Namespace != cause.Key.Namespace {
 		return false

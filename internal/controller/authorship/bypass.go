@@ -6,8 +6,8 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // ReportBypass wraps next in order to detect writes that go to the server of

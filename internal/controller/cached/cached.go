@@ -13,10 +13,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/controller/reads"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

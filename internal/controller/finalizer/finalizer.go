@@ -27,9 +27,9 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/internal/workqueue/outcome"
 )
 
 // Options configure a Finalizer. Name, Reconcile, Cleanup, OnLost and
@@ -280,7 +280,7 @@ func (f *Finalizer) cleanUp(
 	// Store the record before the call, so that it survives a failure or a panic.
 	f.setRecord(r.Key, rec)
 	r.Object = nil
-	r.Absence = observe.Deleted
+	r.Absence = telemetry.Deleted
 	r.Last = rec.object
 	result, err := f.options.Cleanup(ctx, r)
 	if isComplete(result, err) {
@@ -394,5 +394,5 @@ func (f *Finalizer) awaitUnselected(k controller.Key) {
 
 func (f *Finalizer) enqueue(k controller.Key, after time.Duration) {
 	// A key without a term is not lost, because the next term queues every key.
-	_ = f.core.Enqueue(k, observe.Cause{}, workqueue.AddOptions{After: after})
+	_ = f.core.Enqueue(k, telemetry.Cause{}, workqueue.AddOptions{After: after})
 }

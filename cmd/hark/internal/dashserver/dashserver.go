@@ -14,12 +14,12 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -119,7 +119,7 @@ func Start(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program string) (*Ser
 
 // ShowMissing shows a resource type that the server does not have, until ctx ends.
 func (b *Server) ShowMissing(ctx context.Context, resource, namespace string, reason error) {
-	missing := observe.Informer{
+	missing := telemetry.Informer{
 		Kind: kube.Kind{
 			GVR:        schema.ParseGroupResource(resource).WithVersion(""),
 			Namespaced: true,
@@ -131,7 +131,7 @@ func (b *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 			Reason:  &watch.Error{Type: watch.ErrorNotFound, Message: reason.Error()},
 		}},
 	}
-	b.ShowInformer(ctx, func() observe.Informer { return missing })
+	b.ShowInformer(ctx, func() telemetry.Informer { return missing })
 }
 
 // Announce prints the address of the dashboard, and shows the version of the

@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // Author says who made a change. It is a guess from managedFields.
@@ -31,7 +31,7 @@ type fieldManager struct {
 // authorOf returns the author of a cause, for which it decodes the metadata of
 // the change. The first change that only the program has written sets
 // confirmed.
-func (m *fieldManager) authorOf(cause *observe.Cause) Author {
+func (m *fieldManager) authorOf(cause *telemetry.Cause) Author {
 	if !cause.IsChange() {
 		return Foreign
 	}
@@ -67,7 +67,7 @@ const ownWriteWindow = 250 * time.Millisecond
 // queueAuthor returns the author of a change for the work queue. It is never
 // certain that a change is a key's own, because all runs and all replicas share
 // the field manager.
-func (b *mailbox) queueAuthor(cause *observe.Cause, author Author) workqueue.Author {
+func (b *mailbox) queueAuthor(cause *telemetry.Cause, author Author) workqueue.Author {
 	if author == Own || author == Unknown && b.lastRun.mayHaveCaused(cause) {
 		return workqueue.PerhapsSelf
 	}
@@ -78,7 +78,7 @@ func (b *mailbox) queueAuthor(cause *observe.Cause, author Author) workqueue.Aut
 type span struct{ started, ended time.Time }
 
 // mayHaveCaused reports whether a change came during the run, or shortly after it.
-func (s span) mayHaveCaused(cause *observe.Cause) bool {
+func (s span) mayHaveCaused(cause *telemetry.Cause) bool {
 	if !cause.IsChange() || s.started.IsZero() {
 		return false
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // The engine does not see the requests of a program, so it cannot tell whether
@@ -317,7 +317,7 @@ func (e *Engine) stopAtBarrier(
 		inst.changedBy = max(inst.changedBy, changedByUnknown)
 
 		// The object may return without an event, so look again after a while.
-		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: recheckPause})
+		e.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: recheckPause})
 	}
 	return skip()
 }

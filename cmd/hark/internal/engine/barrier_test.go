@@ -23,7 +23,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // newRelating starts an engine without sources. follow adds the selected ConfigMaps, and the selected Secrets for

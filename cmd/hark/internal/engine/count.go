@@ -7,7 +7,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
 )
 
 // count adds the result of a removed object to the summary. The caller holds mu.
@@ -20,7 +20,7 @@ func (e *Engine) count(k controller.Key, box *mailbox, inst *instance) {
 
 	// A failure only matters while its object exists. That is still possible if
 	// the object has merely left the selectors.
-	mayExist := box.selectsByContent() && inst.absence != observe.Deleted
+	mayExist := box.selectsByContent() && inst.absence != telemetry.Deleted
 	if !inst.hasFailed() || !mayExist {
 		return
 	}
@@ -30,7 +30,7 @@ func (e *Engine) count(k controller.Key, box *mailbox, inst *instance) {
 
 	// The failure counts until a lookup shows that the object was deleted.
 	e.abandonRemoved(k, inst)
-	if inst.absence != observe.Unselected {
+	if inst.absence != telemetry.Unselected {
 		e.requestLookup(lookup{key: k, uid: inst.object.UID(), selection: box.selection})
 	}
 }

@@ -28,8 +28,8 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Program handles one object. It must be safe for concurrent use, and end soon

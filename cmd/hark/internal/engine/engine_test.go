@@ -23,10 +23,10 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 var errWrong = errors.New("went wrong")
@@ -625,7 +625,7 @@ func TestBuildRequest_failsOnlyACleanupForAMalformedLastState(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &controller.Reconcile{}
-	r.Kind, r.Last, r.Absence = &pods, last, observe.Deleted
+	r.Kind, r.Last, r.Absence = &pods, last, telemetry.Deleted
 	for _, finalizer := range []string{"", "example.com/x"} {
 		o := settings{}.options()
 		o.Finalizer = finalizer

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // by returns managedFields whose last writer is a manager.

@@ -6,8 +6,8 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 )
 
 // mailbox records what has happened to one key. It exists while its key has an
@@ -46,7 +46,7 @@ type instance struct {
 
 	// causes has the changes since the last run that succeeded or parked the
 	// key. A run takes them, and puts them back if it is to be retried.
-	causes []observe.Cause
+	causes []telemetry.Cause
 
 	// selected is set once a change has passed --on and --when.
 	selected bool
@@ -62,7 +62,7 @@ type instance struct {
 	removal removalState
 
 	// absence is Deleted or Unselected, once that is known.
-	absence observe.Absence
+	absence telemetry.Absence
 
 	// createdDuring is the backlog that the namespace had when the object was
 	// created, or nil.
@@ -118,7 +118,7 @@ const (
 // run is a run of the program that has not ended.
 type run struct {
 	instance *instance
-	causes   []observe.Cause
+	causes   []telemetry.Cause
 	removal  bool // the run is for the removal of the object
 
 	// before has the values that the start of the run has overwritten. They are

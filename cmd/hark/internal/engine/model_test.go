@@ -12,8 +12,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Keys of two kinds change at random. The program sleeps, fails, parks and requeues at random. Runs

@@ -9,14 +9,14 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // view shows the engine, or one of its kinds, to an observer. It implements
-// observe.Controller.
+// telemetry.Controller.
 type view struct {
 	engine   *Engine
 	resource string // "" means all
@@ -27,14 +27,14 @@ func (v view) includes(resource string) bool { return v.resource == "" || v.reso
 // Attach adds an observer, before or during Run. With a resource it sees only
 // that kind, as a controller of that name. Without one it gets no keys. The
 // counts in its status are always those of all kinds.
-func (e *Engine) Attach(observer observe.Observer, resource string) {
+func (e *Engine) Attach(observer telemetry.Observer, resource string) {
 	v := view{e, resource}
 	own := observer.Attach(v)
 
 	// Wrap each hook, so that it skips the other primary kinds.
 	hooks := own
 	if own.Started != nil {
-		hooks.Started = func(ctx context.Context, r *observe.Reconcile) context.Context {
+		hooks.Started = func(ctx context.Context, r *telemetry.Reconcile) context.Context {
 			if v.includes(r.Kind.String()) {
 				return own.Started(ctx, r)
 			}
@@ -42,21 +42,21 @@ func (e *Engine) Attach(observer observe.Observer, resource string) {
 		}
 	}
 	if own.Ended != nil {
-		hooks.Ended = func(ctx context.Context, r *observe.Reconcile) {
+		hooks.Ended = func(ctx context.Context, r *telemetry.Reconcile) {
 			if v.includes(r.Kind.String()) {
 				own.Ended(ctx, r)
 			}
 		}
 	}
 	if own.Changed != nil {
-		hooks.Changed = func(cause observe.Cause) {
+		hooks.Changed = func(cause telemetry.Cause) {
 			if v.includes(cause.Kind.String()) || !e.isPrimaryKind(cause.Kind) {
 				own.Changed(cause)
 			}
 		}
 	}
 	if own.Filtered != nil {
-		hooks.Filtered = func(cause observe.Cause) {
+		hooks.Filtered = func(cause telemetry.Cause) {
 			if v.includes(cause.Kind.String()) {
 				own.Filtered(cause)
 			}
@@ -73,10 +73,10 @@ func (e *Engine) isPrimaryKind(kind *kube.Kind) bool {
 }
 
 // Status returns the state of all kinds together.
-func (e *Engine) Status() observe.Status { return view{engine: e}.Status() }
+func (e *Engine) Status() telemetry.Status { return view{engine: e}.Status() }
 
-// Status implements observe.Controller.
-func (v view) Status() observe.Status {
+// Status implements telemetry.Controller.
+func (v view) Status() telemetry.Status {
 	s := v.engine.core.Status()
 	s.Synced = v.engine.Synced()
 
@@ -88,14 +88,14 @@ func (v view) Status() observe.Status {
 				s.Kind = kind
 				continue
 			}
-			s.Informers = slices.DeleteFunc(s.Informers, func(i observe.Informer) bool {
+			s.Informers = slices.DeleteFunc(s.Informers, func(i telemetry.Informer) bool {
 				return i.Name == p.selection.Name()
 			})
 		}
 
 		// One kind is synced as soon as its own informers are, whatever the
 		// other kinds do.
-		isListing := slices.ContainsFunc(s.Informers, func(i observe.Informer) bool {
+		isListing := slices.ContainsFunc(s.Informers, func(i telemetry.Informer) bool {
 			return !i.Reflector.Synced
 		})
 		hasListed := len(s.Informers) > 0 && !isListing
@@ -113,8 +113,8 @@ func (v view) Status() observe.Status {
 // showAbandoned is how long the dashboard shows work that was given up.
 const showAbandoned = time.Hour
 
-// Keys implements observe.Controller.
-func (v view) Keys() []observe.KeyStatus {
+// Keys implements telemetry.Controller.
+func (v view) Keys() []telemetry.KeyStatus {
 	e := v.engine
 	keys := e.core.Keys(v.resource)
 
@@ -143,9 +143,9 @@ func (v view) Keys() []observe.KeyStatus {
 	for _, f := range slices.Backward(e.abandoned) {
 		if isMissing(f.Key) && time.Since(f.Parked) < showAbandoned {
 			listed[f.Key.Key] = true
-			keys = append(keys, observe.KeyStatus{
+			keys = append(keys, telemetry.KeyStatus{
 				Key:   f.Key.Key,
-				State: observe.Parked,
+				State: telemetry.Parked,
 				Since: f.Parked,
 				Tries: f.Tries,
 				Error: f.Error,
@@ -157,13 +157,13 @@ func (v view) Keys() []observe.KeyStatus {
 	for k, box := range e.mailboxes.All() {
 		isFiltered := box.present != nil && !box.present.selected
 		if isMissing(k) && isFiltered {
-			keys = append(keys, observe.KeyStatus{Key: k.Key, State: observe.Skipped})
+			keys = append(keys, telemetry.KeyStatus{Key: k.Key, State: telemetry.Skipped})
 		}
 	}
 	return keys
 }
 
-// Objects implements observe.Controller.
+// Objects implements telemetry.Controller.
 func (v view) Objects(yield func(watch.Key) bool) {
 	for _, k := range v.engine.core.ObjectKeys() {
 		if k.Resource == v.resource && !yield(k.Key) {
@@ -172,13 +172,13 @@ func (v view) Objects(yield func(watch.Key) bool) {
 	}
 }
 
-// Object implements observe.Controller.
+// Object implements telemetry.Controller.
 func (v view) Object(k watch.Key) (*wire.Object, bool) {
 	object := v.engine.core.Object(controller.Key{Resource: v.resource, Key: k})
 	return object, object != nil
 }
 
-// Requeue implements observe.Controller.
+// Requeue implements telemetry.Controller.
 func (v view) Requeue(k watch.Key) error {
 	return v.engine.Requeue(controller.Key{Resource: v.resource, Key: k})
 }
@@ -191,7 +191,7 @@ func (e *Engine) Requeue(k controller.Key) error {
 	defer e.mu.Unlock()
 
 	box := e.mailboxes.At(k)
-	cause := controller.CauseWithoutObject(observe.ReasonProgram)
+	cause := controller.CauseWithoutObject(telemetry.ReasonProgram)
 	switch {
 	case !e.worksOn(k):
 		return fmt.Errorf("%s: %w", k, controller.ErrNotWorking)

@@ -14,10 +14,10 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // deliver handles an event of a primary source. The events of one key come in
@@ -146,7 +146,7 @@ func changesOnlyFinalizers(kind *kube.Kind, event informer.Event) bool {
 
 // authorOf returns the author of a change. It decodes nothing for a key that
 // has never run.
-func (e *Engine) authorOf(k controller.Key, cause *observe.Cause) Author {
+func (e *Engine) authorOf(k controller.Key, cause *telemetry.Cause) Author {
 	e.mu.Lock()
 	box := e.mailboxes.At(k)
 	hasRun := box != nil && box.hasRun()
@@ -170,8 +170,8 @@ func (b *mailbox) setObject(object *wire.Object) {
 			b.present.requeue = false
 		}
 		b.present.removal = ignored
-		b.present.absence = observe.Present
-		b.present.causes = slices.DeleteFunc(b.present.causes, func(c observe.Cause) bool {
+		b.present.absence = telemetry.Present
+		b.present.causes = slices.DeleteFunc(b.present.causes, func(c telemetry.Cause) bool {
 			return c.Type == watch.EventDeleted
 		})
 	}
@@ -200,14 +200,14 @@ func (b *mailbox) isReturning(object *wire.Object) bool {
 // queued in such a way that it does not wait for the backoff of an earlier
 // failure. The caller holds mu.
 func (e *Engine) post(
-	k controller.Key, box *mailbox, cause observe.Cause, author Author, batch string,
+	k controller.Key, box *mailbox, cause telemetry.Cause, author Author, batch string,
 ) (isQueued bool) {
 	inst := box.present
 	inst.selected = true
 
 	// A resync is only for keys that have neither work nor a failure.
 	isIdle := !inst.hasFailed() && !box.isRunning(inst) && len(inst.causes) == 0
-	if cause.Reason == observe.ReasonResync && !isIdle {
+	if cause.Reason == telemetry.ReasonResync && !isIdle {
 		return false
 	}
 
@@ -237,20 +237,20 @@ func (e *Engine) post(
 
 // addOptionsFor returns the class of the run for a cause, and the spread of a
 // resync.
-func (e *Engine) addOptionsFor(cause *observe.Cause) workqueue.AddOptions {
+func (e *Engine) addOptionsFor(cause *telemetry.Cause) workqueue.AddOptions {
 	switch cause.Reason {
-	case observe.ReasonInitial, observe.ReasonTakeover:
+	case telemetry.ReasonInitial, telemetry.ReasonTakeover:
 		return controller.ListedOptions(cause.New)
-	case observe.ReasonScope:
+	case telemetry.ReasonScope:
 		if cause.New != nil {
 			return controller.ListedOptions(cause.New)
 		}
 		return workqueue.AddOptions{Class: workqueue.Routine}
-	case observe.ReasonRequeueAll:
+	case telemetry.ReasonRequeueAll:
 		return workqueue.AddOptions{Class: workqueue.Routine}
-	case observe.ReasonResync:
+	case telemetry.ReasonResync:
 		return controller.ResyncOptions(e.options.Resync)
-	case observe.ReasonProgram:
+	case telemetry.ReasonProgram:
 		return workqueue.AddOptions{Class: workqueue.Urgent}
 	}
 	return workqueue.AddOptions{}
@@ -283,7 +283,7 @@ var errTooManyRemovals = errors.New("too many earlier objects of this name wait 
 // whether the key was queued, and whether too many removals are waiting. The
 // caller holds mu.
 func (e *Engine) postRemoval(
-	k controller.Key, box *mailbox, cause observe.Cause, wanted bool,
+	k controller.Key, box *mailbox, cause telemetry.Cause, wanted bool,
 ) (isQueued, backlogIsFull bool) {
 	inst := box.present
 	if inst == nil {
@@ -328,16 +328,16 @@ func (e *Engine) postRemoval(
 // wakeFinalizer makes a key dirty so that the finalizer looks at it. It leaves
 // a parked key alone if its object needs neither a patch nor a cleanup. The
 // caller holds mu.
-func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox, cause *observe.Cause) {
+func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox, cause *telemetry.Cause) {
 	if inst := box.present; inst != nil && !inst.object.Deleting() {
 		if inst.staysParked() && e.finalizer.IsCurrent(inst.object) {
 			return
 		}
 	}
-	e.enqueue(k, observe.Cause{}, e.addOptionsFor(cause))
+	e.enqueue(k, telemetry.Cause{}, e.addOptionsFor(cause))
 }
 
-func (e *Engine) enqueue(k controller.Key, cause observe.Cause, o workqueue.AddOptions) {
+func (e *Engine) enqueue(k controller.Key, cause telemetry.Cause, o workqueue.AddOptions) {
 	// The error can be ignored, because TermCloses and TermEnded take care of
 	// the work of a term that is ending.
 	_ = e.core.Enqueue(k, cause, o)

@@ -16,8 +16,8 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -177,7 +177,7 @@ func (e *Engine) followRelated(ctx context.Context) error {
 
 			onMissedChanges := func() {
 				e.postRelated(e.core.ObjectKeys(),
-					controller.CauseWithoutObject(observe.ReasonRequeueAll))
+					controller.CauseWithoutObject(telemetry.ReasonRequeueAll))
 			}
 			handle := func(event informer.Event) {
 				switch event.Cause {
@@ -187,7 +187,7 @@ func (e *Engine) followRelated(ctx context.Context) error {
 				case watch.CauseScope:
 					// The object was neither created nor deleted, so the cause does not
 					// name it.
-					cause := controller.CauseWithoutObject(observe.ReasonScope)
+					cause := controller.CauseWithoutObject(telemetry.ReasonScope)
 					cause.Received = event.Received
 					e.postRelated(e.keysRelatedTo(r, event), cause)
 				default:
@@ -255,7 +255,7 @@ func mayContain(o *wire.Object, name string) bool {
 
 // postRelated adds a cause for those keys whose objects exist, and would pass
 // the filters at a start.
-func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
+func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 	if len(keys) == 0 || e.options.Once {
 		return
 	}
@@ -288,8 +288,8 @@ func (e *Engine) postRelated(keys []controller.Key, cause observe.Cause) {
 // mayHaveMissed reports whether a related change needs a run. The objects of a
 // namespace that enters need none if the key's last run has begun later, or its
 // first run is still to come.
-func (b *mailbox) mayHaveMissed(cause *observe.Cause) bool {
-	if cause.Reason != observe.ReasonScope {
+func (b *mailbox) mayHaveMissed(cause *telemetry.Cause) bool {
+	if cause.Reason != telemetry.ReasonScope {
 		return true
 	}
 	return !b.lastRun.started.IsZero() && !b.lastRun.started.After(cause.Received)

@@ -11,10 +11,10 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // replica starts an engine that competes for the Lease x.
@@ -24,7 +24,7 @@ func replica(t *testing.T, server *harktest.Server, s settings, work func(contex
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Replicas, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: slog.New(slog.DiscardHandler)})
+	s.Replicas, err = election.New(client, election.Options{Namespace: "default", Name: "x", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 		w.set(pods, "late")
 		w.expectRuns(2)
 		ends := w.outcomes()
-		if last := ends[len(ends)-1]; len(ends) != 2 || last.Outcome != workqueue.Interrupted || !errors.Is(last.Err, replicas.ErrLeaseLost) {
+		if last := ends[len(ends)-1]; len(ends) != 2 || last.Outcome != workqueue.Interrupted || !errors.Is(last.Err, election.ErrLeaseLost) {
 			t.Errorf("the runs ended with %+v", ends)
 		}
 		w.does(nil)

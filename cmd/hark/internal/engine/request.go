@@ -9,8 +9,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -71,17 +71,17 @@ func (e *Engine) buildRequest(
 
 // isCleanup reports whether a success removes the finalizer.
 func (e *Engine) isCleanup(r *controller.Reconcile) bool {
-	return e.options.Finalizer != "" && r.Absence == observe.Deleted
+	return e.options.Finalizer != "" && r.Absence == telemetry.Deleted
 }
 
 // TypeOf returns the type of all changes of a run together.
 func TypeOf(r *controller.Reconcile) watch.EventType {
-	isCreation := func(c observe.Cause) bool {
+	isCreation := func(c telemetry.Cause) bool {
 		return c.Type == watch.EventAdded && !isRelated(&c, r)
 	}
 
 	switch {
-	case r.Absence == observe.Unselected:
+	case r.Absence == telemetry.Unselected:
 		return hook.Unselected
 	case r.Object == nil:
 		return watch.EventDeleted
@@ -92,15 +92,15 @@ func TypeOf(r *controller.Reconcile) watch.EventType {
 }
 
 // describeCause returns a cause as the program gets it.
-func (e *Engine) describeCause(c *observe.Cause, r *controller.Reconcile) hook.Cause {
+func (e *Engine) describeCause(c *telemetry.Cause, r *controller.Reconcile) hook.Cause {
 	described := hook.Cause{
 		Type:  c.Type,
 		Cause: string(c.Reason),
 		Time:  c.Received.UTC(),
 		Own:   e.manager.authorOf(c) == Own,
 	}
-	if c.Reason == observe.ReasonProgram {
-		described.Cause = string(observe.ReasonRequeue)
+	if c.Reason == telemetry.ReasonProgram {
+		described.Cause = string(telemetry.ReasonRequeue)
 	}
 	if newest := cmp.Or(c.New, c.Old); newest != nil {
 		described.ResourceVersion = newest.ResourceVersion()
@@ -123,7 +123,7 @@ func (e *Engine) describeCause(c *observe.Cause, r *controller.Reconcile) hook.C
 }
 
 // isRelated reports whether a cause is the change of another object.
-func isRelated(c *observe.Cause, r *controller.Reconcile) bool {
+func isRelated(c *telemetry.Cause, r *controller.Reconcile) bool {
 	return c.Kind != nil && (c.Key != r.Item || c.Kind.String() != r.Key.Resource)
 }
 

@@ -10,10 +10,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/tracing"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/outcome"
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // skip returns the result of a reconcile in which the program did not run.
@@ -45,7 +45,7 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 	// The object comes from the mailbox, because the store may be ahead of the
 	// causes.
 	r.Object = box.object()
-	r.Absence = observe.Present
+	r.Absence = telemetry.Present
 
 	// Earlier objects of this name come before the present one.
 	removed := slices.IndexFunc(box.removed, func(inst *instance) bool {
@@ -90,7 +90,7 @@ func (e *Engine) beginRun(box *mailbox, inst *instance, r *controller.Reconcile)
 
 	r.Causes = inst.causes
 	if len(r.Causes) == 0 {
-		r.Causes = []observe.Cause{controller.CauseWithoutObject(observe.ReasonRequeue)}
+		r.Causes = []telemetry.Cause{controller.CauseWithoutObject(telemetry.ReasonRequeue)}
 	}
 
 	inst.causes = nil
@@ -150,8 +150,8 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	e.uncount(r.Key)
 	e.beginRun(box, inst, r)
 	now := time.Now()
-	r.Causes = []observe.Cause{{
-		Reason:   observe.ReasonWatch,
+	r.Causes = []telemetry.Cause{{
+		Reason:   telemetry.ReasonWatch,
 		Received: now,
 		Queued:   now,
 		Kind:     r.Kind,
@@ -175,7 +175,7 @@ func (b *mailbox) instanceWithoutObject() *instance {
 	if at >= 0 {
 		return b.removed[at]
 	}
-	inst := &instance{absence: observe.Deleted}
+	inst := &instance{absence: telemetry.Deleted}
 	b.removed = append(b.removed, inst)
 	return inst
 }
@@ -206,8 +206,8 @@ func (e *Engine) runRemoval(
 		e.core.ResetTries(r)
 	}
 
-	if r.Absence != observe.Deleted {
-		r.Absence = observe.Deleted
+	if r.Absence != telemetry.Deleted {
+		r.Absence = telemetry.Deleted
 
 		// A watch reports an object that leaves its selectors as deleted, so
 		// ask the server whether it still exists.
@@ -218,7 +218,7 @@ func (e *Engine) runRemoval(
 				return workqueue.Result{}, e.waitForServer(ctx, r, err)
 			}
 			if exists && uid == r.Last.UID() {
-				r.Absence = observe.Unselected
+				r.Absence = telemetry.Unselected
 			}
 		}
 	}
@@ -241,8 +241,8 @@ func (e *Engine) runRemoval(
 
 // runsFor reports whether the program runs for a removal. With a finalizer, the
 // clean-up is the run for a deletion.
-func (e *Engine) runsFor(absence observe.Absence) bool {
-	if absence == observe.Unselected {
+func (e *Engine) runsFor(absence telemetry.Absence) bool {
+	if absence == telemetry.Unselected {
 		return e.options.On[hook.Unselected]
 	}
 	return e.options.On[watch.EventDeleted] && e.finalizer == nil
@@ -373,7 +373,7 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 			inst.causes = controller.AppendCauses(controller.MarkTried(ended.causes), inst.causes...)
 			inst.requeue = len(inst.causes) == 0
 		}
-	case observe.OutcomeWaiting:
+	case telemetry.OutcomeWaiting:
 		// The program has not started, so undo what the beginning of the run
 		// has changed.
 		box.lastRun = ended.before.lastRun
@@ -411,12 +411,12 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	inst := box.present
 	_, restored := errors.AsType[*outcome.Restored](r.Err)
-	if restored || r.Outcome == observe.OutcomeWaiting {
+	if restored || r.Outcome == telemetry.OutcomeWaiting {
 		return
 	}
 
 	// Any outcome but a skip means that a request of the finalizer has failed.
-	if r.Outcome != observe.OutcomeSkipped {
+	if r.Outcome != telemetry.OutcomeSkipped {
 		if inst == nil {
 			e.uncount(r.Key)
 			inst = box.instanceWithoutObject()
@@ -452,12 +452,12 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	hasOnlyRepeats := box.present == nil && !box.hasRemovals()
 	mayHaveWork := box.hasWork() || e.finalizer != nil
 	switch {
-	case r.Outcome == observe.OutcomeWaiting:
+	case r.Outcome == telemetry.OutcomeWaiting:
 		// The end of the wait queues the key.
 	case isRetried && ended.removal:
 		// The backoff must not keep a new object waiting beyond newObjectPatience.
 		if waited, ok := box.newObjectWaited(); ok {
-			e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})
+			e.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})
 		}
 	case isRetried:
 		if box.isEmpty() && e.finalizer == nil {
@@ -468,6 +468,6 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	case ended.instance.removal == repeated && hasOnlyRepeats:
 		// RequeueAfter has already set the time of the next run.
 	case ended.removal && mayHaveWork:
-		e.enqueue(r.Key, observe.Cause{}, workqueue.AddOptions{})
+		e.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{})
 	}
 }

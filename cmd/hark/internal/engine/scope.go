@@ -11,9 +11,9 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Namespaces may enter and leave the sources: see informer.Scope. The objects
@@ -61,7 +61,7 @@ func (e *Engine) PartOpened(p controller.Part) {
 
 	for _, k := range e.mailboxes.In(p) {
 		if len(e.mailboxes.At(k).removed) > 0 {
-			e.enqueue(k, observe.Cause{}, workqueue.AddOptions{})
+			e.enqueue(k, telemetry.Cause{}, workqueue.AddOptions{})
 		}
 	}
 }

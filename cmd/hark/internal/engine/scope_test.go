@@ -22,8 +22,8 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 var tenants = []string{"default", "kube-public", "kube-system"}

@@ -16,8 +16,8 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 func alwaysFails(context.Context, *hook.Request) (hook.Result, error) { return hook.Result{}, errWrong }

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // Failure is a key whose last run has failed.
@@ -118,7 +118,7 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 	inst.result = parked
 	inst.failure = saved
 	inst.restoring = true
-	e.enqueue(k, observe.Cause{}, controller.ListedOptions(inst.object))
+	e.enqueue(k, telemetry.Cause{}, controller.ListedOptions(inst.object))
 	return false
 }
 
@@ -211,8 +211,8 @@ func (e *Engine) Summary() Summary {
 func (s *Summary) add(box *mailbox, inst *instance) {
 	// Requeues, resyncs and what may be the program's own writes are not
 	// counted as work that is left.
-	isUnhandled := func(cause observe.Cause) bool {
-		if cause.Kind == nil || cause.Reason == observe.ReasonResync {
+	isUnhandled := func(cause telemetry.Cause) bool {
+		if cause.Kind == nil || cause.Reason == telemetry.ReasonResync {
 			return false
 		}
 		return inst.changedBy == changedByOther || !box.lastRun.mayHaveCaused(&cause)

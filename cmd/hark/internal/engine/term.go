@@ -7,8 +7,8 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 )
 
 // worksOn reports whether the mailbox of a key takes changes. Otherwise it only
@@ -54,7 +54,7 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 
 // postExisting posts an object that has existed at the beginning of a term,
 // unless it has gone since.
-func (e *Engine) postExisting(k controller.Key, cause observe.Cause, passes bool) {
+func (e *Engine) postExisting(k controller.Key, cause telemetry.Cause, passes bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 

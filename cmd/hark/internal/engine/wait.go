@@ -7,9 +7,9 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/outcome"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // It is not the program's fault if a cache is stale, or if the server refuses a

@@ -15,8 +15,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // oneTry would park a key for the first try that counts.
@@ -161,7 +161,7 @@ func TestRelated_givesNoListFromAStaleCache(t *testing.T) {
 		if why := f.engine.Status().Waiting; !strings.Contains(why, "stale cache of secrets") {
 			t.Errorf("the status says %q", why)
 		}
-		if keys := (view{f.engine, "configmaps"}).Keys(); len(keys) != 1 || keys[0].State != observe.Waiting {
+		if keys := (view{f.engine, "configmaps"}).Keys(); len(keys) != 1 || keys[0].State != telemetry.Waiting {
 			t.Errorf("keys %+v", keys)
 		}
 		if s := f.engine.Summary(); s.NotRun != 1 || s.Runs != 0 {
@@ -247,7 +247,7 @@ func TestRelated_fanOutDoesNotDelayANewObject(t *testing.T) {
 				keys = append(keys, controller.Key{Resource: "pods", Key: keyOf(fmt.Sprint("k", i))})
 			}
 			time.Sleep(time.Minute)
-			shared := observe.Cause{Reason: observe.ReasonWatch, Received: time.Now(), Kind: &widgets, Key: keyOf("shared"), Type: "ADDED", New: w.states[keys[0]]}
+			shared := telemetry.Cause{Reason: telemetry.ReasonWatch, Received: time.Now(), Kind: &widgets, Key: keyOf("shared"), Type: "ADDED", New: w.states[keys[0]]}
 			if got := w.engine.manager.authorOf(&shared); (got == Own) != (author == Own) {
 				t.Fatalf("the author is %d; want %d", got, author)
 			}

@@ -17,13 +17,13 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 func TestMain(m *testing.M) {
@@ -90,7 +90,7 @@ type settings struct {
 	Pace                                         workqueue.Pace
 	Finalizer, LaneLabel                         string
 	FormerFinalizers                             []string
-	Replicas                                     *replicas.Elector
+	Replicas                                     *election.Elector
 	Lane                                         func(controller.Key) string
 	// WrapContext returns the engine's context for that of the Elector. It may be nil.
 	WrapContext func(context.Context) context.Context
@@ -165,7 +165,7 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 		defer w.mu.Unlock()
 		w.fights = append(w.fights, f)
 	}
-	o.OnLoop = func(k controller.Key, _ workqueue.Loop, _ observe.Cause) {
+	o.OnLoop = func(k controller.Key, _ workqueue.Loop, _ telemetry.Cause) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.loops = append(w.loops, k)

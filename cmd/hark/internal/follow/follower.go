@@ -10,11 +10,11 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/watch"
 )
 

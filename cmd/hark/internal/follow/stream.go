@@ -18,8 +18,8 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -70,8 +70,8 @@ func (s *stream) run(ctx context.Context) error {
 	var showing sync.WaitGroup
 	defer showing.Wait()
 	showing.Go(func() {
-		s.follower.options.Dash.ShowInformer(ctx, func() observe.Informer {
-			return observe.Informer{
+		s.follower.options.Dash.ShowInformer(ctx, func() telemetry.Informer {
+			return telemetry.Informer{
 				Kind:    s.kind,
 				Options: s.source.Options(),
 				Status:  i.Status(),

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/redact"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // Result is the result of a successful run.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // restarts is the backoff for programs that end without an answer. The first

@@ -9,8 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/internal/dash"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -33,7 +33,7 @@ func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
 		check(format, hark.out.String())
 	}
 	board := dash.New(dash.Options{Program: name})
-	board.Attach(shownKeys{name: name, keys: []observe.KeyStatus{{Key: watch.Key{Namespace: "a", Name: name}, State: observe.Parked, Error: name}}})
+	board.Attach(shownKeys{name: name, keys: []telemetry.KeyStatus{{Key: watch.Key{Namespace: "a", Name: name}, State: telemetry.Parked, Error: name}}})
 	server := httptest.NewServer(board)
 	defer server.Close()
 	for _, args := range [][]string{

@@ -22,32 +22,32 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
-	"github.com/gocampus/hark/observe/dash"
-	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // shownKeys is a controller with fixed keys.
 type shownKeys struct {
 	name      string
-	keys      []observe.KeyStatus
-	leases    []replicas.LeaseStatus
-	informers []observe.Informer
+	keys      []telemetry.KeyStatus
+	leases    []election.LeaseStatus
+	informers []telemetry.Informer
 }
 
-func (c shownKeys) Status() observe.Status {
-	return observe.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Informers: c.informers, Replicas: replicas.Status{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
+func (c shownKeys) Status() telemetry.Status {
+	return telemetry.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Informers: c.informers, Replicas: election.Status{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
 		GVR: corev1.SchemeGroupVersion.WithResource("configmaps"), GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
 	}}
 }
-func (c shownKeys) Keys() []observe.KeyStatus    { return c.keys }
+func (c shownKeys) Keys() []telemetry.KeyStatus  { return c.keys }
 func (c shownKeys) Objects(func(watch.Key) bool) {}
 func (c shownKeys) Requeue(watch.Key) error      { return nil }
 func (c shownKeys) Object(k watch.Key) (*wire.Object, bool) {
@@ -60,10 +60,10 @@ func dashboard(t *testing.T, actions bool) (addr string) {
 	t.Helper()
 	board := dash.New(dash.Options{Program: "web-operator", Actions: actions})
 	since := time.Now().Add(-time.Hour)
-	board.Attach(shownKeys{keys: []observe.KeyStatus{
-		{Key: watch.Key{Namespace: "shop", Name: "checkout"}, State: observe.Parked, Since: since, Tries: 3, Error: "spec.image: Required value"},
-		{Key: watch.Key{Namespace: "shop", Name: "cart"}, State: observe.Queued, Since: since},
-		{Key: watch.Key{Namespace: "data", Name: "cart"}, State: observe.Queued, Since: since, Cause: &observe.Cause{Reason: observe.ReasonInitial}},
+	board.Attach(shownKeys{keys: []telemetry.KeyStatus{
+		{Key: watch.Key{Namespace: "shop", Name: "checkout"}, State: telemetry.Parked, Since: since, Tries: 3, Error: "spec.image: Required value"},
+		{Key: watch.Key{Namespace: "shop", Name: "cart"}, State: telemetry.Queued, Since: since},
+		{Key: watch.Key{Namespace: "data", Name: "cart"}, State: telemetry.Queued, Since: since, Cause: &telemetry.Cause{Reason: telemetry.ReasonInitial}},
 	}})
 	server := httptest.NewServer(board)
 	t.Cleanup(server.Close)
@@ -94,10 +94,10 @@ type readingKeys struct{ shownKeys }
 
 var secretKind = &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
 
-func (readingKeys) MissingObjects() map[watch.Key]observe.Read { return nil }
+func (readingKeys) MissingObjects() map[watch.Key]telemetry.Read { return nil }
 
-func (readingKeys) Reads(watch.Key) []observe.Read {
-	return []observe.Read{
+func (readingKeys) Reads(watch.Key) []telemetry.Read {
+	return []telemetry.Read{
 		{Kind: secretKind, Key: watch.Key{Namespace: "shop", Name: "login"}},
 		{Kind: secretKind, Key: watch.Key{Namespace: "shop"}, List: true, Selector: "app=web"},
 	}
@@ -106,8 +106,8 @@ func (readingKeys) Reads(watch.Key) []observe.Read {
 func TestInspect_showsWhatAKeyReads(t *testing.T) {
 	board := dash.New(dash.Options{})
 	hooks := board.Attach(readingKeys{})
-	ended := &observe.Reconcile{Causes: []observe.Cause{
-		{Reason: observe.ReasonWatch, Read: true, Kind: secretKind, Key: watch.Key{Namespace: "shop", Name: "login"}, Type: watch.EventModified},
+	ended := &telemetry.Reconcile{Causes: []telemetry.Cause{
+		{Reason: telemetry.ReasonWatch, Read: true, Kind: secretKind, Key: watch.Key{Namespace: "shop", Name: "login"}, Type: watch.EventModified},
 	}}
 	ended.Item = watch.Key{Namespace: "shop", Name: "cart"}
 	ended.Started = time.Now()
@@ -129,18 +129,18 @@ func TestInspect_showsWhatAKeyReads(t *testing.T) {
 func TestInspect_staysTrueUnderABacklog(t *testing.T) {
 	board := dash.New(dash.Options{})
 	since := time.Now().Add(-time.Hour)
-	hooks := board.Attach(shownKeys{keys: []observe.KeyStatus{
-		{Key: watch.Key{Namespace: "data", Name: "hangs"}, State: observe.Running, Since: since, Stuck: true, Stack: "main.reconcile\n\tmain.go:12\n"},
-		{Key: watch.Key{Namespace: "shop", Name: "first"}, State: observe.Queued, Since: since},
-		{Key: watch.Key{Namespace: "shop", Name: "fails"}, State: observe.Queued, Since: since, Failing: true, Tries: 13, Error: "refused",
+	hooks := board.Attach(shownKeys{keys: []telemetry.KeyStatus{
+		{Key: watch.Key{Namespace: "data", Name: "hangs"}, State: telemetry.Running, Since: since, Stuck: true, Stack: "main.reconcile\n\tmain.go:12\n"},
+		{Key: watch.Key{Namespace: "shop", Name: "first"}, State: telemetry.Queued, Since: since},
+		{Key: watch.Key{Namespace: "shop", Name: "fails"}, State: telemetry.Queued, Since: since, Failing: true, Tries: 13, Error: "refused",
 			Class: workqueue.Routine, Lane: "tenant-a", Wait: 42 * time.Second},
-		{Key: watch.Key{Namespace: "shop", Name: "limited"}, State: observe.Retrying, Since: since, Failing: true, Tries: 2, Error: "refused", Next: since, Limited: true},
+		{Key: watch.Key{Namespace: "shop", Name: "limited"}, State: telemetry.Retrying, Since: since, Failing: true, Tries: 2, Error: "refused", Next: since, Limited: true},
 	}})
 	written, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "ci-bot"}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	hooks.Changed(observe.Cause{Reason: observe.ReasonWatch, Kind: &kube.Kind{}, New: written})
+	hooks.Changed(telemetry.Cause{Reason: telemetry.ReasonWatch, Kind: &kube.Kind{}, New: written})
 	server := httptest.NewServer(board)
 	defer server.Close()
 	for args, want := range map[string][]string{
@@ -164,7 +164,7 @@ type growingKeys struct {
 	asked *atomic.Bool
 }
 
-func (c growingKeys) Keys() []observe.KeyStatus {
+func (c growingKeys) Keys() []telemetry.KeyStatus {
 	if !c.asked.Swap(true) {
 		return nil
 	}
@@ -173,7 +173,7 @@ func (c growingKeys) Keys() []observe.KeyStatus {
 
 func TestInspect_findsAKeyThatIsNewerThanTheLastList(t *testing.T) {
 	board := dash.New(dash.Options{})
-	board.Attach(growingKeys{shownKeys{keys: []observe.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "new"}, State: observe.Queued}}}, new(atomic.Bool)})
+	board.Attach(growingKeys{shownKeys{keys: []telemetry.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "new"}, State: telemetry.Queued}}}, new(atomic.Bool)})
 	server := httptest.NewServer(board)
 	defer server.Close()
 	run(t.Context(), nil, "hark", "inspect", server.URL)
@@ -322,7 +322,7 @@ func startController[T any](c *cluster, o hark.Options[T]) (addr string, api kub
 	c.t.Cleanup(server.Close)
 	o.Name = "operator"
 	o.Reconcile = func(context.Context, *hark.Cache, hark.Key, *T) (hark.Result, error) { return hark.Result{}, nil }
-	controller := hark.New(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{board}, Logger: slog.New(slog.DiscardHandler)}), o)
+	controller := hark.New(hark.NewManager(client, hark.ManagerOptions{Observers: []telemetry.Observer{board}, Logger: slog.New(slog.DiscardHandler)}), o)
 	ended := make(chan error)
 	go func() { ended <- controller.Run(c.t.Context()) }()
 	c.t.Cleanup(func() { <-ended })
@@ -448,18 +448,18 @@ func (l *live) dashAddress() string {
 }
 
 func TestInspect_saysWhyKeysWait(t *testing.T) {
-	keys := []observe.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "a"}, State: observe.Waiting, Failing: true, Error: "no answer yet"}}
-	stale := observe.Informer{Kind: kube.Kind{GVR: corev1.SchemeGroupVersion.WithResource("secrets")}}
+	keys := []telemetry.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "a"}, State: telemetry.Waiting, Failing: true, Error: "no answer yet"}}
+	stale := telemetry.Informer{Kind: kube.Kind{GVR: corev1.SchemeGroupVersion.WithResource("secrets")}}
 	stale.Reflector = reflector.Status{Phase: reflector.PhaseWaiting, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorForbidden, Message: "no right"}}
 	for _, c := range []struct {
-		informers []observe.Informer
+		informers []telemetry.Informer
 		lang      string
 		want      []string
 	}{
-		{[]observe.Informer{stale}, "en", []string{
+		{[]telemetry.Informer{stale}, "en", []string{
 			"! secrets: forbidden, cache is stale; 1 key waits in rollout .*no right", "secrets +forbidden, cache is stale", "rollout/shop/a +waiting .*no answer yet",
 		}},
-		{[]observe.Informer{stale}, "zh", []string{"缓存已过期；rollout 有 1 个 key 在等待"}},
+		{[]telemetry.Informer{stale}, "zh", []string{"缓存已过期；rollout 有 1 个 key 在等待"}},
 		{nil, "en", []string{"! rollout: 1 key waits for a cache or the API server .*no answer yet"}},
 	} {
 		board := dash.New(dash.Options{})
@@ -474,8 +474,8 @@ func TestInspect_saysWhyKeysWait(t *testing.T) {
 }
 
 func TestInspect_saysWhoWorks(t *testing.T) {
-	foreign := []observe.KeyStatus{{Key: watch.Key{Name: "x"}, State: observe.Elsewhere, Holder: "b"}}
-	standby := shownKeys{keys: foreign, leases: []replicas.LeaseStatus{{Holder: "b"}}}
+	foreign := []telemetry.KeyStatus{{Key: watch.Key{Name: "x"}, State: telemetry.Elsewhere, Holder: "b"}}
+	standby := shownKeys{keys: foreign, leases: []election.LeaseStatus{{Holder: "b"}}}
 	for _, c := range []struct {
 		shown shownKeys
 		args  string
@@ -484,9 +484,9 @@ func TestInspect_saysWhoWorks(t *testing.T) {
 		{standby, "", []string{"is standing by", "Working elsewhere: b", "rollout +standing by"}},
 		{standby, "--lang zh", []string{"本进程正在待命", "b 正在工作"}},
 		{standby, "x", []string{"not handled here", "HELD BY +b"}},
-		{shownKeys{keys: foreign, leases: []replicas.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
-		{shownKeys{leases: []replicas.LeaseStatus{{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no leader is known .* shop/l .*no right"}},
-		{shownKeys{keys: []observe.KeyStatus{{State: observe.Parked, Error: `no "x"`}, {State: observe.Parked, Error: `no "y"`}}}, "", []string{`2 keys are parked, not retried any more\W+no "x"`}},
+		{shownKeys{keys: foreign, leases: []election.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
+		{shownKeys{leases: []election.LeaseStatus{{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no leader is known .* shop/l .*no right"}},
+		{shownKeys{keys: []telemetry.KeyStatus{{State: telemetry.Parked, Error: `no "x"`}, {State: telemetry.Parked, Error: `no "y"`}}}, "", []string{`2 keys are parked, not retried any more\W+no "x"`}},
 	} {
 		board := dash.New(dash.Options{})
 		board.Attach(c.shown)

@@ -18,8 +18,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/runner/when"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // Flags say when and how a program runs.

@@ -21,9 +21,9 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/display/redact"
-	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // reporter prints the results of runs, and passes on the programs' output: stdout
@@ -175,7 +175,7 @@ func failureReason(err error) string {
 
 // printHotLoop reports a hot loop, and the fields that keep changing. It prints
 // no values, so it cannot reveal a Secret.
-func (o *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause observe.Cause) {
+func (o *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause telemetry.Cause) {
 	say := o.env.Say
 	line := text.Printable(say(text.HotLoop,
 		"key", k.String(), "runs", strconv.Itoa(loop.Runs-1), "pause", loop.Rest.String()))
@@ -197,7 +197,7 @@ func (o *reporter) printFight(k controller.Key, fight controller.Fight) {
 }
 
 // describeChange names the object and the changed fields of a change.
-func (o *reporter) describeChange(cause observe.Cause) string {
+func (o *reporter) describeChange(cause telemetry.Cause) string {
 	key := controller.Key{Resource: cause.Kind.String(), Key: cause.Key}
 	changed := key.String() + " " + string(cause.Type)
 	if fields := cause.ChangedFields(); len(fields) > 0 {

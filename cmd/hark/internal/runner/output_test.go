@@ -9,7 +9,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 func TestReporter_givesEachWarningOneHint(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/gocampus/hark/observe"
-	telemetry "github.com/gocampus/hark/observe/tracing"
+	"github.com/gocampus/hark/internal/telemetry"
+	spans "github.com/gocampus/hark/observe/tracing"
 )
 
 // flushTimeout limits how long the last spans may delay the end of the command.
@@ -29,7 +29,7 @@ const flushTimeout = 5 * time.Second
 //
 // The function stop sends the remaining spans. Only the first error is passed to
 // failed.
-func Observer(getenv func(string) string, failed func(error)) (o observe.Observer, stop func()) {
+func Observer(getenv func(string) string, failed func(error)) (o telemetry.Observer, stop func()) {
 	to := getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
 	if base := getenv("OTEL_EXPORTER_OTLP_ENDPOINT"); to == "" && base != "" {
 		to = strings.TrimSuffix(base, "/") + "/v1/traces"
@@ -59,7 +59,7 @@ func Observer(getenv func(string) string, failed func(error)) (o observe.Observe
 	e.report(err)
 	provider := sdk.NewTracerProvider(sdk.WithResource(from), sdk.WithBatcher(e))
 
-	return telemetry.New(provider), func() {
+	return spans.New(provider), func() {
 		ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 		defer cancel()
 		e.report(provider.Shutdown(ctx))
@@ -67,7 +67,7 @@ func Observer(getenv func(string) string, failed func(error)) (o observe.Observe
 }
 
 // Parent returns the value of TRACEPARENT for the span of ctx, or "".
-func Parent(ctx context.Context) string { return telemetry.Annotate(ctx, nil)[telemetry.Annotation] }
+func Parent(ctx context.Context) string { return spans.Annotate(ctx, nil)[spans.Annotation] }
 
 // errorReportingExporter reports the first error. The SDK would log all of them.
 type errorReportingExporter struct {

@@ -13,13 +13,13 @@ import (
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe"
 )
 
-type named struct{ observe.Controller }
+type named struct{ telemetry.Controller }
 
-func (named) Status() observe.Status { return observe.Status{Name: "pods"} }
+func (named) Status() telemetry.Status { return telemetry.Status{Name: "pods"} }
 
 // traceOne traces a failed reconcile with one variable in the environment.
 func traceOne(ctx context.Context, name, value string) (parent string, failures []error) {
@@ -27,7 +27,7 @@ func traceOne(ctx context.Context, name, value string) (parent string, failures 
 	o, stop := Observer(func(name string) string { return env[name] }, func(err error) { failures = append(failures, err) })
 	defer stop()
 	if o != nil {
-		hooks, r := o.Attach(named{}), &observe.Reconcile{Kind: &kube.Kind{}}
+		hooks, r := o.Attach(named{}), &telemetry.Reconcile{Kind: &kube.Kind{}}
 		ctx = hooks.Started(ctx, r)
 		r.Err = errors.New("exit code 1: \xff")
 		hooks.Ended(ctx, r)

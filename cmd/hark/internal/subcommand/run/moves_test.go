@@ -12,8 +12,8 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/replicas"
 )
 
 func envFor(stderr io.Writer) *cmdutil.Env {
@@ -24,20 +24,20 @@ func TestMoveLog_joinsMovesThatDifferOnlyInTheirLease(t *testing.T) {
 	var said strings.Builder
 	log := moveLog{env: envFor(&said)}
 	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.Local)
-	var moves []replicas.Move
-	move := func(after time.Duration, from, to string, reason replicas.MoveReason) {
-		moves = append(moves, replicas.Move{Time: noon.Add(after), Lease: fmt.Sprint("n/x-", len(moves)), From: from, To: to, Reason: reason})
+	var moves []election.Move
+	move := func(after time.Duration, from, to string, reason election.MoveReason) {
+		moves = append(moves, election.Move{Time: noon.Add(after), Lease: fmt.Sprint("n/x-", len(moves)), From: from, To: to, Reason: reason})
 		log.add(moves)
 	}
-	move(0, "a", "b", replicas.MoveReleased)
-	move(0, "a", "c", replicas.MoveReleased)
-	move(time.Millisecond, "a", "b", replicas.MoveReleased)
-	move(0, "a", "b", replicas.MoveExpired)
-	move(0, "c", "b", replicas.MoveReleased)
-	move(0, "a", "b", replicas.MoveBalanced)
-	move(0, "", "b", replicas.MoveCreated)
-	move(999*time.Millisecond, "a", "b", replicas.MoveReleased)
-	move(time.Second, "a", "b", replicas.MoveReleased)
+	move(0, "a", "b", election.MoveReleased)
+	move(0, "a", "c", election.MoveReleased)
+	move(time.Millisecond, "a", "b", election.MoveReleased)
+	move(0, "a", "b", election.MoveExpired)
+	move(0, "c", "b", election.MoveReleased)
+	move(0, "a", "b", election.MoveBalanced)
+	move(0, "", "b", election.MoveCreated)
+	move(999*time.Millisecond, "a", "b", election.MoveReleased)
+	move(time.Second, "a", "b", election.MoveReleased)
 	log.flush()
 	log.add(moves)
 	log.flush()
@@ -54,12 +54,12 @@ Lease n/x-8: went from a to b at 12:00:01, because its holder stopped and releas
 }
 
 // lead runs an election for 8 shards until stop is called. ended is closed when the Leases are released.
-func lead(t *testing.T, server *harktest.Server, identity string) (elector *replicas.Elector, ended <-chan struct{}, stop func()) {
+func lead(t *testing.T, server *harktest.Server, identity string) (elector *election.Elector, ended <-chan struct{}, stop func()) {
 	client, err := kube.New(server.Config(), kube.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	elector, err = replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Identity: identity, Shards: 8, Logger: slog.New(slog.DiscardHandler)})
+	elector, err = election.New(client, election.Options{Namespace: "default", Name: "x", Identity: identity, Shards: 8, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

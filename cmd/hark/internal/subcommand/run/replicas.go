@@ -20,14 +20,14 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/internal/election"
 )
 
 // ReplicaFlags are the flags of "hark run" for several processes with one
 // command. They have the names of component-base.
 type ReplicaFlags struct {
 	Elect   bool
-	Options replicas.Options
+	Options election.Options
 }
 
 func (f *ReplicaFlags) add(env *cmdutil.Env, cmd *cobra.Command) {
@@ -68,7 +68,7 @@ var conflictsWithElection = map[string]text.Message{
 	"dry-run": text.NotElectedDryRun,
 }
 
-// maxShards is the limit of replicas.Options.Shards.
+// maxShards is the limit of election.Options.Shards.
 const maxShards = 100
 
 // check rejects flags that are invalid or cannot be combined. It also sets the
@@ -152,7 +152,7 @@ func (c *clusterSource) createElector() error {
 		o.Namespace = c.cluster.DefaultNamespace
 	}
 
-	elector, err := replicas.New(c.cluster.Client, o)
+	elector, err := election.New(c.cluster.Client, o)
 	if err != nil {
 		return cmdutil.UsageError(err.Error(), "")
 	}
@@ -246,7 +246,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 		}
 
 		warned = warned || c.warnOfOtherCommand(status)
-		worked = slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool {
+		worked = slices.ContainsFunc(status.Leases, func(l election.LeaseStatus) bool {
 			return l.Working
 		})
 
@@ -266,7 +266,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 
 // printOwnedWork prints a line of describeOwnedWork, with a hint for the first
 // Lease that has a problem.
-func (c *clusterSource) printOwnedWork(line string, status replicas.Status) {
+func (c *clusterSource) printOwnedWork(line string, status election.Status) {
 	for _, l := range status.Leases {
 		if l.Reason != "" {
 			c.env.Warn(line, leaseHint(l.Reason))
@@ -276,16 +276,16 @@ func (c *clusterSource) printOwnedWork(line string, status replicas.Status) {
 	c.env.Log(text.Printable(cmdutil.OneLine(line)))
 }
 
-// leaseHint says what to do about the Reason of a replicas.LeaseStatus.
+// leaseHint says what to do about the Reason of a election.LeaseStatus.
 func leaseHint(reason string) text.Message {
 	switch reason {
-	case replicas.ReasonForbidden:
+	case election.ReasonForbidden:
 		return text.TryLeaseRights
-	case replicas.ReasonRequestFailed:
+	case election.ReasonRequestFailed:
 		return text.TryServerHealth
-	case replicas.ReasonNotRenewed:
+	case election.ReasonNotRenewed:
 		return text.TryLeaseTimes
-	case replicas.ReasonShardsDiffer:
+	case election.ReasonShardsDiffer:
 		return text.TrySameShards
 	}
 	return text.TryReplicaLogs
@@ -293,7 +293,7 @@ func leaseHint(reason string) text.Message {
 
 // updateUnworkedLeases takes the Leases under which some process works out of
 // c.unworked, and notes the current reason for the others.
-func (c *clusterSource) updateUnworkedLeases(status replicas.Status) {
+func (c *clusterSource) updateUnworkedLeases(status election.Status) {
 	for _, l := range status.Leases {
 		hasHealthyHolder := l.Reason == "" && l.Holder != ""
 		if l.Working || hasHealthyHolder {
@@ -312,7 +312,7 @@ func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 	nobodyWorked := runs == 0 && len(c.unworked) == len(leases)
 	for _, l := range leases {
 		reason := c.unworked[l.Lease]
-		wasUnusable := reason == replicas.ReasonForbidden || reason == replicas.ReasonRequestFailed
+		wasUnusable := reason == election.ReasonForbidden || reason == election.ReasonRequestFailed
 		if nobodyWorked || wasUnusable {
 			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease),
 				c.env.Say(text.TryLease), nil)
@@ -324,7 +324,7 @@ func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 // holdsLease reports whether a Lease names this process.
 func (c *clusterSource) holdsLease() bool {
 	status := c.elector.Status()
-	return slices.ContainsFunc(status.Leases, func(l replicas.LeaseStatus) bool {
+	return slices.ContainsFunc(status.Leases, func(l election.LeaseStatus) bool {
 		return l.Holder == status.Identity
 	})
 }
@@ -344,13 +344,13 @@ func nameLeases(env *cmdutil.Env, first string, count int) string {
 }
 
 // describeOwnedWork describes what this process works on.
-func (c *clusterSource) describeOwnedWork(status replicas.Status) string {
+func (c *clusterSource) describeOwnedWork(status election.Status) string {
 	if len(status.Leases) == 1 {
 		return c.leaseLine(status.Identity, status.Leases[0])
 	}
 
 	working := 0
-	var failing *replicas.LeaseStatus
+	var failing *election.LeaseStatus
 	for i, l := range status.Leases {
 		if l.Working {
 			working++
@@ -371,7 +371,7 @@ func (c *clusterSource) describeOwnedWork(status replicas.Status) string {
 }
 
 // leaseLine describes the state of a Lease for this process.
-func (c *clusterSource) leaseLine(identity string, l replicas.LeaseStatus) string {
+func (c *clusterSource) leaseLine(identity string, l election.LeaseStatus) string {
 	say := c.env.Say
 	since := l.Since.Local().Format(time.DateTime)
 	switch {
@@ -387,7 +387,7 @@ func (c *clusterSource) leaseLine(identity string, l replicas.LeaseStatus) strin
 	return ""
 }
 
-// leaseTimeFlags replaces the names of the times in replicas.Options with the
+// leaseTimeFlags replaces the names of the times in election.Options with the
 // names of their flags.
 var leaseTimeFlags = strings.NewReplacer(
 	"replicas: Options: ", "",
@@ -398,9 +398,9 @@ var leaseTimeFlags = strings.NewReplacer(
 
 // checkLeaseTimes returns an error unless the three times fit together. The
 // error names the flags.
-func checkLeaseTimes(o replicas.Options) error {
+func checkLeaseTimes(o election.Options) error {
 	var problem string
-	times := replicas.Options{
+	times := election.Options{
 		Name:          "any",
 		LeaseDuration: o.LeaseDuration,
 		RenewDeadline: o.RenewDeadline,

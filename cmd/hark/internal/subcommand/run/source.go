@@ -21,10 +21,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -38,7 +38,7 @@ type clusterSource struct {
 	related map[Related][]selection.ResolvedTarget
 	board   *dashserver.Server
 	health  *health           // nil without --health
-	elector *replicas.Elector // nil without --leader-elect
+	elector *election.Elector // nil without --leader-elect
 
 	// skipsForbiddenNamespaces is set unless the user has given --no-wait. The
 	// --no-wait that --once implies does not count.

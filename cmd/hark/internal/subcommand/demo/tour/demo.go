@@ -17,10 +17,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/observe/dash"
 )
 
 // Options configures a demo. Out and Kubeconfig are required.

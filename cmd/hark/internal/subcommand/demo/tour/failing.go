@@ -11,7 +11,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/workqueue"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // The fields of a ConfigMap that reconcileSettings reads.

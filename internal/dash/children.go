@@ -1,0 +1,220 @@
+package dash
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/writes"
+	"github.com/gocampus/hark/watch"
+)
+
+// maxUnwatched limits keyHistory.unwatched. The oldest child is forgotten.
+const maxUnwatched = 8
+
+// unwatchedChild is a child that this process has written with labels that no
+// watch of the controller selects.
+type unwatchedChild struct {
+	kind     *selectedKind
+	key      watch.Key
+	ownerUID string
+	// written and version are the time and the resourceVersion of the write.
+	written time.Time
+	version uint64
+}
+
+// selectedKind is a kind that a controller watches only with label selectors.
+// It implements writes.Subscriber, and so finds unwatched children in the
+// responses to writes, without a request. Its fields do not change once it has
+// subscribed.
+type selectedKind struct {
+	recorder  *recorder
+	resource  schema.GroupResource
+	name      string
+	selectors []labels.Selector
+}
+
+// subscribeToWrites begins to look for unwatched children. The controller must
+// have its informers.
+func (r *recorder) subscribeToWrites() {
+	client := r.client.Load()
+	if client == nil {
+		return
+	}
+
+	kinds := map[schema.GroupResource]*selectedKind{}
+	for _, i := range r.controller.Status().Informers {
+		resource := i.Kind.GVR.GroupResource()
+		if kinds[resource] == nil {
+			kinds[resource] = &selectedKind{recorder: r, resource: resource, name: i.Kind.GVK.Kind}
+		}
+		selector, err := labels.Parse(i.Options.LabelSelector)
+		if err != nil {
+			// Without a usable selector, assume that every child is watched.
+			selector = labels.Everything()
+		}
+		kinds[resource].selectors = append(kinds[resource].selectors, selector)
+	}
+
+	// A single watch without a selector matches all labels, so such a kind
+	// needs no subscription.
+	for _, kind := range kinds {
+		if !slices.ContainsFunc(kind.selectors, labels.Selector.Empty) {
+			r.subscriptions = append(r.subscriptions,
+				opaque.Unwrap(client).Writes.Subscribe(kind.resource.Group, kind))
+		}
+	}
+}
+
+// unsubscribeFromWrites undoes subscribeToWrites, and prevents a later call.
+func (r *recorder) unsubscribeFromWrites() {
+	r.subscribing.Do(func() {})
+	for _, cancel := range r.subscriptions {
+		cancel()
+	}
+}
+
+// Resource implements writes.Subscriber.
+func (s *selectedKind) Resource() string { return s.resource.Resource }
+
+// Current implements writes.Subscriber.
+func (s *selectedKind) Current(watch.Key) *wire.Object { return nil }
+
+// Apply implements writes.Subscriber.
+func (s *selectedKind) Apply(w *writes.Write, _ *wire.Object) {
+	if w.Effect == writes.Removed && s.recorder.hasHadUnwatched.Load() {
+		s.forgetDeletedChild(w.Key)
+	}
+
+	if w.Effect != writes.Stored {
+		return
+	}
+	owner, isOwned := s.recorder.ownerOf(w.Object)
+	if !isOwned {
+		return
+	}
+
+	written := w.Object.Labels()
+	isSelected := slices.ContainsFunc(s.selectors, func(selector labels.Selector) bool {
+		return selector.Matches(written)
+	})
+	s.recorder.updateHistory(owner, func(m *keyHistory) {
+		m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool {
+			return c.kind == s && c.key == w.Key
+		})
+		if isSelected {
+			return
+		}
+
+		if len(m.unwatched) == maxUnwatched {
+			m.unwatched = slices.Delete(m.unwatched, 0, 1)
+		}
+		s.recorder.hasHadUnwatched.Store(true)
+		m.unwatched = append(m.unwatched, unwatchedChild{
+			kind:     s,
+			key:      w.Key.Clone(),
+			ownerUID: strings.Clone(w.Object.Owner().UID),
+			written:  time.Now(),
+			version:  w.Version,
+		})
+	})
+}
+
+// forgetDeletedChild removes a child from all histories, because the response
+// to a deletion does not name the owner.
+func (s *selectedKind) forgetDeletedChild(k watch.Key) {
+	r := s.recorder
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, m := range r.keys {
+		m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool {
+			return c.kind == s && c.key == k
+		})
+	}
+}
+
+// forgetSelectedChild forgets a child that has entered a cache after its write.
+// Otherwise it would count as unwatched again once it is deleted.
+func (r *recorder) forgetSelectedChild(cause telemetry.Cause) {
+	if cause.Type != watch.EventAdded || cause.New == nil || !r.hasHadUnwatched.Load() {
+		return
+	}
+	owner, isOwned := r.ownerOf(cause.New)
+	if !isOwned {
+		return
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := r.keys[owner]
+	if m == nil {
+		return
+	}
+	m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool {
+		isChild := c.kind.resource == cause.Kind.GVR.GroupResource() && c.key == cause.Key
+		return isChild && c.version < versionOf(cause.New)
+	})
+}
+
+// ownerOf returns the key of a child's controlling owner, if that is one of the
+// controller's objects.
+func (r *recorder) ownerOf(child *wire.Object) (k watch.Key, isOwned bool) {
+	reference := child.Owner()
+	if reference.UID == "" {
+		return k, false
+	}
+
+	// The owner is either in the child's namespace or cluster-scoped.
+	for _, namespace := range []string{child.Key().Namespace, ""} {
+		owner, exists := r.controller.Object(watch.Key{Namespace: namespace, Name: reference.Name})
+		if exists && owner.UID() == reference.UID {
+			return owner.Key(), true
+		}
+	}
+	return k, false
+}
+
+// unwatchedChildren returns the documents of an object's unwatched children,
+// the newest first. It leaves out those that a cache has by now, because
+// somebody else has changed their labels.
+func (r *recorder) unwatchedChildren(owner *wire.Object) (children []dashapi.UnwatchedChild) {
+	for _, c := range slices.Backward(r.copyHistory(owner.Key()).unwatched) {
+		if c.ownerUID != owner.UID() ||
+			slices.ContainsFunc(r.controller.Status().Informers, c.isCachedBy) {
+			continue
+		}
+
+		child := dashapi.UnwatchedChild{
+			Kind:      c.kind.name,
+			Namespace: c.key.Namespace,
+			Name:      c.key.Name,
+			Written:   c.written,
+		}
+		for _, selector := range c.kind.selectors {
+			if !slices.Contains(child.Selectors, selector.String()) {
+				child.Selectors = append(child.Selectors, selector.String())
+			}
+		}
+		children = append(children, child)
+	}
+	return children
+}
+
+func (c unwatchedChild) isCachedBy(i telemetry.Informer) bool {
+	if i.All == nil || i.Kind.GVR.GroupResource() != c.kind.resource {
+		return false
+	}
+	for object := range i.All {
+		if object.Key() == c.key {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,206 @@
+package dash
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/apimachinery/pkg/version"
+	"k8s.io/client-go/discovery"
+
+	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Options of a Dashboard. The zero value is ready to use.
+type Options struct {
+	// Program is the program's name; "" means the name of the executable.
+	Program string
+	// Actions lets users requeue objects from the page. Such a request needs
+	// Dashboard.Token.
+	Actions bool
+	// Hosts are further host names that the dashboard accepts, such as
+	// "dash.example.com" behind a proxy. It always accepts IP addresses and
+	// localhost.
+	Hosts []string
+}
+
+// Dashboard shows controllers and informers. It is an http.Handler for the page
+// and its data. It is also an telemetry.Observer. It is safe for concurrent use,
+// and a nil *Dashboard records nothing.
+type Dashboard struct {
+	options Options
+	token   string
+	started time.Time
+	// turns is a semaphore that serveLimited holds while it builds a document.
+	turns   chan struct{}
+	mux     http.ServeMux
+	origins http.CrossOriginProtection
+	marker  *redact.Marker
+
+	// size is len(controllers), for use without mu. It is at least 1 once a
+	// controller has been attached.
+	size atomic.Int32
+	// server holds the API server's version as a string, once it is known.
+	server atomic.Value
+
+	workerTime recentSums // seconds by namespace
+	writers    writerCounts
+	load       loadCache
+
+	mu          sync.Mutex // guards the fields below
+	controllers []*recorder
+	stopped     bool // the only controller has stopped
+	informers   []*informerSet
+}
+
+// New returns a dashboard that shows nothing yet.
+func New(o Options) *Dashboard {
+	if o.Program == "" {
+		o.Program = strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
+	}
+
+	d := &Dashboard{
+		options: o,
+		token:   rand.Text(),
+		marker:  redact.NewMarker(),
+		started: time.Now(),
+		turns:   make(chan struct{}, maxBuilding),
+	}
+	d.addRoutes()
+	return d
+}
+
+// AskServer asks the API server for its version, which the page shows. A
+// dashboard with a controller asks by itself. If the request fails, the page
+// shows no version.
+func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
+	api, err := discovery.NewDiscoveryClientForConfigAndClient(client.Config(), client.HTTP())
+	if err != nil {
+		return
+	}
+
+	answer, err := api.RESTClient().Get().AbsPath("/version").Do(ctx).Raw()
+	var server version.Info
+	if err == nil && json.Unmarshal(answer, &server) == nil {
+		d.server.Store(server.GitVersion)
+	}
+}
+
+// Token returns the token that a request to requeue keys needs. The page takes it
+// from its own address: "http://HOST/#token=TOKEN".
+func (d *Dashboard) Token() string { return d.token }
+
+// Attach implements telemetry.Observer. A second controller of one name is shown
+// as NAME-2. A controller is removed when it stops. The last one is shown as
+// stopped until another one is attached.
+func (d *Dashboard) Attach(c telemetry.Controller) telemetry.Hooks {
+	if d == nil {
+		return telemetry.Hooks{}
+	}
+
+	// One client is enough to ask the server for its version. The hook must not
+	// block on further ones.
+	clients := make(chan *kube.Client, 1)
+	offerClient := func(client *kube.Client) {
+		select {
+		case clients <- client:
+		default:
+		}
+	}
+
+	hooks := telemetry.Hooks{Changed: d.writers.count, Connected: offerClient}
+	var takeSamples func(context.Context)
+	if status := c.Status(); status.InformersOnly {
+		takeSamples = func(ctx context.Context) { d.showInformers(ctx, c.Status) }
+	} else {
+		r := d.addController(status.Name, c)
+		hooks.Started = r.runStarted
+		hooks.Ended = r.runEnded
+		hooks.Filtered = r.recordFiltered
+		hooks.Changed = func(cause telemetry.Cause) {
+			d.writers.count(cause)
+			r.forgetSelectedChild(cause)
+		}
+		hooks.Connected = func(client *kube.Client) {
+			r.client.CompareAndSwap(nil, client)
+			offerClient(client)
+		}
+		takeSamples = func(ctx context.Context) {
+			r.takeSamples(ctx)
+			r.unsubscribeFromWrites()
+			d.removeController(r)
+		}
+	}
+
+	hooks.Run = func(ctx context.Context) {
+		var sampling sync.WaitGroup
+		defer sampling.Wait()
+		sampling.Go(func() { takeSamples(ctx) })
+		select {
+		case client := <-clients:
+			d.AskServer(ctx, client)
+		case <-ctx.Done():
+		}
+	}
+	return hooks
+}
+
+// addController returns a new recorder for c, under a name that no other one
+// has. It replaces a controller that is shown as stopped.
+func (d *Dashboard) addController(name string, c telemetry.Controller) *recorder {
+	status := c.Status()
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.stopped {
+		d.controllers = nil
+		d.stopped = false
+	}
+
+	taken := func(name string) bool {
+		return slices.ContainsFunc(d.controllers, func(r *recorder) bool { return r.name == name })
+	}
+	unique := name
+	for n := 2; taken(unique); n++ {
+		unique = name + "-" + strconv.Itoa(n)
+	}
+
+	r := &recorder{
+		board:      d,
+		name:       unique,
+		controller: c,
+		attached:   time.Now(),
+		keys:       map[watch.Key]*keyHistory{},
+	}
+	r.hasForeignQueue = status.ForeignQueue
+	d.controllers = append(d.controllers, r)
+	d.size.Store(int32(len(d.controllers)))
+	return r
+}
+
+// removeController removes a controller that has stopped. The last one stays,
+// so that the page can say that it has stopped.
+func (d *Dashboard) removeController(r *recorder) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.controllers) == 1 {
+		d.stopped = true
+		return
+	}
+	d.controllers = slices.DeleteFunc(d.controllers, func(other *recorder) bool {
+		return other == r
+	})
+	d.size.Store(int32(len(d.controllers)))
+}

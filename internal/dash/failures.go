@@ -1,0 +1,151 @@
+package dash
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/watch"
+)
+
+// maxFailureLines limits the lines for each of the codes panic, parked and retrying.
+const maxFailureLines = 5
+
+// panicked is the beginning of the error of a run that panicked.
+var panicked = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
+
+// failingKey is a key with the results of errorPatterns.
+type failingKey struct {
+	*keyEntry
+	id                 string
+	pattern, anonymous string
+}
+
+// groupFailingKeys returns a problem for each cause of failures.
+func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
+	byCode := map[string][]failingKey{}
+	for _, r := range controllers {
+		keys := r.snapshot().keys
+		for i := range keys {
+			k := &keys[i]
+			code := retrying
+			switch {
+			case !k.Failing:
+				continue
+			case strings.HasPrefix(k.Error, panicked):
+				code = "panic"
+			case k.State == parked:
+				code = parked
+			}
+
+			pattern, anonymous := errorPatterns(k.Error, k.name)
+			byCode[code] = append(byCode[code], failingKey{k, r.keyID(k.name), pattern, anonymous})
+		}
+	}
+
+	for code, keys := range byCode {
+		list = append(list, describeFailures(code, groupByCause(keys))...)
+	}
+	return list
+}
+
+// groupByCause groups keys whose errors differ only in names and ids, the
+// largest group first. An object may be named like an ordinary word of its
+// error, so each key takes the more frequent of its two patterns.
+func groupByCause(keys []failingKey) [][]failingKey {
+	// The first key of a group represents it, so the oldest failure goes first.
+	slices.SortFunc(keys, func(a, b failingKey) int {
+		return cmp.Or(a.failingSince.Compare(b.failingSince), cmp.Compare(a.id, b.id))
+	})
+
+	frequency := map[string]int{}
+	for _, k := range keys {
+		frequency[k.pattern]++
+		if k.anonymous != k.pattern {
+			frequency[k.anonymous]++
+		}
+	}
+
+	groups := map[string][]failingKey{}
+	for _, k := range keys {
+		cause := k.pattern
+		if frequency[k.anonymous] > frequency[cause] {
+			cause = k.anonymous
+		}
+		groups[cause] = append(groups[cause], k)
+	}
+
+	return slices.SortedFunc(maps.Values(groups), func(a, b []failingKey) int {
+		return cmp.Or(len(b)-len(a), cmp.Compare(a[0].id, b[0].id))
+	})
+}
+
+// describeFailures describes each of the first groups by its first key. The
+// last problem counts the keys of the other groups.
+func describeFailures(code string, groups [][]failingKey) (list []dashapi.Attention) {
+	for _, keys := range groups {
+		if len(list) == maxFailureLines {
+			list[maxFailureLines-1].More += len(keys)
+			continue
+		}
+
+		a := dashapi.Attention{
+			Code:  code,
+			Keys:  len(keys),
+			Error: keys[0].Error,
+			Since: keys[0].failingSince,
+		}
+		if len(keys) == 1 {
+			a.Key = keys[0].id
+		}
+		list = append(list, a)
+	}
+	return list
+}
+
+// urlWithPath matches a URL, and a quote behind it. Its group has the host.
+var urlWithPath = regexp.MustCompile(`://([^/\s"]+)[^\s"]*"?`)
+
+// errorPatterns reduces an error to the words that describe its cause. In
+// pattern, URLs lose their paths, and quoted words and IDs become stars. In
+// anonymous, so do the words that contain the key's name or namespace. For the
+// key shop/web:
+//
+//	message    sync web-tls: job "a" got 503 from 10.0.0.7
+//	pattern    sync web-tls job * got 503 from *
+//	anonymous  sync * job * got 503 from *
+func errorPatterns(message string, k watch.Key) (pattern, anonymous string) {
+	words := strings.FieldsFunc(urlWithPath.ReplaceAllString(message, " $1"), func(r rune) bool {
+		isAlphanumeric := unicode.IsLetter(r) || unicode.IsDigit(r)
+		return !isAlphanumeric && !strings.ContainsRune(`-_."'`, r)
+	})
+
+	for i, word := range words {
+		// Short numbers stay, because 403 and 503 are different causes.
+		const longestCode = 3
+		isID := len(word) > longestCode && strings.ContainsAny(word, "0123456789")
+		if isID || strings.Trim(word, `"'`) != word {
+			words[i] = "*"
+		}
+	}
+	pattern = strings.Join(words, " ")
+
+	for i, word := range words {
+		if hasName(word, k.Name) || hasName(word, k.Namespace) {
+			words[i] = "*"
+		}
+	}
+	return pattern, strings.Join(words, " ")
+}
+
+// hasName reports whether a word is a name, or is made from it, as web-tls and
+// web.shop.svc are from web.
+func hasName(word, name string) bool {
+	delimit := func(text string) string { return "-" + strings.ReplaceAll(text, ".", "-") + "-" }
+	return strings.Contains(word, name) && strings.Contains(delimit(word), delimit(name))
+}

@@ -1,0 +1,161 @@
+package dash
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/telemetry"
+)
+
+// maxLoadRows limits the namespaces and the writers that a Load names.
+const maxLoadRows = 5
+
+// loadCache holds the newest Load, because computing it visits all keys and objects.
+type loadCache struct {
+	mu       sync.Mutex
+	document dashapi.Load
+	expires  time.Time
+}
+
+// loadDocument says who causes the load. Like a snapshot, it may be slightly old.
+func (d *Dashboard) loadDocument() dashapi.Load {
+	d.load.mu.Lock()
+	defer d.load.mu.Unlock()
+
+	now := time.Now()
+	if now.Before(d.load.expires) {
+		return d.load.document
+	}
+
+	var load dashapi.Load
+	load.Namespaces, load.Others = d.loadByNamespace(now).heaviest()
+
+	changes := d.writers.changes.total(now)
+	changes.keepLargest(maxLoadRows)
+	for _, name := range changes.largestFirst() {
+		load.Writers = append(load.Writers, dashapi.WriterLoad{
+			Name:    name,
+			Changes: int(changes.byName[name]),
+		})
+	}
+	load.OtherChanges = int(changes.others)
+	load.Sampled = d.writers.isSampled(now)
+
+	d.load.document = load
+	d.load.expires = now.Add(max(minAge, costFactor*time.Since(now)))
+	return load
+}
+
+// namespaceLoads has the load of all namespaces.
+type namespaceLoads struct {
+	byName map[string]*dashapi.NamespaceLoad
+	others dashapi.NamespaceLoad // of namespaces whose names are not remembered
+}
+
+func (l *namespaceLoads) of(namespace string) *dashapi.NamespaceLoad {
+	load := l.byName[namespace]
+	if load == nil {
+		// Copy the name, or it might keep a whole object in memory.
+		load = &dashapi.NamespaceLoad{Name: strings.Clone(namespace)}
+		l.byName[load.Name] = load
+	}
+	return load
+}
+
+func (d *Dashboard) loadByNamespace(now time.Time) *namespaceLoads {
+	loads := &namespaceLoads{byName: map[string]*dashapi.NamespaceLoad{}}
+	ended := d.workerTime.total(now)
+	loads.others.WorkerTime = ended.others
+	for namespace, seconds := range ended.byName {
+		loads.of(namespace).WorkerTime = seconds
+	}
+
+	// workerTime covers only reconciles that have ended. Add the running ones,
+	// and count the queued keys.
+	controllers, _ := d.controllersAndInformers()
+	for _, r := range controllers {
+		keys := r.snapshot().keys
+		for i := range keys {
+			switch k := &keys[i]; k.State {
+			case queued:
+				loads.of(k.name.Namespace).Waiting++
+			case running:
+				loads.of(k.name.Namespace).WorkerTime += min(now.Sub(k.Since),
+					recentWindow).Seconds()
+			}
+		}
+	}
+
+	for _, informer := range d.readableInformers() {
+		for object := range informer.All {
+			loads.of(object.Key().Namespace).Bytes += object.Size()
+		}
+	}
+	return loads
+}
+
+// readableInformers returns the informers that show their objects, each once.
+func (d *Dashboard) readableInformers() map[string]telemetry.Informer {
+	readable := map[string]telemetry.Informer{}
+	add := func(i telemetry.Informer) {
+		if i.All != nil {
+			readable[informerID(new(informerDocument(i)))] = i
+		}
+	}
+
+	controllers, informers := d.controllersAndInformers()
+	for _, r := range controllers {
+		for _, i := range r.controller.Status().Informers {
+			add(i)
+		}
+	}
+	for _, set := range informers {
+		for _, i := range set.status().Informers {
+			add(i)
+		}
+	}
+	return readable
+}
+
+// heaviest returns the namespaces with the largest share of any figure, and the
+// sums of the others.
+func (l *namespaceLoads) heaviest() (top []dashapi.NamespaceLoad, others dashapi.NamespaceLoad) {
+	total := l.others
+	for _, load := range l.byName {
+		addLoad(&total, load)
+	}
+
+	shares := sums{byName: make(map[string]float64, len(l.byName))}
+	for name, load := range l.byName {
+		shares.byName[name] = max(
+			share(load.Waiting, total.Waiting),
+			share(load.WorkerTime, total.WorkerTime),
+			share(load.Bytes, total.Bytes))
+	}
+
+	others = l.others
+	for i, name := range shares.largestFirst() {
+		if i < maxLoadRows {
+			top = append(top, *l.byName[name])
+		} else {
+			addLoad(&others, l.byName[name])
+		}
+	}
+	return top, others
+}
+
+func addLoad(sum, load *dashapi.NamespaceLoad) {
+	sum.Waiting += load.Waiting
+	sum.WorkerTime += load.WorkerTime
+	sum.Bytes += load.Bytes
+}
+
+// share returns a part of a total, or 0 without a total.
+func share[N int | float64](part, total N) float64 {
+	if total <= 0 {
+		return 0
+	}
+	return float64(part) / float64(total)
+}

@@ -1,0 +1,395 @@
+package dash
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/watch"
+)
+
+// settled is how long a temporary failure must last before it is shown as a
+// problem.
+const settled = 5 * time.Second
+
+// urgent lists the codes of Attention, the worst first.
+var urgent = []string{
+	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
+	"server-error", "undecodable", "stale",
+	noWorker, allStuck, waiting, "stuck", behind, "overrun", "panic", parked, retrying,
+	"loop", "fight", leaseUnusable,
+}
+
+// ofConnection are the problems that all informers have at once, because they
+// are those of the connection to the server.
+var ofConnection = []string{"unauthorized", "throttled", "unreachable", "silent", "server-error"}
+
+// temporary are the problems of an informer that often end by themselves.
+var temporary = []string{"throttled", "unreachable", "silent", "server-error"}
+
+// findProblems returns the problems, the worst first, and the notices.
+// controllers has the recorder of each of s.Controllers.
+func findProblems(
+	s *dashapi.Status, controllers []*recorder,
+) (problems, notices []dashapi.Attention) {
+	problems = informerProblems(s)
+	isBlocked := func(controller string, by func(dashapi.Attention) bool) bool {
+		return slices.ContainsFunc(problems, func(a dashapi.Attention) bool {
+			return by(a) && slices.Contains(a.Controllers, controller)
+		})
+	}
+	isOfInformer := func(a dashapi.Attention) bool { return a.Informer != "" }
+	isOutage := func(a dashapi.Attention) bool {
+		return a.Stale || slices.Contains(ofConnection, a.Code)
+	}
+
+	// If the connection fails, a Lease without a worker is reported as part of
+	// that problem, because one outage causes both.
+	connection := slices.IndexFunc(problems, func(a dashapi.Attention) bool {
+		return slices.Contains(ofConnection, a.Code)
+	})
+	for _, a := range leaseFindings(s.Controllers, len(problems) > 0, s.Time) {
+		switch {
+		case a.Code == takingOver:
+			notices = append(notices, a)
+		case connection >= 0 && a.Code == noWorker:
+			problems[connection].Leases = appendNew(problems[connection].Leases, a.Leases...)
+		default:
+			problems = append(problems, a)
+		}
+	}
+
+	problems = append(problems, overrunHandlers(s)...)
+	problems = append(problems, groupFailingKeys(controllers)...)
+
+	for i, r := range controllers {
+		c := &s.Controllers[i]
+		switch {
+		case c.State == stopped:
+			notices = append(notices, dashapi.Attention{
+				Code:        stopped,
+				Controllers: []string{c.Name},
+			})
+		case c.State == standby && len(c.Leases) == 0:
+			// There may be no leader at all, so all need not be well.
+			notices = append(notices, dashapi.Attention{
+				Code:        "not-elected",
+				Controllers: []string{c.Name},
+				Since:       r.attached,
+			})
+		case c.State == notStarted && !isBlocked(c.Name, isOfInformer):
+			notices = append(notices, dashapi.Attention{
+				Code:        "starting",
+				Controllers: []string{c.Name},
+				Since:       r.attached,
+			})
+		}
+
+		// An outage that is listed already explains why keys wait.
+		if !isBlocked(c.Name, isOutage) {
+			problems = append(problems, r.waitingKeys(s.Time)...)
+		}
+
+		workProblems, workNotices := r.workFindings(c, s.Time)
+		problems = slices.Concat(problems,
+			workProblems, r.describeLoop("loop", r.slowedKeys(s.Time), s.Time),
+			r.fightingKeys())
+		notices = slices.Concat(notices,
+			r.repeatingKeys(s.Time), workNotices, r.keysWithMissingObjects())
+	}
+
+	slices.SortStableFunc(problems, func(a, b dashapi.Attention) int {
+		return cmp.Or(
+			slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code),
+			a.Since.Compare(b.Since))
+	})
+
+	// An empty list must be encoded as [], not as null.
+	return append([]dashapi.Attention{}, problems...), notices
+}
+
+// informerProblems returns a problem for each informer that fails, but only one
+// for each problem of the connection.
+func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
+	for _, i := range s.Informers {
+		mayHeal := slices.Contains(temporary, i.State) && s.Time.Sub(i.Since) < settled
+		if !isFailing(&i) || mayHeal && !i.Stale {
+			continue
+		}
+		a := informerProblem(&i, s.Controllers)
+		same := slices.IndexFunc(list, func(other dashapi.Attention) bool {
+			return other.Code == a.Code
+		})
+		if same < 0 || !slices.Contains(ofConnection, a.Code) {
+			list = append(list, a)
+			continue
+		}
+		first := &list[same]
+		first.MoreInformers++
+		first.Controllers = appendNew(first.Controllers, a.Controllers...)
+		first.Stale = first.Stale || a.Stale
+		first.Keys = max(first.Keys, a.Keys)
+		if a.Since.Before(first.Since) {
+			first.Since = a.Since
+		}
+	}
+	return list
+}
+
+func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
+	for _, i := range s.Informers {
+		for _, h := range i.Handlers {
+			if h.Pending >= overrun && h.Synced {
+				// The handlers of other libraries have no name.
+				owner := cmp.Or(h.Controller, s.Program)
+				list = append(list, dashapi.Attention{
+					Code: "overrun", Informer: i.ID, Controllers: []string{owner}, Keys: h.Pending,
+				})
+			}
+		}
+	}
+	return list
+}
+
+// keysWithMissingObjects returns one notice for all keys that have read an
+// object which does not exist, unless they all fail. That is no problem by
+// itself, because the object may be optional.
+func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
+	v := r.snapshot()
+	var example *watch.Key
+	for k := range v.missing {
+		i, hasState := v.places[k]
+		isShownOtherwise := hasState && (v.keys[i].Failing || v.keys[i].State == running)
+		if !isShownOtherwise && (example == nil || k.Compare(*example) < 0) {
+			example = &k
+		}
+	}
+	if example == nil {
+		return nil
+	}
+
+	a := dashapi.Attention{
+		Code:        missingObject,
+		Controllers: []string{r.name},
+		Keys:        len(v.missing),
+		Object:      v.missingObjectOf(*example),
+	}
+	if a.Keys == 1 {
+		a.Key = r.keyID(*example)
+	}
+	return []dashapi.Attention{a}
+}
+
+// fightingKeys returns the fights, the oldest first.
+func (r *recorder) fightingKeys() []dashapi.Attention {
+	return nameFirst(r.snapshot().fights, func(f telemetry.Fight) dashapi.Attention {
+		a := dashapi.Attention{
+			Code:   "fight",
+			Key:    r.keyID(f.Key),
+			Since:  f.Since,
+			By:     f.Writer,
+			Object: f.Change.Kind.GVK.Kind + " " + f.Change.Key.String(),
+		}
+		if fields := f.Change.ChangedFields(); len(fields) > 0 {
+			a.Field = fields[0]
+		}
+		return a
+	})
+}
+
+// informerProblem describes an informer that does not receive changes.
+func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dashapi.Attention {
+	a := dashapi.Attention{Code: i.State, Informer: i.ID, Since: i.Since, Stale: i.Stale && !i.AllowStale}
+	if i.Reason != nil {
+		a.Error = i.Reason.Message
+	}
+
+	for _, c := range controllers {
+		if !usesInformer(&c, i.ID) {
+			continue
+		}
+		a.Controllers = append(a.Controllers, c.Name)
+		switch {
+		case c.State == notStarted:
+			a.Keys += c.Keys.Queued
+		case a.Stale:
+			a.Keys += c.Keys.Waiting
+		}
+	}
+	return a
+}
+
+// waitingKeys returns one problem for all waiting keys, with the reason of the
+// oldest, unless all waits are short. A key whose history is forgotten has no
+// Since. It counts as old, because only many waiting keys cause that.
+func (r *recorder) waitingKeys(now time.Time) []dashapi.Attention {
+	v := r.snapshot()
+	var oldest *keyEntry
+	for i := range v.keys {
+		k := &v.keys[i]
+		if k.State == waiting && (oldest == nil || k.Since.Before(oldest.Since)) {
+			oldest = k
+		}
+	}
+
+	if oldest == nil || now.Sub(oldest.Since) < settled {
+		return nil
+	}
+	return []dashapi.Attention{{
+		Code:        waiting,
+		Controllers: []string{r.name},
+		Keys:        v.status.Keys.Waiting,
+		Error:       oldest.Error,
+		Since:       oldest.Since,
+	}}
+}
+
+// overrun is the number of pending events at which a handler counts as too slow.
+const overrun = 1000
+
+func usesInformer(c *dashapi.Controller, informer string) bool {
+	return slices.ContainsFunc(c.Handlers, func(h dashapi.Handler) bool {
+		return h.Informer == informer
+	})
+}
+
+// maxNamed limits the stuck keys, and the keys in a fight, that are named as
+// problems of one controller.
+const maxNamed = 3
+
+// nameFirst describes the first keys of a list. The last problem counts the rest.
+func nameFirst[K any](keys []K, describe func(K) dashapi.Attention) []dashapi.Attention {
+	var list []dashapi.Attention
+	for _, k := range keys[:min(len(keys), maxNamed)] {
+		list = append(list, describe(k))
+	}
+	if len(keys) > maxNamed {
+		list[maxNamed-1].More = len(keys) - maxNamed
+	}
+	return list
+}
+
+// stuckKeys returns the keys whose reconciles are stuck, the oldest first.
+func (r *recorder) stuckKeys() []dashapi.Attention {
+	var stuck []*keyEntry
+	keys := r.snapshot().keys
+	for i := range keys {
+		if keys[i].Stuck {
+			stuck = append(stuck, &keys[i])
+		}
+	}
+	return nameFirst(stuck, func(k *keyEntry) dashapi.Attention {
+		return dashapi.Attention{Code: "stuck", Key: r.keyID(k.name), Since: k.Since}
+	})
+}
+
+// noticedLoop is how many times in a row a key must trigger itself to get a
+// notice. It is only a notice, because a workflow may have that many steps.
+const noticedLoop = 8
+
+// frequentRuns is the number of a key's runs in a minute that is worth a notice.
+// Neither polling once a second nor retries with a backoff reach it.
+const frequentRuns = 120
+
+// repeatingKeys returns the notices about keys that run again and again.
+func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
+	code := "looping"
+	if r.hasForeignQueue { // it is not known who has changed the object during a run
+		code = "changing"
+	}
+	looping := r.loopingKeys(now)
+	notices := r.describeLoop(code, looping, now)
+
+	// A key whose loop is known needs no second line.
+	v := r.snapshot()
+	frequent := slices.DeleteFunc(slices.Collect(maps.Keys(v.frequent)), func(k watch.Key) bool {
+		return !looping[k].IsZero() || v.ended[k].loop.Rest > 0
+	})
+	if len(frequent) == 0 {
+		return notices
+	}
+
+	k := slices.MaxFunc(frequent, func(a, b watch.Key) int {
+		return cmp.Or(v.frequent[a]-v.frequent[b], b.Compare(a))
+	})
+	return append(notices, dashapi.Attention{
+		Code: "frequent", Key: r.keyID(k), Runs: v.frequent[k], More: len(frequent) - 1,
+	})
+}
+
+// loopingKeys returns since when keys keep triggering themselves without being
+// slowed down. A loop counts as ended when its key has missed a turn.
+func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
+	since := map[watch.Key]time.Time{}
+	for k, last := range r.snapshot().ended {
+		if last.loop.Runs < noticedLoop || last.loop.Rest > 0 {
+			continue
+		}
+		turn := last.Ended.Sub(last.loop.Since) / time.Duration(last.loop.Runs-1)
+		if now.Sub(last.Ended) < 2*turn+settled {
+			since[k] = last.loop.Since
+		}
+	}
+	return since
+}
+
+// slowedKeys returns since when keys are in a loop for which the queue slows
+// them down.
+func (r *recorder) slowedKeys(now time.Time) map[watch.Key]time.Time {
+	since := map[watch.Key]time.Time{}
+	for _, k := range r.snapshot().keys {
+		if r.isLooping(&k, now) {
+			since[k.name] = k.loop.Since
+		}
+	}
+	return since
+}
+
+// describeLoop returns one line for all keys, because one bug makes all objects
+// loop. It names the oldest loop.
+func (r *recorder) describeLoop(
+	code string, since map[watch.Key]time.Time, now time.Time,
+) []dashapi.Attention {
+	if len(since) == 0 {
+		return nil
+	}
+
+	k := slices.MinFunc(slices.Collect(maps.Keys(since)), func(a, b watch.Key) int {
+		return cmp.Or(since[a].Compare(since[b]), a.Compare(b))
+	})
+	l := r.loopDocument(k, since[k], now)
+	return []dashapi.Attention{{
+		Code:  code,
+		Key:   r.keyID(k),
+		More:  len(since) - 1,
+		Field: l.Field,
+		By:    l.By,
+		Runs:  l.Runs,
+		Since: l.Since,
+	}}
+}
+
+// isLooping reports whether the queue slows a key down that has run in the last
+// minute. A key that only waits in a backlog causes no load.
+func (r *recorder) isLooping(k *keyEntry, now time.Time) bool {
+	return k.loop != nil && r.copyHistory(k.name).runsPerMinute(now) > 0
+}
+
+// loopDocument describes the loop of a key.
+func (r *recorder) loopDocument(k watch.Key, since, now time.Time) *dashapi.Loop {
+	history := r.copyHistory(k)
+	l := &dashapi.Loop{Runs: history.runsPerMinute(now), Since: since}
+	for _, run := range slices.Backward(history.consecutiveRuns()) {
+		for _, c := range run.changes {
+			if change := r.causeDocument(c); len(change.Diff) > 0 {
+				l.Field = change.Diff[0].Path
+				l.By = change.By
+				return l
+			}
+		}
+	}
+	return l
+}

@@ -1,0 +1,185 @@
+package dash
+
+import (
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/telemetry"
+)
+
+const (
+	recentWindow = time.Minute
+	// keptNames bounds the names in a period. When there are twice as many,
+	// only the keptNames largest amounts stay.
+	keptNames = 100
+)
+
+// sums are amounts by name.
+type sums struct {
+	byName map[string]float64
+	others float64 // of names that were dropped
+}
+
+// largestFirst returns the names by their amounts.
+func (s *sums) largestFirst() []string {
+	return slices.SortedFunc(maps.Keys(s.byName), func(a, b string) int {
+		return cmp.Or(cmp.Compare(s.byName[b], s.byName[a]), cmp.Compare(a, b))
+	})
+}
+
+// keepLargest moves all but the n largest amounts to others.
+func (s *sums) keepLargest(n int) {
+	names := s.largestFirst()
+	for _, name := range names[min(n, len(names)):] {
+		s.others += s.byName[name]
+		delete(s.byName, name)
+	}
+}
+
+// recentSums has the sums of the last 50 to 60 seconds. Its memory is bounded:
+// among many names, the small amounts count as others. The zero value is ready
+// to use. It is safe for concurrent use.
+type recentSums struct {
+	mu      sync.Mutex
+	periods []period // the oldest first
+}
+
+// period has the sums of one step.
+type period struct {
+	start time.Time
+	sums
+}
+
+func (r *recentSums) add(now time.Time, name string, amount float64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if len(r.periods) == 0 || now.Sub(r.periods[len(r.periods)-1].start) >= step {
+		r.dropOldPeriods(now)
+		r.periods = append(r.periods, period{now, sums{byName: map[string]float64{}}})
+	}
+
+	p := &r.periods[len(r.periods)-1]
+	p.byName[name] += amount
+	if len(p.byName) >= 2*keptNames {
+		p.keepLargest(keptNames)
+	}
+}
+
+func (r *recentSums) dropOldPeriods(now time.Time) {
+	r.periods = slices.DeleteFunc(r.periods, func(p period) bool {
+		return now.Sub(p.start) >= recentWindow
+	})
+}
+
+func (r *recentSums) total(now time.Time) sums {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.dropOldPeriods(now)
+	total := sums{byName: map[string]float64{}}
+	for _, p := range r.periods {
+		total.others += p.others
+		for name, amount := range p.byName {
+			total.byName[name] += amount
+		}
+	}
+	return total
+}
+
+// recentCount counts the events of the last 55 to 60 seconds. Unlike recentSums,
+// it is small enough for each key to have one.
+type recentCount struct {
+	newest  time.Time // the start of periods[0]
+	periods [recentWindow / countPeriod]int32
+}
+
+const countPeriod = 5 * time.Second
+
+func (c *recentCount) add(now time.Time) {
+	if passed := c.periodsUntil(now); passed > 0 {
+		copy(c.periods[passed:], c.periods[:])
+		clear(c.periods[:passed])
+		c.newest = now.Truncate(countPeriod)
+	}
+	c.periods[0]++
+}
+
+func (c *recentCount) total(now time.Time) (sum int) {
+	for _, n := range c.periods[:len(c.periods)-c.periodsUntil(now)] {
+		sum += int(n)
+	}
+	return sum
+}
+
+func (c *recentCount) periodsUntil(now time.Time) int {
+	return int(min(max(now.Sub(c.newest), 0), recentWindow) / countPeriod)
+}
+
+// exactChanges controls the sampling of changes, whose writers can only be
+// found by decoding them. In each step, the first 50 changes are all decoded.
+// Of the next 50, one in two is decoded and counts twice, then one in three,
+// and so on. So 100,000 changes in a step cost about 400 decodings.
+const exactChanges = 50
+
+// writerCounts counts recent changes by their field manager. The zero value is
+// ready to use. It is safe for concurrent use.
+type writerCounts struct {
+	changes recentSums
+
+	mu          sync.Mutex
+	stepStart   time.Time
+	seen        int       // changes since stepStart
+	lastSampled time.Time // when a change was last left to chance
+}
+
+func (w *writerCounts) count(change telemetry.Cause) {
+	now := time.Now()
+	if weight := w.nextWeight(now); rand.N(weight) == 0 {
+		w.changes.add(now, writerOf(change), float64(weight*(1+change.Merged)))
+	}
+}
+
+// nextWeight counts a change, and returns n if it is to be decoded with a
+// probability of 1/n.
+func (w *writerCounts) nextWeight(now time.Time) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if now.Sub(w.stepStart) >= step {
+		w.stepStart = now
+		w.seen = 0
+	}
+
+	weight := 1 + w.seen/exactChanges
+	w.seen++
+	if weight > 1 {
+		w.lastSampled = now
+	}
+	return weight
+}
+
+func (w *writerCounts) isSampled(now time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return now.Sub(w.lastSampled) < recentWindow
+}
+
+// writerOf returns the field manager that made a change, or "" if it is not known.
+func writerOf(change telemetry.Cause) string {
+	writers, _ := change.Writers()
+	var fields []dashapi.FieldChange
+	needsFields := len(writers) > 1 || isPod(change.Kind)
+	if needsFields && change.Old != nil && change.New != nil {
+		fields = diffVersions(change.Kind, change.Old, change.New)
+	}
+
+	// Copy the name, so that it does not keep the object in memory.
+	return strings.Clone(authorOf(change.Kind, writers, fields))
+}

@@ -1,0 +1,160 @@
+package dash
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/election"
+)
+
+const (
+	// noWorker is the state of a controller, and the code of a problem, if no
+	// process is known to work.
+	noWorker = "no-worker"
+	// takingOver replaces noWorker for as long as a failover may take.
+	takingOver    = "taking-over"
+	leaseUnusable = "lease-unusable"
+	// standby is the state while another process works, or while the election
+	// is not Hark's and this process has not won it.
+	standby = "standby"
+	// failoverLimit is how long a failover may take before it is a problem. The
+	// new holder may have to list again.
+	failoverLimit = 2 * time.Minute
+	maxMoves      = 5
+)
+
+// addReplicas adds the Leases to the document of a controller. It sets the
+// State if this process works with none of them.
+func addReplicas(c *dashapi.Controller, s election.Status, now time.Time) {
+	c.Identity = s.Identity
+	working := len(s.Leases) == 0
+	for _, l := range s.Leases {
+		c.Leases = append(c.Leases, dashapi.Lease{
+			Lease:   l.Lease,
+			Holder:  l.Holder,
+			Since:   l.Since,
+			Working: l.Working,
+			Vacant:  l.Vacant,
+			Changed: l.Changed,
+			Reason:  l.Reason,
+			Message: l.Message,
+		})
+		working = working || l.Working
+		if !l.Working && !l.Vacant && !slices.Contains(c.Others, l.Holder) {
+			c.Others = append(c.Others, l.Holder)
+		}
+	}
+
+	switch {
+	case working || c.State != "":
+	case len(c.Others) > 0:
+		c.State = standby
+	default:
+		c.State = leaseCode(c.Leases[0], now)
+	}
+}
+
+// leaseCode returns the code of the problem or notice that a Lease has, or "".
+// The Reason is that of this process, so it says nothing about another one that
+// holds the Lease.
+func leaseCode(l dashapi.Lease, now time.Time) string {
+	hasFailed := l.Reason == election.ReasonForbidden ||
+		l.Reason == election.ReasonRequestFailed || l.Reason == election.ReasonNotRenewed
+	switch {
+	case l.Working:
+		return ""
+	case l.Vacant && (hasFailed || now.Sub(l.Changed) >= failoverLimit):
+		return noWorker
+	case l.Vacant:
+		return takingOver
+	case l.Reason == election.ReasonForbidden:
+		return leaseUnusable
+	}
+	return ""
+}
+
+// leaseFindings returns one problem or notice for each reason that the Leases
+// report. It leaves out Leases that only wait for caches, if those are reported
+// already.
+func leaseFindings(
+	controllers []dashapi.Controller, hasFailingInformer bool, now time.Time,
+) (list []dashapi.Attention) {
+	for _, c := range controllers {
+		for _, l := range c.Leases {
+			code := leaseCode(l, now)
+			waitsForCaches := l.Reason == election.ReasonNotSynced ||
+				l.Reason == election.ReasonNotStarted || l.Reason == election.ReasonCatchingUp
+			followsFromCaches := waitsForCaches && (c.State == notStarted || hasFailingInformer)
+			if code == "" || c.State == stopped || followsFromCaches {
+				continue
+			}
+
+			i := slices.IndexFunc(list, func(a dashapi.Attention) bool {
+				return a.Code == code && a.Reason == l.Reason
+			})
+			if i < 0 {
+				i = len(list)
+				list = append(list, dashapi.Attention{
+					Code:   code,
+					Reason: l.Reason,
+					Error:  l.Message,
+				})
+			}
+
+			isOldest := list[i].Since.IsZero() || l.Changed.Before(list[i].Since)
+			// If the Lease has a leader, Changed does not say when the requests
+			// began to fail.
+			if l.Vacant && isOldest {
+				list[i].Since = l.Changed
+			}
+			list[i].Controllers = appendNew(list[i].Controllers, c.Name)
+			list[i].Leases = appendNew(list[i].Leases, l.Lease)
+		}
+	}
+	return list
+}
+
+// appendNew appends the names that a list lacks.
+func appendNew(list []string, names ...string) []string {
+	for _, name := range names {
+		if !slices.Contains(list, name) {
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+// lastMoves returns dashapi.Status.Moves. Controllers may share their Leases.
+func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
+	for _, r := range controllers {
+		for _, m := range slices.Backward(r.snapshot().moves) {
+			move := dashapi.Move{
+				Time:   m.Time,
+				Lease:  m.Lease,
+				From:   m.From,
+				To:     m.To,
+				Reason: string(m.Reason),
+			}
+			if !slices.Contains(moves, move) {
+				moves = append(moves, move)
+			}
+		}
+	}
+
+	slices.SortStableFunc(moves, func(a, b dashapi.Move) int { return b.Time.Compare(a.Time) })
+	return trimMoves(moves)
+}
+
+// trimMoves shortens a list that has the newest move first. It first drops the
+// oldest of those that only create or balance shards: many of them follow a
+// failover, and would hide it.
+func trimMoves(moves []dashapi.Move) []dashapi.Move {
+	for i := len(moves) - 1; i >= 0 && len(moves) > maxMoves; i-- {
+		isFirstHolder := moves[i].Reason == string(election.MoveCreated) && moves[i].From == ""
+		if isFirstHolder || moves[i].Reason == string(election.MoveBalanced) {
+			moves = slices.Delete(moves, i, i+1)
+		}
+	}
+	return moves[:min(len(moves), maxMoves)]
+}

@@ -1,0 +1,42 @@
+package election_test
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/kube"
+)
+
+// A process works only while it holds the Lease.
+func Example() {
+	server, err := harktest.New(harktest.Options{}) // for a real cluster, see kube.LoadConfig
+	if err != nil {
+		panic(err)
+	}
+	defer server.Close()
+	client, err := kube.New(server.Config(), kube.Options{})
+	if err != nil {
+		panic(err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+
+	elector, err := election.New(client, election.Options{Namespace: "default", Name: "example", Identity: "pod-1"})
+	if err != nil {
+		panic(err)
+	}
+	err = elector.Lead(ctx, func(ctx context.Context, _ int) {
+		fmt.Println("leading")
+		stop() // ends the example
+		<-ctx.Done()
+		fmt.Println("handing over")
+	})
+	if err != nil {
+		panic(err)
+	}
+	// Output:
+	// leading
+	// handing over
+}

@@ -1,0 +1,196 @@
+package election
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/kube"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/internal/election/lease"
+	"github.com/gocampus/hark/internal/informer"
+)
+
+var leaseKind = kube.Kind{
+	GVR:        coordinationv1.SchemeGroupVersion.WithResource("leases"),
+	GVK:        coordinationv1.SchemeGroupVersion.WithKind("Lease"),
+	Singular:   "lease",
+	Namespaced: true, Protobuf: true, Watchable: true,
+}
+
+// Annotations of a Lease.
+const (
+	// wantedBy is the identity of a process that asks the holder for the Lease.
+	wantedBy = "hark.gocampus.github.io/wanted-by"
+
+	// layout says how the keys are divided. Only the first Lease has it.
+	layout = "hark.gocampus.github.io/shards"
+
+	// holderState is a lease.State and the renewTime that it belongs to.
+	// client-go keeps annotations when it takes a Lease, but changes that time.
+	holderState = "hark.gocampus.github.io/holder-state"
+)
+
+// leaseClient reads, writes and watches Leases of one namespace.
+type leaseClient struct {
+	namespace string
+	client    *kube.Client
+	rest      rest.Interface
+}
+
+// newLeaseClient returns a client that uses the transport of client, without its
+// rate limit.
+func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error) {
+	config := client.Config()
+	config.QPS = -1
+	config.RateLimiter = nil
+
+	// Warnings would be logged, and a blocked log must not delay a renewal.
+	config.WarningHandlerWithContext = rest.NoWarnings{}
+
+	config.APIPath = "/apis"
+	config.GroupVersion = &coordinationv1.SchemeGroupVersion
+	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
+
+	requests, err := rest.RESTClientForConfigAndClient(config, client.HTTP())
+	if err != nil {
+		return nil, fmt.Errorf("replicas: connection for leases: %w", err)
+	}
+	return &leaseClient{namespace: namespace, client: client, rest: requests}, nil
+}
+
+// newInformer returns an informer for one Lease.
+func (c *leaseClient) newInformer(name string) *informer.Informer {
+	source := listwatch.NewUnlimited(c.client, leaseKind, listwatch.Options{
+		Namespace:     c.namespace,
+		FieldSelector: "metadata.name=" + name,
+	})
+
+	// Without streaming, each attempt costs only one request if RBAC forbids it.
+	options := reflector.Options{NoStreaming: true}
+	return informer.New(source, informer.Options{Reflector: options})
+}
+
+// do sends a request for a Lease. It returns the resulting Lease, or nil if the
+// Lease does not exist. A write sends a copy of newest with the values of the
+// request's record.
+func (c *leaseClient) do(
+	ctx context.Context, name string, request lease.Request, newest *coordinationv1.Lease,
+) (*coordinationv1.Lease, error) {
+	if request.Action == lease.Read {
+		answer := &coordinationv1.Lease{}
+		err := c.send(ctx, c.rest.Get().Name(name), answer)
+		if apierrors.IsNotFound(err) {
+			return nil, nil
+		}
+		return answer, err
+	}
+
+	// The copy keeps the fields of other clients. It also has the
+	// resourceVersion, so the server refuses the write if the Lease has changed.
+	object := newest.DeepCopy()
+	call := c.rest.Put().Name(name)
+	if request.Record.Missing || newest == nil {
+		object = &coordinationv1.Lease{
+			ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: name},
+		}
+		call = c.rest.Post()
+	}
+	setAnnotation(object, wantedBy, request.Record.Wanted)
+	setAnnotation(object, layout, request.Record.Layout)
+
+	// A process that only asks for the Lease leaves the holder's fields alone.
+	if request.Action != lease.Ask {
+		setRecord(&object.Spec, request.Record)
+		delete(object.Annotations, holderState)
+		if state := request.Record.State; state != "" {
+			setAnnotation(object, holderState, string(state)+stateSuffix(request.Record))
+		}
+	}
+
+	answer := &coordinationv1.Lease{}
+	return answer, c.send(ctx, call.Body(object), answer)
+}
+
+// stateSuffix returns the end of the annotation holderState, which ties the
+// state to one renewal.
+func stateSuffix(r lease.Record) string {
+	return " at " + r.Renewed.UTC().Format(metav1.RFC3339Micro)
+}
+
+// setAnnotation sets an annotation, or removes it if value is empty.
+func setAnnotation(object *coordinationv1.Lease, name, value string) {
+	if value == "" {
+		delete(object.Annotations, name)
+		return
+	}
+	metav1.SetMetaDataAnnotation(&object.ObjectMeta, name, value)
+}
+
+// send sends a request once. The machine decides when to repeat it.
+func (c *leaseClient) send(
+	ctx context.Context, r *rest.Request, answer *coordinationv1.Lease,
+) error {
+	return r.Namespace(c.namespace).Resource(leaseKind.GVR.Resource).MaxRetries(0).Do(ctx).Into(answer)
+}
+
+// isGone reports whether a write was refused because the Lease does not exist
+// any more.
+func isGone(err error) bool { return apierrors.ReasonForError(err) == metav1.StatusReasonNotFound }
+
+// recordOf returns the content of a Lease. nil means that the Lease does not exist.
+func recordOf(object *coordinationv1.Lease) lease.Record {
+	if object == nil {
+		return lease.Record{Missing: true}
+	}
+
+	version, _ := strconv.ParseUint(object.ResourceVersion, 10, 64) // the API promises a number
+	r := lease.Record{
+		Version: version,
+		Wanted:  object.Annotations[wantedBy],
+		Layout:  object.Annotations[layout],
+	}
+
+	spec := object.Spec
+	if spec.HolderIdentity != nil {
+		r.Holder = *spec.HolderIdentity
+	}
+	if spec.LeaseDurationSeconds != nil {
+		r.Duration = time.Duration(*spec.LeaseDurationSeconds) * time.Second
+	}
+	if spec.AcquireTime != nil {
+		r.Acquired = spec.AcquireTime.Time
+	}
+	if spec.RenewTime != nil {
+		r.Renewed = spec.RenewTime.Time
+	}
+	if spec.LeaseTransitions != nil {
+		r.Transitions = *spec.LeaseTransitions
+	}
+
+	// A state that was written for another renewal no longer applies.
+	if state, ok := strings.CutSuffix(object.Annotations[holderState], stateSuffix(r)); ok {
+		r.State = lease.State(state)
+	}
+	return r
+}
+
+// setRecord sets the fields that a record has, as client-go's leader election does.
+func setRecord(spec *coordinationv1.LeaseSpec, r lease.Record) {
+	seconds := int32(r.Duration / time.Second)
+	spec.HolderIdentity = &r.Holder
+	spec.LeaseDurationSeconds = &seconds
+	spec.LeaseTransitions = &r.Transitions
+	spec.AcquireTime = &metav1.MicroTime{Time: r.Acquired}
+	spec.RenewTime = &metav1.MicroTime{Time: r.Renewed}
+}

@@ -1,0 +1,150 @@
+package election
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/election/membership"
+)
+
+// member implements membership.Member.
+type member struct {
+	elector *Elector
+	lead    func(context.Context, *membership.Term)
+
+	// leads counts the running calls of lead. It grows only under Elector.mu,
+	// and only before Leave.
+	leads sync.WaitGroup
+
+	// Elector.mu guards these fields.
+
+	problem error // nil while the member is ready
+
+	// newcomer is set if the member has joined while the process held a Lease,
+	// until it is ready for the first time. The problem of a newcomer does not
+	// make the process unready.
+	newcomer bool
+
+	// terms has the last term of each shard that the member got, or nil.
+	terms []*memberTerm
+}
+
+var (
+	errStarting = errors.New("a controller waits for the first list of a kind")
+	errNoMember = errors.New("no controller or other member is running")
+)
+
+// Join adds a member, which is not ready at first. Unstable: it is for Hark's
+// controller; other programs use Lead.
+//
+// lead is called for each term, in a goroutine of its own. A member gets the
+// terms of the Leases that the process holds as soon as it is ready. The context
+// ends with the cause ErrLeaseLost when the right to work ends. In a hand-over
+// the Lease is renewed until the lead calls of all members have returned. The
+// next term of a shard also waits for them.
+func (e *Elector) Join(lead func(context.Context, *membership.Term)) membership.Member {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	m := &member{
+		elector: e,
+		lead:    lead,
+		problem: errStarting,
+		terms:   make([]*memberTerm, len(e.shards)),
+	}
+	holdsLease := slices.ContainsFunc(e.shards, func(s *shard) bool {
+		return s.machine.IsRecordedHolder()
+	})
+	m.newcomer = holdsLease && !e.stopping
+
+	e.members = append(e.members, m)
+	e.updateReadiness()
+	return m
+}
+
+// Leave implements membership.Member.
+func (m *member) Leave() {
+	e := m.elector
+	e.mu.Lock()
+	e.members = slices.DeleteFunc(e.members, func(other *member) bool { return other == m })
+	for _, t := range m.terms {
+		if t != nil && t.shard.term == t.shared {
+			t.end()
+		}
+	}
+
+	// This comes first, so that a process that is stopping does not mark its
+	// Leases as not ready for want of members.
+	e.stopIfUnused()
+	e.updateReadiness()
+	e.mu.Unlock()
+
+	// Wait without the lock, which each lead call takes when it ends.
+	m.leads.Wait()
+}
+
+// SetReady implements membership.Member.
+func (m *member) SetReady(problem error) {
+	e := m.elector
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	changed := (problem == nil) != (m.problem == nil)
+	m.problem = problem
+	if problem == nil {
+		m.newcomer = false
+	}
+
+	if changed {
+		e.updateReadiness()
+	}
+}
+
+// hasReadyMember reports whether this process could do some work. The caller
+// holds mu.
+func (e *Elector) hasReadyMember() bool {
+	return slices.ContainsFunc(e.members, func(m *member) bool { return m.problem == nil })
+}
+
+// notReadyReason returns why this process is not ready, or nil. The caller holds
+// mu.
+func (e *Elector) notReadyReason() error {
+	if len(e.members) == 0 {
+		return errNoMember
+	}
+
+	// If no member is ready, even the problem of a newcomer counts.
+	if !e.hasReadyMember() {
+		return e.members[0].problem
+	}
+
+	for _, m := range e.members {
+		if m.problem != nil && !m.newcomer {
+			return m.problem
+		}
+	}
+	return nil
+}
+
+// updateReadiness passes the readiness of the members to the shards, and gives
+// the running terms to the members that have become ready. The caller holds mu.
+func (e *Elector) updateReadiness() {
+	if e.stopping {
+		return
+	}
+
+	now := time.Now()
+	ready := e.notReadyReason() == nil
+	partlyReady := e.hasReadyMember()
+	for _, s := range e.shards {
+		s.machine.SetReady(ready)
+		s.machine.SetPartlyReady(partlyReady)
+		s.updateTerm(now)
+		s.shareTerm(now)
+		s.wakeUp()
+	}
+	e.balance(now)
+}

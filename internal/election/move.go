@@ -1,0 +1,204 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/election/lease"
+)
+
+// Move records a failover: a Lease has got a new holder, or this process has it
+// again after a loss.
+type Move struct {
+	// Time is when the new holder took the Lease, even if this process has seen
+	// that later. It comes from the holder's clock, but is neither in the future
+	// nor before the last time at which the Lease is known to have been
+	// unchanged. If the holder needed several attempts while this process was
+	// cut off, it is the time of an attempt that has failed, at most
+	// Options.LeaseDuration earlier.
+	Time  time.Time
+	Lease string
+
+	// From is the former holder. It is "" if there was none, or if it had
+	// released the Lease before this process started.
+	From, To string
+	Reason   MoveReason
+}
+
+// MoveReason says why a Lease has moved.
+type MoveReason string
+
+// The reasons. Only MoveExpired and MoveResumed follow a failure of the holder
+// or of its connection.
+const (
+	// MoveCreated means that the Lease is new.
+	MoveCreated MoveReason = "Created"
+
+	// MoveReleased means that the holder has stopped, as in a rollout.
+	MoveReleased MoveReason = "Released"
+
+	// MoveNotReady means that the holder's caches were not synced, and those of
+	// the other process were.
+	MoveNotReady MoveReason = "NotReady"
+
+	// MoveBalanced means that the Lease has moved to share the shards evenly.
+	MoveBalanced MoveReason = "Balanced"
+
+	// MoveExpired means that the holder has neither renewed nor released it.
+	MoveExpired MoveReason = "Expired"
+
+	// MoveResumed means that this process could not renew the Lease in time, and
+	// has it again.
+	MoveResumed MoveReason = "Resumed"
+
+	// MoveUnknown means that this process has missed what happened, or that
+	// somebody has edited the Lease.
+	MoveUnknown MoveReason = "Unknown"
+)
+
+// Message returns the reason in words.
+func (r MoveReason) Message() string {
+	return map[MoveReason]string{
+		MoveCreated:  "the lease is new",
+		MoveReleased: "the holder has stopped and released it",
+		MoveNotReady: "the caches of the holder were not synced, so it has handed it over",
+		MoveBalanced: "the holder has handed it over, to share the shards evenly",
+		MoveExpired:  "the holder has not renewed it in time",
+		MoveResumed:  "this process had lost it, and has renewed it",
+		MoveUnknown:  "this process has not seen why",
+	}[r]
+}
+
+// holderHistory is what a process remembers about the holders of a Lease, to
+// explain its next move.
+type holderHistory struct {
+	record lease.Record // the newest one that noteMove has seen
+	holder string       // the last one that was named
+	since  time.Time    // when that holder took the Lease
+
+	// answered is shard.answered at the last call of noteMove. Any record that
+	// follows was written after it.
+	answered time.Time
+
+	// gaveWay is set while another process asks for the Lease, if the holder has
+	// been NotReady during that time.
+	gaveWay bool
+
+	// release is why the Lease was last released.
+	release MoveReason
+}
+
+// noteMove compares the newest record with the one before. If the holder has
+// changed, it records the move and returns it. Otherwise it returns nil. The
+// caller holds mu.
+func (s *shard) noteMove(now time.Time) *Move {
+	h := &s.history
+	next := s.machine.Record()
+	old := h.record
+	answered := h.answered
+	h.answered = s.answered
+	if next == old {
+		return nil
+	}
+
+	// A hand-over takes two records: the release, and then the new holder. Only
+	// the first shows the reason, so remember it for the second.
+	h.record = next
+	wasNotReady := next.State == lease.NotReady || old.State == lease.NotReady
+	h.gaveWay = next.Wanted != "" && (h.gaveWay || wasNotReady)
+	if next.Released() && !old.Released() {
+		h.release = s.releaseReason(next)
+	}
+
+	isSame := next.Holder == old.Holder && next.Acquired.Equal(old.Acquired)
+	if next.Missing || next.Holder == "" || isSame {
+		return nil
+	}
+
+	move := Move{
+		Time:   moveTime(old, next, answered, now),
+		Lease:  s.String(),
+		From:   h.holder,
+		To:     next.Holder,
+		Reason: s.moveReason(old, next),
+	}
+	h.holder = next.Holder
+	if isFirstSight := old == (lease.Record{}); isFirstSight {
+		// The holder was there before this process looked, which is no move.
+		h.since = next.Acquired
+		return nil
+	}
+
+	h.since = move.Time
+	s.addMove(move)
+	return &move
+}
+
+// moveTime returns when the holder of next took the Lease. The clocks of other
+// processes may be wrong, so it keeps the result between the last sign of the
+// old record and now. The arrival of a watch event is no such sign: a watch that
+// resumes delivers old events.
+func moveTime(old, next lease.Record, answered, now time.Time) time.Time {
+	// A new holder without a new Acquired is the result of an edit. The
+	// exception is after a release, which sets Acquired too, perhaps to the same
+	// time.
+	followsRelease := old.Holder == "" && !next.Renewed.Equal(old.Renewed)
+	isEdited := next.Acquired.IsZero() || next.Acquired.Equal(old.Acquired) && !followsRelease
+	if isEdited {
+		return now
+	}
+
+	notBefore := []time.Time{next.Acquired, old.Renewed, answered}
+	return earliest(slices.MaxFunc(notBefore, time.Time.Compare), now)
+}
+
+// addMove keeps the last moves: enough for a failover of all shards, and the
+// balancing that follows. The caller holds mu.
+func (e *Elector) addMove(move Move) {
+	maxMoves := max(20, 2*len(e.shards))
+	e.moves = append(e.moves[max(0, len(e.moves)+1-maxMoves):], move)
+}
+
+// releaseReason infers from a record why its holder gave the Lease up.
+func (s *shard) releaseReason(released lease.Record) MoveReason {
+	isSharded := len(s.shards) > 1
+	switch {
+	case isSharded && released.State == lease.NotReady:
+		// A holder that is not ready gives up all shards when it is asked for one.
+		return MoveNotReady
+	case released.Wanted == "":
+		return MoveReleased
+	case s.history.gaveWay, !isSharded:
+		// A single Lease is asked for only if its holder is not ready.
+		return MoveNotReady
+	}
+	return MoveBalanced
+}
+
+// moveReason explains the step from one record to another, which has a new holder.
+func (s *shard) moveReason(old, next lease.Record) MoveReason {
+	// If this process is the new holder, old is the very record that it has
+	// replaced. Otherwise it may have missed a release in between, unless the
+	// times fit an expiry.
+	idle := next.Acquired.Sub(old.Renewed)
+	fitsExpiry := idle > old.Duration-time.Second &&
+		idle < old.Duration+unreadyDelay+s.times.Retry
+	wasOwn := old.Holder == s.options.Identity
+
+	switch {
+	case old.Missing:
+		return MoveCreated
+	case old.Released():
+		return s.history.release
+	case old.Holder == "":
+		return MoveUnknown
+	case s.machine.IsRecordedHolder(), fitsExpiry:
+		return MoveExpired
+	case idle >= 0 && idle < old.Duration:
+		// The Lease cannot have expired, so this process has missed its release.
+		return s.releaseReason(old)
+	case wasOwn && idle >= old.Duration:
+		return MoveExpired
+	}
+	return MoveUnknown
+}

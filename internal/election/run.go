@@ -1,0 +1,171 @@
+package election
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/election/lease"
+	"github.com/gocampus/hark/internal/logs"
+)
+
+// election is the work of an Elector for calls of Run that overlap. It lasts
+// until the Leases are released.
+type election struct {
+	// users has the Done channel of each call of Run that takes part. Elector.mu
+	// guards it.
+	users []<-chan struct{}
+	done  chan struct{} // closed when all goroutines of the election have ended
+	err   error         // set before done is closed
+}
+
+// Run acquires and renews Leases for the controllers of the Elector until ctx
+// ends. It may be called at any time, and by several goroutines. The Elector
+// works until the contexts of all calls have ended.
+//
+// The last call to end releases each Lease when the reconciles of its shard have
+// ended. It returns an error if a Lease could not be released. Other processes
+// must then wait until the Lease expires. The other calls return nil when their
+// contexts end. A call that begins while the Leases are being released waits for
+// that, and then starts the election again.
+//
+// hark.Manager calls it for hark.ManagerOptions.Replicas.
+func (e *Elector) Run(ctx context.Context) error {
+	// An election that is stopping cannot be joined. Wait for its end, and try
+	// again.
+	current, added := e.addUser(ctx)
+	for !added {
+		select {
+		case <-current.done:
+		case <-ctx.Done():
+			return nil
+		}
+		current, added = e.addUser(ctx)
+	}
+
+	<-ctx.Done()
+	if last := e.removeUser(ctx, current); !last {
+		return nil
+	}
+
+	// The last call waits until the Leases are released.
+	<-current.done
+	return current.err
+}
+
+// addUser adds a call of Run to the election, which it starts if there is none.
+// It adds nothing to an election that is stopping.
+func (e *Elector) addUser(ctx context.Context) (current *election, added bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	switch {
+	case e.election == nil, chans.IsClosed(e.election.done):
+		// The election outlives this call's context: other calls may join it,
+		// and the Leases are released after all contexts have ended.
+		e.startElection(context.WithoutCancel(ctx))
+	case e.stopping:
+		return e.election, false
+	}
+
+	e.election.users = append(e.election.users, ctx.Done())
+	return e.election, true
+}
+
+// removeUser removes a call of Run whose context has ended. It returns true if
+// that was the last one.
+func (e *Elector) removeUser(ctx context.Context, from *election) (last bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	at := slices.Index(from.users, ctx.Done())
+	from.users = slices.Delete(from.users, at, at+1)
+	e.stopIfUnused()
+	return len(from.users) == 0
+}
+
+// stopIfUnused begins the hand-over of all shards if the contexts of all users
+// have ended. The caller holds mu.
+func (e *Elector) stopIfUnused() {
+	if e.election == nil || e.stopping {
+		return
+	}
+	for _, user := range e.election.users {
+		if !chans.IsClosed(user) {
+			return
+		}
+	}
+
+	e.stopping = true
+	for _, s := range e.shards {
+		// A release with the mark NotReady would tell the others a wrong reason.
+		s.machine.SetReady(true)
+		s.machine.Drain()
+		s.updateTerm(time.Now())
+		s.wakeUp()
+	}
+}
+
+// startElection starts an election from scratch: like a new process, it knows
+// nothing of the Leases. The caller holds mu.
+func (e *Elector) startElection(ctx context.Context) {
+	started := &election{done: make(chan struct{})}
+	e.election = started
+	e.stopping = false
+	e.active = len(e.shards)
+	e.logs = make(chan slog.Record, maxWaitingLogs)
+	for _, s := range e.shards {
+		s.reset()
+	}
+	e.updateReadiness()
+
+	stopLogging := e.startLogging(logs.Adapt(cmp.Or(e.options.Logger, logs.FromContext(ctx))))
+	go func() {
+		started.err = e.runShards(ctx)
+		e.client.client.CloseIdle()
+		stopLogging()
+		close(started.done)
+	}()
+}
+
+// runShards runs all shards until they have stopped. ctx must not end, because
+// the Leases are renewed during the hand-over, and then released.
+func (e *Elector) runShards(ctx context.Context) error {
+	// When all shards have stopped, cancel the watches and the remaining
+	// requests, and then wait for them.
+	ctx, cancelRequests := context.WithCancel(ctx)
+	var requests, running sync.WaitGroup
+	defer requests.Wait()
+	defer cancelRequests()
+
+	errs := make([]error, len(e.shards))
+	for i, s := range e.shards {
+		send := func(request lease.Request, base *coordinationv1.Lease) {
+			requests.Go(func() { s.sendRequest(ctx, request, base) })
+		}
+		requests.Go(func() { s.watchLease(ctx) })
+		running.Go(func() {
+			errs[i] = s.run(send)
+			e.markShardEnded()
+		})
+	}
+
+	running.Wait()
+	return errors.Join(errs...)
+}
+
+// markShardEnded counts a shard whose run has returned. It wakes the first
+// shard, which waits for all others.
+func (e *Elector) markShardEnded() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.active--
+	e.shards[0].wakeUp()
+}

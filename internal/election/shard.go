@@ -1,0 +1,355 @@
+package election
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"math/bits"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/gocampus/hark/internal/election/lease"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/watch"
+)
+
+// shard is a part of the keys, with its Lease.
+type shard struct {
+	*Elector
+	index int
+	name  string
+
+	// wake makes run ask the machine for its next request.
+	wake chan struct{}
+
+	// The fields below are guarded by Elector.mu.
+
+	machine lease.Machine
+
+	// object is the Lease of the machine's newest record, or nil before the
+	// first one. A write sends a changed copy, so the fields of other clients
+	// are kept.
+	object *coordinationv1.Lease
+
+	// term is set while this process may work on the shard. Only updateTerm and
+	// reset change it.
+	term *sharedTerm
+
+	// previous is the last term that has ended, or nil.
+	previous *sharedTerm
+
+	// unfinished counts the calls of Term.LetExpire whose work still runs. It
+	// outlasts an election.
+	unfinished int
+
+	// answered is when the last successful request was sent. The failure of an
+	// earlier read is ignored.
+	answered time.Time
+
+	// err is the failure of the last request that counts. Each success clears it.
+	err error
+
+	// lastStatus is what Status returns. updateTerm keeps it current.
+	lastStatus LeaseStatus
+	history    holderHistory
+
+	// logged is the last failure in the log. It is "" once the status has no
+	// Reason.
+	logged string
+
+	// loggedOffer is set while this process leads with caches that are not
+	// synced, once the log has said so.
+	loggedOffer bool
+}
+
+// newShard returns the shard with an index.
+func newShard(e *Elector, index int) *shard {
+	s := &shard{Elector: e, index: index, name: e.options.Name, wake: make(chan struct{}, 1)}
+	if index > 0 {
+		s.name = fmt.Sprintf("%s-%d", s.name, index)
+	}
+	s.reset()
+	return s
+}
+
+// reset forgets the Lease. No request and no lead call may be running. Only the
+// first Lease has the layout.
+func (s *shard) reset() {
+	layout := ""
+	if s.index == 0 {
+		layout = s.options.shardLayout()
+	}
+	s.machine = lease.New(s.options.Identity, layout, s.times)
+
+	if s.term != nil {
+		// The last election has ended without releasing the Lease.
+		s.term.cancel(ErrLeaseLost)
+	}
+
+	s.term = nil
+	s.previous = nil
+	s.object = nil
+	s.err = nil
+	s.logged = ""
+	s.history = holderHistory{}
+}
+
+// ShardOf returns the shard of a key, as an index into Status.Leases. It is the
+// same in all processes with the same options. It takes no lock.
+func (e *Elector) ShardOf(k watch.Key) int {
+	if len(e.shards) == 1 {
+		return 0
+	}
+
+	// Hash only the namespace. A cluster-scoped object is hashed like a
+	// namespace of its name, so that a Namespace is in the same shard as its
+	// objects.
+	if e.options.ByNamespace && k.Namespace != "" {
+		k.Name = ""
+	} else if e.options.ByNamespace {
+		k = watch.Key{Namespace: k.Name}
+	}
+
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(k.Namespace + "\x00" + k.Name + "\x00"))
+	h := hash.Sum64()
+
+	// The end of a text changes only the low bits of FNV. These steps of
+	// MurmurHash3 spread them.
+	h = (h ^ h>>33) * 0xff51afd7ed558ccd
+	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
+
+	// The high word of the product scales the hash to the number of shards.
+	i, _ := bits.Mul64(h^h>>33, uint64(len(e.shards)))
+	return int(i)
+}
+
+// String returns namespace and name of the Lease.
+func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
+
+// watchLease watches the Lease and passes its changes to the machine. The watch
+// makes a hand-over quick. If it fails, the machine reads the Lease every
+// RetryPeriod.
+func (s *shard) watchLease(ctx context.Context) {
+	i := s.client.newInformer(s.name)
+	_, err := i.Handle(func(e informer.Event) {
+		object, err := codec.As[coordinationv1.Lease](e.Object())
+		if err != nil {
+			// The requests for the Lease fail too, and they report the reason.
+			return
+		}
+
+		record := recordOf(object)
+		record.Missing = e.New == nil
+		s.updateMachine(func(now time.Time) {
+			s.machine.HandleWatchEvent(now, record)
+			s.setBaseLease(object)
+		})
+	}, informer.HandlerOptions{})
+	if err == nil {
+		_ = i.Run(ctx) // ends only with ctx
+	}
+}
+
+// setBaseLease makes object the base of the next write, provided that the
+// machine has adopted it as its newest record. The caller holds mu.
+func (s *shard) setBaseLease(object *coordinationv1.Lease) {
+	newest := s.machine.Record()
+	if object == nil || newest.Missing {
+		return
+	}
+	if newest.Version == recordOf(object).Version {
+		s.object = object
+	}
+}
+
+// run sends the requests of the machine, until the process stops and the Lease is
+// released.
+func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)) error {
+	timer := time.NewTimer(s.times.Retry) // the loop resets it
+	defer timer.Stop()
+
+	// ended is when the last work of a stopping process ended, or zero. From
+	// then on, only the release is left to do.
+	var ended time.Time
+	for {
+		s.mu.Lock()
+		now := time.Now()
+		s.updateTerm(now)
+
+		// A release would let another process start while stuck work still runs
+		// here. Letting the Lease expire gives this process time to exit.
+		workHasEnded := s.stopping && s.machine.ActiveWork() == 0
+		expires := s.unfinished > 0 && s.machine.IsRecordedHolder()
+		if workHasEnded && expires {
+			s.mu.Unlock()
+			return fmt.Errorf("replicas: the lease %s is not released, because work is still running: others can take it when it expires after %v",
+				s, s.times.Duration)
+		}
+
+		request, next := s.machine.NextRequest(now)
+		s.updateTerm(now) // a Release ends the term
+		if s.term != nil {
+			// The term ends by time alone, so wake up at its deadline.
+			next = earliest(next, s.machine.HoldsUntil(), s.shards[0].machine.LayoutAgreedUntil())
+		}
+
+		// Decide whether the loop is over.
+		if workHasEnded && ended.IsZero() {
+			ended = now
+		}
+		// The other shards may work only while the layout is confirmed, so the
+		// first one keeps reading its Lease until they have ended.
+		othersNeedIt := s.index == 0 && s.active > 1
+		ends := !ended.IsZero() && !othersNeedIt
+
+		// Allow for a slow renewal and then a slow release, or for only two
+		// tries if requests are already failing.
+		giveUp := ended.Add(2 * s.times.Deadline)
+		if s.err != nil {
+			giveUp = ended.Add(2 * s.times.Retry)
+		}
+		finished := s.machine.Drained() || !now.Before(giveUp)
+		base := s.object
+		s.mu.Unlock()
+
+		switch {
+		case ends && finished:
+			return s.checkReleased()
+		case request.Action != lease.None:
+			send(request, base)
+			continue
+		case ends:
+			next = earliest(next, giveUp)
+		}
+
+		if !next.IsZero() {
+			timer.Reset(time.Until(next))
+		}
+		select {
+		case <-s.wake:
+		case <-timer.C:
+		}
+	}
+}
+
+// earliest returns the earliest of the times that are not zero, or else zero.
+func earliest(times ...time.Time) (first time.Time) {
+	for _, t := range times {
+		if t.IsZero() {
+			continue
+		}
+		if first.IsZero() || t.Before(first) {
+			first = t
+		}
+	}
+	return first
+}
+
+// wakeUp lets run ask the machine again.
+func (s *shard) wakeUp() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// checkReleased returns an error if others have to wait for the Lease to expire.
+func (s *shard) checkReleased() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.machine.IsRecordedHolder() {
+		return nil
+	}
+	return fmt.Errorf("replicas: the lease %s could not be released, others can take it when it expires after %v: %w",
+		s, s.times.Duration, cmp.Or(s.err, context.DeadlineExceeded))
+}
+
+// sendRequest sends one request and passes the result to the machine.
+// base is the Lease that a write replaces.
+func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *coordinationv1.Lease) {
+	ctx, cancel := context.WithTimeout(ctx, s.times.Deadline)
+	defer cancel()
+
+	sent := time.Now()
+	object, err := s.client.do(ctx, s.name, request, base)
+
+	s.updateMachine(func(now time.Time) {
+		if err == nil {
+			s.machine.SetLatency(now.Sub(sent))
+			s.machine.HandleResponse(now, request, recordOf(object))
+			s.setBaseLease(object)
+			s.err = nil
+			s.answered = request.Sent
+			return
+		}
+
+		// A conflict is no failure: another write has come first.
+		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+			s.machine.HandleConflict(request)
+			return
+		}
+
+		s.machine.SetLatency(0)
+		awaitedWrite := s.machine.HandleFailure(request)
+
+		// Report the error only if nothing has superseded the request. "Not
+		// found" is harmless for an update, since the Lease can be created
+		// again. For a creation it means that the namespace does not exist.
+		recentRead := request.Action == lease.Read && !request.Sent.Before(s.answered)
+		current := awaitedWrite || recentRead
+		deleted := isGone(err) && !request.Record.Missing
+		harmless := deleted || ctx.Err() == context.Canceled
+		if current && !harmless {
+			s.err = err
+		}
+	})
+}
+
+// updateMachine calls f, which updates the machine. Then it updates the terms
+// and the balance, and wakes run.
+func (s *shard) updateMachine(f func(now time.Time)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	// A term whose deadline has passed must end before f can renew the Lease, or
+	// the interruption would go unnoticed.
+	now := time.Now()
+	s.updateTerm(now)
+	f(now)
+	s.updateTerm(now)
+
+	// The first Lease has the layout, which decides whether the other shards may
+	// work.
+	if s == s.shards[0] {
+		for _, other := range s.shards[1:] {
+			other.updateTerm(now)
+		}
+	}
+
+	s.balance(now)
+	s.wakeUp()
+}
+
+// claim returns the holder of the shard, for balancing. The caller holds mu.
+func (s *shard) claim(now time.Time) lease.Claim {
+	record := s.machine.Record()
+	mine := s.machine.IsRecordedHolder()
+	// If a Lease names this process but is not its own, another client has
+	// written the name.
+	nobodyRenews := record.Holder == s.options.Identity || s.machine.Expired(now)
+
+	c := lease.Claim{Holder: record.Holder, Wanted: record.Wanted}
+	switch {
+	case record.Missing, !mine && nobodyRenews:
+		c.Holder = ""
+	case mine && s.machine.Draining():
+		// Count the Lease for the process that is about to get it.
+		c.Holder = record.Wanted
+	}
+	return c
+}

@@ -1,0 +1,201 @@
+package election
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/election/membership"
+)
+
+// sharedTerm is one uninterrupted right of the process to work on one shard.
+// Elector.mu guards it.
+type sharedTerm struct {
+	ctx      context.Context // of the lead calls
+	cancel   context.CancelCauseFunc
+	acquired time.Time // of the Lease when the term began; it changes with each new holder
+	resumed  bool      // it continues shard.previous
+
+	// handsOver is set once a hand-over has begun. No further member gets the
+	// term after that.
+	handsOver bool
+
+	// transitions is the count of the first Lease when the term was last valid.
+	transitions int32
+}
+
+// memberTerm is the part that one member has in a sharedTerm. It implements
+// membership.Lease.
+type memberTerm struct {
+	shard  *shard
+	shared *sharedTerm
+	ending chan struct{}
+}
+
+// Ending implements membership.Lease.
+func (t *memberTerm) Ending() <-chan struct{} { return t.ending }
+
+// end closes Ending. The caller holds Elector.mu.
+func (t *memberTerm) end() {
+	if !chans.IsClosed(t.ending) {
+		close(t.ending)
+	}
+}
+
+// Valid implements membership.Lease.
+func (t *memberTerm) Valid() bool {
+	s := t.shard
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	// Do not rely on the shard's timer, which may not have fired yet if the
+	// process was paused.
+	if now := time.Now(); s.term == t.shared && !s.mayWork(now) {
+		s.updateTerm(now)
+	}
+	return s.term == t.shared
+}
+
+// LetExpire implements membership.Lease.
+func (t *memberTerm) LetExpire() (finished func()) {
+	s := t.shard
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.unfinished++
+	return sync.OnceFunc(func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.unfinished--
+	})
+}
+
+// mayWork reports whether this process holds the shard's Lease, and agrees with
+// the others on the layout. The caller holds mu.
+func (s *shard) mayWork(now time.Time) bool {
+	return s.machine.HoldsLease(now) && s.shards[0].machine.LayoutAgreed(now)
+}
+
+// mayBeginTerm reports whether a term may begin. The lead calls of the previous
+// one must have returned. A process without a ready member may only continue its
+// previous term.
+func (s *shard) mayBeginTerm(now time.Time) bool {
+	if !s.mayWork(now) {
+		return false
+	}
+	if s.machine.Draining() || s.machine.ActiveWork() > 0 {
+		return false
+	}
+	return s.hasReadyMember() || s.continuesPreviousTerm()
+}
+
+// updateTerm begins, hands over or ends the term, and updates the status. The
+// caller holds mu.
+func (s *shard) updateTerm(now time.Time) {
+	t := s.term
+	switch {
+	case t == nil:
+		if s.mayBeginTerm(now) {
+			s.beginTerm(now)
+		}
+	case !s.mayWork(now):
+		t.cancel(ErrLeaseLost)
+		s.term = nil
+		s.previous = t
+	case s.machine.Draining() && !t.handsOver:
+		// The members are asked to finish. The term stays valid meanwhile.
+		t.handsOver = true
+		for _, m := range s.members {
+			if s.isLastTermOf(t, m) {
+				m.terms[s.index].end()
+			}
+		}
+	}
+
+	if s.term != nil {
+		s.term.transitions = s.shards[0].machine.Record().Transitions
+	}
+
+	if move := s.noteMove(now); move != nil {
+		s.logMove(move)
+	}
+	if status := s.status(now); status != s.lastStatus {
+		s.logStatusChange(status)
+		s.lastStatus = status
+		close(s.changed)
+		s.changed = make(chan struct{})
+	}
+}
+
+// continuesPreviousTerm reports whether no other process can have worked since
+// the previous term.
+func (s *shard) continuesPreviousTerm() bool {
+	t := s.previous
+	if t == nil || t.handsOver {
+		return false
+	}
+	keptLease := t.acquired.Equal(s.machine.Record().Acquired)
+	if !keptLease {
+		return false
+	}
+
+	// A process with another layout does not need this Lease. But a change to
+	// that layout and back takes two new holders of the first Lease.
+	holders := s.shards[0].machine.Record().Transitions - t.transitions
+	return holders == 0 || holders == 1
+}
+
+// beginTerm begins a term, and gives it to the members. The caller holds mu.
+func (s *shard) beginTerm(now time.Time) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	s.term = &sharedTerm{
+		ctx:      ctx,
+		cancel:   cancel,
+		acquired: s.machine.Record().Acquired,
+		resumed:  s.continuesPreviousTerm(),
+	}
+	if s.term.resumed {
+		s.addMove(Move{Time: now, Lease: s.String(), To: s.options.Identity, Reason: MoveResumed})
+	}
+
+	s.shareTerm(now)
+
+	// run must set its timer to the deadline of the new term.
+	s.wakeUp()
+}
+
+// shareTerm calls lead of the ready members that do not have the term yet. A
+// member that is not ready may only continue its previous term. The machine
+// counts each call as active work. The caller holds mu.
+func (s *shard) shareTerm(now time.Time) {
+	shared := s.term
+	if shared == nil {
+		return
+	}
+
+	for _, m := range s.members {
+		resumed := shared.resumed && s.isLastTermOf(s.previous, m)
+		mayLead := m.problem == nil || resumed
+		if !mayLead || s.isLastTermOf(shared, m) {
+			continue
+		}
+		if allowed := s.machine.BeginWork(now); !allowed {
+			// The hand-over has begun.
+			return
+		}
+
+		t := &memberTerm{shard: s, shared: shared, ending: make(chan struct{})}
+		m.terms[s.index] = t
+		m.leads.Go(func() {
+			defer s.updateMachine(func(time.Time) { s.machine.EndWork() })
+			m.lead(shared.ctx, &membership.Term{Shard: s.index, Resumed: resumed, Lease: t})
+		})
+	}
+}
+
+// isLastTermOf reports whether t is the last term that m got from the shard.
+func (s *shard) isLastTermOf(t *sharedTerm, m *member) bool {
+	last := m.terms[s.index]
+	return last != nil && last.shared == t
+}

@@ -1,0 +1,435 @@
+// Package reads records what each key of a controller has read, and finds the
+// keys that a change concerns. It is a layer above package controller: see
+// contributing/decisions/0025-reads-are-tracked.md.
+//
+//	reader (a key) ── dependency ── read (one object, or one query) ── index key (only of a query)
+//
+// Keys that read the same share the read. An event finds the read of its object
+// by the name. It finds queries by the index keys of its old and its new state,
+// and then asks each of them. So it visits no key that it does not concern.
+//
+// No change is lost, because a reconcile records a read before it looks into a
+// store. A later change finds the record, and an earlier one is in the store.
+//
+// demand.go and fetch.go get the objects of a kind on demand, and retain each
+// while a read needs it.
+package reads
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/watch"
+)
+
+// Tracker has the reads of one controller. It is safe for concurrent use.
+type Tracker struct {
+	covers func(controller.Key) bool
+	kinds  atomic.Int64 // the number of calls of AddKind
+
+	// mu also guards the readers, dependencies and reads, and the changing fields
+	// of each Kind.
+	mu       sync.Mutex
+	resource string                     // of the keys
+	readers  controller.KeyMap[*reader] // each is running, or has a dependency
+	reads    map[hash]*read             // by id; each has a dependency
+	// spare has empty maps for reuse as reader.seen, at most one for each worker.
+	spare []map[hash]seenRead
+}
+
+// reader is a key of the controller.
+type reader struct {
+	key          watch.Key
+	dependencies []entry // each on another read
+	// seen is nil unless a reconcile runs. Then it has the read of each
+	// dependency, by its id.
+	seen map[hash]seenRead
+	runs uint64 // the number of reconciles that have begun
+}
+
+// entry is a dependency with a copy of its read's id, so that Begin need not
+// follow two pointers for it.
+type entry struct {
+	id hash
+	*dependency
+}
+
+// seenRead is a read of a key whose reconcile runs.
+type seenRead struct {
+	*dependency
+	renewed bool // this reconcile has made it
+}
+
+// dependency says that a key has made a read. It is an element of the list that
+// begins at read.first.
+type dependency struct {
+	reader         *reader
+	read           *read
+	previous, next *dependency
+}
+
+// read is a Get or a List.
+type read struct {
+	id    hash
+	kind  *Kind
+	name  string // of a Get: the namespace, a slash and the name
+	list  *list  // nil for a Get
+	first *dependency
+}
+
+// list is the part of a read that only a List has. Its query does not change.
+type list struct {
+	*Query
+	indexEntries []indexEntry
+}
+
+// indexEntry is the place of a list under one of its index keys:
+// Kind.listIndex[indexKey][position] points to it. So removing a list needs no
+// search among the others.
+type indexEntry struct {
+	read     *read
+	indexKey hash
+	position int
+}
+
+// New returns a tracker. The controller must call End after each reconcile, and
+// have the tracker as a listener of its terms and its scope. covers is its
+// method Covers.
+func New(covers func(controller.Key) bool) *Tracker {
+	return &Tracker{covers: covers, reads: map[hash]*read{}}
+}
+
+// AddKind adds a kind whose reads are recorded.
+func (t *Tracker) AddKind(o KindOptions) *Kind {
+	return &Kind{
+		tracker:    t,
+		options:    o,
+		id:         hash(0).with(strconv.FormatInt(t.kinds.Add(1), 10)),
+		listIndex:  map[hash][]*indexEntry{},
+		indexUsers: map[*Index]int{},
+		kept:       map[watch.Key]*kept{},
+		retainedBy: map[*read]map[*kept]bool{},
+		requests:   map[requestID]*request{},
+	}
+}
+
+// Run records the reads of one reconcile. After its end it records nothing, and
+// so does the zero Run.
+type Run struct {
+	reader *reader
+	number uint64 // reader.runs at its start
+}
+
+// isOpen reports whether the reconcile still runs. The caller holds Tracker.mu.
+func (r Run) isOpen() bool {
+	if r.reader == nil {
+		return false
+	}
+	return r.reader.seen != nil && r.reader.runs == r.number
+}
+
+// Record is one read of a Run. It is zero if nothing was recorded.
+type Record struct {
+	run         Run
+	*dependency // the tracker has it while the run is open
+}
+
+// Begin starts to record for a key. Its earlier records stay until End.
+func (t *Tracker) Begin(k controller.Key) Run {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.resource = k.Resource
+	r := t.readers.At(k)
+	if r == nil {
+		r = &reader{key: k.Key.Clone()}
+		t.readers.Set(t.keyOf(r.key), r)
+	}
+	r.runs++
+
+	// Index the earlier dependencies, so that record can renew them. Only running
+	// keys need such a map, so the maps are reused.
+	if last := len(t.spare) - 1; last >= 0 {
+		r.seen = t.spare[last]
+		t.spare = t.spare[:last]
+	} else {
+		r.seen = map[hash]seenRead{}
+	}
+	for _, d := range r.dependencies {
+		r.seen[d.id] = seenRead{dependency: d.dependency}
+	}
+	return Run{r, r.runs}
+}
+
+// record notes that a reconcile makes a read. It calls newRead, under the lock,
+// if no key depends on the read yet.
+func (t *Tracker) record(run Run, id hash, newRead func() *read) Record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !run.isOpen() {
+		return Record{}
+	}
+
+	r := run.reader
+	made := r.seen[id].dependency
+	if made == nil {
+		if t.reads[id] == nil {
+			t.reads[id] = newRead()
+		}
+		made = r.addDependency(t.reads[id])
+	}
+	r.seen[id] = seenRead{dependency: made, renewed: true}
+	return Record{run, made}
+}
+
+// addDependency makes r depend on a read. The caller holds Tracker.mu.
+func (r *reader) addDependency(on *read) *dependency {
+	d := &dependency{reader: r, read: on, next: on.first}
+	if d.next != nil {
+		d.next.previous = d
+	}
+	on.first = d
+	r.dependencies = append(r.dependencies, entry{on.id, d})
+	return d
+}
+
+// End stops recording for a reconcile. It may be called without Begin. After a
+// success, the new reads replace the earlier ones. After a failure the earlier
+// ones stay too, because the reconcile may not have got as far as repeating
+// them.
+func (t *Tracker) End(ended *controller.Reconcile) {
+	t.EndRun(ended.Key, ended.Err == nil)
+	t.ForgetIf(ended.Key, func() bool { return isLast(ended) })
+}
+
+// ForgetIf removes the records of a key if isGone reports true. No reconcile
+// begins meanwhile. isGone may read stores.
+func (t *Tracker) ForgetIf(k controller.Key, isGone func() bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.readers.At(k); r != nil && isGone() {
+		t.removeReader(r)
+	}
+}
+
+// EndRun is End for a caller that also calls ForgetIf.
+func (t *Tracker) EndRun(k controller.Key, hasSucceeded bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.readers.At(k)
+	if r == nil {
+		return
+	}
+
+	if r.seen != nil {
+		t.closeRun(r, hasSucceeded)
+	}
+	if len(r.dependencies) == 0 {
+		t.removeReader(r)
+	}
+}
+
+// isLast reports whether r may be the last reconcile of its key. Its records
+// must then be removed now, because nothing would do so later.
+func isLast(r *controller.Reconcile) bool {
+	switch {
+	case r.Object != nil:
+		// The deletion of the object will cause another reconcile.
+		return false
+	case r.Outcome == telemetry.OutcomeSkipped:
+		return true
+	case r.Outcome == workqueue.Parked:
+		return r.Last == nil // a parked clean-up still has its object
+	}
+	return r.Err == nil && r.Result.RequeueAfter <= 0
+}
+
+// closeRun closes the Run of a key. With replace it removes the dependencies
+// that the run has not renewed.
+func (t *Tracker) closeRun(r *reader, replace bool) {
+	r.dependencies = slices.DeleteFunc(r.dependencies, func(d entry) bool {
+		outdated := replace && !r.seen[d.id].renewed
+
+		// Empty the map entry by entry. The time of clear depends on the largest
+		// run that has ever used the map.
+		delete(r.seen, d.id)
+		if outdated {
+			t.unlink(d.dependency)
+		}
+		return outdated
+	})
+
+	// The slice lives as long as its key, so give back much unused capacity.
+	if used := len(r.dependencies); cap(r.dependencies) > used+used/4 {
+		r.dependencies = slices.Clone(r.dependencies)
+	}
+
+	t.spare = append(t.spare, r.seen)
+	r.seen = nil
+}
+
+// removeReader forgets a key and its dependencies, and closes its Run if it has
+// one. The caller holds mu.
+func (t *Tracker) removeReader(r *reader) {
+	for _, d := range r.dependencies {
+		t.unlink(d.dependency)
+	}
+	r.dependencies = nil
+	r.seen = nil
+	t.readers.Delete(t.keyOf(r.key))
+}
+
+// unlink removes a dependency from its read. If it was the last one, the read is
+// removed too. The caller holds mu.
+func (t *Tracker) unlink(d *dependency) {
+	if d.next != nil {
+		d.next.previous = d.previous
+	}
+	if d.previous != nil {
+		d.previous.next = d.next
+	} else {
+		d.read.first = d.next
+	}
+
+	if d.read.first == nil {
+		delete(t.reads, d.read.id)
+		d.read.kind.removeRead(d.read)
+	}
+}
+
+// TermBegins implements controller.TermListener.
+func (t *Tracker) TermBegins(context.Context, *controller.Term) {}
+
+// TermCloses implements controller.TermListener.
+func (t *Tracker) TermCloses(context.Context, *controller.Term) {}
+
+// TermEnded implements controller.TermListener. It removes the records of the
+// term's keys.
+func (t *Tracker) TermEnded(term *controller.Term) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for k, r := range t.readers.All() {
+		if term.Has(k) {
+			t.removeReader(r)
+		}
+	}
+}
+
+// PartOpened implements controller.ScopeListener.
+func (t *Tracker) PartOpened(controller.Part) {}
+
+// PartLeft implements controller.ScopeListener. It removes the records of the
+// part's keys, unless it has returned.
+func (t *Tracker) PartLeft(p controller.Part) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, k := range t.readers.In(p) {
+		if !t.covers(k) {
+			t.removeReader(t.readers.At(k))
+		}
+	}
+}
+
+// keyOf returns the controller's key of a name. The caller holds mu.
+func (t *Tracker) keyOf(name watch.Key) controller.Key {
+	return controller.Key{Resource: t.resource, Key: name}
+}
+
+// Of returns what a key reads, sorted. A nil *Tracker has no reads.
+func (t *Tracker) Of(k watch.Key) []telemetry.Read {
+	if t == nil {
+		return nil
+	}
+
+	var reads []*read
+	t.mu.Lock()
+	if r := t.readers.At(t.keyOf(k)); r != nil {
+		for _, d := range r.dependencies {
+			reads = append(reads, d.read)
+		}
+	}
+	t.mu.Unlock()
+
+	var shown []telemetry.Read
+	for _, r := range reads {
+		shown = append(shown, r.describe())
+	}
+	slices.SortFunc(shown, compareReads)
+	return shown
+}
+
+func compareReads(a, b telemetry.Read) int {
+	return cmp.Or(
+		cmp.Compare(a.Kind.GVK.Kind, b.Kind.GVK.Kind),
+		a.Key.Compare(b.Key),
+		cmp.Compare(a.Selector, b.Selector),
+	)
+}
+
+// AllReaders returns the keys that depend on any read.
+func (t *Tracker) AllReaders() (keys []controller.Key) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for k := range t.readers.All() {
+		keys = append(keys, k)
+	}
+	return keys
+}
+
+// MissingObjects is telemetry.ReadTracker.MissingObjects. It asks the stores, so
+// reconciles pay nothing for it. A nil *Tracker has none.
+func (t *Tracker) MissingObjects() map[watch.Key]telemetry.Read {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	reads := slices.Collect(maps.Values(t.reads))
+	t.mu.Unlock()
+
+	missing := map[watch.Key]telemetry.Read{}
+	for _, r := range reads {
+		if r.list != nil {
+			continue
+		}
+		shown := r.describe()
+		if !shown.IsEmpty {
+			continue
+		}
+
+		// If a key misses several objects, show the first in sorted order, so that
+		// the result does not depend on the order of the map.
+		for _, k := range t.keysOf([]*read{r}) {
+			if other, has := missing[k.Key]; !has || compareReads(shown, other) < 0 {
+				missing[k.Key] = shown
+			}
+		}
+	}
+	return missing
+}
+
+// describe returns a read as observers see it. It may call index functions, so
+// the caller must not hold Tracker.mu.
+func (r *read) describe() telemetry.Read {
+	shown := telemetry.Read{Kind: r.kind.options.Kind}
+	if r.list != nil {
+		shown.List = true
+		shown.Key.Namespace = r.list.Namespace
+		shown.Selector = r.list.terms(shown.Kind)
+		shown.IsEmpty = r.kind.options.Stores.ListsNothing(r.list.Query)
+		return shown
+	}
+
+	namespace, name, _ := strings.Cut(r.name, "/")
+	shown.Key = watch.Key{Namespace: namespace, Name: name}
+	shown.IsEmpty = r.kind.options.Stores.Lacks(shown.Key)
+	return shown
+}

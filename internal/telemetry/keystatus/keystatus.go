@@ -1,0 +1,134 @@
+// Package keystatus describes the items of a workqueue.Pool for observers.
+package keystatus
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"iter"
+	"time"
+
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+)
+
+// AddPool sets the fields of a status that describe the workers and their runs.
+func AddPool[T comparable](s *telemetry.Status, pool workqueue.PoolStats[T]) {
+	s.Counts = pool.Counts
+	s.Workers = pool.Workers
+	s.AllBusySince = pool.AllBusySince
+	for _, running := range pool.Running {
+		s.Running = append(s.Running, running.Started)
+		if running.Stuck {
+			s.Stuck++
+		}
+	}
+}
+
+// All iterates over the items that are not idle, each once: the running ones,
+// the queued ones in their expected order, the delayed ones, and the parked
+// ones. It sets neither Key, Error nor Cause.
+func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, telemetry.KeyStatus] {
+	return func(yield func(T, telemetry.KeyStatus) bool) {
+		stats := pool.Stats()
+		queue := pool.Queue().Snapshot()
+
+		// Stuck workers take no items, so they do not count for the expected wait.
+		running := map[T]workqueue.Running[T]{}
+		workers := stats.Workers // that are not stuck
+		for _, r := range stats.Running {
+			running[r.Item] = r
+			if r.Stuck {
+				workers--
+			}
+		}
+
+		// A parked item may be in the queue as well, and must not be yielded twice.
+		parkedAndBusy := map[T]bool{}
+		byState := [][]workqueue.Entry[T]{queue.Processing, queue.Queued, queue.Delayed}
+		for _, entries := range byState {
+			for _, e := range entries {
+				if e.Failed != nil && e.Failed.Outcome == workqueue.Parked {
+					parkedAndBusy[e.Item] = true
+				}
+				s := describe(&e, workers)
+				s.Stuck = running[e.Item].Stuck
+				s.Stack = cmp.Or(running[e.Item].Stack, s.Stack)
+				if !yield(e.Item, s) {
+					return
+				}
+			}
+		}
+
+		for _, last := range pool.Parked() {
+			s := telemetry.KeyStatus{
+				State:   telemetry.Parked,
+				Since:   endOf(&last),
+				Lane:    last.Lane,
+				Failing: true,
+				Tries:   last.Tries,
+			}
+			if !parkedAndBusy[last.Item] && !yield(last.Item, s) {
+				return
+			}
+		}
+	}
+}
+
+// describe returns the status of an item in the queue. workers is the number of
+// workers that share the work ahead of it.
+func describe[T comparable](e *workqueue.Entry[T], workers int) telemetry.KeyStatus {
+	s := telemetry.KeyStatus{
+		Class:   e.Class,
+		Lane:    e.Lane,
+		Failing: e.Failures > 0,
+		Next:    e.Due,
+		Limited: e.Limited,
+	}
+	if e.Failed != nil {
+		s.Tries = e.Failed.Tries
+	}
+	if e.Loop.Rest > 0 {
+		s.Loop = new(e.Loop)
+	}
+
+	switch {
+	case !e.Started.IsZero():
+		s.State = telemetry.Running
+		s.Since = e.Started
+		s.Next = time.Time{}
+	case e.Due.IsZero():
+		s.State = telemetry.Queued
+		s.Since = e.Queued
+		if workers > 0 {
+			s.Wait = e.WorkAhead / time.Duration(workers)
+		}
+	case e.Waiting:
+		s.State = telemetry.Waiting
+	case e.Failed != nil && e.Failed.Outcome == workqueue.Parked:
+		// The item is delayed by a change that it may have made itself.
+		s.State = telemetry.Parked
+		s.Since = endOf(e.Failed)
+	case e.Failed != nil && e.Failed.Outcome == workqueue.Retried:
+		s.State = telemetry.Retrying
+		s.Stack = PanicStack(e.Failed.Err)
+		s.Since = endOf(e.Failed)
+	default:
+		s.State = telemetry.Scheduled
+	}
+	return s
+}
+
+// PanicStack returns the stack of a workqueue.PanicError from the call of panic
+// on, and "" for other errors.
+func PanicStack(err error) string {
+	panicked, ok := errors.AsType[*workqueue.PanicError](err)
+	if !ok {
+		return ""
+	}
+
+	// If the stack has no such line, Index returns -1, and the whole stack is kept.
+	return string(panicked.Stack[bytes.Index(panicked.Stack, []byte("\npanic("))+1:])
+}
+
+func endOf[T comparable](a *workqueue.Attempt[T]) time.Time { return a.Started.Add(a.Duration) }

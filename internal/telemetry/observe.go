@@ -1,0 +1,212 @@
+// Package observe is the interface between a controller and its observers:
+// dashboard, metrics and traces. Observers import this package. The controller
+// imports none of them. A program lists its observers in
+// [github.com/gocampus/hark.ManagerOptions.Observers].
+//
+// This package is not stable: its API may change in any minor release. See
+// https://github.com/gocampus/hark/blob/main/docs/reference/compatibility.md.
+package telemetry
+
+import (
+	"context"
+	"time"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/internal/workqueue/outcome"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Observer observes controllers. One Observer may serve several of them.
+type Observer interface {
+	// Attach is called once for each controller, when that is created.
+	Attach(Controller) Hooks
+}
+
+// Hooks are the functions that a controller calls, in the style of
+// httptrace.ClientTrace. Each may be nil. They must be safe for concurrent use
+// and must not panic.
+//
+// The controller holds no lock during a call. A hook that blocks stops the
+// worker or handler that called it. It delays neither the loss nor the release
+// of a Lease.
+type Hooks struct {
+	// Run runs beside the controller. It must return when ctx ends, after the
+	// last reconcile.
+	Run func(ctx context.Context)
+	// Connected is called with the client of each informer that the controller gets.
+	Connected func(*kube.Client)
+	// Changed is called for each change of a watched object, before any filter.
+	// It is not called for a first list or a resync. It runs in the event
+	// handler, so it must be quick.
+	Changed func(Cause)
+	// Filtered is called when a filter has dropped an event of one of the
+	// controller's own objects.
+	Filtered func(Cause)
+	// Started is called before a reconcile. It returns ctx, or a context
+	// derived from it.
+	Started func(ctx context.Context, r *Reconcile) context.Context
+	// Ended is called once for each Started, with the reconcile's context. The
+	// calls for one key are in order. The Outcome may also be OutcomeSkipped or
+	// OutcomeWaiting, and neither is a failure.
+	Ended func(ctx context.Context, r *Reconcile)
+}
+
+// Controller is a controller as observers see it. Its methods are safe for
+// concurrent use.
+type Controller interface {
+	// Status returns the current state. Its cost does not grow with the number
+	// of keys.
+	Status() Status
+	// Keys returns the state of each object, except for the idle ones that this
+	// process is responsible for. Queued objects are in the order in which they
+	// are expected to run.
+	Keys() []KeyStatus
+	// Objects iterates over the keys of all objects of the controller's own kind.
+	Objects(yield func(watch.Key) bool)
+	// Object returns the newest version of such an object, and whether the
+	// controller has it.
+	Object(watch.Key) (*wire.Object, bool)
+	// Requeue reconciles an object before all others, or in its turn with a
+	// Status.ForeignQueue. It returns an error if this process is not the
+	// leader for it.
+	Requeue(watch.Key) error
+}
+
+// ReadTracker is an optional interface of Controller.
+type ReadTracker interface {
+	// Reads returns the Gets and Lists whose results requeue an object when
+	// they change, sorted: see hark.Reads.
+	Reads(watch.Key) []Read
+	// MissingObjects returns the keys that depend on an object which does not
+	// exist, each with the first of these Gets. Its cost grows with the number
+	// of reads.
+	MissingObjects() map[watch.Key]Read
+}
+
+// Read is a Get or a List that a reconcile has made.
+type Read struct {
+	Kind *kube.Kind
+	// Key is that of a Get. Of a List it has only the namespace, which is ""
+	// for all.
+	Key  watch.Key
+	List bool
+	// Selector has the other terms of a List: "app=web, owner=UID". It hides
+	// the values in indexes of Secrets.
+	Selector string
+	// IsEmpty is set if the cache has no such object now, or none for a List.
+	// It is not set if the cache cannot tell.
+	IsEmpty bool
+}
+
+// Reconcile is one call of the user's function. Observers must not modify it.
+type Reconcile struct {
+	// Attempt has the key as Item. Before the end it has what
+	// workqueue.AttemptOf returns. The text of Err hides the values of Secrets,
+	// as a best effort.
+	workqueue.Attempt[watch.Key]
+	Kind *kube.Kind
+	// Object is nil if Absence is set.
+	Object  *wire.Object
+	Absence Absence
+	// Last is the object of a cleanup, or for "hark run" the last known state
+	// of a removed object.
+	Last *wire.Object
+	// Causes since the last success, the oldest first: eight at most. Further
+	// ones are merged into the last.
+	Causes []Cause
+}
+
+// A Reconcile can have these outcomes beside those of package workqueue.
+const (
+	// OutcomeSkipped means that the controller had nothing to do for the key.
+	OutcomeSkipped workqueue.Outcome = outcome.Skipped
+	// OutcomeWaiting means that the cache could not answer a read. That does
+	// not count as a try, and the object is reconciled again when the cache can
+	// answer, or after 5 minutes.
+	OutcomeWaiting workqueue.Outcome = outcome.Waiting
+)
+
+// IsCounted reports whether a reconcile that has ended is in Status.Counts. It
+// is false for OutcomeSkipped and OutcomeWaiting, whose errors are no failures.
+func (r *Reconcile) IsCounted() bool { return outcome.IsCounted(r.Outcome) }
+
+// Absence says why a reconcile has no object.
+type Absence uint8
+
+const (
+	// Present: the key has an object.
+	Present Absence = iota
+	// NotFound: the cache has no such object. It may be deleted, outside of the
+	// selectors, or so new that the cache does not have it yet.
+	NotFound
+	// Deleted: the object was deleted. A new object may have its name.
+	Deleted
+	// Unselected: the object exists, but the controller's selectors no longer
+	// match it. Only "hark run" asks the server about that.
+	Unselected
+)
+
+// String returns present, not found, deleted or unselected.
+func (a Absence) String() string {
+	return map[Absence]string{
+		Present:    "present",
+		NotFound:   "not found",
+		Deleted:    "deleted",
+		Unselected: "unselected",
+	}[a]
+}
+
+// Reason is the type of a Cause.
+type Reason string
+
+// The first five reasons are those of watch.Cause.
+const (
+	ReasonInitial Reason = "initial"
+	ReasonWatch   Reason = "watch"
+	ReasonRelist  Reason = "relist"
+	ReasonResync  Reason = "resync"
+
+	// ReasonScope means that a namespace has entered or left the cache.
+	ReasonScope Reason = "scope"
+	// ReasonTakeover means that this process has acquired a Lease. Another
+	// process may have handled the change already.
+	ReasonTakeover Reason = "takeover"
+	// ReasonRequeueAll means that all keys are reconciled, because a change
+	// could not be mapped to its keys, or an optional kind has come or gone.
+	ReasonRequeueAll Reason = "requeue-all"
+	// ReasonRequeue means that the last reconcile has returned RequeueAfter.
+	ReasonRequeue Reason = "requeue"
+	// ReasonProgram means that Enqueue, Unpark or Requeue was called.
+	ReasonProgram Reason = "program"
+	// ReasonOther means that no change is known: see Status.ForeignQueue.
+	ReasonOther Reason = "other"
+)
+
+// Cause is a reason for a reconcile, such as the change of an object.
+type Cause struct {
+	Reason Reason
+	// Received is when the informer had the change, and Queued when the
+	// controller had it.
+	Received, Queued time.Time
+	// Merged is the number of earlier causes that were merged into this one.
+	Merged int
+	// Tried is set if an earlier, failed reconcile had this cause too.
+	Tried bool
+	// Read is set if the key runs because it has read the changed object: see
+	// hark.Reads.
+	Read bool
+
+	// Kind, Key and Type describe the changed object. They are zero without one.
+	Kind *kube.Kind
+	Key  watch.Key
+	Type watch.EventType
+	// Old and New are those of informer.Event. Both are nil while too many
+	// changes wait.
+	Old, New *wire.Object
+}
+
+// IsChange reports whether the cause is a change that happened while the
+// controller worked.
+func (c *Cause) IsChange() bool { return c.Reason == ReasonWatch || c.Reason == ReasonRelist }

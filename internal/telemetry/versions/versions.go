@@ -1,0 +1,113 @@
+// Package versions says what has changed in an object since its last reconcile.
+// It is for queues whose event handlers are not Hark's, and so do not say why
+// they add a key.
+package versions
+
+import (
+	"sync"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Store is the part of an telemetry.Controller that has its objects.
+type Store interface {
+	Objects(yield func(watch.Key) bool)
+	Object(watch.Key) (*wire.Object, bool)
+}
+
+// Last has the object of each key's last reconcile. It is safe for concurrent use.
+type Last struct {
+	store Store
+
+	// mu is also held while the store is read for byKey. So no entry outlasts the
+	// deletion of its object.
+	mu    sync.Mutex
+	byKey map[watch.Key]version
+}
+
+// version is the object of a key's last reconcile, or that of the first list.
+type version struct {
+	object *wire.Object
+	hasRun bool
+}
+
+// New returns a Last without objects.
+func New(store Store) *Last { return &Last{store: store, byKey: map[watch.Key]version{}} }
+
+// RememberFirstList records the objects that exist at the start, so that they do
+// not count as newly created. It must be called before the first Advance.
+func (l *Last) RememberFirstList() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for k := range l.store.Objects {
+		if object, exists := l.store.Object(k); exists {
+			l.byKey[object.Key()] = version{object: object}
+		}
+	}
+}
+
+// Forget drops the entry of a key, unless its object has been created again. It
+// must be called after each deletion.
+func (l *Last) Forget(k watch.Key) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, isBack := l.store.Object(k); !isBack {
+		delete(l.byKey, k)
+	}
+}
+
+// State returns telemetry.Unreconciled or telemetry.Outdated if the store has a
+// version with which no reconcile has begun, and otherwise "".
+func (l *Last) State(k watch.Key) telemetry.State {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	object, exists := l.store.Object(k)
+	switch last := l.byKey[k]; {
+	case !exists:
+		return ""
+	case !last.hasRun, last.object.UID() != object.UID():
+		return telemetry.Unreconciled
+	case last.object.ResourceVersion() != object.ResourceVersion():
+		return telemetry.Outdated
+	}
+	return ""
+}
+
+// Advance records that a reconcile begins. It returns the current object, or
+// nil, and how that has changed since the last reconcile. The cause has no
+// times, and is zero if no change is known.
+func (l *Last) Advance(kind *kube.Kind, k watch.Key) (*wire.Object, telemetry.Cause) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	object, exists := l.store.Object(k)
+	if !exists {
+		return nil, telemetry.Cause{}
+	}
+	before := l.byKey[k]
+	l.byKey[object.Key()] = version{object: object, hasRun: true}
+
+	cause := telemetry.Cause{
+		Reason: telemetry.ReasonWatch,
+		Kind:   kind,
+		Key:    k,
+		Type:   watch.EventAdded,
+		New:    object,
+	}
+	switch {
+	case before.object == nil, before.object.UID() != object.UID():
+		// The object is new, or has replaced another one of the same name.
+	case before.object.ResourceVersion() != object.ResourceVersion():
+		cause.Type = watch.EventModified
+		cause.Old = before.object
+	case !before.hasRun:
+		cause.Reason = telemetry.ReasonInitial
+	default:
+		cause = telemetry.Cause{}
+	}
+	return object, cause
+}
